@@ -10,7 +10,6 @@ import { linesOf, MixedWorld } from "./bridge-peers.js";
 import { deliveredTo } from "./classic-peers.js";
 
 const secondMs = 1_000;
-const scale = process.env.HEARSAY_LONG ? 40 : 1;
 
 test.each([
   ["an unknown Hearsay program", false],
@@ -31,7 +30,7 @@ test.each([
 });
 
 describe("messages that cross", () => {
-  seededRuns("every message reaches every peer of either kind exactly once", 50 * scale, (randomSeed) => {
+  seededRuns("every message reaches every peer of either kind exactly once", 17, (randomSeed) => {
     const world = new MixedWorld(randomSeed);
     world.startMix(1 + world.random.below(6), 1 + world.random.below(6), 1_000);
     expect(
@@ -64,7 +63,7 @@ describe("messages that cross", () => {
     }
   });
 
-  seededRuns("… also when packets are lost, and links are made and broken meanwhile", 20 * scale, (randomSeed) => {
+  seededRuns("… also when packets are lost, and links are made and broken meanwhile", 7, (randomSeed) => {
     const world = new MixedWorld(randomSeed, { network: { lossRate: 0.05 } });
     world.startMix(4, 6, 500);
     const lines: string[] = [];
@@ -104,7 +103,7 @@ describe("messages that cross", () => {
 });
 
 describe("the links", () => {
-  seededRuns("any mix of both kinds becomes one network, and stays it", 15 * scale, (randomSeed) => {
+  seededRuns("any mix of both kinds becomes one network, and stays it", 5, (randomSeed) => {
     const world = new MixedWorld(randomSeed);
     const most = randomSeed % 2 === 0 ? 20 : 5;
     world.startMix(1 + world.random.below(most), 1 + world.random.below(25 - most), 400);
@@ -118,7 +117,7 @@ describe("the links", () => {
     }
   });
 
-  seededRuns("whoever is killed, stopped or cut off, the rest becomes one network again", 40 * scale, (randomSeed) => {
+  seededRuns("whoever is killed, stopped or cut off, the rest becomes one network again", 14, (randomSeed) => {
     const world = new MixedWorld(randomSeed);
     world.startMix(2 + world.random.below(6), 2 + world.random.below(8), 300);
     world.run(20 * secondMs);
@@ -144,7 +143,7 @@ describe("the links", () => {
     ).toBe(true);
   });
 
-  seededRuns("classic peers that have enough of each other are found all the same", 20 * scale, (randomSeed) => {
+  seededRuns("classic peers that have enough of each other are found all the same", 7, (randomSeed) => {
     const world = new MixedWorld(randomSeed);
     // Lower than all others, and content: nobody there has any need of a Hearsay peer.
     for (let i = 1; i <= 7; i++) world.startPeer(`10.0.0.${i}:7000`);
@@ -154,7 +153,7 @@ describe("the links", () => {
     expect(world.components(), world.describe()).toBe(1);
   });
 
-  seededRuns("the lowest Hearsay peer has a link to a lower classic one, if there is any", 50 * scale, (randomSeed) => {
+  seededRuns("the lowest Hearsay peer has a link to a lower classic one, if there is any", 17, (randomSeed) => {
     const world = new MixedWorld(randomSeed);
     const originals = Array.from({ length: 12 }, (_, i) => parseAddress(`10.${i < 2 ? 0 : 9}.0.${i}:7000`)!);
     for (const address of originals) world.startListed(address);

@@ -3,26 +3,20 @@ import { oneWayLinks } from "../support/graph.js";
 import { seededRuns } from "../support/seeded.js";
 import { ClassicWorld, deliveredTo, type SimPeer } from "./classic-peers.js";
 
-const scale = process.env.HEARSAY_LONG ? 80 : 1;
-
 describe("the overlay of classic peers", () => {
   for (const peers of [2, 3, 5, 6, 10, 20, 50]) {
-    const runs = peers > 20 ? 4 * scale : 8 * scale;
-    seededRuns(
-      `${peers} peers started one after the other are whole as soon as they have joined`,
-      8 * scale,
-      (seed) => {
-        const world = new ClassicWorld(seed, { seeds: 3 }).startPeers(peers, 300);
-        expect(world.network.runUntil(() => world.allJoined(), 10_000)).toBe(true);
-        expect(
-          world.network.runUntil(() => world.whole(), 5_000),
-          "whole within 5 s",
-        ).toBe(true);
-        world.run(60_000);
-        expect(world.components()).toBe(1);
-        expect(oneWayLinks(world.graph())).toEqual([]);
-      },
-    );
+    const runs = peers > 20 ? 2 : 3;
+    seededRuns(`${peers} peers started one after the other are whole as soon as they have joined`, 3, (seed) => {
+      const world = new ClassicWorld(seed, { seeds: 3 }).startPeers(peers, 300);
+      expect(world.network.runUntil(() => world.allJoined(), 10_000)).toBe(true);
+      expect(
+        world.network.runUntil(() => world.whole(), 5_000),
+        "whole within 5 s",
+      ).toBe(true);
+      world.run(60_000);
+      expect(world.components()).toBe(1);
+      expect(oneWayLinks(world.graph())).toEqual([]);
+    });
 
     seededRuns(`${peers} peers started in the same moment hear each other from the first message on`, runs, (seed) => {
       const world = new ClassicWorld(seed, { seeds: 3, peer: { messages: 3, messageIntervalMs: 1_000 } }).startPeers(
@@ -42,7 +36,7 @@ describe("the overlay of classic peers", () => {
     expect(world.missing()).toEqual([]);
   });
 
-  seededRuns("every message reaches every peer that had joined when it was published, and once", 5 * scale, (seed) => {
+  seededRuns("every message reaches every peer that had joined when it was published, and once", 2, (seed) => {
     const world = new ClassicWorld(seed, { seeds: 3, peer: { messages: 10 } }).startPeers(20, 400);
     world.run(70_000);
     expect(world.published.length).toBe(200);
@@ -50,7 +44,7 @@ describe("the overlay of classic peers", () => {
     expect(world.repeated()).toEqual([]);
   });
 
-  seededRuns("… also over links that lose 5 % of what is sent", 5 * scale, (seed) => {
+  seededRuns("… also over links that lose 5 % of what is sent", 2, (seed) => {
     const world = new ClassicWorld(seed, { seeds: 3, peer: { messages: 10 }, network: { lossRate: 0.05 } }).startPeers(
       12,
       400,
@@ -74,7 +68,7 @@ describe("the overlay of classic peers", () => {
     expect(degrees.filter((degree) => degree > 4).length / degrees.length).toBeLessThan(0.2);
   });
 
-  seededRuns("survivors re-link by themselves when a third of the peers is killed at once", 5 * scale, (seed) => {
+  seededRuns("survivors re-link by themselves when a third of the peers is killed at once", 2, (seed) => {
     const world = new ClassicWorld(seed, { seeds: 3 }).startPeers(15, 300);
     world.run(20_000);
     for (const peer of world.peers.slice(0, 5)) peer.process.crash();
@@ -88,7 +82,7 @@ describe("the overlay of classic peers", () => {
     for (const peer of world.alive.slice(1)) expect(deliveredTo(peer).filter((one) => one === text)).toHaveLength(1);
   });
 
-  seededRuns("a neighbor that a message can't reach is replaced at once, and not at its next test", 5, (seed) => {
+  seededRuns("a neighbor that a message can't reach is replaced at once, and not at its next test", 2, (seed) => {
     const world = new ClassicWorld(seed, { seeds: 3 }).startPeers(8, 300);
     world.run(20_000);
     const dead = world.peers[2]!;
@@ -99,7 +93,7 @@ describe("the overlay of classic peers", () => {
     expect(world.whole(), world.describe()).toBe(true);
   });
 
-  seededRuns("a peer whose only neighbor dies finds another within a liveness round", 5 * scale, (seed) => {
+  seededRuns("a peer whose only neighbor dies finds another within a liveness round", 2, (seed) => {
     const world = new ClassicWorld(seed, { seeds: 3 }).startPeers(8, 300);
     world.run(20_000);
     const [lonely, only] = world.peers as [SimPeer, SimPeer];
@@ -113,7 +107,7 @@ describe("the overlay of classic peers", () => {
     expect(world.network.runUntil(found, 20_000)).toBe(true);
   });
 
-  seededRuns("a network that was cut in two is whole again after the cut is mended", 5 * scale, (seed) => {
+  seededRuns("a network that was cut in two is whole again after the cut is mended", 2, (seed) => {
     const world = new ClassicWorld(seed, { seeds: 3 }).startPeers(12, 300);
     world.run(20_000);
     const half = world.peers.slice(0, 6).map((peer) => peer.address);
@@ -123,7 +117,7 @@ describe("the overlay of classic peers", () => {
     expect(world.network.runUntil(() => world.whole(), 60_000)).toBe(true);
   });
 
-  seededRuns("a peer that was stopped for two minutes is linked two-way again soon after", 5 * scale, (seed) => {
+  seededRuns("a peer that was stopped for two minutes is linked two-way again soon after", 2, (seed) => {
     const world = new ClassicWorld(seed, { seeds: 3 }).startPeers(10, 300);
     world.run(20_000);
     const sleeper = world.peers[4]!;
@@ -138,7 +132,7 @@ describe("the overlay of classic peers", () => {
     expect(world.holding(sleeper.address).length).toBeGreaterThan(1);
   });
 
-  seededRuns("a requester that never hears of its acceptance leaves no one-way link behind", 10, (seed) => {
+  seededRuns("a requester that never hears of its acceptance leaves no one-way link behind", 4, (seed) => {
     const world = new ClassicWorld(seed, { seeds: 3, network: { lossRate: 0.2, latencyMs: [10, 900] } }).startPeers(
       10,
       300,
@@ -150,7 +144,7 @@ describe("the overlay of classic peers", () => {
     expect(world.whole(), world.describe()).toBe(true);
   });
 
-  seededRuns("any schedule of crashes, stops, cuts and restarts ends in one whole overlay", 8 * scale, anySchedule);
+  seededRuns("any schedule of crashes, stops, cuts and restarts ends in one whole overlay", 3, anySchedule);
 
   // Given up and found again by a neighbor, then started anew while cut off from it: nobody there knew of the link.
   test("… also where one is linked again just before it starts anew", () => anySchedule(307));

@@ -7,7 +7,7 @@ import { ClassicWorld, deliveredTo } from "./classic-peers.js";
 
 const secondMs = 1_000;
 
-seededRuns("the first peer gossips when a second one is there, and that gets all ten messages", 10, (randomSeed) => {
+seededRuns("the first peer gossips when a second one is there, and that gets all ten messages", 4, (randomSeed) => {
   const world = new ClassicWorld(randomSeed, { seeds: 3, peer: { messages: 10 } }).startPeers(1, 0);
   world.run(70 * secondMs);
   expect(world.peers[0]!.eventsOf("joined")).toMatchObject([{ alone: true }]);
@@ -20,7 +20,7 @@ seededRuns("the first peer gossips when a second one is there, and that gets all
 describe("liveness", () => {
   seededRuns(
     "a stopped neighbor is dead after three silences, and every other test goes on in time",
-    10,
+    4,
     (randomSeed) => {
       const world = new ClassicWorld(randomSeed, { seeds: 3 }).startPeers(8, 200);
       world.run(20 * secondMs);
@@ -94,7 +94,7 @@ describe("liveness", () => {
     for (const seed of seeds) expect(seed.core.list).toEqual([peer.address]);
   });
 
-  seededRuns("a neighbor that is stopped as soon as it is linked has two intervals to come back", 20, (randomSeed) => {
+  seededRuns("a neighbor that is stopped as soon as it is linked has two intervals to come back", 7, (randomSeed) => {
     const world = new ClassicWorld(randomSeed, { seeds: 1 });
     const peer = world.startPeer("10.2.0.1:7001");
     world.run(world.random.below(20 * secondMs));
@@ -164,7 +164,7 @@ test("an original that was restarted is asked again: it does not know the link a
 });
 
 describe("registrations", () => {
-  seededRuns("a peer registers with ⌊n/2⌋+1 of n seeds", 5, (randomSeed) => {
+  seededRuns("a peer registers with ⌊n/2⌋+1 of n seeds", 2, (randomSeed) => {
     for (const [seeds, majority] of [
       [1, 1],
       [2, 2],
@@ -189,7 +189,7 @@ describe("registrations", () => {
     expect(world.whole()).toBe(true);
   });
 
-  seededRuns("dead and stopped seeds are replaced, so that the majority is reached", 10, (randomSeed) => {
+  seededRuns("dead and stopped seeds are replaced, so that the majority is reached", 4, (randomSeed) => {
     const world = new ClassicWorld(randomSeed, { seeds: 5 });
     world.seeds[0]!.process.crash();
     world.seeds[3]!.process.freeze();
@@ -293,7 +293,7 @@ describe("the Message List", () => {
     expect(world.repeated()).toEqual([]);
   });
 
-  seededRuns("a burst goes through whole, a few connections at a time", 5, (randomSeed) => {
+  seededRuns("a burst goes through whole, a few connections at a time", 2, (randomSeed) => {
     const world = new ClassicWorld(randomSeed, { seeds: 1 }).startPeers(6, 100);
     world.run(5 * secondMs);
     for (let i = 0; i < 500; i++) world.publish(world.peers[i % 6]!, `GOSSIP${i}`);

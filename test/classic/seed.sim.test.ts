@@ -58,7 +58,7 @@ describe("a seed", () => {
     expect(seed.core.peers()).toEqual([]);
   });
 
-  seededRuns("a forged death report removes nobody alive, however often it is sent", 10, (randomSeed) => {
+  seededRuns("a forged death report removes nobody alive, however often it is sent", 4, (randomSeed) => {
     const world = new ClassicWorld(randomSeed, { seeds: 3 }).startPeers(6, 300);
     world.run(5 * secondMs);
     const forger = world.startSpeaker("10.9.9.9:6666");
@@ -106,7 +106,7 @@ describe("a seed", () => {
     expect(world.seeds[0]!.events).toMatchObject([{ type: "reported", known: false }]);
   });
 
-  seededRuns("a killed peer has left every seed's list 45 s later, and a stopped one too", 10, (randomSeed) => {
+  seededRuns("a killed peer has left every seed's list 45 s later, and a stopped one too", 4, (randomSeed) => {
     const world = new ClassicWorld(randomSeed, { seeds: 5 }).startPeers(8, 300);
     world.run((15 + world.random.below(20)) * secondMs);
     const [killed, stopped] = [world.peers[1]!, world.peers[5]!];
@@ -119,7 +119,7 @@ describe("a seed", () => {
     }
   });
 
-  seededRuns("the report of a neighbor is what removes a dead peer, and later reports say so", 10, (randomSeed) => {
+  seededRuns("the report of a neighbor is what removes a dead peer, and later reports say so", 4, (randomSeed) => {
     const world = new ClassicWorld(randomSeed, { seeds: 3 }).startPeers(5, 3_000);
     world.run(world.random.below(60 * secondMs));
     const [killed, stopped] = [world.peers[1]!, world.peers[3]!];
@@ -160,7 +160,7 @@ describe("a seed", () => {
     expect(seed.eventsOf("removed")).toMatchObject([{ peer: gone.address }]);
   });
 
-  seededRuns("a restarted seed knows everybody again within one renewal", 10, (randomSeed) => {
+  seededRuns("a restarted seed knows everybody again within one renewal", 4, (randomSeed) => {
     const world = new ClassicWorld(randomSeed, { seeds: 3 }).startPeers(10, 300);
     world.run(30 * secondMs);
     const seed = world.seeds[0]!;

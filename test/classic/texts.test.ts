@@ -88,7 +88,7 @@ describe("a message of ours, as classic peers get it", () => {
     expect(classicForm(envelope("x".repeat(room + 1))).body).toContain(`(${room + 1} bytes on`);
   });
 
-  seededRuns("arrives whole, whatever is in it, and is known for ours again", 500, (randomSeed) => {
+  seededRuns("arrives whole, whatever is in it, and is known for ours again", 167, (randomSeed) => {
     const random = seededRandom(randomSeed);
     const original = envelope(randomText(random, 1 + random.below(12)), {
       topic: randomText(random, random.below(3)),
@@ -143,7 +143,7 @@ describe("a classic text, as our peers get it", () => {
     );
   });
 
-  seededRuns("goes back to classic peers byte for byte", 500, (randomSeed) => {
+  seededRuns("goes back to classic peers byte for byte", 167, (randomSeed) => {
     const random = seededRandom(randomSeed);
     const address = draw(random, ["10.0.0.7:1", "[2001:DB8:0::7]:65535", "Peer-7.example:5001"]);
     const written = `1731234567.${random.below(1_000)}:${address}:GOSSIP${randomText(random, random.below(10))}`;
@@ -181,7 +181,7 @@ describe("a classic text, as our peers get it", () => {
 });
 
 describe("reading a text", () => {
-  seededRuns("takes what a classic connection would read as one message, and nothing else", 2_000, (randomSeed) => {
+  seededRuns("takes what a classic connection would read as one message, and nothing else", 667, (randomSeed) => {
     const random = seededRandom(randomSeed);
     const head = draw(random, ["1731234567.5:10.0.0.1:5001:", "5:[::1]:1:", "1:a-b:99:", "17:12:5:", "5.:1.2.3.4:0:"]);
     const text = `${head}${draw(random, ["GOSSIP", "GOSSIP", "GOSSIP", "Msg"])}${randomText(random, random.below(8))}`;

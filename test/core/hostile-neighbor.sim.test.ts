@@ -3,9 +3,8 @@ import { expect, test } from "vitest";
 import { lastOfBatch } from "../../src/core/model/batch.js";
 import { skippedMax } from "../../src/core/publish/own-epoch.js";
 import { PeerWorld, type TestPeer } from "../support/core/peer-world.js";
+import { propertyRuns } from "../support/seeded.js";
 import { aimed, attack, type Names } from "../wire/aimed-messages.js";
-
-const runs = process.env.HEARSAY_LONG ? 5_000 : 60;
 
 /**
  * Whether a batch was forged in this peer's name, too far ahead for it to skip. Others may report the numbers below lost.
@@ -16,9 +15,7 @@ function hasTakenNumbersOf({ id, epoch }: TestPeer, said): boolean {
 }
 
 // All that is sent here is written and read: what cannot be written would end the run, and a link between real processes.
-test("whatever a neighbor says, the others go on, and say nothing that cannot be written", {
-  timeout: 3_000_000,
-}, () => {
+test("whatever a neighbor says, the others go on, and say nothing that cannot be written", () => {
   fc.assert(
     fc.property(attack, fc.nat({ max: 1_000 }), (messages, randomSeed) => {
       const world = new PeerWorld(randomSeed).grow(2, 500);
@@ -42,6 +39,6 @@ test("whatever a neighbor says, the others go on, and say nothing that cannot be
       expect(world.network.runUntil(isHeard, 10_000)).toBe(true);
       for (const { arrived } of world.peers) expect(new Set(arrived).size).toBe(arrived.length);
     }),
-    { numRuns: runs },
+    { numRuns: propertyRuns(60) },
   );
 });

@@ -12,7 +12,7 @@ import { jobOf } from "../../src/queue/options.js";
 import { seededRuns } from "../support/seeded.js";
 import { numbers, queueWorld } from "./world.js";
 
-seededRuns("a sorted list of several blocks keeps its order through any changes", 3, (randomSeed) => {
+seededRuns("a sorted list of several blocks keeps its order through any changes", 1, (randomSeed) => {
   const random = seededRandom(randomSeed);
   const all = Array.from({ length: 5 * blockMax }, (_, index) => index);
   const list = new SortedList<number>((one, other) => one - other);

@@ -4,7 +4,7 @@ import { openQueue } from "../../src/queue/index.js";
 import { seededRuns } from "../support/seeded.js";
 import { empty, numbers, queueWorld } from "./world.js";
 
-seededRuns("a rollout without disks runs each job once, also if pods drain together", 18, async (randomSeed) => {
+seededRuns("a rollout without disks runs each job once, also if pods drain together", 6, async (randomSeed) => {
   const { network, client, replica, add, runs, counts, events } = await queueWorld({ randomSeed });
   const pod = async () => {
     const one = await replica();
@@ -27,7 +27,7 @@ seededRuns("a rollout without disks runs each job once, also if pods drain toget
   expect([runs.sort(), await counts(), events]).toEqual([payloads.sort(), empty, []]);
 });
 
-seededRuns("killing each leader in turn loses no job, and repeats none", 9, async (randomSeed) => {
+seededRuns("killing each leader in turn loses no job, and repeats none", 3, async (randomSeed) => {
   const { network, client, start, replica, runs } = await queueWorld({ randomSeed });
   const replicas = [await replica(), await replica()];
   (await start()).work(400);

@@ -4,7 +4,7 @@ import { RangeSet } from "../../src/queue/model/range-set.js";
 import { Store } from "../../src/queue/model/store.js";
 import { seededRuns } from "../support/seeded.js";
 
-seededRuns("ranges that are added in any order merge into one", 30, (randomSeed) => {
+seededRuns("ranges that are added in any order merge into one", 10, (randomSeed) => {
   const random = seededRandom(randomSeed);
   const all = Array.from({ length: 60 }, (_, index) => index + 1);
   const [ranges, model] = [new RangeSet(), new Set<number>()];

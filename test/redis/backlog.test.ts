@@ -4,7 +4,7 @@ import { seededRandom } from "../../src/core/random.js";
 import { Backlog } from "../../src/redis/backlog.js";
 import { seededRuns } from "../support/seeded.js";
 
-seededRuns("a backlog returns its bytes in order, in little more memory than they need", 3, (randomSeed) => {
+seededRuns("a backlog returns its bytes in order, in little more memory than they need", 1, (randomSeed) => {
   const random = seededRandom(randomSeed);
   const backlog = new Backlog();
   const taken: Buffer[] = [];

@@ -27,13 +27,13 @@ function chunksOf(bytes: string, dice: Dice): string[] {
   return cuts.slice(1).map((end, index) => bytes.slice(cuts[index], end));
 }
 
-seededRuns("any words come out as they went in, however they are cut", 3_000, (randomSeed) => {
+seededRuns("any words come out as they went in, however they are cut", 1000, (randomSeed) => {
   const dice = new Dice(randomSeed);
   const requests = dice.list(5, () => dice.list(dice.below(5), () => dice.text("a*$1\r\n\0\xff", 12)));
   expect(parse(chunksOf(requests.map((words) => request(...words)).join(""), dice))).toEqual(requests);
 });
 
-seededRuns("random bytes give the same requests and errors, however they are cut", 9_000, (randomSeed) => {
+seededRuns("random bytes give the same requests and errors, however they are cut", 3000, (randomSeed) => {
   const dice = new Dice(randomSeed);
   const pieces = [
     "*",

@@ -79,7 +79,7 @@ describe.runIf(hasRedisServer)("beside a real Redis", () => {
   });
 
   for (const protocol of [2, 3] as const) {
-    seededRuns(`random requests of three clients get the same bytes in RESP${protocol}`, 45, async (randomSeed) => {
+    seededRuns(`random requests of three clients get the same bytes in RESP${protocol}`, 15, async (randomSeed) => {
       const script = steps(new Dice(randomSeed), protocol);
       const [ours, real] = await Promise.all(open.map((server) => play(server, script, new Dice(randomSeed))));
       expect(ours!.map((bytes) => bytes.split("\r\n"))).toEqual(real!.map((bytes) => bytes.split("\r\n")));
@@ -87,7 +87,7 @@ describe.runIf(hasRedisServer)("beside a real Redis", () => {
     });
   }
 
-  seededRuns("random requests before and after AUTH get the same bytes", 90, async (randomSeed) => {
+  seededRuns("random requests before and after AUTH get the same bytes", 30, async (randomSeed) => {
     const dice = new Dice(randomSeed);
     const choices = [
       ...[["AUTH", password], ["AUTH", "default", password], ["AUTH", "wrong"], ["AUTH", "ann", password], ["AUTH"]],
@@ -120,7 +120,7 @@ describe.runIf(hasRedisServer)("beside a real Redis", () => {
     expect(ours).toBe(real);
   });
 
-  seededRuns("damaged requests get the same replies and the same protocol errors", 900, async (randomSeed) => {
+  seededRuns("damaged requests get the same replies and the same protocol errors", 300, async (randomSeed) => {
     const dice = new Dice(randomSeed);
     const noise = () => dice.text("*$\r\n\r\n\"'\\ \t\v-+0123x\xff", 3);
     const whole = [request("ECHO", "hello"), request("PING"), 'ECHO "a\\x41\\n" \r\n', "ECHO 'it\\'s'\n", "*0\r\n"];
@@ -133,7 +133,7 @@ describe.runIf(hasRedisServer)("beside a real Redis", () => {
     expect(ours, JSON.stringify(bytes)).toBe(real);
   });
 
-  seededRuns("random patterns match the same channels", 30, async (randomSeed) => {
+  seededRuns("random patterns match the same channels", 10, async (randomSeed) => {
     const dice = new Dice(randomSeed);
     // Only on x86 does Redis compare the bytes of a range with their signs.
     const letters = `ab]-^\\${process.arch === "x64" ? "\xe9" : ""}`;

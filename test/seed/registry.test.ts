@@ -159,7 +159,7 @@ describe("a list that does not fit is a random sample", () => {
     }
   });
 
-  seededRuns("in which everybody stands equally often", 6, (randomSeed) => {
+  seededRuns("in which everybody stands equally often", 2, (randomSeed) => {
     const random = seededRandom(randomSeed);
     const times = new Map(all.map((address) => [address, 0]));
     const lists = 6_000;
@@ -181,7 +181,7 @@ describe("a list that does not fit is a random sample", () => {
     }
   });
 
-  seededRuns("for an asker that is not registered too", 9, (randomSeed) => {
+  seededRuns("for an asker that is not registered too", 3, (randomSeed) => {
     const stranger = addressOf(1_000);
     const list = registry.listFor(stranger, maxListBytes, seededRandom(randomSeed));
     expect(list.at(-1)).toBe(stranger);

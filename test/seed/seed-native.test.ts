@@ -163,7 +163,7 @@ describe("a seed, to a peer of Hearsay's own protocol", () => {
     expect(contacts()).toEqual({ ids: [], classic: [address] });
   });
 
-  seededRuns("forgets native peers that die, stopped or killed, and keeps those that answer", 10, (randomSeed) => {
+  seededRuns("forgets native peers that die, stopped or killed, and keeps those that answer", 4, (randomSeed) => {
     const world = new SeedWorld(randomSeed, { seeds: 1 });
     for (let i = 0; i < 10; i++) world.startPeer(i);
     // It registers once and never again, but answers when it is tested.

@@ -131,7 +131,7 @@ class Stickler implements Core<Numbered> {
   }
 }
 
-seededRuns("under random faults, cores see only what real TCP could show them", 40, (randomSeed) => {
+seededRuns("under random faults, cores see only what real TCP could show them", 14, (randomSeed) => {
   const count = 6;
   const measure = () => 200_000;
   const network = new VirtualNetwork<Numbered>({ randomSeed, latencyMs: [1, 400], lossRate: 0.05, measure });

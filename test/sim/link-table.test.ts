@@ -5,7 +5,7 @@ import { LinkTable } from "../../src/sim/link-table.js";
 import { seededRuns } from "../support/seeded.js";
 
 describe("LinkTable", () => {
-  seededRuns("matches a Map under random adds and removals, and keeps each owner's links in order", 6, (randomSeed) => {
+  seededRuns("matches a Map under random adds and removals, and keeps each owner's links in order", 2, (randomSeed) => {
     const random = seededRandom(randomSeed);
     const owners = [0, 1, 2].map(() => ({ links: [] }) as unknown as Endpoint<string>);
     const twins = owners.map(() => new Map<number, LinkEnd<string>>());

@@ -113,7 +113,7 @@ describe("a link", () => {
     expect(b.core.links).toEqual([toA]);
   });
 
-  seededRuns("keeps the order of one direction through any latency and loss", 20, (randomSeed) => {
+  seededRuns("keeps the order of one direction through any latency and loss", 7, (randomSeed) => {
     const stage = new Stage({ randomSeed });
     const { a, b, toB } = stage.pair();
     stage.network.setLatency([1, 300]);

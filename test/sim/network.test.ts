@@ -23,7 +23,7 @@ function flood(randomSeed: number, count: number) {
 }
 
 describe("a virtual network", () => {
-  seededRuns("delivers a flooded message to each of 100 cores once", 10, (randomSeed) => {
+  seededRuns("delivers a flooded message to each of 100 cores once", 4, (randomSeed) => {
     const { processes, reached } = flood(randomSeed, 100);
     expect(reached).toBe(true);
     expect(processes.every(({ core }) => core.heard.has(1))).toBe(true);

@@ -65,7 +65,7 @@ function linked(costs: Partial<WorkCosts>) {
 }
 
 describe("a machine", () => {
-  seededRuns("ends each task at the same time as a scheduler with tiny time slices", 30, (randomSeed) => {
+  seededRuns("ends each task at the same time as a scheduler with tiny time slices", 10, (randomSeed) => {
     const random = seededRandom(randomSeed);
     const [cores, programs] = [1 + random.below(3), random.below(4)];
     const jobs = Array.from({ length: 12 }, () => ({ at: random.below(40), costMs: (1 + random.below(100)) / 10 }));

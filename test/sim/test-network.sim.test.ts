@@ -143,7 +143,7 @@ describe("a test network", () => {
 
   seededRuns(
     "gives a subscription without history only later messages, although its peer fetches the old ones",
-    10,
+    4,
     async (randomSeed) => {
       await using network = await createTestNetwork({ peers: 5, randomSeed });
       const publish = async (text: string) => {
@@ -295,31 +295,27 @@ describe("a test network", () => {
     expect(() => one.crash(other.peers[0]!)).toThrow(RangeError);
   });
 
-  seededRuns(
-    "gives a subscription that starts at any moment every old and new message once",
-    10,
-    async (randomSeed) => {
-      await using network = await createTestNetwork({ peers: 5, randomSeed });
-      const random = seededRandom(randomSeed);
-      const heard: string[][] = [];
-      for (let i = 1; i <= 30; i++) {
-        for (const peer of network.peers) void peer.publish("news", `${peer.address} ${i}`).catch(() => {});
-        await network.advance(random.below(30));
-        const order = random.below(2) === 0 ? "origin" : "any";
-        heard.push(...listen([network.peers[random.below(5)]!], "news", { order }));
-      }
-      await network.until(allHave(heard, 150));
-      await network.advance(5_000);
-      for (const messages of heard) {
-        expect(messages).toHaveLength(150);
-        expect(new Set(messages).size).toBe(150);
-      }
-    },
-  );
+  seededRuns("gives a subscription that starts at any moment every old and new message once", 4, async (randomSeed) => {
+    await using network = await createTestNetwork({ peers: 5, randomSeed });
+    const random = seededRandom(randomSeed);
+    const heard: string[][] = [];
+    for (let i = 1; i <= 30; i++) {
+      for (const peer of network.peers) void peer.publish("news", `${peer.address} ${i}`).catch(() => {});
+      await network.advance(random.below(30));
+      const order = random.below(2) === 0 ? "origin" : "any";
+      heard.push(...listen([network.peers[random.below(5)]!], "news", { order }));
+    }
+    await network.until(allHave(heard, 150));
+    await network.advance(5_000);
+    for (const messages of heard) {
+      expect(messages).toHaveLength(150);
+      expect(new Set(messages).size).toBe(150);
+    }
+  });
 
   seededRuns(
     "delivers to each subscriber once and in each publisher's order, despite packet loss",
-    10,
+    4,
     async (randomSeed) => {
       await using network = await createTestNetwork({ peers: 8, randomSeed, lossRate: 0.05 });
       const heard = listen(network.peers);

@@ -1,4 +1,5 @@
 /** By default fast-check draws a new random seed each time, so one commit could both pass and fail. */
 import fc from "fast-check";
+import { chosenSeeds, propertyRuns } from "./seeded.js";
 
-fc.configureGlobal({ seed: Number.parseInt(process.env.HEARSAY_RANDOM_SEED ?? "1", 10) });
+fc.configureGlobal({ seed: chosenSeeds()?.[0] ?? 1, numRuns: propertyRuns(100) });

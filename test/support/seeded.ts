@@ -7,28 +7,31 @@ import { chai, expect, test } from "vitest";
 /** Each run gets as long as a test of its own. This only ends what hangs. */
 const runTimeoutMs = 150_000;
 const timerMaxMs = 2 ** 31 - 1;
-/** The short tests run one in so many: the simulator's swarm draws far more networks than they could. */
-const shortShare = 3;
 
 /**
- * A test that runs its body once for each number from 1 to `count` with `HEARSAY_LONG=1`, and to a third of it otherwise;
- * or for `HEARSAY_RANDOM_SEED` alone when that is set, or a range of them, as in `200-300`. When a run fails, the message ends in the one command that repeats it.
+ * A test that runs its body once for each random seed from 1 to `count`. `HEARSAY_RANDOM_SEED` replaces these with one
+ * seed or a range, as in `200-300`. When a run fails, the message ends in the command that repeats it.
  *
  * @param share - the share of the runs that must meet the assertions in {@link statistically}, rounded down to whole
  *   runs, but at least one. Any other error always fails the test
  * @param timeoutMs - for each run
- * @param first - the number to start from instead of 1, so that several files can share a range
  */
 export function seededRuns(
   name: string,
   count: number,
   body: (randomSeed: number) => void | Promise<void>,
-  { share = 1, timeoutMs = runTimeoutMs, first = 1 } = {},
+  { share = 1, timeoutMs = runTimeoutMs } = {},
 ): void {
-  const isLong = process.env.HEARSAY_LONG !== undefined || process.env.HEARSAY_RANDOM_SEED !== undefined;
-  const runs = isLong ? count : Math.ceil(count / shortShare);
-  const timeout = Math.min(timerMaxMs, timeoutMs * (isLong ? randomSeeds(count, first).length : 1));
-  test(name, { timeout }, () => runSeeds(name, randomSeeds(runs, first), body, share));
+  const chosen = chosenSeeds();
+  const seeds = chosen ?? Array.from({ length: count }, (_, index) => index + 1);
+  // `.ci/search` selects tests by this ending, because the others in a file do the same for every range.
+  const title = chosen === undefined ? name : `${name}, with HEARSAY_RANDOM_SEED`;
+  test(title, { timeout: Math.min(timerMaxMs, timeoutMs * seeds.length) }, () => runSeeds(name, seeds, body, share));
+}
+
+/** The `numRuns` of a property test: `count`, or that many for each seed of a range in `HEARSAY_RANDOM_SEED`. */
+export function propertyRuns(count: number): number {
+  return count * (chosenSeeds()?.length ?? 1);
 }
 
 /** The runs of one test of {@link seededRuns}. */
@@ -69,9 +72,10 @@ export function repeatCommand(name: string, randomSeed: number): string {
   return `HEARSAY_RANDOM_SEED=${randomSeed} npx vitest run ${file} -t '${pattern}'`;
 }
 
-function randomSeeds(count: number, from: number): number[] {
+/** The random seeds that `HEARSAY_RANDOM_SEED` names, if it is set. */
+export function chosenSeeds(): number[] | undefined {
   const chosen = process.env.HEARSAY_RANDOM_SEED;
-  if (chosen === undefined || chosen === "") return Array.from({ length: count }, (_, index) => from + index);
+  if (chosen === undefined || chosen === "") return undefined;
   const [first, last = first] = /^\d+-\d+$/.test(chosen) ? chosen.split("-").map(Number) : [Number(chosen)];
   if (!Number.isInteger(first) || last! < first!)
     throw new Error(`HEARSAY_RANDOM_SEED must be an integer, or a range of them, not ${chosen}`);

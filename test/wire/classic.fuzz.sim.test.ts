@@ -3,8 +3,9 @@ import { describe, expect, test } from "vitest";
 import type { ClassicMessage, Gossip } from "../../src/core/classic.js";
 import { type Address, joinAddress } from "../../src/core/model/address.js";
 import { type ClassicExpectation, ClassicReader, type ClassicReading, encodeClassic } from "../../src/wire/classic.js";
+import { propertyRuns } from "../support/seeded.js";
 
-const numRuns = process.env.HEARSAY_LONG ? 50_000 : 400;
+const numRuns = propertyRuns(400);
 const remoteIp = "127.0.0.1";
 
 const ip = fc.oneof(

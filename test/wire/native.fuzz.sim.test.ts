@@ -4,9 +4,10 @@ import { batchFrameMaxBytes } from "../../src/wire/native/batch.js";
 import { ByteReader } from "../../src/wire/native/byte-reader.js";
 import { ByteWriter } from "../../src/wire/native/byte-writer.js";
 import { encodeNative, FrameWriter, NativeReader, nativePreamble } from "../../src/wire/native.js";
+import { propertyRuns } from "../support/seeded.js";
 import { cut, cuts, message, plain, read } from "./native-messages.js";
 
-const numRuns = process.env.HEARSAY_LONG ? 50_000 : 200;
+const numRuns = propertyRuns(200);
 const maxPayloadBytes = 8192;
 /** What a frame may hold at most: one with a batch. */
 const maxFrameBytes = batchFrameMaxBytes(maxPayloadBytes);

@@ -9,8 +9,6 @@ export interface SwarmBug extends Edit {
   readonly violates: PromiseName | "any";
   /** The random seed at which the search starts, because it has revealed the bug before. */
   readonly foundBy: number;
-  /** Whether the slow tests search for it. The others need `HEARSAY_LONG=1`. */
-  readonly isShort?: boolean;
 }
 
 /** The bugs. Each name completes the sentence "the swarm finds that". */
@@ -22,7 +20,6 @@ export const swarmBugs: readonly SwarmBug[] = [
     to: "if (!this.#history.add(now, batch, round, neighbor.slot) && now < 0) {",
     violates: "once",
     foundBy: 2_442,
-    isShort: true,
   },
   {
     name: "a duplicate repair is delivered",
@@ -39,7 +36,6 @@ export const swarmBugs: readonly SwarmBug[] = [
     to: "if (seq < 0)",
     violates: "in order",
     foundBy: 2_442,
-    isShort: true,
   },
   {
     name: "buffered messages are delivered in reverse",
@@ -88,7 +84,6 @@ export const swarmBugs: readonly SwarmBug[] = [
     to: "",
     violates: "everyone agrees",
     foundBy: 2_856,
-    isShort: true,
   },
   {
     name: "old accusations count after a refutation",
@@ -137,7 +132,6 @@ export const swarmBugs: readonly SwarmBug[] = [
     to: "",
     violates: "all of it, or told",
     foundBy: 2,
-    isShort: true,
   },
   {
     name: "a poll whose acks were lost is not repeated",
@@ -162,7 +156,6 @@ export const swarmBugs: readonly SwarmBug[] = [
     to: "#makeRoom(now: number, newcomer: Handshake): void { return;",
     violates: "bounded",
     foundBy: 2,
-    isShort: true,
   },
   {
     name: "a peer that was declared dead never comes back",
@@ -211,7 +204,6 @@ export const swarmBugs: readonly SwarmBug[] = [
     to: "this.reliableOut.giveUp(now, 'gone');",
     violates: "questions are answered",
     foundBy: 649,
-    isShort: true,
   },
   {
     name: "a reply is matched to the next request",

@@ -87,7 +87,7 @@ async function play(randomSeed: number, hasErrors: boolean, attempts?: number) {
   return { world, random, latencyMs, scripts, runs, faults, outcomes, serve, idleMaxMs: () => idleMaxMs };
 }
 
-seededRuns("each job ends as in the model, and travels once for each run", 6, async (randomSeed) => {
+seededRuns("each job ends as in the model, and travels once for each run", 2, async (randomSeed) => {
   const { world, scripts, runs, faults, outcomes } = await play(randomSeed, true);
   const seen = (await world.until(outcomes)).map((outcome, id) => ({ outcome, runs: runs[id] }));
   expect([seen, faults]).toEqual([scripts.map(modelOf), []]);
@@ -97,14 +97,14 @@ seededRuns("each job ends as in the model, and travels once for each run", 6, as
   expect(uploads.length).toBe(runs.reduce((sum, count) => sum + count));
 });
 
-seededRuns("no worker idles while a job waits, but for some round trips", 6, async (randomSeed) => {
+seededRuns("no worker idles while a job waits, but for some round trips", 2, async (randomSeed) => {
   const { world, latencyMs, outcomes, idleMaxMs } = await play(randomSeed, false);
   await world.until(outcomes);
   // Up to two rounds find the worker, and each other dispatcher may return a credit first. Then demand, credit and job.
   expect(idleMaxMs()).toBeLessThanOrEqual((2 * 2 + 2 * 2 + 3) * latencyMs);
 });
 
-seededRuns("through kills, drains and pauses each job ends as in the model, and no slot is lost", 6, async (seed) => {
+seededRuns("through kills, drains and pauses each job ends as in the model, and no slot is lost", 2, async (seed) => {
   const { world, random, scripts, runs, faults, outcomes, serve } = await play(seed, true, Number.POSITIVE_INFINITY);
   for (let step = 0; step < 5; step++) {
     await world.until(world.sleep(random.below(1_500)));

@@ -194,9 +194,9 @@ function agreement(randomSeed: number, isLarge = false) {
 
 afterEach(() => vi.restoreAllMocks());
 
-seededRuns("all peers end with the maps of the model", 9, (seed) => fc.assert(agreement(seed), { seed, numRuns: 8 }));
+seededRuns("all peers end with the maps of the model", 3, (seed) => fc.assert(agreement(seed), { seed, numRuns: 8 }));
 
-seededRuns("maps larger than a link's queue end like the model too", 3, (seed) =>
+seededRuns("maps larger than a link's queue end like the model too", 1, (seed) =>
   fc.assert(agreement(seed, true), { seed, numRuns: 1, endOnFailure: true }),
 );
 

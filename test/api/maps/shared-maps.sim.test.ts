@@ -192,7 +192,7 @@ describe("presence", () => {
 describe("whatever happens to the network", () => {
   seededRuns(
     "all come to hold the same, nobody dead is present, and nobody alive is missing",
-    20,
+    7,
     async (randomSeed) => {
       const network = await createTestNetwork({ randomSeed, peers: 8, seeds: 2 });
       const random = seededRandom(randomSeed);

@@ -126,7 +126,7 @@ describe("a message to one peer", () => {
 describe("whatever happens to the network", () => {
   seededRuns(
     "each question ends in time with all who were asked, and messages arrive in order, once",
-    25,
+    9,
     async (randomSeed) => {
       const { network, peers } = await networkOf(8, randomSeed);
       const random = seededRandom(randomSeed);

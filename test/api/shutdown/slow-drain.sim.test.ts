@@ -74,7 +74,7 @@ for (const [name, [call, arrivals]] of Object.entries(calls)) {
     if (side === "caller" && name.endsWith("question")) continue;
     seededRuns(
       `the drain of the ${side === "first" ? "receiver" : side} does not fail ${name}`,
-      2,
+      1,
       async (randomSeed) => {
         const scene = await service(randomSeed);
         const { result } = await scene.drainDuring(call(scene.caller, scene.first), scene[side]);
@@ -85,7 +85,7 @@ for (const [name, [call, arrivals]] of Object.entries(calls)) {
 }
 
 for (const method of ["request", "dispatch"]) {
-  seededRuns(`a ${method} that needs longer than a drain may take moves at once`, 2, async (randomSeed) => {
+  seededRuns(`a ${method} that needs longer than a drain may take moves at once`, 1, async (randomSeed) => {
     const { caller, first, got, drainDuring } = await service(randomSeed, 25_000);
     const options = method === "request" ? { timeoutMs: 50_000 } : { attempts: 1 };
     const { result, drainMs } = await drainDuring(caller[method]("up", bytesOf(megabyte), options), first);
@@ -94,19 +94,19 @@ for (const method of ["request", "dispatch"]) {
   });
 }
 
-seededRuns("a request that has not wholly left moves when its responder closes", 2, async (randomSeed) => {
+seededRuns("a request that has not wholly left moves when its responder closes", 1, async (randomSeed) => {
   const { caller, first, got, drainDuring } = await service(randomSeed);
   const { result } = await drainDuring(caller.request("up", bytesOf(megabyte)), { drain: () => first.close() });
   expect([result, got]).toEqual([fine, [megabyte]]);
 });
 
-seededRuns("a send in parts survives the drain of its receiver", 2, async (randomSeed) => {
+seededRuns("a send in parts survives the drain of its receiver", 1, async (randomSeed) => {
   const { caller, first, got, drainDuring } = await service(randomSeed, megabyte);
   const { result } = await drainDuring(caller.send(first.id, "up", bytesOf(12 * megabyte), { inParts: true }), first);
   expect([result, got]).toEqual([fine, [12 * megabyte]]);
 });
 
-seededRuns("a peer that never stops sending does not prolong a drain", 2, async (randomSeed) => {
+seededRuns("a peer that never stops sending does not prolong a drain", 1, async (randomSeed) => {
   const { caller, first, drainDuring } = await service(randomSeed);
   const sendForever = async () => {
     for (;;) await caller.send(first.id, "up", bytesOf(50_000));
@@ -122,7 +122,7 @@ test.each(["a large send", "a large answer"])("a drain whose limit cuts %s off s
   expect(result).toEqual({ drained: "timeout", call: expect.stringContaining("left") });
 });
 
-seededRuns("a drain waits for the upload of a caller that another peer suspects", 6, async (randomSeed) => {
+seededRuns("a drain waits for the upload of a caller that another peer suspects", 2, async (randomSeed) => {
   const { world, caller, first, got, drainDuring } = await service(randomSeed);
   world.separate(caller, world.peers[2]);
   const { result } = await drainDuring(caller.send(first.id, "up", bytesOf(megabyte)), first);

@@ -16,7 +16,7 @@ vi.mock("../../../src/api/subscribe/glob.js", async (original) => {
   return { ...real, globMatcher };
 });
 
-seededRuns("the index finds what a comparison with all patterns finds", 3, (randomSeed) => {
+seededRuns("the index finds what a comparison with all patterns finds", 1, (randomSeed) => {
   const random = seededRandom(randomSeed);
   const word = (letters: string[], lengthMax: number) =>
     Array.from({ length: random.below(lengthMax + 1) }, () => letters[random.below(letters.length)]).join("");

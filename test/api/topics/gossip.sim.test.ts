@@ -16,7 +16,7 @@ function worksFor(world: TopicsWorld, at: Peer, of: Peer, topic: string): number
   return world.valueAt(at, of, "works", topic);
 }
 
-seededRuns("all tables equal a plain list, after changes, restarts, stops and partitions", 12, async (randomSeed) => {
+seededRuns("all tables equal a plain list, after changes, restarts, stops and partitions", 4, async (randomSeed) => {
   const { world } = await settled(7, { randomSeed });
   const random = seededRandom(randomSeed);
   const topics = Array.from({ length: 300 }, (_, i) => `topic/${i}`);
@@ -195,7 +195,7 @@ describe("many topics of one peer", () => {
   });
 });
 
-seededRuns("calls and subscriptions work before, beside and after a peer without the table", 6, async (randomSeed) => {
+seededRuns("calls and subscriptions work before, beside and after a peer without the table", 2, async (randomSeed) => {
   const tuning: { directory?: PeerTuning["directory"] } = {};
   const { world, peers } = await settled(5, { randomSeed, tuning });
   const [caller, server] = peers;

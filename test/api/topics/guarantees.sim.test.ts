@@ -5,7 +5,7 @@ import { seededRuns } from "../../support/seeded.js";
 import { codeOf } from "../calls/scene.js";
 import { idsOf, settled, TopicsWorld } from "./scene.js";
 
-seededRuns("no call dials or asks a bystander", 6, async (randomSeed) => {
+seededRuns("no call dials or asks a bystander", 2, async (randomSeed) => {
   const { world, peers } = await settled(24, { randomSeed });
   const [caller] = peers;
   const server = world.strangerTo(caller);
@@ -36,7 +36,7 @@ test("among 100 peers, findPeers finds all, and first requests are quick", async
   }
 });
 
-seededRuns("a responder is found from its call on, also if its peer holds changes back", 9, async (randomSeed) => {
+seededRuns("a responder is found from its call on, also if its peer holds changes back", 3, async (randomSeed) => {
   const { world, peers } = await settled(12, { randomSeed });
   const server = world.strangerTo(peers[0]);
   for (let i = 0; i < 30; i++) {
@@ -45,7 +45,7 @@ seededRuns("a responder is found from its call on, also if its peer holds change
   }
 });
 
-seededRuns("a confirmed subscriber gets the next message, also while others come and go", 9, async (randomSeed) => {
+seededRuns("a confirmed subscriber gets the next message, also while others come and go", 3, async (randomSeed) => {
   const { world, peers } = await settled(12, { randomSeed });
   const [publisher, reader] = peers;
   for (let i = 0; i < 8; i++) {
@@ -60,7 +60,7 @@ seededRuns("a confirmed subscriber gets the next message, also while others come
 });
 
 describe("with a frozen bystander", () => {
-  seededRuns("no-responder and findPeers wait briefly, and not at all for a suspect", 6, async (randomSeed) => {
+  seededRuns("no-responder and findPeers wait briefly, and not at all for a suspect", 2, async (randomSeed) => {
     const { world, peers } = await settled(8, { randomSeed });
     peers[1].answer("t", () => "");
     await world.until(peers[0].request("t"));
@@ -73,7 +73,7 @@ describe("with a frozen bystander", () => {
     expect((await world.timed(codeOf(peers[0].request("absent"))))[1]).toBeLessThan(100);
   });
 
-  seededRuns("drain fails no call, also right after the end of its responder", 6, async (randomSeed) => {
+  seededRuns("drain fails no call, also right after the end of its responder", 2, async (randomSeed) => {
     for (const isFrozen of [true, false]) {
       const { world, peers } = await settled(8, { randomSeed, isSettlingByItself: false });
       const [caller, leaver, other, bystander] = peers;
@@ -108,7 +108,7 @@ describe("with a frozen bystander", () => {
   });
 });
 
-seededRuns("drain waits for slow requests that were sent before their responder ended", 6, async (randomSeed) => {
+seededRuns("drain waits for slow requests that were sent before their responder ended", 2, async (randomSeed) => {
   const bandwidth = { linkBytesPerS: 1_000_000 };
   const { world, peers } = await settled(12, { randomSeed, bandwidth, isSettlingByItself: false });
   const [caller] = peers;
@@ -212,7 +212,7 @@ describe("after a stop of six minutes", () => {
     return { world, sleeper, worker };
   }
 
-  seededRuns("a job runs at its first attempt, and a new responder is found", 6, async (randomSeed) => {
+  seededRuns("a job runs at its first attempt, and a new responder is found", 2, async (randomSeed) => {
     const { world, sleeper, worker } = await woken(randomSeed);
     const [job, request] = [sleeper.dispatch("mail", "", { attempts: 1 }), sleeper.request("new")];
     const found = sleeper.findPeers({ answers: "new", timeoutMs: 30_000 });
@@ -220,7 +220,7 @@ describe("after a stop of six minutes", () => {
     expect(idsOf(await world.until(found))).toEqual([worker.id]);
   });
 
-  seededRuns("ready() waits until the others are known again", 6, async (randomSeed) => {
+  seededRuns("ready() waits until the others are known again", 2, async (randomSeed) => {
     const { world, sleeper, worker } = await woken(randomSeed);
     await world.until(sleeper.subscribe("live").ready());
     expect(world.valueAt(worker, sleeper, "subscribes", "live")).toBeGreaterThan(0);

@@ -83,7 +83,7 @@ function recordOf(random: Random, index: number): PeerRecord {
 }
 
 describe("comparing directories", () => {
-  seededRuns("anti-entropy makes two directories equal, whatever differs", 20, (randomSeed) => {
+  seededRuns("anti-entropy makes two directories equal, whatever differs", 7, (randomSeed) => {
     const random = seededRandom(randomSeed);
     const pair = new Pair(random);
     const size = [2, 40, 700, 3_000][random.below(4)]!;

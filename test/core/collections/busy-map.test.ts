@@ -3,7 +3,7 @@ import { BusyMap } from "../../../src/core/collections/busy-map.js";
 import { seededRandom } from "../../../src/core/random.js";
 import { seededRuns } from "../../support/seeded.js";
 
-seededRuns("a busy map has the entries of a plain one, in the same order", 3, (randomSeed) => {
+seededRuns("a busy map has the entries of a plain one, in the same order", 1, (randomSeed) => {
   const random = seededRandom(randomSeed);
   const [busy, plain] = [new BusyMap<number, number>(), new Map<number, number>()];
   for (let step = 0; step < 5_000; step++) {

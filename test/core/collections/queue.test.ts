@@ -3,7 +3,7 @@ import { Queue } from "../../../src/core/collections/queue.js";
 import { seededRandom } from "../../../src/core/random.js";
 import { seededRuns } from "../../support/seeded.js";
 
-seededRuns("a queue behaves like an array while it grows, wraps around and shrinks", 9, (randomSeed) => {
+seededRuns("a queue behaves like an array while it grows, wraps around and shrinks", 3, (randomSeed) => {
   const random = seededRandom(randomSeed);
   const queue = new Queue<number>();
   const model: number[] = [];

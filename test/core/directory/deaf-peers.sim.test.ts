@@ -2,12 +2,11 @@ import { expect } from "vitest";
 import { newsOf, PeerWorld } from "../../support/core/peer-world.js";
 import { seededRuns } from "../../support/seeded.js";
 
-const runs = process.env.HEARSAY_LONG ? 100 : 1;
 const onOffMs = 20_000;
 
 seededRuns(
   "a peer that hears nothing, every other 20 seconds, is dead, and stays so until it hears",
-  runs,
+  1,
   (randomSeed) => {
     const world = new PeerWorld(randomSeed).grow(16, 20_000);
     const deaf = world.any();

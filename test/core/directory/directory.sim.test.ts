@@ -1,23 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { newsOf, PeerWorld } from "../../support/core/peer-world.js";
-
-/** In a long run a whole day. */
-const isolationMs = (process.env.HEARSAY_LONG ? 24 : 1) * 3_600_000;
+import { testIsolation } from "./isolation.js";
 
 describe("a directory", () => {
-  test.each([
-    ["with seeds", 3],
-    ["without", 0],
-  ])("a peer that was cut off for very long is listed again within a minute, %s", (_how, seeds) => {
-    const world = new PeerWorld(11, { seeds }).grow(5);
-    const lone = world.peers[2]!;
-    world.network.partition([[lone.address]]);
-    world.run(isolationMs);
-    const others = world.peers.filter((peer) => peer !== lone);
-    for (const peer of others) expect(peer.core.peer(lone.id)?.status).not.toBe("alive");
-    world.network.heal();
-    expect(world.agreesWithin(60_000)).toBe(true);
-  });
+  testIsolation(1);
 
   test.each([
     ["as itself, in its place", true, true],

@@ -59,7 +59,7 @@ function deathsAmong(
 describe("accusations that are made up", () => {
   seededRuns(
     "false accusations by one peer in many names are refuted, and nobody is declared dead",
-    9,
+    3,
     (randomSeed) => {
       const { deaths, suspicions } = deathsAmong(10, count(1), randomSeed);
       expect(suspicions).toBeGreaterThan(50);
@@ -68,7 +68,7 @@ describe("accusations that are made up", () => {
   );
 
   const worldwide: ScenarioParts = { network: { latency: worldRegions, lossRate: 0 } };
-  seededRuns("false accusations kill nobody when refutations must cross an ocean", 9, (randomSeed) => {
+  seededRuns("false accusations kill nobody when refutations must cross an ocean", 3, (randomSeed) => {
     expect(deathsAmong(17, count(1), randomSeed, worldwide).deaths).toEqual([]);
   });
 
@@ -76,13 +76,13 @@ describe("accusations that are made up", () => {
     steps: [at(20_000, slow(count(2), 10, 30_000))],
     config: { overlay: { activeViewMax: 3, passiveViewMax: 6 } },
   };
-  seededRuns("false accusations kill nobody when refutations are forwarded slowly", 6, (randomSeed) => {
+  seededRuns("false accusations kill nobody when refutations are forwarded slowly", 2, (randomSeed) => {
     expect(deathsAmong(16, count(1), randomSeed, slowRelays).deaths).toEqual([]);
   });
 
   seededRuns(
     "false accusations of silence kill nobody in four of five runs, although refutations are late or lost",
-    12,
+    4,
     (randomSeed) => {
       const lossy: ScenarioParts = {
         network: { latency: worldRegions, lossRate: 0.02 },
@@ -95,7 +95,7 @@ describe("accusations that are made up", () => {
     { share: 0.8 },
   );
 
-  seededRuns("false accusations kill nobody when broken links keep some from reaching the accused", 6, (randomSeed) => {
+  seededRuns("false accusations kill nobody when broken links keep some from reaching the accused", 2, (randomSeed) => {
     const fragile: ScenarioParts = {
       steps: [at(3_000, corrupt(count(1), "forger"))],
       network: { latency: { kind: "uniform", minMs: 8, maxMs: 39 }, lossRate: 0.05 },
@@ -104,7 +104,7 @@ describe("accusations that are made up", () => {
     expect(deathsAmong(19, count(1), randomSeed, fragile).deaths).toEqual([]);
   });
 
-  seededRuns("false accusations by a third of all peers kill nobody", 9, (randomSeed) => {
+  seededRuns("false accusations by a third of all peers kill nobody", 3, (randomSeed) => {
     const { deaths, suspicions } = deathsAmong(12, count(4), randomSeed);
     expect(suspicions).toBeGreaterThan(100);
     expect(deaths).toEqual([]);

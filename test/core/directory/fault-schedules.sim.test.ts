@@ -4,7 +4,6 @@ import { FaultSchedule } from "../../support/core/fault-schedule.js";
 import { newsOf } from "../../support/core/peer-world.js";
 import { seededRuns } from "../../support/seeded.js";
 
-const runs = process.env.HEARSAY_LONG ? 1_000 : 8;
 /** After the last fault. */
 const settleMs = 10_000;
 
@@ -30,7 +29,7 @@ function expectConvergence(randomSeed: number): void {
   expect(world.agreesWithin(peerConfig({}).directory.flapDampingMs), "after flap damping").toBe(true);
 }
 
-seededRuns("directories are equal, and true, ten seconds after any faults end", runs, expectConvergence);
+seededRuns("directories are equal, and true, ten seconds after any faults end", 3, expectConvergence);
 
 test("a peer that has outlived the witnesses of its death is readmitted after flap damping", () =>
   expectConvergence(607));

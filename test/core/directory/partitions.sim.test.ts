@@ -70,7 +70,7 @@ describe("parts that know of each other and have no link between them", () => {
     expect(told).toHaveLength(1);
   });
 
-  seededRuns("partitions heal after many peers have joined at once without a seed", 9, (randomSeed) => {
+  seededRuns("partitions heal after many peers have joined at once without a seed", 3, (randomSeed) => {
     const storm = scenario({
       ...{ randomSeed, peers: 32, seeds: 0, joinEveryMs: 5, forMs: 20_000, calmMs: 10_000 },
       network: { latency: { kind: "uniform", minMs: 10, maxMs: 50 }, lossRate: 0.05 },

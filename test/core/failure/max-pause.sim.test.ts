@@ -19,7 +19,7 @@ async function started(randomSeed, peers, options = {}) {
 }
 
 for (const [peers, options] of [[1], [4], [16, { processors: { cores: "each" } }]]) {
-  seededRuns(`among ${peers + 1} peers, an announced pause is no death`, 6, async (randomSeed) => {
+  seededRuns(`among ${peers + 1} peers, an announced pause is no death`, 2, async (randomSeed) => {
     const { network, others, busy, statuses } = await started(randomSeed, peers, options);
     const deaths = [];
     for (const peer of [busy, ...others]) peer.on("dead", (event) => deaths.push(event.peer.address));
@@ -34,14 +34,14 @@ for (const [peers, options] of [[1], [4], [16, { processors: { cores: "each" } }
   });
 }
 
-seededRuns("a longer pause is a death", 6, async (randomSeed) => {
+seededRuns("a longer pause is a death", 2, async (randomSeed) => {
   const { network, busy, statuses } = await started(randomSeed, 4);
   network.freeze(busy);
   await network.advance(maxPauseMs + 4_000);
   expect(statuses()).toEqual(["dead"]);
 });
 
-seededRuns("a kill is found at once, and soon in a pause", 6, async (randomSeed) => {
+seededRuns("a kill is found at once, and soon in a pause", 2, async (randomSeed) => {
   for (const [pausedMs, foundMs] of [
     [0, 1_000],
     [12_000, 3_500],
@@ -55,14 +55,14 @@ seededRuns("a kill is found at once, and soon in a pause", 6, async (randomSeed)
   }
 });
 
-seededRuns("a machine that answers no dial is not waited for", 6, async (randomSeed) => {
+seededRuns("a machine that answers no dial is not waited for", 2, async (randomSeed) => {
   const { network, others, busy, statuses } = await started(randomSeed, 4);
   network.partition([busy], others);
   await network.advance(5_000);
   expect(statuses()).toEqual(["dead"]);
 });
 
-seededRuns("pauses of one peer do not delay the death of another", 6, async (randomSeed) => {
+seededRuns("pauses of one peer do not delay the death of another", 2, async (randomSeed) => {
   const { network, others, busy, statuses } = await started(randomSeed, 6);
   for (let pause = 0; pause < 4; pause++) {
     network.freeze(busy);
@@ -109,7 +109,7 @@ test("a process is warned once, of a pause that is longer than others wait", () 
   expect(warnings).toEqual([expect.stringMatching(/6000 ms.*after 5000 ms.*maxPauseMs/)]);
 });
 
-seededRuns("a newcomer to a large network may pause in its first half minute, and not later", 3, async (randomSeed) => {
+seededRuns("a newcomer to a large network may pause in its first half minute, and not later", 1, async (randomSeed) => {
   const { network, statuses } = await started(randomSeed, 14);
   await network.advance(2_000);
   const newcomer = network.addPeer();
@@ -125,7 +125,7 @@ seededRuns("a newcomer to a large network may pause in its first half minute, an
   }
 });
 
-seededRuns("a peer that may pause is back soon after each of three partitions", 4, async (randomSeed) => {
+seededRuns("a peer that may pause is back soon after each of three partitions", 2, async (randomSeed) => {
   const { network, busy, statuses } = await started(randomSeed, 4);
   for (let count = 0; count < 3; count++) {
     network.partition([busy]);

@@ -28,25 +28,25 @@ test("six peers lose nothing while their neighbors change", () => {
   expect([...violations, ...trouble]).toEqual([]);
 });
 
-seededRuns("six peers lose nothing, whichever neighbors change", 3, (randomSeed) => {
+seededRuns("six peers lose nothing, whichever neighbors change", 1, (randomSeed) => {
   const { trouble, violations } = run({ peers: 6, randomSeed });
   expect([...violations, ...trouble]).toEqual([]);
 });
 
 // A scenario ends 200 s after its load, and at this rate two copies of 20 s of load take longer.
-seededRuns("neighbors change at 150 kB per second, and nothing is lost", 2, (randomSeed) => {
+seededRuns("neighbors change at 150 kB per second, and nothing is lost", 1, (randomSeed) => {
   const network = { ...overfull.network, bandwidth: { peerBytesPerS: 150_000 } };
   const { trouble, violations } = run({ randomSeed, network, steps: overfull.steps.slice(0, 3), forMs: 12_000 });
   expect([...violations, ...trouble]).toEqual([]);
 });
 
-seededRuns("readers stay neighbors, and wait for repairs that are a minute late", 18, (randomSeed) => {
+seededRuns("readers stay neighbors, and wait for repairs that are a minute late", 6, (randomSeed) => {
   const network = { ...overfull.network, bandwidth: { peerBytesPerS: 150_000 } };
   const { trouble, violations } = run({ randomSeed, network, steps: [], forMs: 12_000 });
   expect([...violations, ...trouble]).toEqual([]);
 });
 
-seededRuns("a burst of 6 MB reaches five readers over 150 kB a second", 9, async (randomSeed) => {
+seededRuns("a burst of 6 MB reaches five readers over 150 kB a second", 3, async (randomSeed) => {
   const world = new ApiWorld({ randomSeed });
   for (let i = 0; i < 6; i++) world.add();
   await world.run(3_000);

@@ -250,7 +250,7 @@ describe("reconciliation among many", () => {
     expect(peers.reduce((sum, peer) => sum + peer.repairs, 0)).toBe(0);
   });
 
-  seededRuns("two halves have the same within five seconds after they are joined", 5, (randomSeed) => {
+  seededRuns("two halves have the same within five seconds after they are joined", 2, (randomSeed) => {
     const world = new ReconcileWorld(randomSeed, 40);
     const random = seededRandom(randomSeed);
     const peers = Array.from({ length: 20 }, () => world.start());
@@ -273,7 +273,7 @@ describe("reconciliation among many", () => {
 
   seededRuns(
     "everybody ends with everything, each message once and in order, whatever was lost where",
-    20,
+    7,
     (randomSeed) => {
       const world = new ReconcileWorld(randomSeed, 1 + (randomSeed % 50));
       const random = seededRandom(randomSeed);
@@ -445,7 +445,7 @@ describe("nonsense from others", () => {
     }
   });
 
-  seededRuns("leaves a peer quick, small and correct", process.env.HEARSAY_LONG ? 200 : 20, (randomSeed) => {
+  seededRuns("leaves a peer quick, small and correct", 7, (randomSeed) => {
     const world = new ReconcileWorld(randomSeed);
     const random = seededRandom(randomSeed);
     const [a, b] = [world.start(), world.start()];

@@ -27,7 +27,7 @@ test("at 512 MiB a peer refuses its own writes, but not deletes, files or the la
 
 test("only keys with a value count towards the limit of keys", () => {
   const { state, now } = stateScene([]);
-  const count = process.env.HEARSAY_LONG ? keysMax : keysMax / 1_000;
+  const count = keysMax / 1_000;
   const refusal = () => state.replica.store.exceeded(new Uint8Array(), undefined, count / keysMax);
   for (const entry of many(count, {})) state.set(now, entry);
   expect(refusal()).toBe("keys");

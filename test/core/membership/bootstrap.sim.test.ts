@@ -53,7 +53,7 @@ describe("addresses that a peer was started with", () => {
 
 seededRuns(
   "peers that all start at once, with the addresses of all, are one network within seconds",
-  6,
+  2,
   (randomSeed) => {
     const world = new PeerWorld(randomSeed);
     const peers = Array.from({ length: 20 }, (_, i) => addressOf(i + 1));

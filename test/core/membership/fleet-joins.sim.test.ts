@@ -14,7 +14,7 @@ async function star(size: number, randomSeed: number) {
   return { world, first, links };
 }
 
-seededRuns("the peer that 59 others start with passes most of them on", 5, async (randomSeed) => {
+seededRuns("the peer that 59 others start with passes most of them on", 2, async (randomSeed) => {
   const { world, first, links } = await star(60, randomSeed);
   expect(links).toBeLessThan(15);
   expect(world.count(["hello"], first)).toBeLessThan(2 * 59);
@@ -25,7 +25,7 @@ for (const [size, end] of [
   [3, "is killed"],
   [30, "leaves"],
 ] as const) {
-  seededRuns(`the first of ${size} peers ${end}, and is back within 5 s of its restart`, 6, async (randomSeed) => {
+  seededRuns(`the first of ${size} peers ${end}, and is back within 5 s of its restart`, 2, async (randomSeed) => {
     const { world, first } = await star(size, randomSeed);
     await world.run(25_000);
     if (end === "leaves") await first.close();
@@ -37,7 +37,7 @@ for (const [size, end] of [
   });
 }
 
-seededRuns("the last survivor dials the dead about once a second", 3, async (randomSeed) => {
+seededRuns("the last survivor dials the dead about once a second", 1, async (randomSeed) => {
   const { world } = await star(20, randomSeed);
   const [survivor, ...others] = world.peers;
   for (const peer of others) world.of(peer).crash();

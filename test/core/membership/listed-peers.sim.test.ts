@@ -124,7 +124,7 @@ describe.each<[string, Layout]>([
   ["4 replicas, the relay of the others,", { count: 4, ofOthers: { dialable: false } }],
 ])("the last of %s whose seed answers", (_name, layout) => {
   for (const fault of ["frozen", "cut off"]) {
-    seededRuns(`declares the others dead within 35 s if they are ${fault}`, 2, async (randomSeed) => {
+    seededRuns(`declares the others dead within 35 s if they are ${fault}`, 1, async (randomSeed) => {
       const { network, last, others, statuses } = await replicas({ ...layout, randomSeed });
       for (const other of others) {
         if (fault === "frozen") network.freeze(other);
@@ -160,7 +160,7 @@ test.each([0, 20_000])("a replica that loses its seed %i ms after its peers doub
 describe.each([2, 3, 5])("among %i replicas, one behind NAT with maxPauseMs", (count) => {
   const ofLast = { dialable: false, maxPauseMs: 40_000 };
 
-  seededRuns("is not declared dead during its pause, and gets its messages afterwards", 3, async (randomSeed) => {
+  seededRuns("is not declared dead during its pause, and gets its messages afterwards", 1, async (randomSeed) => {
     const { network, last, others } = await replicas({ count, randomSeed, ofLast });
     const [dead, got] = [[], []];
     for (const peer of others) peer.on("dead", () => dead.push(network.now));
@@ -176,7 +176,7 @@ describe.each([2, 3, 5])("among %i replicas, one behind NAT with maxPauseMs", (c
     expect([dead, got]).toEqual([[], ["tea"]]);
   });
 
-  seededRuns("is declared dead promptly if it is killed during its pause", 3, async (randomSeed) => {
+  seededRuns("is declared dead promptly if it is killed during its pause", 1, async (randomSeed) => {
     const { network, last, others } = await replicas({ count, randomSeed, ofLast });
     const dead = [];
     for (const peer of others) peer.on("dead", () => dead.push(peer.id));

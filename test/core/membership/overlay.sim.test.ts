@@ -6,8 +6,6 @@ import { twoWay } from "../../support/graph.js";
 import { contactOf } from "../../support/numbered.js";
 import { seededRuns } from "../../support/seeded.js";
 
-const scale = process.env.HEARSAY_LONG ? 10 : 1;
-
 /** Links come and go; what must not stay is anything wrong with them. */
 function expectSound(world: OverlayWorld): void {
   world.poll(() => world.faults().length === 0, 5_000);
@@ -21,7 +19,7 @@ function expectWhole(world: OverlayWorld, limitMs: number): void {
 
 describe("joining", () => {
   for (const peers of [2, 3, 10, 100]) {
-    const runs = (peers < 50 ? 10 : 2) * scale;
+    const runs = peers < 50 ? 4 : 1;
     seededRuns(`${peers} peers that join one by one are one network, two-way`, runs, (seed) => {
       const world = new OverlayWorld(seed).startPeers(peers, 100);
       expectWhole(world, 2_000);
@@ -45,14 +43,14 @@ describe("joining", () => {
     });
   }
 
-  seededRuns("1,000 peers that join in the same moment through three contacts are one network", scale, (seed) => {
+  seededRuns("1,000 peers that join in the same moment through three contacts are one network", 1, (seed) => {
     const world = new OverlayWorld(seed).startPeers(1_000, 0, 3);
     expectWhole(world, 60_000);
     expectSound(world);
     expect(world.meanDegree()).toBeGreaterThan(4.3);
   });
 
-  seededRuns("a contact that does not answer is passed over for the next one", 10, (seed) => {
+  seededRuns("a contact that does not answer is passed over for the next one", 4, (seed) => {
     const world = new OverlayWorld(seed, { helpsLonely: false });
     const first = world.startPeer([]);
     const absent = [contactOf(0, 50_000), contactOf(0, 50_001)].map(({ address }) => address);
@@ -82,7 +80,7 @@ describe("joining", () => {
 });
 
 describe("links", () => {
-  seededRuns("two peers that dial each other at once keep one link", 300, (seed) => {
+  seededRuns("two peers that dial each other at once keep one link", 100, (seed) => {
     const world = new OverlayWorld(seed, { helpsLonely: false });
     const a = world.startPeer([]);
     const b = world.startPeer([]);
@@ -107,7 +105,7 @@ describe("links", () => {
     expect(a.eventsOf("mismatched")).toHaveLength(1);
   });
 
-  seededRuns("a restarted peer is linked again, even if the end of its old link went unnoticed", 10, (seed) => {
+  seededRuns("a restarted peer is linked again, even if the end of its old link went unnoticed", 4, (seed) => {
     const world = new OverlayWorld(seed).startPeers(6, 100);
     world.run(5_000);
     const peer = world.peers[3]!;
@@ -140,7 +138,7 @@ describe("links", () => {
     }
   });
 
-  seededRuns("a frozen peer holds nobody up, and is back once it goes on", 3 * scale, (seed) => {
+  seededRuns("a frozen peer holds nobody up, and is back once it goes on", 1, (seed) => {
     const world = new OverlayWorld(seed).startPeers(20, 100);
     world.run(5_000);
     const sleeper = world.peers[0]!;
@@ -177,7 +175,7 @@ describe("mass failure", () => {
   ] as const) {
     seededRuns(
       `of 500 peers ${share * 100} % crash at once: ${part * 100} % of the rest are one network`,
-      2 * scale,
+      1,
       (seed) => {
         const world = new OverlayWorld(seed).startPeers(500, 20, "random");
         world.run(40_000);
@@ -232,7 +230,7 @@ describe("mass failure", () => {
 
   seededRuns(
     "after 95 % of 400 peers crash without seeds, every survivor that another one knows is found",
-    3 * scale,
+    1,
     (seed) => {
       const world = new OverlayWorld(seed, { helpsLonely: false }).startPeers(400, 20, "random");
       world.run(40_000);
@@ -246,7 +244,7 @@ describe("mass failure", () => {
 
 describe("partitions", () => {
   for (const forMs of [60_000, 400_000]) {
-    seededRuns(`two halves cut off for ${forMs / 1_000} s become one network again`, scale, (seed) => {
+    seededRuns(`two halves cut off for ${forMs / 1_000} s become one network again`, 1, (seed) => {
       const world = new OverlayWorld(seed).startPeers(60, 100, "random");
       world.run(20_000);
       world.network.partition([world.peers.slice(0, 30).map(({ address }) => address)]);
@@ -281,7 +279,7 @@ test("an unresponsive neighbor is redialed later, and a useless one is not", () 
   }
 });
 
-seededRuns("a network whose peers come, crash and come back all the time stays one network", 2 * scale, (seed) => {
+seededRuns("a network whose peers come, crash and come back all the time stays one network", 1, (seed) => {
   const world = new OverlayWorld(seed, { network: { lossRate: seed % 2 === 0 ? 0.02 : 0 } }).startPeers(
     100,
     50,

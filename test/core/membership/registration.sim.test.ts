@@ -47,7 +47,7 @@ describe("a peer's registrations", () => {
 
   seededRuns(
     "registrations reach a majority whenever there is one, whichever seeds are down or stopped",
-    40,
+    14,
     (randomSeed) => {
       const world = new SeedWorld(randomSeed, { seeds: 5 });
       const [one, other] = [world.random.below(5), world.random.below(5)];
@@ -62,7 +62,7 @@ describe("a peer's registrations", () => {
     },
   );
 
-  seededRuns("registrations bring in every peer that any of the asked seeds knows", 20, (randomSeed) => {
+  seededRuns("registrations bring in every peer that any of the asked seeds knows", 7, (randomSeed) => {
     const world = new SeedWorld(randomSeed, { seeds: 3 });
     for (let i = 0; i < 12; i++) {
       world.startPeer(i);
@@ -77,7 +77,7 @@ describe("a peer's registrations", () => {
 
   seededRuns(
     "registrations are renewed when a third of the lease is left, so that no seed ever has to look for the peer",
-    10,
+    4,
     (randomSeed) => {
       const world = new SeedWorld(randomSeed, { seeds: 1 });
       const peer = world.startPeer(1);
@@ -93,7 +93,7 @@ describe("a peer's registrations", () => {
     },
   );
 
-  seededRuns("registrations fill a restarted seed again within a lease", 10, (randomSeed) => {
+  seededRuns("registrations fill a restarted seed again within a lease", 4, (randomSeed) => {
     const world = new SeedWorld(randomSeed, { seeds: 3 });
     for (let i = 0; i < 10; i++) world.startPeer(i);
     world.run(30 * secondMs);
@@ -185,7 +185,7 @@ describe("a peer's registrations", () => {
 
   seededRuns(
     "a seed that hangs up is treated as classic, and keeps its backoff when contacts are needed",
-    60,
+    20,
     (randomSeed) => {
       const world = new SeedWorld(randomSeed);
       world.launch(seedAddress(0), (effects) => new StumblingSeedCore(effects));
@@ -241,7 +241,7 @@ describe("a peer's registrations", () => {
     expect(told.map(({ type }) => type)).toEqual(["registered"]);
   });
 
-  seededRuns("registrations end when the peer leaves, at once and everywhere", 20, (randomSeed) => {
+  seededRuns("registrations end when the peer leaves, at once and everywhere", 7, (randomSeed) => {
     const world = new SeedWorld(randomSeed, { seeds: 5 });
     for (let i = 0; i < 4; i++) world.startPeer(i);
     world.run(world.random.below(60 * secondMs) + secondMs);

@@ -235,7 +235,7 @@ describe.each(["crash", "freeze"])("during the %s of a relay", (fault) => {
 
 seededRuns(
   "in nine of ten runs, nobody is suspected when eight start at once beside the only peer that can be dialed",
-  30,
+  10,
   async (randomSeed) => {
     const { suspicions } = await Scene.spread(1, 8, randomSeed);
     expect(suspicions.filter((event) => event.startsWith("dead"))).toEqual([]);

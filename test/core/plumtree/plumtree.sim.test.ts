@@ -3,7 +3,7 @@ import { Forest } from "../../support/core/broadcast-peers.js";
 import { seededRuns } from "../../support/seeded.js";
 
 describe("the broadcast", () => {
-  seededRuns("delivers to everybody once, and sends no copy twice when its tree has grown", 5, (randomSeed) => {
+  seededRuns("delivers to everybody once, and sends no copy twice when its tree has grown", 2, (randomSeed) => {
     const forest = new Forest(randomSeed, 100);
     for (let i = 0; i < 10; i++) expect(forest.lacking(forest.publish(0), 0)).toBe(0);
     const before = forest.duplicates;
@@ -20,7 +20,7 @@ describe("the broadcast", () => {
     expect(settled).toBeLessThanOrEqual(8);
   });
 
-  seededRuns("senders borrow trees near them: fewer trees than senders, and few copies in the end", 3, (randomSeed) => {
+  seededRuns("senders borrow trees near them: fewer trees than senders, and few copies in the end", 1, (randomSeed) => {
     const forest = new Forest(randomSeed, 60);
     for (let i = 0; i < 300; i++) forest.publish(forest.random.below(60));
     const before = forest.duplicates;
@@ -32,7 +32,7 @@ describe("the broadcast", () => {
     expect((forest.duplicates - before) / (50 * 59)).toBeLessThan(0.1);
   });
 
-  seededRuns("mends its tree by grafts when peers crash under it", 5, (randomSeed) => {
+  seededRuns("mends its tree by grafts when peers crash under it", 2, (randomSeed) => {
     const forest = new Forest(randomSeed, 80);
     for (let i = 0; i < 5; i++) forest.publish(0);
     for (let i = 0; i < 8; i++) forest.peers[7 + i * 9]!.process.crash();
@@ -42,7 +42,7 @@ describe("the broadcast", () => {
     expect(forest.lacking(key, 0)).toBeLessThanOrEqual(3);
   });
 
-  seededRuns("only the first message of all is a flood: later trees grow without a copy", 3, (randomSeed) => {
+  seededRuns("only the first message of all is a flood: later trees grow without a copy", 1, (randomSeed) => {
     const forest = new Forest(randomSeed, 150);
     forest.publish(0, { runMs: 10_000 });
     const before = forest.duplicates;
@@ -56,7 +56,7 @@ describe("the broadcast", () => {
     expect(forest.duplicates - before).toBeLessThan(0.0075 * 80 * 149);
   });
 
-  seededRuns("peers that publish now and then grow no trees", 3, (randomSeed) => {
+  seededRuns("peers that publish now and then grow no trees", 1, (randomSeed) => {
     const forest = new Forest(randomSeed, 150);
     forest.publish(0, { runMs: 10_000 });
     const before = forest.sent("beacons");
@@ -64,7 +64,7 @@ describe("the broadcast", () => {
     expect([[...forest.peers[0]!.core.broadcast.trees.all()].length, forest.sent("beacons")]).toEqual([1, before]);
   });
 
-  seededRuns("keeps its trees whole under a busy stream: nothing is fetched, hardly a copy sent", 3, (randomSeed) => {
+  seededRuns("keeps its trees whole under a busy stream: nothing is fetched, hardly a copy sent", 1, (randomSeed) => {
     const forest = new Forest(randomSeed, 100);
     forest.publish(0, { runMs: 5_000 });
     const [copies, grafts] = [forest.duplicates, forest.sent("want")];
@@ -75,7 +75,7 @@ describe("the broadcast", () => {
     expect(forest.sent("want")).toBe(grafts);
   });
 
-  seededRuns("a large message crosses each link that is needed once, and no other", 5, (randomSeed) => {
+  seededRuns("a large message crosses each link that is needed once, and no other", 2, (randomSeed) => {
     const forest = new Forest(randomSeed, 60);
     // The first message of all is a flood, and the next ones shape the tree.
     for (let i = 0; i < 5; i++) forest.publish(0, { runMs: 3_000 });
@@ -86,7 +86,7 @@ describe("the broadcast", () => {
     expect(forest.sentBytes).toBe(59 * 1_048_576);
   });
 
-  seededRuns("announces seldom while all is well", 3, (randomSeed) => {
+  seededRuns("announces seldom while all is well", 1, (randomSeed) => {
     const forest = new Forest(randomSeed, 60);
     for (let i = 0; i < 30; i++) forest.publish(0, { runMs: 500 });
     const before = forest.sent("ihave");

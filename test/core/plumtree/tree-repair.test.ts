@@ -179,7 +179,7 @@ test("a tree is still connected after three of four mass starts", () => {
 for (const delayMaxMs of [2, 300]) {
   seededRuns(
     `the search for parents ends when the root is gone, at delays of up to ${delayMaxMs} ms`,
-    90,
+    30,
     (randomSeed) => {
       const overlay = massStart(randomSeed, delayMaxMs);
       for (const end of [...overlay.peers[0].ends]) overlay.disconnect(end);

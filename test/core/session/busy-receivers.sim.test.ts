@@ -52,7 +52,7 @@ describe.each([
   [6, 800, 100_000, 1],
 ])("%i processes with turns of %i ms keep up with %i bytes × %i every 400 ms", (size, turnMs, bytes, count) => {
   for (const [name, call] of Object.entries(calls)) {
-    seededRuns(`from ${name}`, 2, async (randomSeed) => {
+    seededRuns(`from ${name}`, 1, async (randomSeed) => {
       const { world, sender, others, trouble } = await started(randomSeed, size + 1);
       let [sent, got] = [0, 0];
       for (const peer of others) {
@@ -72,7 +72,7 @@ describe.each([
   }
 });
 
-seededRuns("a busy receiver behind a slow link does not fill that link's queue", 3, async (randomSeed) => {
+seededRuns("a busy receiver behind a slow link does not fill that link's queue", 1, async (randomSeed) => {
   const { world, sender, others, trouble } = await started(randomSeed, 3);
   const [busy, idle] = others;
   busy.listen("data", () => {});

@@ -116,7 +116,7 @@ async function play(randomSeed: number): Promise<string[]> {
   return [...new Set([...pipes.values()].flatMap((one) => [...one.violations()]))];
 }
 
-seededRuns("both lanes deliver once and in order, and every loss is told", 18, async (randomSeed) => {
+seededRuns("both lanes deliver once and in order, and every loss is told", 6, async (randomSeed) => {
   expect(await play(randomSeed)).toEqual([]);
 });
 

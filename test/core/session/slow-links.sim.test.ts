@@ -25,7 +25,7 @@ for (const [size, bytesPerS, retain] of [
   [6, 100_000, true],
 ]) {
   const name = `a megabyte with retain: ${retain} reaches ${size - 1} readers over ${bytesPerS} bytes a second`;
-  seededRuns(name, 9, async (randomSeed) => {
+  seededRuns(name, 3, async (randomSeed) => {
     const { world, store, others, trouble, copies } = await withNarrowUplink(randomSeed, size, bytesPerS);
     const got = others.map(() => []);
     for (const [place, peer] of others.entries()) peer.listen("news", ({ payload }) => got[place].push(payload.length));
@@ -43,7 +43,7 @@ for (const [size, bytesPerS, retain] of [
   });
 }
 
-seededRuns("a megabyte goes down a tree once from each peer", 9, async (randomSeed) => {
+seededRuns("a megabyte goes down a tree once from each peer", 3, async (randomSeed) => {
   const trees = { broadcast: { straightPeersMax: 0 } };
   const { world, store, others, trouble, copies } = await withNarrowUplink(randomSeed, 4, 150_000, trees);
   const got = [];
@@ -54,7 +54,7 @@ seededRuns("a megabyte goes down a tree once from each peer", 9, async (randomSe
   expect(copies()).toBeLessThanOrEqual(others.length);
 });
 
-seededRuns("an answer that takes 40 s on its link arrives, and is sent once", 9, async (randomSeed) => {
+seededRuns("an answer that takes 40 s on its link arrives, and is sent once", 3, async (randomSeed) => {
   const { world, store, others, trouble } = await withNarrowUplink(randomSeed, 4, 25_000);
   store.answer("file", () => new Uint8Array(megabyte));
   await world.run(1_000);
@@ -66,7 +66,7 @@ seededRuns("an answer that takes 40 s on its link arrives, and is sent once", 9,
 });
 
 for (const bytesPerS of [60_000, 250_000, 2_500_000]) {
-  seededRuns(`small requests pass a download at ${bytesPerS} bytes a second`, 3, async (randomSeed) => {
+  seededRuns(`small requests pass a download at ${bytesPerS} bytes a second`, 1, async (randomSeed) => {
     const { world, store, others, trouble } = await withNarrowUplink(randomSeed, 2, bytesPerS);
     const pieces = [megabyte, 3, 20_000, megabyte, 1].map((bytes) => Buffer.alloc(bytes, `${bytes} bytes`));
     store.answer("ping", () => "pong");
@@ -92,7 +92,7 @@ for (const bytesPerS of [60_000, 250_000, 2_500_000]) {
 }
 
 for (const size of [2, 3, 5]) {
-  seededRuns(`jitter on a fast link is not taken for a queue among ${size} peers`, 9, async (randomSeed) => {
+  seededRuns(`jitter on a fast link is not taken for a queue among ${size} peers`, 3, async (randomSeed) => {
     const downloadMs = async (latencyMs) => {
       const { world, store, others } = await withNarrowUplink(randomSeed, size, 12.5 * megabyte);
       world.network.setLatency(latencyMs);
@@ -108,7 +108,7 @@ for (const size of [2, 3, 5]) {
   });
 }
 
-seededRuns("small requests and a trickling stream pass a stream of small pieces", 3, async (randomSeed) => {
+seededRuns("small requests and a trickling stream pass a stream of small pieces", 1, async (randomSeed) => {
   const { world, store, others } = await withNarrowUplink(randomSeed, 2, 60_000);
   store.answer("ping", async function* () {
     yield* ["po", "ng"];
@@ -126,7 +126,7 @@ seededRuns("small requests and a trickling stream pass a stream of small pieces"
 });
 
 for (const callers of [6, 12]) {
-  seededRuns(`${callers} parallel downloads at 256 kbit/s arrive, and nobody is suspected`, 3, async (randomSeed) => {
+  seededRuns(`${callers} parallel downloads at 256 kbit/s arrive, and nobody is suspected`, 1, async (randomSeed) => {
     const { world, store, others, trouble } = await withNarrowUplink(randomSeed, callers + 1, 32_000);
     store.answer("file", () => new Uint8Array(600_000 / callers));
     store.answer("ping", () => "pong");
@@ -160,7 +160,7 @@ for (const [size, bytesPerS] of [
 ]) {
   seededRuns(
     `none of ${size} peers dies when a busy uplink drops to ${bytesPerS} bytes per second`,
-    3,
+    1,
     async (seed) => {
       const { world, store, trouble, files } = await slowingDown(seed, size, bytesPerS);
       expect(trouble).not.toContain("dead");
@@ -180,7 +180,7 @@ for (const [count, bytes, isWarm] of [
   [40, 1_000, false],
 ]) {
   const name = `${count} messages of ${bytes} bytes to 15 readers on a ${isWarm ? "slowed" : "slow"} uplink kill nobody`;
-  seededRuns(name, 3, async (randomSeed) => {
+  seededRuns(name, 1, async (randomSeed) => {
     const { world, store, others, trouble } = await withNarrowUplink(randomSeed, 16, 12_500_000);
     const got = others.map(() => 0);
     for (const [place, peer] of others.entries()) peer.listen("news", () => got[place]++);
@@ -232,7 +232,7 @@ async function uploading(randomSeed, size = 2) {
 for (const [kind, upload] of Object.entries(uploads)) {
   seededRuns(
     `small requests pass a large ${kind}, which arrives once though its link breaks`,
-    3,
+    1,
     async (randomSeed) => {
       const { world, store, reader, trouble, got, ping } = await uploading(randomSeed);
       const payload = Buffer.alloc(megabyte, "some text");
@@ -251,7 +251,7 @@ for (const [kind, upload] of Object.entries(uploads)) {
 }
 
 for (const kind of ["request", "send"]) {
-  seededRuns(`a burst of small ${kind}s leaves room for probes on a narrow uplink`, 3, async (randomSeed) => {
+  seededRuns(`a burst of small ${kind}s leaves room for probes on a narrow uplink`, 1, async (randomSeed) => {
     const { world, store, reader, trouble, got } = await uploading(randomSeed, 3);
     const began = world.network.now;
     await world.until(
@@ -265,7 +265,7 @@ for (const kind of ["request", "send"]) {
 }
 
 for (const limit of ["peerBytesPerS", "linkBytesPerS"]) {
-  seededRuns(`small requests pass a large broadcast, but later broadcasts do not: ${limit}`, 3, async (randomSeed) => {
+  seededRuns(`small requests pass a large broadcast, but later broadcasts do not: ${limit}`, 1, async (randomSeed) => {
     const { world, store, got, ping } = await uploading(randomSeed);
     world.network.setBandwidth({ [limit]: 100_000 }, [store.address]);
     const large = store.publish("upload", new Uint8Array(megabyte));
@@ -281,7 +281,7 @@ for (const limit of ["peerBytesPerS", "linkBytesPerS"]) {
   });
 }
 
-seededRuns("a small request passes a large one that had to wait for the link", 3, async (randomSeed) => {
+seededRuns("a small request passes a large one that had to wait for the link", 1, async (randomSeed) => {
   const { world, store, ping } = await uploading(randomSeed, 16);
   const uploaded = store.request("upload", new Uint8Array(megabyte));
   expect(await world.until(ping())).toBe("pong");
@@ -289,7 +289,7 @@ seededRuns("a small request passes a large one that had to wait for the link", 3
 });
 
 for (const kind of ["send", "job"]) {
-  seededRuns(`a small ${kind} stays behind a large one`, 3, async (randomSeed) => {
+  seededRuns(`a small ${kind} stays behind a large one`, 1, async (randomSeed) => {
     const { world, store, reader, got } = await uploading(randomSeed);
     const sizes = [200_000, 1, 17_000, 0, 100_000, 2];
     await world.until(Promise.all(sizes.map((bytes) => uploads[kind](store, reader, new Uint8Array(bytes)))));
@@ -298,7 +298,7 @@ for (const kind of ["send", "job"]) {
   });
 }
 
-seededRuns("the rest of a request that was given up is not sent, and the next one arrives whole", 3, async (seed) => {
+seededRuns("the rest of a request that was given up is not sent, and the next one arrives whole", 1, async (seed) => {
   const { world, store, got } = await uploading(seed);
   await expect(world.until(store.request("upload", new Uint8Array(megabyte), { timeoutMs: 1_000 }))).rejects.toThrow();
   const next = Buffer.alloc(50_000, "next");
@@ -307,7 +307,7 @@ seededRuns("the rest of a request that was given up is not sent, and the next on
   expect(got.map((one) => one.equals(next))).toEqual([true]);
 });
 
-seededRuns("a receiver whose event loop is busy does not count as a slow link", 3, async (randomSeed) => {
+seededRuns("a receiver whose event loop is busy does not count as a slow link", 1, async (randomSeed) => {
   const { world, store, reader, got } = await uploading(randomSeed);
   world.network.setBandwidth(undefined, [store.address]);
   await world.until(store.request("upload", new Uint8Array(17_000)));
@@ -322,7 +322,7 @@ seededRuns("a receiver whose event loop is busy does not count as a slow link", 
   expect(got.map(({ length }) => length)).toEqual([17_000, megabyte]);
 });
 
-seededRuns("a sender that is cut off in the middle of a megabyte is found dead", 6, async (randomSeed) => {
+seededRuns("a sender that is cut off in the middle of a megabyte is found dead", 2, async (randomSeed) => {
   const { world, store, others } = await withNarrowUplink(randomSeed, 4, 100_000);
   void store.publish("news", new Uint8Array(megabyte)).catch(() => {});
   await world.run(5_000);
@@ -331,7 +331,7 @@ seededRuns("a sender that is cut off in the middle of a megabyte is found dead",
   expect(others.map((peer) => peer.peers().find(({ id }) => id === store.id).status)).toEqual(["dead", "dead", "dead"]);
 });
 
-seededRuns("close waits for a large message while its slices are acknowledged", 3, async (randomSeed) => {
+seededRuns("close waits for a large message while its slices are acknowledged", 1, async (randomSeed) => {
   const { world, store, reader, got } = await uploading(randomSeed);
   const sizes = [300_000, 1];
   const outcomes = Promise.allSettled(sizes.map((bytes) => uploads.send(store, reader, new Uint8Array(bytes))));
@@ -341,14 +341,14 @@ seededRuns("close waits for a large message while its slices are acknowledged", 
   expect((await outcomes).map(({ status }) => status)).toEqual(["fulfilled", "fulfilled"]);
 });
 
-seededRuns("close waits for large broadcasts while they move", 3, async (randomSeed) => {
+seededRuns("close waits for large broadcasts while they move", 1, async (randomSeed) => {
   const { world, store } = await uploading(randomSeed);
   const outcomes = Promise.allSettled([500_000, 500_000, 1].map((bytes) => store.publish("t", new Uint8Array(bytes))));
   await world.until(store.close());
   expect((await outcomes).map(({ status }) => status)).toEqual(["fulfilled", "fulfilled", "fulfilled"]);
 });
 
-seededRuns("close waits for a large answer while its slices are acknowledged", 3, async (randomSeed) => {
+seededRuns("close waits for a large answer while its slices are acknowledged", 1, async (randomSeed) => {
   const { world, store, reader } = await uploading(randomSeed);
   const asked = new Promise((resolve) => {
     store.answer("file", () => {
@@ -363,7 +363,7 @@ seededRuns("close waits for a large answer while its slices are acknowledged", 3
   expect(await world.until(length)).toBe(300_000);
 });
 
-seededRuns("on a quick link, a burst of small requests waits for no delayed ack", 3, async (randomSeed) => {
+seededRuns("on a quick link, a burst of small requests waits for no delayed ack", 1, async (randomSeed) => {
   const world = new ApiWorld({ randomSeed, latencyMs: [1, 1] });
   const [caller, server] = [world.add(), world.add()];
   let arrived = 0;

@@ -36,21 +36,21 @@ class LoadedWorld extends OverlayWorld {
   }
 }
 
-seededRuns("busy peers put off replacing their first neighbors", 6, (randomSeed) => {
+seededRuns("busy peers put off replacing their first neighbors", 2, (randomSeed) => {
   const world = new LoadedWorld(randomSeed).startPeers(30, 50);
   const byFullPeers = (load) => world.dialsUnder(load, 60_000).filter(({ neighbors }) => neighbors === 5).length;
   expect(byFullPeers("busy")).toBe(0);
   expect(byFullPeers("calm")).toBeGreaterThan(15);
 });
 
-seededRuns("busy peers put off looking for nearer neighbors", 6, (randomSeed) => {
+seededRuns("busy peers put off looking for nearer neighbors", 2, (randomSeed) => {
   const world = new LoadedWorld(randomSeed, { network: { latencyMs: [30, 30] } }).startPeers(30, 50);
   world.run(120_000);
   expect(world.dialsUnder("busy", 60_000).length).toBeLessThan(10);
   expect(world.dialsUnder("calm", 60_000).length).toBeGreaterThan(30);
 });
 
-seededRuns("overloaded peers form one network with fewer dials, and add neighbors afterwards", 6, (randomSeed) => {
+seededRuns("overloaded peers form one network with fewer dials, and add neighbors afterwards", 2, (randomSeed) => {
   const [busy, overloaded] = ["busy", "overloaded"].map((load) => {
     const world = Object.assign(new LoadedWorld(randomSeed), { load }).startPeers(30, 50);
     world.run(5_000);
@@ -62,7 +62,7 @@ seededRuns("overloaded peers form one network with fewer dials, and add neighbor
   expect(overloaded.meanDegree()).toBeGreaterThan(4.5);
 });
 
-seededRuns("a peer that lacks one neighbor seldom dials for it, and never while busy", 6, (randomSeed) => {
+seededRuns("a peer that lacks one neighbor seldom dials for it, and never while busy", 2, (randomSeed) => {
   const [calm, busy] = ["calm", "busy"].map((load) => {
     // With an odd number of peers, one slot stays free. On short paths, nobody dials to find a nearer neighbor.
     const world = new LoadedWorld(randomSeed, { network: { latencyMs: [1, 1] } }).startPeers(32, 50);

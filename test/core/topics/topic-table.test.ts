@@ -37,7 +37,7 @@ test("the log of an earlier process does not count for a later one", () => {
   expect([1, 2].map((epoch) => table.has({ id: idOf(1), epoch, version: 1 }))).toEqual([true, false]);
 });
 
-seededRuns("what is told covers all responders, and is exact only where it is true", 6, (randomSeed) => {
+seededRuns("what is told covers all responders, and is exact only where it is true", 2, (randomSeed) => {
   const random = seededRandom(randomSeed);
   const own = new OwnTopics();
   const model = new Set<string>();

@@ -23,7 +23,7 @@ afterEach(() => void vi.restoreAllMocks());
 const numbers = Array.from({ length: 200 }, (_none, index) => index + 1);
 const callsOf = ({ steps }: Plan) => steps.flatMap((step) => (step.do === "calls" ? step.stages.flat() : []));
 
-seededRuns("random plans keep the guarantees", 9, async (randomSeed) => {
+seededRuns("random plans keep the guarantees", 3, async (randomSeed) => {
   expect((await simulatePeers(drawPlan(randomSeed))).violations).toEqual([]);
 });
 

@@ -83,7 +83,7 @@ describe("a scenario's bandwidth", () => {
   ] as const) {
     seededRuns(
       `may be too low for a publisher to reach all neighbors, so other peers forward its stream, with ${way}`,
-      9,
+      3,
       (randomSeed) => {
         // One peer publishes 400 kB/s, and its uplink can carry only two copies of that.
         const network = { latency: { kind: "constant", ms: 20 }, bandwidth: { peerBytesPerS: 800_000 } } as const;

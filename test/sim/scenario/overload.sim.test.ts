@@ -123,7 +123,7 @@ describe("peers that compete with other programs for their cores are not declare
     expect(runScenario(crowded).violations).toEqual([]);
   });
 
-  seededRuns("while recent crashes speed up the health checks", 36, (randomSeed) => {
+  seededRuns("while recent crashes speed up the health checks", 12, (randomSeed) => {
     const steps = [at(3_000, crash(count(3))), at(5_900, overload(128, 6_000, share(0.3)))];
     const run = scenario({ ...crowded, randomSeed, peers: 20, forMs: 13_000, calmMs: 2_000, steps });
     expect(runScenario(run, { promises: ["alive means alive"] }).violations).toEqual([]);

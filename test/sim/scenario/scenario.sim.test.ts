@@ -41,7 +41,7 @@ const eventful = scenario({
 });
 
 describe("a scenario", () => {
-  seededRuns("a scenario keeps the guarantees, and the same random seed repeats it", 6, (randomSeed) => {
+  seededRuns("a scenario keeps the guarantees, and the same random seed repeats it", 2, (randomSeed) => {
     const played = { ...eventful, randomSeed };
     const lines: TraceLine[] = [];
     const report = runScenario(played, { trace: (line) => lines.push(line) });

@@ -1,7 +1,9 @@
-/** Scenarios that the swarm has found. `swarm/` runs the random ones. */
+/** Scenarios that the swarm has found, and a few random ones. `npm run explore` draws many more. */
 import { describe, expect, test } from "vitest";
 import { runScenario } from "../../../src/sim/scenario/run.js";
+import { swarmScenario } from "../../../src/sim/scenario/swarm.js";
 import { regression } from "../../support/regressions.js";
+import { seededRuns } from "../../support/seeded.js";
 
 describe("in a scenario that the swarm has found,", () => {
   test.each([1, 2])("a publisher's last message is not lost without a gap when histories are full (%i)", (number) => {
@@ -21,4 +23,10 @@ describe("in a scenario that the swarm has found,", () => {
   test("a peer has time to refute if packet loss makes it suspect at the very end", () => {
     expect(runScenario(regression("late-suspicion")).violations).toEqual([]);
   });
+});
+
+seededRuns("random scenarios violate no guarantee", 4, (randomSeed) => {
+  const { violations } = runScenario(swarmScenario(randomSeed));
+  const again = `hearsay sim --swarm 1 --random-seed ${randomSeed} --without calls`;
+  expect(violations, `the same in a terminal, with what contradicts it: ${again}`).toEqual([]);
 });

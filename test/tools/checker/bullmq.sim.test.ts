@@ -16,11 +16,11 @@ test("random plans keep all guarantees, and reach leases, fenced tokens and sche
   expect([...reached]).toEqual(
     expect.arrayContaining(["renew", "refused finish", "changeDelay", "promote", "retry", "advance", "unschedule"]),
   );
-}, 120_000);
+});
 
 const folder = new URL("bullmq-regressions/", import.meta.url);
 
-test.each(readdirSync(folder))("%s", { timeout: 120_000 }, async (name) => {
+test.each(readdirSync(folder))("%s", async (name) => {
   const { violations } = await simulateBullmq(JSON.parse(readFileSync(new URL(name, folder), "utf8")));
   expect(violations).toEqual([]);
 });
@@ -29,4 +29,4 @@ test("a plan runs alike each time", async () => {
   const [first, second] = [await simulateBullmq(drawBullPlan(3)), await simulateBullmq(drawBullPlan(3))];
   expect(second.hash).toBe(first.hash);
   expect(second.history.lines).toEqual(first.history.lines);
-}, 120_000);
+});

@@ -16,7 +16,7 @@ function planOf(store, ...steps): Plan {
   return { randomSeed: 1, latencyMaxMs: 2, seeds: 1, contacts: 0, queue: { copies: 2 }, slots, steps };
 }
 
-seededRuns("random plans keep the queue's guarantees, and determine their runs", 3, async (randomSeed) => {
+seededRuns("random plans keep the queue's guarantees, and determine their runs", 1, async (randomSeed) => {
   const plan = drawQueuePlan(randomSeed);
   const [one, other] = [await simulateQueue(plan), await simulateQueue(JSON.parse(JSON.stringify(plan)))];
   expect(one.violations).toEqual([]);

@@ -1,14 +1,9 @@
-/** Peers that start together on few cores carry the load of services. `npm run lab -- fleet` shows such a run. */
-import { join } from "node:path";
 import { expect } from "vitest";
-import { bundle } from "../../../tools/checker/bundle.js";
 import { type FleetReport, runFleet } from "../../../tools/lab/fleet/fleet.js";
-import { tempFolder } from "../../support/cleanup.js";
 import { seededRuns } from "../../support/seeded.js";
+import { twoSlowCores } from "./slow-cores.js";
 
 const twoCores = { cores: 2 };
-// With these costs the join takes about as long as that of real processes, whose caches are cold at each turn.
-const twoSlowCores = { cores: 2, costs: { handshakeMs: 8, verifyMs: 0.5, frameMs: 0.15 } };
 const coreEach = { cores: "each" } as const;
 
 function expectNoLoss({ joinMs, failed, missing, falseDeaths }: FleetReport): void {
@@ -23,8 +18,8 @@ function expectCalm({ last }: FleetReport): void {
 }
 
 for (const [peers, joinLimitMs, p99Ms, runs] of [
-  [32, 3_000, 500, 9],
-  [64, 7_000, 2_000, 6],
+  [32, 3_000, 500, 3],
+  [64, 7_000, 2_000, 2],
 ] as const) {
   seededRuns(`${peers} peers on two cores start together, and stay calm`, runs, async (randomSeed) => {
     const report = await runFleet({ peers, processors: twoCores, randomSeed, joinLimitMs, forMs: 20_000 });
@@ -36,7 +31,7 @@ for (const [peers, joinLimitMs, p99Ms, runs] of [
   });
 }
 
-seededRuns("64 peers are calm 10 s after other programs have filled their machine", 3, async (randomSeed) => {
+seededRuns("64 peers are calm 10 s after other programs have filled their machine", 1, async (randomSeed) => {
   const overload = { programs: 64, atMs: 5_000, forMs: 10_000 };
   const report = await runFleet({
     peers: 64,
@@ -53,7 +48,7 @@ seededRuns("64 peers are calm 10 s after other programs have filled their machin
 
 seededRuns(
   "64 peers fail no call in a burst that fills their machine, and are calm 10 s later",
-  3,
+  1,
   async (randomSeed) => {
     const burst = { atMs: 5_000, forMs: 10_000 };
     const report = await runFleet({ peers: 64, processors: twoCores, randomSeed, burst, forMs: 35_000 });
@@ -62,7 +57,7 @@ seededRuns(
   },
 );
 
-seededRuns("a slow start of 128 peers takes few dials and frames of news", 3, async (randomSeed) => {
+seededRuns("a slow start of 128 peers takes few dials and frames of news", 1, async (randomSeed) => {
   const { join, falseDeaths } = await runFleet({
     peers: 128,
     processors: twoSlowCores,
@@ -74,32 +69,12 @@ seededRuns("a slow start of 128 peers takes few dials and frames of news", 3, as
   expect((join.frames.news! + join.frames.topics!) / 128, "frames of a peer").toBeLessThan(150);
 });
 
-seededRuns("128 peers that start together batch their news before any round trip is late", 3, async (randomSeed) => {
+seededRuns("128 peers that start together batch their news before any round trip is late", 1, async (randomSeed) => {
   const { join } = await runFleet({ peers: 128, processors: twoCores, randomSeed, forMs: 1_000 });
   expect((join.frames.news! + join.frames.topics!) / 128, "frames of a peer").toBeLessThan(100);
 });
 
-// In a saturated fleet, the delays of two random seeds differ by more than this rule saves. No fixed bound can tell
-// whether it works, so each run is compared with the same run without the rule.
-seededRuns(
-  "a saturated fleet delivers its queued broadcasts before it builds links",
-  3,
-  async (randomSeed) => {
-    const script = join(tempFolder(), "eager-fleet.mjs");
-    await bundle("tools/lab/fleet/fleet.ts", script, [
-      { file: "src/core/timing/dial-queue.ts", from: "dialTrips * this.#delays.queueingMs > yieldMs", to: "false" },
-    ]);
-    const options = { peers: 128, processors: twoSlowCores, randomSeed };
-    const { last, failed, falseDeaths } = await runFleet(options);
-    const eager = await (await import(script)).runFleet(options);
-    expect({ failed, falseDeaths }).toEqual({ failed: {}, falseDeaths: 0 });
-    expect(last.dials, "dials in the last 10 s").toBeLessThan(eager.last.dials);
-    expect(last.delays.publish!.p99Ms, "p99 in the last 10 s").toBeLessThan(eager.last.delays.publish.p99Ms);
-  },
-  { timeoutMs: 300_000 },
-);
-
-seededRuns("a caller has links to its neighbors and to responders only", 3, async (randomSeed) => {
+seededRuns("a caller has links to its neighbors and to responders only", 1, async (randomSeed) => {
   const report = await runFleet({ peers: 64, processors: coreEach, randomSeed, kinds: ["request"], forMs: 10_000 });
   expectNoLoss(report);
   // A link whose peers have just ceased to be neighbors may still stand.

@@ -8,7 +8,7 @@ import { Simulator } from "../../../tools/checker/simulator.js";
 import { SimulatorPool } from "../../../tools/checker/simulator-pool.js";
 import { workloads } from "../../../tools/checker/workloads.js";
 import { atEnd, closedAtEnd, tempFolder } from "../../support/cleanup.js";
-import { eventsOfChecker } from "./run-checker.js";
+import { eventsOfChecker } from "../../tools/checker/run-checker.js";
 
 // More at once would starve the other tests.
 vi.setConfig({ maxConcurrency: 2 });

@@ -9,8 +9,7 @@ import { Simulator } from "../../../tools/checker/simulator.js";
 import { swarmBugs } from "../../../tools/checker/swarm-bugs.js";
 import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
 
-const isLong = process.env.HEARSAY_LONG === "1";
-const timeout = 300_000;
+const timeout = 900_000;
 
 /** Returns the first run that violates the guarantee, if any does. */
 async function search(edits: readonly Edit[], guarantee: string, firstSeed: number, runs: number) {
@@ -28,12 +27,12 @@ async function search(edits: readonly Edit[], guarantee: string, firstSeed: numb
 
 describe("the swarm finds", () => {
   for (const bug of swarmBugs) {
-    test.runIf(isLong || bug.isShort === true)(`that ${bug.name}`, { timeout }, async () => {
+    test(`that ${bug.name}`, { timeout }, async () => {
       expect(await search([bug], bug.violates, bug.foundBy, 100)).toBeDefined();
     });
   }
 });
 
-test.runIf(isLong)("without a planted bug, the swarm finds no violation", { timeout: 120_000 }, async () => {
+test("without a planted bug, the swarm finds no violation", { timeout }, async () => {
   expect(await search([], "any", 1, 12)).toBeUndefined();
 });

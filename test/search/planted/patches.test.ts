@@ -2,10 +2,10 @@
 import { readFileSync } from "node:fs";
 import { transformSync } from "esbuild";
 import { expect, test } from "vitest";
-import { applyEdits } from "../../tools/checker/edits.js";
-import { plantedBugs } from "../../tools/checker/planted-bugs.js";
-import { swarmBugs } from "../../tools/checker/swarm-bugs.js";
-import { silentChanges } from "./silent-changes.js";
+import { applyEdits } from "../../../tools/checker/edits.js";
+import { plantedBugs } from "../../../tools/checker/planted-bugs.js";
+import { swarmBugs } from "../../../tools/checker/swarm-bugs.js";
+import { silentChanges } from "../../tools/silent-changes.js";
 
 test.each([
   ...Object.entries(plantedBugs).map(([name, { edits }]) => [name, edits] as const),

@@ -1,0 +1,3 @@
+import { testIsolation } from "../core/directory/isolation.js";
+
+testIsolation(24);

@@ -1,0 +1,3 @@
+import { testCallGuarantees } from "../api/calls/guarantees.js";
+
+testCallGuarantees(10_000);

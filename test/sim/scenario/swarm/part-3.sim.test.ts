@@ -1,3 +1,0 @@
-import { swarmPart } from "./part.js";
-
-swarmPart(3);
