@@ -8,7 +8,7 @@ import { openQueue } from "../../../src/queue/index.js";
 import { bullPeers } from "../../bullmq/world.js";
 import { killedAtEnd, tempFolder } from "../../support/cleanup.js";
 
-const program = fileURLToPath(new URL("service.mjs", import.meta.url));
+const program = fileURLToPath(new URL("../../bullmq/service.mjs", import.meta.url));
 
 test.each([
   ["SIGTERM", false],

@@ -48,7 +48,7 @@ describe.skipIf(!hasBrowser()).each(screens)("the Queues tab on %s", (_screen, o
 
   beforeAll(async () => {
     // Only the built entry has the dashboard's files.
-    const built = (path: string) => import(new URL(`../../lib/${path}`, import.meta.url).href);
+    const built = (path: string) => import(new URL(`../../../lib/${path}`, import.meta.url).href);
     ({ createPeer } = await built("index.js"));
     ({ serveAdmin } = await built("admin/index.js"));
     ({ openQueue } = await built("queue/index.js"));
