@@ -4,6 +4,7 @@ import { freePort, serve } from "../support/ports.js";
 import { refused } from "./refused.js";
 import { type Running, until, Workshop } from "./running.js";
 
+const begunAt = Date.now();
 const workshop = new Workshop();
 let seedAddress = "";
 let worker: Running & { readonly port: number };
@@ -76,7 +77,7 @@ describe("hearsay peers", () => {
       isAsked: true,
       isDialable: true,
     });
-    expect(Math.abs(Date.now() - (asked!.since as number))).toBeLessThan(60_000);
+    expect(asked!.since).toSatisfy((since: number) => since >= begunAt && since <= Date.now());
     expect(events().filter(({ isAsked }) => isAsked === false)).toMatchObject([{ rttMs: expect.any(Number) }]);
   });
 

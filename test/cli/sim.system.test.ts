@@ -168,13 +168,12 @@ describe("hearsay sim", () => {
     expect(await plain.exit()).toBe(0);
     const hashes = new Set([plain.events()[0]!.hash]);
     // The simulator's tests cover the faults themselves. This one only checks that the flags reach the simulator.
-    const chosen = process.env.HEARSAY_LONG ? faults : faults.filter((_words, index) => index % 2 === 1);
-    for (const words of chosen) {
+    for (const words of faults) {
       const run = workshop.run([...small, ...words, "--json"]);
       expect(await run.exit(), words.join(" ")).toBe(0);
       hashes.add(run.events()[0]!.hash);
     }
-    expect(hashes.size).toBe(1 + chosen.length);
+    expect(hashes.size).toBe(1 + faults.length);
   });
 
   test("--messages sets the number of messages in the run", async () => {

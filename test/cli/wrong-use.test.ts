@@ -111,10 +111,11 @@ describe("wrong use: one line on stderr, and a documented exit code", () => {
 
   test("a privileged port causes exit code 4", async (context) => {
     const running = workshop.run(["seed", "--port", "81"], "");
-    const code = await Promise.race([running.exit(), new Promise((resolve) => setTimeout(resolve, 1_500, "listens"))]);
+    const isListening = () => running.stdout().includes("is listening");
+    await expect.poll(() => isListening() || running.child.exitCode !== null).toBe(true);
     running.child.kill("SIGKILL");
-    if (code === "listens") context.skip("this user may listen on ports below 1024, so there is nothing to refuse");
-    expect(code).toBe(4);
+    if (isListening()) context.skip("this user may listen on ports below 1024, so there is nothing to refuse");
+    expect(await running.exit()).toBe(4);
     expect(running.stderr()).toMatch(/^error: 127\.0\.0\.1:81 is not allowed: ports below 1024 need privileges\n$/);
   });
 

@@ -146,7 +146,7 @@ describe.skipIf(hasNoMachines)("in containers (needs Linux and root)", () => {
     expect(apart.log).toContain("set HEARSAY_LISTEN=0.0.0.0");
   });
 
-  test("the application's StatefulSet keeps every job through a rollout and a kill", { timeout: 300_000 }, async () => {
+  test("the application's StatefulSet keeps every job through a rollout and a kill", async () => {
     const hosts = join(tempFolder(), "hosts");
     const set = new Pods("deploy/app/kubernetes.yaml", hosts);
     const machines = [0, 1, 2];

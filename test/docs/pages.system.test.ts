@@ -49,7 +49,7 @@ describe("the programs on each page run, and print what the page says", () => {
     // Their programs run until they are stopped, or need each other: readme.test.ts runs them.
     .filter((path) => path !== "docs/start.md" && path !== "docs/operate/network.md")
     .map((path) => ({ path, programs: programsOf(readFileSync(path, "utf8")) }))
-    // Their second programs run until SIGTERM, which readme.test.ts and register.patient.test.ts send.
+    // Their second programs run until SIGTERM, which readme.system.test.ts and register.system.test.ts send.
     .map(({ path, programs }) => ({
       path,
       programs: programs.filter((_, index) => !/guides\/(migrating-from-redis|bullmq)\.md$/.test(path) || index !== 1),

@@ -4,12 +4,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { Seed } from "../../src/runtime/create-seed.js";
 import type { Report } from "../net/actor.js";
-import { Actors, type Played } from "../net/actors.js";
-import { untilAll, untilAllSay } from "../net/played.js";
+import { Actors } from "../net/actors.js";
+import { untilAll } from "../net/played.js";
 import { tempFolder } from "../support/cleanup.js";
-import { freePort } from "../support/ports.js";
+import { testRollingRestarts } from "./rolling-restarts.js";
 
-const isLong = Boolean(process.env.HEARSAY_LONG);
 const actors = new Actors("as processes");
 /** For lives that need no process of their own: many of them start in a second. */
 const quick = new Actors("in one process");
@@ -53,7 +52,6 @@ test.each([
       expect({ faults, gaps, lives: origins.length }).toEqual({ faults: [], gaps: [], lives: 12 });
     }
   },
-  60_000,
 );
 
 test("who wants no history hears nothing old and all that is new, from publishers whose clocks are an hour off", async () => {
@@ -81,96 +79,7 @@ test("who wants no history hears nothing old and all that is new, from publisher
   );
   const { origins } = await newcomer.report();
   for (const one of origins) expect(one).toMatchObject({ first: 21, last: 40, count: 20 });
-}, 60_000);
+});
 
 // All of them want a processor when they start: on a busy machine the default is too impatient.
-const [processes, restarts, preset] = isLong ? ([12, 50, "lan"] as const) : ([4, 8, "wan"] as const);
-
-test(`${restarts} rolling restarts of ${processes} processes under a stream: all of it is heard, and nobody is dead for longer`, async () => {
-  interface Place {
-    one: Played;
-    streaming: Promise<unknown>;
-  }
-  const rate = 10;
-  // However long it takes on a busy machine, the first message is still there for the last newcomer.
-  const config = { history: { retainedMaxAgeMs: hourMs } };
-  const addresses: string[] = [];
-  const begin = async (index: number): Promise<Place> => {
-    const address = addresses[index];
-    // Nobody's outgoing connection may take it while it is free.
-    const port = address === undefined ? await freePort() : Number(address.split(":")[1]);
-    const others = addresses.filter((other) => other !== address);
-    const identity = join(folder, `${index}.pem`);
-    const one = await actors.start(others, { port, peer: { identity, preset, config } });
-    addresses[index] = one.address;
-    await one.join();
-    // The one that is killed can't say how far it came.
-    const streaming = one.stream({ rate, forMs: 600_000, payloadBytes: 100 }).catch(() => undefined);
-    return { one, streaming };
-  };
-  const places = [await begin(0)];
-  places.push(...(await Promise.all(Array.from({ length: processes - 1 }, (_, index) => begin(index + 1)))));
-
-  // Who is killed before its first message has told nothing that could be missed.
-  const livesHeard = (count: number) =>
-    untilAll(
-      places.map(({ one }) => one),
-      ({ origins }) => origins.length === count,
-      `${count} lives are heard`,
-    );
-  await livesHeard(processes);
-
-  const backMs: number[] = [];
-  for (let restart = 0; restart < restarts; restart++) {
-    const index = restart % processes;
-    const { one, streaming } = places[index]!;
-    if (restart % 2 === 0) await one.kill();
-    else {
-      await one.endStream();
-      await streaming;
-      await one.close();
-      await one.kill();
-    }
-    places[index] = await begin(index);
-    const startedAt = performance.now();
-    const all = places.map((place) => place.one);
-    await untilAllSay(
-      all,
-      ({ peers }) => peers.filter(({ status }) => status === "alive" || status === "suspect").length === processes,
-      "nobody is dead any more",
-    );
-    backMs.push(Math.round(performance.now() - startedAt));
-    await livesHeard(processes + restart + 1);
-  }
-
-  const all = places.map(({ one }) => one);
-  await Promise.all(all.map((one) => one.endStream()));
-  await Promise.all(places.map(({ streaming }) => streaming));
-  /** All that was published: the last number that anybody has heard of each life. */
-  const lasts = new Map<string, number>();
-  const hasAll = ({ origins, gaps }: Report) => {
-    for (const { origin, last } of origins) lasts.set(origin, Math.max(last, lasts.get(origin) ?? 0));
-    const lives = new Map(origins.map((one) => [one.origin, one.count]));
-    for (const { origin, epoch, count } of gaps) {
-      const life = `${origin}/${epoch}`;
-      lives.set(life, (lives.get(life) ?? 0) + count);
-    }
-    return [...lasts].every(([life, last]) => lives.get(life) === last);
-  };
-  await untilAll(all, hasAll, "everybody has heard all, or was told");
-  const reports = await untilAll(all, hasAll, "everybody has heard all, or was told");
-  expect(lasts.size).toBe(processes + restarts);
-  for (const { missed, gaps } of reports) expect(missed).toBe(gaps.reduce((sum, { count }) => sum + count, 0));
-  // Who was dead for others was being started again.
-  for (const { sayings } of await Promise.all(all.map((one) => one.sayings()))) {
-    for (const address of addresses) {
-      const deaths = sayings.filter((saying) => saying === `dead ${address}`).length;
-      expect(deaths).toBeLessThanOrEqual(Math.ceil(restarts / processes));
-    }
-  }
-  if (isLong) {
-    const heard = [...lasts.values()].reduce((sum, last) => sum + last, 0);
-    const told = reports.map(({ gaps }) => gaps.length);
-    console.log(JSON.stringify({ heard, told, backMs: backMs.toSorted((a, b) => a - b) }));
-  }
-}, 600_000);
+testRollingRestarts({ processes: 4, restarts: 8, preset: "wan" });

@@ -4,7 +4,7 @@ import { pathToFileURL } from "node:url";
 import { beforeAll, describe, expect, test } from "vitest";
 import * as today from "../../src/index.js";
 import { createSecret } from "../../src/net/security/secret.js";
-import { buildRelease, hasRelease, lastRelease, retiredReleases } from "../../tools/build/release.js";
+import { buildRelease, hasRelease, releases, retiredReleases } from "../../tools/build/release.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { until } from "../support/patience.js";
 
@@ -73,7 +73,9 @@ for (const release of retiredReleases) {
     });
 
     test("a forgotten old peer accuses no current one, and is declared dead once no peer of 0.6 links it", async () => {
-      const previous: typeof today = await import(pathToFileURL(await buildRelease(lastRelease, tempFolder())).href);
+      const previous: typeof today = await import(
+        pathToFileURL(await buildRelease(releases["0.6"], tempFolder())).href
+      );
       const bridge = closedAtEnd(await previous.createPeer({ listen }));
       const joining = { listen, peers: [bridge.address] };
       const forgotten = closedAtEnd(await old.createPeer(joining));

@@ -35,7 +35,9 @@ test("a peer that slept takes nobody for alive who has left meanwhile, and its m
     sleeper.send("?");
     const [answer] = await once(sleeper, "message");
     alive = answer.alive;
-    expect(Math.abs(answer.lateMs)).toBeLessThan(1_000);
+    // The peer's clock may differ a little from the wall clock, but not by the hour of sleep.
+    expect(answer.publishedAt).toBeGreaterThan(answer.before - 1_000);
+    expect(answer.publishedAt).toBeLessThan(answer.after + 1_000);
   }
   await until(() => returned.includes("sleeper"), "the sleeper is back");
   expect(returned).not.toContain("leaver");

@@ -2,8 +2,8 @@
  * A peer on a machine that sleeps. Whenever this process is stopped for two seconds or more, its clocks show what they would
  * after an hour of sleep on Linux: `performance.now()` has stood still, `Date.now()` is an hour later.
  *
- * Argument: options of `createPeer`, as JSON. To each question it answers who is alive, by name, and how late its clock says
- * that a message comes which it has just published.
+ * Argument: options of `createPeer`, as JSON. To each question it answers who is alive, by name, and the time of a new
+ * message, with readings of the wall clock before and after it.
  */
 const pauseMs = 2_000;
 const sleptMs = 3_600_000;
@@ -35,9 +35,10 @@ await peer.ready({ atLeast: 3 });
 process.send("ready");
 process.on("message", async () => {
   const alive = peer.peers({ where: { status: "alive" } }).map(({ tags }) => tags.name);
+  const before = Date.now();
   peer.publish("time", "", { allowAlone: true }).catch(() => {
     // Whether a neighbor has it does not matter here.
   });
   const { value } = await messages.next();
-  process.send({ alive, lateMs: Date.now() - value.publishedAt });
+  process.send({ alive, before, publishedAt: value.publishedAt, after: Date.now() });
 });

@@ -55,7 +55,7 @@ describe.skipIf(!node)("under Wine", () => {
     atEnd(() => execute("wineserver", ["--kill"], options).catch(() => {}));
     // Node.js refuses Wine's default, Windows 7.
     await execute("wine", ["winecfg", "-v", "win10"], options);
-  }, 600_000);
+  });
 
   /** The output goes to a file, because Node.js can't use the pipes of Linux under Wine. */
   function start(...args: readonly string[]): { readonly exit: Promise<unknown[]>; printed(): string } {

@@ -94,9 +94,7 @@ describe("the stream of events", () => {
     const id = second.peer.id;
     await second.peer.publish("news", "nobody listens to the stream yet");
     await second.peer.close();
-    await expect
-      .poll(async () => (await json(await rest.get("/api/v1/directory?status=left"))).matching, { timeout: 10_000 })
-      .toBe(1);
+    await expect.poll(async () => (await json(await rest.get("/api/v1/directory?status=left"))).matching).toBe(1);
     const later = await rest.get("/api/v1/events?past=1000");
     const events = await eventsUntil(later, has("leave"));
     expect(events[0]!.type).toBe("hello");

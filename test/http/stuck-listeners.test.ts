@@ -85,11 +85,12 @@ describe("a listener who does not read", () => {
     const stuck = deaf(port);
     await stuck.connected;
     // Until the kernel takes no more for it: it is not stuck before.
-    for (const end = performance.now() + 10_000; events.size > 0 && performance.now() < end; ) {
-      for (let i = 0; i < 20; i++) say("x".repeat(50_000));
-      await sleep(20);
-    }
-    expect(events.size).toBe(0);
+    await expect
+      .poll(() => {
+        for (let i = 0; i < 20; i++) say("x".repeat(50_000));
+        return events.size;
+      })
+      .toBe(0);
     const idle = deaf(port);
     await idle.connected;
     await sleep(700);

@@ -117,6 +117,6 @@ test("an owner renews its lock", async () => {
   const disk = new DiskFile(file);
   await disk.open();
   utimesSync(`${file}.lock`, 1, 1);
-  await expect.poll(() => statSync(`${file}.lock`).mtimeMs, { timeout: 20_000 }).toBeGreaterThan(1_000);
+  await expect.poll(() => statSync(`${file}.lock`).mtimeMs).toBeGreaterThan(1_000);
   await disk.close();
 });

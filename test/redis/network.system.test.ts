@@ -275,7 +275,7 @@ test("PUBLISH can count the whole network, with one question for a pipeline", as
   expect(await publisher.take(2_500)).toEqual(Array(2_500).fill(1));
 });
 
-test.runIf(process.env.HEARSAY_LONG)("a transaction of more messages than the peer's queue takes arrives", async () => {
+test("a transaction of more messages than the peer's queue takes arrives", async () => {
   const { here, publisher } = await twoServers();
   const [listener, count] = [await subscriber(here, "SUBSCRIBE", "a"), 500_000];
   publisher.write(request("MULTI") + request("PUBLISH", "a", "x".repeat(50)).repeat(count) + request("EXEC"));

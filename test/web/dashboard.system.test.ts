@@ -232,7 +232,7 @@ describe.skipIf(browserPath === undefined)("the dashboard of one peer, opened af
     ({ page } = await watchedPage(browser));
     await page.goto(endpoint.url);
     await page.waitForSelector(".connection.live");
-  }, 120_000);
+  });
   afterAll(async () => {
     await page?.close();
     await endpoint?.close();

@@ -59,9 +59,7 @@ describe.skipIf(!hasBrowser())("the demo", () => {
 
   test("keeps publishing", async () => {
     // Without the demo, each of the eleven peers would stop after ten messages.
-    await expect
-      .poll(async () => Number(/(\d+) messages ·[^·]*$/.exec(up.stdout())?.[1]), { timeout: 60_000 })
-      .toBeGreaterThan(110);
+    await expect.poll(async () => Number(/(\d+) messages ·[^·]*$/.exec(up.stdout())?.[1])).toBeGreaterThan(110);
   });
 
   test("opens the panel of a replica", async () => {

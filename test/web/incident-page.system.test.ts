@@ -65,7 +65,7 @@ describe.skipIf(!hasBrowser())("six peers, of which one was killed, and two were
     const told = async () => (await lines.allInnerTexts()).map((text) => text.replace(/\s+/g, " "));
     const seconds = /\+\d+(?:\.\d{3})? s/.source;
     await expect
-      .poll(told, { timeout: 20_000 })
+      .poll(told)
       .toEqual([
         expect.stringMatching(`^p3 killed → suspected by \\S+(?: ${seconds})? → declared dead by all ${seconds}$`),
         expect.stringMatching(

@@ -66,7 +66,7 @@ describe.skipIf(!hasBrowser())("the dashboard of a large network", () => {
     await page.waitForTimeout(100);
     await page.mouse.click(x + 150, y + 60);
     expect(await page.locator(".panel h2").textContent()).toBe(before);
-  }, 120_000);
+  });
 
   test("finds one in thousands, and complains of nothing", async () => {
     const { page } = watched;

@@ -72,7 +72,7 @@ describe("the stage, in Node.js", () => {
 
   test("the classic network gets the same faults as ours, and loses what ours delivers", () => {
     const scene = scenes.find(({ name }) => name === "beside-classic")!;
-    for (const randomSeed of process.env.HEARSAY_LONG ? [1, 2, 3] : [1]) {
+    for (const randomSeed of [1, 2, 3]) {
       const stage = new LiveStage(ofScene(scene, randomSeed));
       stage.to(25_000);
       const twin = stage.twin!;

@@ -274,13 +274,13 @@ describe.skipIf(!hasBrowser()).each(screens)("the Queues tab on %s", (_screen, o
     await goTo("#/incidents");
     const troubles = page.getByRole("list", { name: "Queues in trouble" });
     const text = async () => ((await troubles.count()) === 0 ? "" : await troubles.innerText());
-    await expect.poll(text, { timeout: 30_000 }).toMatch(/“reports” has only 1 of the 2 replicas.*Do: start more/s);
-    await expect.poll(text, { timeout: 30_000 }).toContain("“thumbnails” has no replica");
-    await expect.poll(text, { timeout: 30_000 }).toContain(`“${shownMarkup}” has due jobs, but no worker`);
+    await expect.poll(text).toMatch(/“reports” has only 1 of the 2 replicas.*Do: start more/s);
+    await expect.poll(text).toContain("“thumbnails” has no replica");
+    await expect.poll(text).toContain(`“${shownMarkup}” has due jobs, but no worker`);
     expect(await text()).not.toContain("“mail”");
     expect(await page.getByText("No recent incidents").count()).toBe(0);
     await openQueue(store, "thumbnails", { store: true, copies: 1 });
-    await expect.poll(text, { timeout: 30_000 }).not.toContain("thumbnails");
+    await expect.poll(text).not.toContain("thumbnails");
   });
 
   test("every view has a URL that survives a reload, and Back returns to the previous one", async () => {

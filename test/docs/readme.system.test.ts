@@ -31,21 +31,6 @@ const [listen, tell] = blocksOf(readFileSync("docs/operate/network.md", "utf8"),
 const [, service] = blocksOf(redisGuide, "js");
 const [calls] = blocksOf(readFileSync("docs/guarantees.md", "utf8"), "js");
 
-test("docs/start.md has the same installation commands", () => {
-  expect(blocksOf(gettingStarted, "sh")[0]).toBe(blocksOf(readme, "sh")[0]);
-});
-
-test("the two commands for a fresh machine are the package's scripts", () => {
-  expect(readme).toContain("npm ci && npm start");
-  expect(readme).toContain("npm ci && npm test");
-  expect(scripts.start).toContain(" up");
-  expect(scripts.prepare).toContain("build");
-});
-
-test("the README has no program but the one that runs here", () => {
-  expect(readme.match(/^```(?!sh$)\w+/gm)).toEqual(["```js"]);
-});
-
 describe("in the project that the first lines make", () => {
   let folder: string;
   let cwd: string;

@@ -2,12 +2,12 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
-import { activityAtLeader, listRange } from "../../src/observe/queue-pages.js";
-import { Transfer } from "../../src/queue/client/transfer.js";
-import { openQueue } from "../../src/queue/index.js";
-import { buildRelease, hasRelease, releases } from "../../tools/build/release.js";
-import { linkedPeers } from "../support/api/loopback.js";
-import { closedAtEnd, tempFolder } from "../support/cleanup.js";
+import { activityAtLeader, listRange } from "../../../src/observe/queue-pages.js";
+import { Transfer } from "../../../src/queue/client/transfer.js";
+import { openQueue } from "../../../src/queue/index.js";
+import { buildRelease, compatibleReleases, hasRelease, releases } from "../../../tools/build/release.js";
+import { linkedPeers } from "../../support/api/loopback.js";
+import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
 
 /** A peer of today and one of a release, in one network. */
 async function start(library: string) {
@@ -97,33 +97,10 @@ describe.runIf(hasRelease(releases["0.5"]))("with a process of release 0.5", () 
   });
 });
 
-describe.runIf(hasRelease(releases["0.6"]))("with a process of release 0.6", () => {
-  let library: string;
-  beforeAll(async () => {
-    library = await buildRelease(releases["0.6"], tempFolder());
-  });
-
-  test("the build of 0.6 loads outside of this project, which the soak test needs", () => {
-    expect(() => execFileSync(process.execPath, [join(dirname(library), "queue.js")])).not.toThrow();
-  });
-
-  test.each(["leads", "calls"])("all calls work between the releases if 0.6 %s", async (role) => {
-    const { open, openOld } = await start(library);
-    const [openLeader, openCaller] = role === "leads" ? [openOld, open] : [open, openOld];
-    await openLeader({ store: true, copies: 1 });
-    const queue = await openCaller({});
-    await queue.configure({ keepCompleted: { count: 1 } });
-    const attempts = [];
-    const stop = queue.work((job) => (attempts.push(job.attempt) === 1 ? job.postpone(50) : "sent"));
-    const id = await queue.add("mail", { key: "k" });
-    await expect.poll(async () => (await queue.get("k")).result).toBe("sent");
-    expect([attempts, await queue.add("again", { key: "k" }), await queue.purge("completed")]).toEqual([[1, 1], id, 1]);
-    stop();
-    await expectPlainCalls(queue);
-  });
-
-  test("list, promote and runSchedule work under a leader of 0.6, which stores no stack", async () => {
-    const { open, openOld, peer } = await start(library);
+test.runIf(hasRelease(releases["0.6"]))(
+  "list, promote and runSchedule work under a leader of 0.6, which stores no stack",
+  async () => {
+    const { open, openOld, peer } = await start(await buildRelease(releases["0.6"], tempFolder()));
     await openOld({ store: true, copies: 1 });
     const queue = await open({});
     await queue.schedule("daily", "extra", { everyMs: 86_400_000 });
@@ -139,33 +116,67 @@ describe.runIf(hasRelease(releases["0.6"]))("with a process of release 0.6", () 
     await expect(activityAtLeader(peer, queue, {})).rejects.toThrow("upgrade all replicas");
     queue.work(() => Promise.reject(new Error("down")));
     await expect.poll(() => queue.get("k")).toMatchObject({ state: "failed", error: "down", stack: undefined });
-  });
+  },
+);
 
-  test.each(["an upgrade", "a rollback"])("%s keeps keys, delays, settings and schedules", async (way) => {
-    const { open, openOld, warnings } = await start(library);
-    const [openBefore, openAfter] = way === "an upgrade" ? [openOld, open] : [open, openOld];
-    const options = { file: join(tempFolder(), "mail.queue"), copies: 1 };
-    const before = await openBefore(options);
-    await before.add("first", { key: "k", delayMs: 3_600_000 });
-    const newFile = join(tempFolder(), "mail.queue");
-    const after = await openAfter({ file: newFile, copies: 1 });
-    await expect.poll(async () => (await after.status()).replicas.length).toBe(2);
-    expect((await (way === "an upgrade" ? after : before).status()).format).toBe(2);
-    await after.update("k", { payload: "changed" });
-    await after.configure({ concurrency: 1 });
-    await after.schedule("s", "", { everyMs: 3_600_000 });
-    const expectWhole = async (queue) =>
-      expect([
-        (await queue.get("k")).text(),
-        (await queue.get("k")).state,
-        await queue.settings(),
-        await queue.schedules(),
-      ]).toMatchObject(["changed", "delayed", { concurrency: 1 }, [{ name: "s", everyMs: 3_600_000 }]]);
-    await before.close();
-    await expectWhole(after);
-    await after.close();
-    const elsewhere = await start(library);
-    await expectWhole(await (way === "an upgrade" ? elsewhere.open : elsewhere.openOld)({ file: newFile, copies: 1 }));
-    expect([...warnings, ...elsewhere.warnings]).toEqual([]);
+for (const release of compatibleReleases.slice(compatibleReleases.indexOf(releases["0.6"]))) {
+  describe.runIf(hasRelease(release))(`with a process of release ${release.version}`, () => {
+    let library: string;
+    beforeAll(async () => {
+      library = await buildRelease(release, tempFolder());
+    });
+
+    test("its build loads outside of this project, which the soak test needs", () => {
+      expect(() => execFileSync(process.execPath, [join(dirname(library), "queue.js")])).not.toThrow();
+    });
+
+    test.each(["leads", "calls"])("all calls work between the releases if the older one %s", async (role) => {
+      const { open, openOld } = await start(library);
+      const [openLeader, openCaller] = role === "leads" ? [openOld, open] : [open, openOld];
+      await openLeader({ store: true, copies: 1 });
+      const queue = await openCaller({});
+      await queue.configure({ keepCompleted: { count: 1 } });
+      const attempts = [];
+      const stop = queue.work((job) => (attempts.push(job.attempt) === 1 ? job.postpone(50) : "sent"));
+      const id = await queue.add("mail", { key: "k" });
+      await expect.poll(async () => (await queue.get("k")).result).toBe("sent");
+      expect([attempts, await queue.add("again", { key: "k" }), await queue.purge("completed")]).toEqual([
+        [1, 1],
+        id,
+        1,
+      ]);
+      stop();
+      await expectPlainCalls(queue);
+    });
+
+    test.each(["an upgrade", "a rollback"])("%s keeps keys, delays, settings and schedules", async (way) => {
+      const { open, openOld, warnings } = await start(library);
+      const [openBefore, openAfter] = way === "an upgrade" ? [openOld, open] : [open, openOld];
+      const options = { file: join(tempFolder(), "mail.queue"), copies: 1 };
+      const before = await openBefore(options);
+      await before.add("first", { key: "k", delayMs: 3_600_000 });
+      const newFile = join(tempFolder(), "mail.queue");
+      const after = await openAfter({ file: newFile, copies: 1 });
+      await expect.poll(async () => (await after.status()).replicas.length).toBe(2);
+      expect((await (way === "an upgrade" ? after : before).status()).format).toBe(2);
+      await after.update("k", { payload: "changed" });
+      await after.configure({ concurrency: 1 });
+      await after.schedule("s", "", { everyMs: 3_600_000 });
+      const expectWhole = async (queue) =>
+        expect([
+          (await queue.get("k")).text(),
+          (await queue.get("k")).state,
+          await queue.settings(),
+          await queue.schedules(),
+        ]).toMatchObject(["changed", "delayed", { concurrency: 1 }, [{ name: "s", everyMs: 3_600_000 }]]);
+      await before.close();
+      await expectWhole(after);
+      await after.close();
+      const elsewhere = await start(library);
+      await expectWhole(
+        await (way === "an upgrade" ? elsewhere.open : elsewhere.openOld)({ file: newFile, copies: 1 }),
+      );
+      expect([...warnings, ...elsewhere.warnings]).toEqual([]);
+    });
   });
-});
+}

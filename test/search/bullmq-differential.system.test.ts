@@ -1,0 +1,3 @@
+import { testRandomCalls } from "../bullmq/random-calls.js";
+
+testRandomCalls(9, 100);

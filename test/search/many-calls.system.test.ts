@@ -1,0 +1,3 @@
+import { testFaultsDuringCalls } from "../environments/service-scenarios.js";
+
+testFaultsDuringCalls(100_000);

@@ -1,0 +1,8 @@
+import { test } from "vitest";
+import { hasRelease, lastRelease } from "../../../tools/build/release.js";
+import { upgradeAndRollBack } from "../../environments/upgrade-scenarios.js";
+
+test.runIf(process.env.CI || hasRelease(lastRelease))(
+  `a network of release ${lastRelease.version} with a secret and seeds is upgraded and rolled back`,
+  () => upgradeAndRollBack(lastRelease, { hasSecretAndSeeds: true }),
+);
