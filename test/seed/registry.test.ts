@@ -4,7 +4,8 @@ import { type Address, parseAddress } from "../../src/core/model/address.js";
 import { type Contact, type PeerId, parsePeerId } from "../../src/core/model/identity.js";
 import { type Random, seededRandom } from "../../src/core/random.js";
 import { type Outcome, Registry } from "../../src/seed/registry.js";
-import { seededRuns } from "../support/seeded.js";
+import { propertyRuns, seededRuns } from "../support/seeded.js";
+import { countWork, type Meter } from "../support/work.js";
 
 const leaseMs = 1_000;
 
@@ -137,7 +138,7 @@ describe("a registry does the same as a dumb list of peers", () => {
         }
         expectSameLeases(registry, twin);
       }),
-      { numRuns: 300 },
+      { numRuns: propertyRuns(300) },
     );
   });
 });
@@ -190,15 +191,19 @@ describe("a list that does not fit is a random sample", () => {
   });
 });
 
-test("finding the next lease to end takes no longer after many renewals", () => {
+test("finding the next lease to end reads one registration, and iterates over no map", () => {
   const registry = new Registry(leaseMs);
   const all = Array.from({ length: 20_000 }, (_, index) => addressOf(index));
-  for (const address of all) registry.register(0, address);
-  // A map in order of lease would have some ten thousand holes at its front now: 10⁹ steps for the looks below.
-  for (const address of all.slice(0, 12_000)) registry.renew(1, address);
-  const startedAt = performance.now();
-  for (let i = 0; i < 100_000; i++) registry.nextToEnd();
-  expect(performance.now() - startedAt).toBeLessThan(500);
+  // These times are objects, so that each use of one is a call.
+  const [early, late] = [{ valueOf: () => 0 }, { valueOf: () => 1 }];
+  for (const address of all) registry.register(early, address);
+  // A map in order of lease would have 12,000 holes at its front now, and each new iterator would step over them.
+  for (const address of all.slice(0, 12_000)) registry.renew(late, address);
+  const meters = [
+    ...[early, late].map((time): Meter => [time, "valueOf", () => 1]),
+    ...[new Map(), new Set()].map((one): Meter => [Object.getPrototypeOf(one.keys()), "next", () => 12_000]),
+  ];
+  expect(countWork(meters, 1, () => registry.nextToEnd())).toBe(1);
   expect(registry.nextToEnd()?.address).toBe(all[12_000]);
 });
 

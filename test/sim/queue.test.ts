@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { EventQueue, type Queued } from "../../src/sim/queue.js";
+import { propertyRuns } from "../support/seeded.js";
 
 class Item implements Queued<Item> {
   at = 0;
@@ -52,7 +53,7 @@ describe("the event queue", () => {
         while (twin.size > 0) expect(queue.next(1_000_000)?.name).toBe(twin.next(1_000_000));
         expect(queue.next(1_000_000)).toBeUndefined();
       }),
-      { numRuns: 1_000 },
+      { numRuns: propertyRuns(1_000) },
     );
   });
 

@@ -4,6 +4,7 @@ import type { ClassicMessage, Gossip } from "../../src/core/classic.js";
 import { type Address, joinAddress } from "../../src/core/model/address.js";
 import { type ClassicExpectation, ClassicReader, type ClassicReading, encodeClassic } from "../../src/wire/classic.js";
 import { propertyRuns } from "../support/seeded.js";
+import { countWork, type Meter } from "../support/work.js";
 
 const numRuns = propertyRuns(400);
 const remoteIp = "127.0.0.1";
@@ -218,7 +219,7 @@ describe("a reader of the classic protocol", () => {
     );
   });
 
-  test("reads each worst case that we know of in milliseconds", () => {
+  test("scans the held text only a few times for each piece, in the known worst cases", () => {
     const worst = [
       ":GOSSIP".repeat(150),
       ":1:GOSSIP".repeat(120),
@@ -234,12 +235,18 @@ describe("a reader of the classic protocol", () => {
       "Dead Node:".repeat(102),
       `1.1.1.1:1${" ".repeat(1010)}x`,
     ];
+    const scans: Meter[] = [
+      [String.prototype, "charCodeAt", () => 1],
+      [String.prototype, "indexOf", (text, [, from = 0], at) => Math.max(1, (at < 0 ? text.length : at) - from)],
+      [String.prototype, "lastIndexOf", (text, [, from = text.length], at) => from - at],
+    ];
     for (const text of worst) {
       const bytes = encode([text.slice(0, 1024)]);
-      const started = performance.now();
-      read(cut(bytes, [...bytes.keys()]), "requests", remoteIp, true);
-      // A thousand pieces of one byte each: some tens of milliseconds; growth with the square would be minutes.
-      expect(performance.now() - started, text.slice(0, 40)).toBeLessThan(10_000);
+      const pieces = cut(bytes, [...bytes.keys()]);
+      // Half of the text is held on average. A quadratic reader would scan it hundreds of times for each piece.
+      const limit = 20 * pieces.length * (bytes.length / 2);
+      const scanned = countWork(scans, limit, () => read(pieces, "requests", remoteIp, true));
+      expect(scanned, text.slice(0, 40)).toBeGreaterThan(0);
     }
   });
 });

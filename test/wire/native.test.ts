@@ -6,7 +6,10 @@ import type { EpochInventory, InventoryList, Message, NativeGossip } from "../..
 import { sealedBatch } from "../../src/wire/native/batch.js";
 import { codecs } from "../../src/wire/native/messages.js";
 import { encodeBatch, encodeNative, FrameWriter, NativeReader, nativePreamble } from "../../src/wire/native.js";
+import { countWork, type Meter } from "../support/work.js";
 import { plain, read } from "./native-messages.js";
+
+const typedArray = Object.getPrototypeOf(Uint8Array.prototype);
 
 interface Vectors {
   readonly frames: readonly { name: string; message: { type: string }; hex: string }[];
@@ -70,11 +73,13 @@ describe("a reader", () => {
   test("takes memory for what has come, not for what a length says", () => {
     const reader = new NativeReader({ maxPayloadBytes: 256 * 1024 * 1024 });
     reader.push(nativePreamble());
-    const before = process.memoryUsage().arrayBuffers;
-    reader.push(bytesOf("0fffffff10"));
-    reader.push(new Uint8Array(1000));
+    const targetBytes: Meter = [typedArray, "set", (target) => target.buffer.byteLength];
+    const bufferBytes = countWork([targetBytes], 1_000_000, () => {
+      reader.push(bytesOf("0fffffff10"));
+      reader.push(new Uint8Array(1000));
+    });
     expect(reader.heldBytes).toBe(1000);
-    expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(1_000_000);
+    expect(bufferBytes, "the count includes the reader's buffer").toBeGreaterThanOrEqual(1000);
   });
 
   test("skips a frame of a newer version without holding it", () => {
@@ -141,12 +146,17 @@ describe("a reader", () => {
     const frame = encodeNative(gossip(1_000_000));
     const reader = new NativeReader();
     reader.push(nativePreamble());
-    const started = performance.now();
+    const copies: Meter[] = [
+      [typedArray, "set", (_target, [source]) => source.length],
+      [typedArray, "slice", (_source, _range, copy) => copy.length],
+    ];
     let count = 0;
-    for (let at = 0; at < frame.length; at++) count += reader.push(frame.subarray(at, at + 1)).messages.length;
+    // Copying the held bytes for each piece would copy the frame half a million times.
+    const copiedBytes = countWork(copies, 4 * frame.length, () => {
+      for (let at = 0; at < frame.length; at++) count += reader.push(frame.subarray(at, at + 1)).messages.length;
+    });
     expect(count).toBe(1);
-    // Some 300 ms on a slow machine; copying what is held at each piece would take a minute.
-    expect(performance.now() - started).toBeLessThan(10_000);
+    expect(copiedBytes, "the count includes the reader's copies").toBeGreaterThanOrEqual(frame.length);
   });
 });
 

@@ -1,3 +1,4 @@
+import { getEventListeners } from "node:events";
 import { describe, expect, test } from "vitest";
 import { NewBatch } from "../../../src/core/model/batch.js";
 import type { PeerEvent, PublishFailure } from "../../../src/core/peer-events.js";
@@ -99,12 +100,14 @@ describe("publishing", () => {
     expect(core.requests).toEqual([]);
   });
 
-  test("a completed publish ignores a later abort", async () => {
+  test("a completed publish stops listening to its signal", async () => {
     const { peer, tell } = scene();
     const control = new AbortController();
     const publishing = peer.publish("a", "x", { signal: control.signal });
+    expect(getEventListeners(control.signal, "abort")).toHaveLength(1);
     tell(published(1));
     await publishing;
+    expect(getEventListeners(control.signal, "abort")).toEqual([]);
     control.abort();
     await settled();
   });

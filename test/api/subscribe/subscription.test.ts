@@ -6,6 +6,7 @@ import type { SubscribeOptions, Subscription } from "../../../src/api/subscribe/
 import { peerDefaults } from "../../../src/core/config.js";
 import type { Envelope } from "../../../src/core/model/batch.js";
 import { batchOf, envelopeOf, envelopes, scene, settled } from "../../support/api/stand-in-core.js";
+import { propertyRuns } from "../../support/seeded.js";
 
 /** Reads so many messages. */
 async function read(subscription: Subscription, count: number): Promise<number[]> {
@@ -327,7 +328,7 @@ describe("a slow subscriber", () => {
         expect(rest).toEqual(twin.map(({ seq }) => seq));
         expect(failure).toBe(overflow === "error" && lost > 0 ? "overflow" : undefined);
       }),
-      { numRuns: 300 },
+      { numRuns: propertyRuns(300) },
     );
   });
 });
