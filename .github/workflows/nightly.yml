@@ -1,4 +1,4 @@
-# Runs every check, and fresh random seeds, each night. A failure here may be an old bug, so it blocks no change.
+# Runs every check, and the search for bugs, each night. A failure here may be an old bug, so it blocks no change.
 name: Nightly
 on:
   schedule:
@@ -12,16 +12,22 @@ jobs:
     uses: ./.github/workflows/test.yml
     with: { full: true }
 
-  explore:
+  search:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 350
     steps:
       - uses: actions/checkout@v5
+        # Some tests build earlier releases.
+        with: { fetch-depth: 0 }
       - uses: actions/setup-node@v5
         with: { node-version: 24 }
-      - run: npm ci
-      - run: npm run -s explore -- --for 60m
-      - name: Keep the shrunk plans
+      - name: Search
+        # As root: some tests create network namespaces.
+        run: sudo env "PATH=$PATH" CI=true bash .ci/search 330m
+      - name: Make the failures readable
+        if: ${{ failure() || cancelled() }}
+        run: if [ -d failures ]; then sudo chmod -R a+rX failures; fi
+      - name: Keep the logs and shrunk plans
         if: ${{ failure() || cancelled() }}
         uses: actions/upload-artifact@v4
         with: { name: failures, path: failures/, if-no-files-found: ignore }

@@ -6,6 +6,7 @@ import { readScenario } from "../../../src/cli/commands/sim/scenario-file.js";
 import { bundle } from "../../../tools/checker/bundle.js";
 import { Explorer, type Failure } from "../../../tools/checker/explore/explorer.js";
 import { targets } from "../../../tools/checker/explore/targets.js";
+import { savedFailures } from "../../../tools/search/commands.js";
 import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
 
 interface Result {
@@ -72,6 +73,7 @@ test("a failure of the swarm is shrunk, and saved as a scenario that the simulat
   const explorer = closedAtEnd(new Explorer({ scripts, out, shrinkMs: 3_600_000, progress() {} }));
   const failure = (await explorer.explore("swarm", 3))!;
   expect(failure).toMatchObject({ guarantee: "host keeps running", message: expect.stringContaining("planted") });
+  expect(savedFailures(out)).toEqual([{ message: expect.stringContaining("planted"), reproduce: failure.replay }]);
   expect(failure.drawnSteps).toBeGreaterThan(1);
   expect(readScenario(failure.plan).steps).toHaveLength(1);
 });

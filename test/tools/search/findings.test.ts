@@ -1,0 +1,31 @@
+/** Which tests the search finds, and how it reads their failures. */
+import { expect, test } from "vitest";
+import { failuresOfTests } from "../../../tools/search/commands.js";
+import { randomizedFiles, testFiles } from "../../../tools/search/test-files.js";
+import { repeatCommand, runSeeds } from "../../support/seeded.js";
+
+test("seeded tests and property tests are found, also if a helper defines them", () => {
+  const files = new Map(randomizedFiles(testFiles("test")).map((file) => [file.path, file]));
+  expect(files.get("test/search/many-calls.sim.test.ts")).toMatchObject({ isSeededOnly: true, isStatistical: false });
+  expect(files.get("test/sim/queue.test.ts")).toMatchObject({ isSeededOnly: false });
+  expect(files.get("test/search/lab/experiments.sim.test.ts")).toMatchObject({ isStatistical: true });
+  expect(files.has("test/support/seeded.test.ts")).toBe(false);
+});
+
+test("a seeded failure is reproduced by its seed, and any other by the file's command", async () => {
+  const { message } = await runSeeds("a", [7], () => Promise.reject(new Error("lost")), 1).catch((error) => error);
+  const tests = [
+    { name: "a", state: "failed", message },
+    { name: "b", state: "passed", message: "" },
+    { name: "c", state: "failed", message: "late" },
+  ];
+  expect(failuresOfTests(tests, "cut off", "file")).toEqual([
+    { message: "a: lost", reproduce: repeatCommand("a", 7) },
+    { message: "c: late", reproduce: "file" },
+  ]);
+});
+
+test("a file whose tests were all skipped has not passed", () => {
+  const tests = [{ name: "a", state: "skipped", message: "" }];
+  expect(failuresOfTests(tests, 0, "file")).toEqual([{ message: "no test has run", reproduce: "file" }]);
+});

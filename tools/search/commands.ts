@@ -1,0 +1,86 @@
+/** Runs Vitest and the explorer, and reads what they have found. */
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { type Exit, runChild } from "./child.js";
+import type { Failure, Outcome } from "./job.js";
+import type { TestLine } from "./reporter.js";
+
+/** One run of a test file. */
+export interface TestRun {
+  readonly path: string;
+  /** The value of `HEARSAY_RANDOM_SEED`. Without it, the tests use their fixed seeds. */
+  readonly seeds?: string;
+  /** Whether to run only the tests of `seededRuns`. */
+  readonly isSeededOnly?: boolean;
+}
+
+/** Each command gets a folder for its log and its findings, which is kept only after a failure. */
+export class Commands {
+  readonly #out: string;
+
+  /** @param out - an existing folder */
+  constructor(out: string) {
+    this.#out = out;
+  }
+
+  async test({ path, seeds, isSeededOnly }: TestRun, signal: AbortSignal): Promise<Outcome> {
+    const folder = mkdtempSync(join(this.#out, `${basename(path, ".test.ts")}-`));
+    const report = join(folder, "tests.jsonl");
+    writeFileSync(report, "");
+    const words = ["run", "--mode", "search", path, ...(isSeededOnly ? ["-t", "HEARSAY_RANDOM_SEED"] : [])];
+    const reporters = ["--reporter=verbose", "--reporter=./tools/search/reporter.ts", `--outputFile=${report}`];
+    const settings = { log: logIn(folder), env: { HEARSAY_RANDOM_SEED: seeds }, signal };
+    const exit = await runChild(["node_modules/vitest/vitest.mjs", ...words, ...reporters], settings);
+
+    const command = `${seeds === undefined ? "" : `HEARSAY_RANDOM_SEED=${seeds} `}npx vitest ${words.join(" ")}`;
+    const tests = readFileSync(report, "utf8")
+      .split("\n")
+      .slice(0, -1)
+      .map((line): TestLine => JSON.parse(line));
+    return conclude(folder, exit, command, failuresOfTests(tests, exit, command));
+  }
+
+  async explore(firstSeed: number, forMs: number, signal: AbortSignal): Promise<Outcome> {
+    const folder = mkdtempSync(join(this.#out, "explore-"));
+    const words = ["--random-seed", `${firstSeed}`, "--for", `${forMs}ms`, "--threads", "1"];
+    const program = ["--import", "tsx", "tools/checker/explore/main.ts"];
+    const exit = await runChild([...program, ...words, "--out", folder], { log: logIn(folder), signal });
+    return conclude(folder, exit, `npm run explore -- ${words.join(" ")}`, savedFailures(folder));
+  }
+}
+
+/** @param command - repeats the whole file, for failures that name no command of their own */
+export function failuresOfTests(tests: readonly TestLine[], exit: Exit, command: string): Failure[] {
+  if (exit === 0 && !tests.some(({ state }) => state === "passed"))
+    return [{ message: "no test has run", reproduce: command }];
+  return tests
+    .filter(({ state }) => state === "failed")
+    .map(({ name, message }) => {
+      const [text, reproduce = command] = message.split("\n\nRepeat it with: ");
+      return { message: `${name}: ${text}`, reproduce };
+    });
+}
+
+/** The explorer prints a failure only after shrinking it, which may be cut off. It saves these files at once. */
+export function savedFailures(folder: string): Failure[] {
+  return readdirSync(folder)
+    .filter((name) => name.endsWith(".txt"))
+    .map((name) => {
+      const [reproduce = "", , violation = ""] = readFileSync(join(folder, name), "utf8").split("\n");
+      return { message: `${basename(name, ".txt")} ${violation}`, reproduce };
+    });
+}
+
+function conclude(folder: string, exit: Exit, command: string, failures: readonly Failure[]): Outcome {
+  const isCutOff = exit === "cut off";
+  if (failures.length > 0) return { isCutOff, failures };
+  // A file that can't be loaded, a dead worker and an unhandled error belong to no test.
+  if (exit !== 0 && !isCutOff)
+    return { isCutOff, failures: [{ message: `exited with ${exit}: see ${logIn(folder)}`, reproduce: command }] };
+  rmSync(folder, { recursive: true });
+  return { isCutOff, failures };
+}
+
+function logIn(folder: string): string {
+  return join(folder, "output.log");
+}
