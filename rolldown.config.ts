@@ -7,9 +7,7 @@ import packageJson from "./package.json" with { type: "json" };
 import { asciiOnly } from "./tools/build/ascii-only.js";
 import { declarations } from "./tools/build/declarations.js";
 import { embedDashboard } from "./tools/build/embed-dashboard.js";
-import { minifyPackages } from "./tools/build/minify-packages.js";
-import { isPackage, isRequireShim, licenses, packageNameOf, withoutUnusedParts } from "./tools/build/packages.js";
-import { commandLineOnly, shortenInternals } from "./tools/build/shorten-internals.js";
+import { isPackage, licenses, withoutUnusedParts } from "./tools/build/packages.js";
 
 /** All that one module needs at run time, itself included: what its imports lead to, but for those of types. */
 function reach(entry: string, reached = new Set<string>()): ReadonlySet<string> {
@@ -46,6 +44,8 @@ const adapters = Object.fromEntries(
     return existsSync(path) ? [[`adapters/${name.slice(2)}`, path]] : [];
   }),
 );
+/** Users can't audit or update a bundled copy, so these packages and their subpaths are loaded from node_modules. */
+const installed = [...Object.keys(packageJson.dependencies), "bullmq"].map((name) => new RegExp(`^${name}(?:/|$)`));
 // On a busy machine, warnings about slow plugins mean nothing.
 const common = { platform: "node", external: /^node:/, checks: { pluginTimings: false } } as const;
 const forAdapters = {
@@ -67,7 +67,7 @@ export default [
   // start. `dist` has every module beside it, with its types, for benches.
   {
     ...common,
-    external: ["bullmq"],
+    external: installed,
     // Otherwise an unused import of `node:module` stays among the bundler's helpers, and every entry loads them.
     treeshake: { moduleSideEffects: "no-external" },
     input: { ...entries, "cli/main": "src/cli/main.ts", "queue/hearsay-storage": "src/queue/hearsay-storage.ts" },
@@ -78,8 +78,6 @@ export default [
       esmExternalRequirePlugin({ external: [/^node:/, ...builtinModules] }),
       embedDashboard(),
       withoutUnusedParts(),
-      shortenInternals(commandLineOnly),
-      minifyPackages(),
       asciiOnly(library),
       licenses(),
     ],
@@ -88,7 +86,7 @@ export default [
       format: "esm",
       comments: true,
       minify: false,
-      chunkFileNames: ({ name }) => `chunks/${name.replace(/~.*/, "")}-[hash].js`,
+      chunkFileNames: "chunks/[name]-[hash].js",
       // The library is three files, whoever else needs parts of it: each file more takes a millisecond at every start. Sockets
       // and files are in the last one alone, which neither `hearsay/sim` nor the command line's help loads.
       codeSplitting: {
@@ -110,13 +108,6 @@ export default [
             test: (id) => beginning.has(id) && !simulator.has(id) && id !== resolve("src/cli/main.ts"),
             includeDependenciesRecursively: false,
           },
-          {
-            name: "packages",
-            // With their shims: in a chunk of ours, those would make the two chunks import each other.
-            test: (id) => packageNameOf(id) !== undefined || isRequireShim(id),
-            entriesAware: true,
-            includeDependenciesRecursively: false,
-          },
         ],
       },
     },
@@ -124,13 +115,11 @@ export default [
   // For those who can't load the other one: Jest, TypeScript's `node16`, old bundlers.
   {
     ...common,
-    external: [/^node:/, "bullmq"],
+    external: [/^node:/, ...installed],
     input: entries,
     plugins: [
       embedDashboard(),
       withoutUnusedParts(),
-      shortenInternals(),
-      minifyPackages(),
       asciiOnly(library),
       declarations("dist"),
     ],

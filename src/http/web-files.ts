@@ -49,10 +49,6 @@ export class WebFiles {
       const file = join(entry.parentPath, entry.name);
       const name = `/${relative(folder, file).split(sep).join("/")}`;
       this.#files.set(name, () => readFile(file));
-      // The package has its large files only as `<name>.br`, to stay small.
-      const plainName = name.replace(/\.br$/, "");
-      if (!this.#files.has(plainName))
-        this.#files.set(plainName, async () => brotliDecompressSync(await readFile(file)));
     }
   }
 

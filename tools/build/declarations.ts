@@ -28,28 +28,12 @@ export function declarations(from: string): Plugin {
 
 /** Copies the declaration files of the entries, and all files that these import. */
 async function copyReached(entries: readonly string[], from: string, to: string): Promise<void> {
-  const exported = new Set(entries);
-  for (const file of exported) {
-    const isEntry = entries.includes(file) || file === "index.d.ts";
-    if (isEntry) for (const needed of (await read(file, from))[1]) exported.add(needed);
-  }
-  const copied = new Set<string>();
-  for (const left = [...exported]; left.length > 0; ) {
-    const file = left.pop()!;
-    if (copied.has(file)) continue;
-    copied.add(file);
+  const reached = new Set(entries);
+  for (const file of reached) {
     const [text, needed] = await read(file, from);
-    left.push(...needed);
-    // Users can't reach these classes, so editors never show their comments. The comments would be a tenth of the
-    // package.
-    const isInternal = !exported.has(file) && /^export declare (?:abstract )?class /m.test(text);
+    for (const imported of needed) reached.add(imported);
     await mkdir(dirname(join(to, file)), { recursive: true });
-    const shown = isInternal ? text.replace(/^ *\/\*\*[\s\S]*?\*\/\n/gm, "") : text;
-    // Tabs, as in the bundles, make the package smaller.
-    await writeFile(
-      join(to, file),
-      shown.replace(/^(?: {4})+/gm, (spaces) => "\t".repeat(spaces.length / 4)),
-    );
+    await writeFile(join(to, file), text);
   }
 }
 

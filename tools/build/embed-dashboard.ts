@@ -8,7 +8,7 @@ const folder = "lib/web";
 /** CommonJS, because both formats can load that, and the package then has one copy. */
 const moduleFile = "lib/chunks/dashboard-files.cjs";
 
-/** Writes the module from the built dashboard. */
+/** Writes the module from the built dashboard. It ends up in applications' bundles, so the files are compressed. */
 export function writeDashboardModule(): void {
   const entries = readdirSync(folder, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
   const files = entries.map(({ parentPath, name }) => {

@@ -9,7 +9,6 @@ import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
 import { build as buildPage } from "vite";
 import bundles from "../../rolldown.config.js";
-import { compressPages } from "./compress-pages.js";
 import { writeDashboardModule } from "./embed-dashboard.js";
 import { hashOfInputs, isBuiltFrom, markBuiltFrom } from "./inputs.js";
 
@@ -29,7 +28,6 @@ for (const folder of ["dist", "lib"]) rmSync(folder, { recursive: true, force: t
 const compiled = compile();
 // One after the other: they append to one file of licences, whose order must not be left to chance.
 for (const configFile of ["web/vite.config.ts", "web/playground.vite.config.ts"]) await buildPage({ configFile });
-await compressPages();
 writeDashboardModule();
 await import("./lab.js");
 // The bundles take their declarations from the compiler.

@@ -1,7 +1,4 @@
-/**
- * Handles third-party packages in the build. The command line and the pages include them, so that users need not
- * install them.
- */
+/** Handles the third-party packages that the build bundles into the library, the command line and the web pages. */
 import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { isAbsolute } from "node:path";
 import type { Plugin } from "rolldown";
@@ -19,16 +16,6 @@ function packageFolderOf(id: string): string | undefined {
   return /(?:\b[A-Za-z]:)?(?:\/.*)?\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(id.replaceAll("\\", "/"))?.[0];
 }
 
-/** The name of the package that a module belongs to. The project's own modules have none. */
-export function packageNameOf(id: string): string | undefined {
-  return packageFolderOf(id)?.replace(/.*\/node_modules\//, "");
-}
-
-/** Whether the bundler has generated a module for a package's `require` of a module of Node.js. */
-export function isRequireShim(id: string): boolean {
-  return id.includes("builtin:esm-external-require-");
-}
-
 /**
  * Leaves out the parts of prom-client that Hearsay does not use. One of them loads `node:cluster` late on purpose,
  * because some application servers forbid it, and the bundle would load it at once.
@@ -43,7 +30,7 @@ export function withoutUnusedParts(): Plugin {
   };
 }
 
-/** Writes the licence of each bundled package to one file. */
+/** Writes the full license text of each bundled package to one file. */
 export function licenses(): Plugin {
   return {
     name: "licenses",
@@ -60,22 +47,10 @@ function addLicense(folder: string): void {
   const title = `## ${name} ${version} (${license})\n`;
   const earlier = existsSync(licensesFile) ? readFileSync(licensesFile, "utf8") : "";
   if (earlier.includes(title)) return;
-  const file = readdirSync(folder).find((name) => /^licen[cs]e/i.test(name));
-  if (file === undefined) throw new Error(`${name} has no licence file, and can't be given to others without`);
+  // The Apache license also requires a copy of the package's NOTICE file.
+  const files = readdirSync(folder).filter((file) => /^(?:licen[cs]e|notice)/i.test(file));
+  if (!files.some((file) => /^licen/i.test(file))) throw new Error(`${name} has no license file, so it can't be bundled`);
+  const texts = files.sort().map((file) => readFileSync(`${folder}/${file}`, "utf8").trim());
   mkdirSync(folderOfAll, { recursive: true });
-  appendFileSync(
-    licensesFile,
-    `${title}\n${withoutRepeats(readFileSync(`${folder}/${file}`, "utf8").trim(), earlier)}\n\n`,
-  );
-}
-
-/** Refers to terms that the file has already, word for word. The copyright notice around them stays. */
-function withoutRepeats(license: string, earlier: string): string {
-  const words = (text: string) => text.replace(/\s+/g, " ");
-  const standardTerms =
-    /Permission (?:is hereby|to use).*?SOFTWARE\.|TERMS AND CONDITIONS.*?END OF TERMS AND CONDITIONS/s;
-  return license.replace(standardTerms, (terms) => {
-    const first = earlier.split(/^## /m).find((section) => words(section).includes(words(terms)));
-    return first === undefined ? terms : `[The same terms as printed above for ${first.split("\n")[0]}.]`;
-  });
+  appendFileSync(licensesFile, `${title}\n${texts.join("\n\n")}\n\n`);
 }
