@@ -117,12 +117,7 @@ export default [
     ...common,
     external: [/^node:/, ...installed],
     input: entries,
-    plugins: [
-      embedDashboard(),
-      withoutUnusedParts(),
-      asciiOnly(library),
-      declarations("dist"),
-    ],
+    plugins: [embedDashboard(), withoutUnusedParts(), asciiOnly(library), declarations("dist")],
     output: {
       ...commonJs,
       // Without a group, the bundler's helpers land in the chunk of the admin endpoint, and every entry loads it.

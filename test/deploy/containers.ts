@@ -8,6 +8,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { promisify } from "node:util";
 import { atEnd, tempFolder } from "../support/cleanup.js";
+import { copyDependencies } from "../support/pack.js";
 import { patienceMs, until } from "../support/patience.js";
 import { type Steps, scriptOf } from "./dockerfile.js";
 
@@ -23,7 +24,8 @@ export class RunningContainer {
 
   /** @param network - the name of its network namespace */
   constructor(network: string, steps: Omit<Steps, "context" | "ready">) {
-    const built = { context: process.cwd(), ready: { build: resolve("lib") } };
+    const ready = { build: resolve("lib"), dependencies: copyDependencies(tempFolder()) };
+    const built = { context: process.cwd(), ready };
     // The build stage is replaced by `lib`, so it needs no sources.
     const dockerfile = readFileSync("Dockerfile", "utf8").replace("COPY . .\n", "");
     const script = scriptOf(dockerfile, { ...built, ...steps });

@@ -1,15 +1,15 @@
-/** The container image. With `HEARSAY_LONG` or `CI`, it is built as the Dockerfile says; else from the files that are built already. */
+/** The container image, built with every step of the Dockerfile. */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
+import manifest from "../../package.json" with { type: "json" };
 import { createSecret } from "../../src/net/security/secret.js";
 import { hasNoMachines } from "../environments/programs.js";
 import { killedAtEnd, tempFolder } from "../support/cleanup.js";
 import { scriptOf } from "./dockerfile.js";
 
-const isWhole = Boolean(process.env.HEARSAY_LONG ?? process.env.CI);
 const folder = tempFolder();
 const context = join(folder, "context");
 
@@ -35,8 +35,12 @@ describe.skipIf(hasNoMachines)("the image", () => {
     writeFileSync(secret, createSecret());
     const path = "/run/secrets/hearsay";
     const command = ["seed", "--port", "0", "--secret-file", path, "--http", "0"];
-    const ready: Record<string, string> = isWhole ? {} : { build: join(process.cwd(), "lib") };
-    const script = scriptOf(readFileSync("Dockerfile", "utf8"), { context, ready, secret: [secret, path], command });
+    const script = scriptOf(readFileSync("Dockerfile", "utf8"), {
+      context,
+      ready: {},
+      secret: [secret, path],
+      command,
+    });
     const child = killedAtEnd(
       spawn("unshare", ["--mount", "bash", "-c", script], { stdio: ["ignore", "pipe", "pipe"] }),
     );
@@ -56,6 +60,8 @@ describe.skipIf(hasNoMachines)("the image", () => {
     const of = (file: string) => readFileSync(`/proc/${child.pid}/${file}`, "utf8");
     expect(of("status")).toMatch(/^Uid:\t1000\t1000\t/m);
     expect(of("mountinfo")).toMatch(/ \/ \/ ro,/);
+    const { packages } = JSON.parse(of("root/hearsay/node_modules/.package-lock.json"));
+    expect(Object.keys(packages)).toEqual(Object.keys(manifest.dependencies).map((name) => `node_modules/${name}`));
     child.kill("SIGTERM");
     expect(await ended).toEqual([0, null]);
   });

@@ -43,7 +43,7 @@ describe("in the project that the first lines make", () => {
     cpSync("lib", join(clone, "lib"), { recursive: true });
     writeFileSync(join(clone, "package.json"), JSON.stringify(manifest));
     const lines = blocksOf(readme, "sh")[0]!.replace(/^npm ci && /, "");
-    const env = { ...process.env, npm_config_offline: "true", npm_config_audit: "false" };
+    const env = { ...process.env, npm_config_prefer_offline: "true", npm_config_audit: "false" };
     await run("sh", ["-ec", lines], { cwd: clone, env, timeout: patienceMs });
   });
 

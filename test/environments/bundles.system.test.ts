@@ -1,6 +1,6 @@
 /** Every entry point inside an application's bundle, which runs without Hearsay's package. */
 import { execFile } from "node:child_process";
-import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, posix, resolve } from "node:path";
 import { promisify } from "node:util";
@@ -10,6 +10,7 @@ import { beforeAll, expect, test } from "vitest";
 import manifest from "../../package.json" with { type: "json" };
 import { tempFolder } from "../support/cleanup.js";
 import { patienceMs } from "../support/patience.js";
+import { projectWith } from "./project.js";
 import { hasNoOthers, within } from "./runtimes.js";
 
 const entries = Object.keys(manifest.exports)
@@ -72,12 +73,8 @@ const bundlers: Record<string, Bundler> = {
 
 let sources: string;
 beforeAll(() => {
-  sources = tempFolder();
-  const installed = join(sources, "node_modules/hearsay");
-  cpSync("lib", join(installed, "lib"), { recursive: true });
+  sources = projectWith(programs);
   symlinkSync(resolve("node_modules/crossws"), join(sources, "node_modules/crossws"));
-  cpSync("package.json", join(installed, "package.json"));
-  for (const [name, text] of Object.entries(programs)) writeFileSync(join(sources, name), text);
 });
 
 test.for([

@@ -1,16 +1,15 @@
 /** Runs `examples/service.ts` as its comment says: from the packed package, in three processes, with a secret. */
-import { execFile, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { copyFile, symlink, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { promisify } from "node:util";
 import { beforeAll, expect, test } from "vitest";
 import { createPeer } from "../../src/index.js";
 import { closedAtEnd, killedAtEnd, tempFolder } from "../support/cleanup.js";
-import { pack } from "../support/pack.js";
+import { installPacked } from "../support/pack.js";
 
 /** An SDK that prints each span. */
 const tracing = `
@@ -27,9 +26,7 @@ let cwd: string;
 
 beforeAll(async () => {
   cwd = tempFolder();
-  const { filename } = await pack("--pack-destination", cwd);
-  await writeFile(join(cwd, "package.json"), "{}");
-  await promisify(execFile)("npm", ["install", "--offline", "--no-audit", "--no-fund", `./${filename}`], { cwd });
+  await installPacked(cwd);
   for (const name of ["tsx", "@opentelemetry"]) {
     await symlink(resolve("node_modules", name), join(cwd, "node_modules", name));
   }

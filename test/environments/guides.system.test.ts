@@ -2,14 +2,14 @@
  * The guides on settings, presence and ask as a service runs them: from the packed package, in processes, with a secret.
  * With `HEARSAY_LONG=1` there are 100,000 settings and as many users.
  */
-import { type ChildProcess, execFile, fork } from "node:child_process";
+import { type ChildProcess, fork } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { copyFile, mkdir } from "node:fs/promises";
+import { copyFile } from "node:fs/promises";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { tempFolder } from "../support/cleanup.js";
+import { installPacked } from "../support/pack.js";
 import { patienceMs } from "../support/patience.js";
 import { freePorts } from "../support/ports.js";
 
@@ -35,13 +35,8 @@ let starts = 0;
 let rounds = 0;
 
 beforeAll(async () => {
-  const execute = promisify(execFile);
   folder = tempFolder();
-  const packing = await execute("npm", ["pack", "--ignore-scripts", "--json", "--pack-destination", folder]);
-  const [{ filename }] = JSON.parse(packing.stdout) as [{ readonly filename: string }];
-  const installed = join(folder, "node_modules/hearsay");
-  await mkdir(installed, { recursive: true });
-  await execute("tar", ["-xzf", join(folder, filename), "-C", installed, "--strip-components=1"]);
+  await installPacked(folder);
   await copyFile(new URL("./guides-program.mjs", import.meta.url), join(folder, "server.mjs"));
   ports = await freePorts(places.length);
 });

@@ -1,9 +1,11 @@
-/** Packs what is built already. */
+/** Packs and installs what is built already. */
 import { execFile } from "node:child_process";
-import { cp, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { cpSync } from "node:fs";
+import { cp, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import manifest from "../../package.json" with { type: "json" };
 
 /** What `npm pack --json` says of a tarball. */
 export interface Packed {
@@ -17,7 +19,6 @@ export interface Packed {
  * `--ignore-scripts`, and that build would delete the files that other tests are using.
  */
 export async function pack(...flags: string[]): Promise<Packed> {
-  const manifest: { readonly files: readonly string[] } = JSON.parse(await readFile("package.json", "utf8"));
   const copy = await mkdtemp(join(tmpdir(), "hearsay-pack-"));
   try {
     const paths = ["README.md", "LICENSE", ...manifest.files.filter((path) => !path.startsWith("!"))];
@@ -28,4 +29,26 @@ export async function pack(...flags: string[]): Promise<Packed> {
   } finally {
     await rm(copy, { recursive: true });
   }
+}
+
+/** Copies the package's dependencies into a project, in the versions of the lock file. @returns its `node_modules` */
+export function copyDependencies(project: string): string {
+  const modules = join(project, "node_modules");
+  for (const name of Object.keys(manifest.dependencies)) {
+    cpSync(join("node_modules", name), join(modules, name), { recursive: true });
+  }
+  return modules;
+}
+
+/**
+ * Makes a folder a project, and installs the packed package in it. The tarball stays there. A registry's versions change
+ * from run to run, so npm finds the dependencies in place and works offline.
+ */
+export async function installPacked(project: string): Promise<Packed> {
+  const packed = await pack("--pack-destination", project);
+  await writeFile(join(project, "package.json"), "{}");
+  copyDependencies(project);
+  const flags = ["--offline", "--no-audit", "--no-fund"];
+  await promisify(execFile)("npm", ["install", ...flags, `./${packed.filename}`], { cwd: project });
+  return packed;
 }

@@ -49,7 +49,8 @@ function addLicense(folder: string): void {
   if (earlier.includes(title)) return;
   // The Apache license also requires a copy of the package's NOTICE file.
   const files = readdirSync(folder).filter((file) => /^(?:licen[cs]e|notice)/i.test(file));
-  if (!files.some((file) => /^licen/i.test(file))) throw new Error(`${name} has no license file, so it can't be bundled`);
+  if (!files.some((file) => /^licen/i.test(file)))
+    throw new Error(`${name} has no license file, so it can't be bundled`);
   const texts = files.sort().map((file) => readFileSync(`${folder}/${file}`, "utf8").trim());
   mkdirSync(folderOfAll, { recursive: true });
   appendFileSync(licensesFile, `${title}\n${texts.join("\n\n")}\n\n`);

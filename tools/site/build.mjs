@@ -35,10 +35,7 @@ for (const path of wanted) {
 }
 // Pages link to this file by its address, so it keeps its name.
 cpSync("docs/internals/protocol-vectors.json", join(pages, "public/internals/protocol-vectors.json"));
-cpSync("lib/playground", join(pages, "public/playground"), {
-  recursive: true,
-  filter: (path) => !path.endsWith(".br"),
-});
+cpSync("lib/playground", join(pages, "public/playground"), { recursive: true });
 cpSync("web/public/icon.svg", join(pages, "public/icon.svg"));
 
 // Not by way of node_modules/.bin: Windows starts those files only in a shell.

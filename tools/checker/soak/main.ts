@@ -1,13 +1,12 @@
 /** `npm run soak`: runs the checker's plans in real processes, from the packed package. See `docs/internals/checker.md`. */
-import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Command, Option } from "commander";
 import { countValue, durationValue } from "../../../src/cli/options/values.js";
 import type { Plan } from "../../../src/sim/checker/plan.js";
-import { pack } from "../../../test/support/pack.js";
+import { installPacked } from "../../../test/support/pack.js";
 import { buildRelease, compatibleReleases, releases } from "../../build/release.js";
 import { bundle } from "../bundle.js";
 import { drawBasicQueuePlan } from "../queues/draw-plan.js";
@@ -63,9 +62,7 @@ const options = new Command("npm run soak --")
 async function install(): Promise<Programs> {
   const cwd = mkdtempSync(join(tmpdir(), "hearsay-soak-"));
   process.on("exit", () => rmSync(cwd, { recursive: true, maxRetries: 3 }));
-  const { filename } = await pack("--pack-destination", cwd);
-  writeFileSync(join(cwd, "package.json"), "{}");
-  execFileSync("npm", ["install", "--silent", "--offline", "--legacy-peer-deps", `./${filename}`], { cwd });
+  await installPacked(cwd);
   const script = join(cwd, "process.mjs");
   await bundle("tools/checker/soak/process.ts", script);
   const built = (options.release ?? []).map(async (version) => ({
