@@ -1,5 +1,5 @@
 /** The OpenAPI 3.1 description of an endpoint, made from the routes and schemas that also serve it. */
-import { z } from "zod";
+import * as z from "zod";
 import { isOpen } from "./guard.js";
 import type { Route } from "./route.js";
 import { errorSchema, streamEventSchema } from "./schemas.js";

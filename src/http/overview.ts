@@ -7,7 +7,7 @@
 
 import { Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
-import { z } from "zod";
+import * as z from "zod";
 import { splitAddress } from "../core/model/address.js";
 import type { PeerId } from "../core/model/identity.js";
 import { sharedLookup } from "../net/addresses/shared-lookup.js";

@@ -1,6 +1,6 @@
 /** All routes of the endpoint. Both the server and the OpenAPI description are made from this table. */
 
-import { z } from "zod";
+import * as z from "zod";
 import { now } from "../net/platform/clock.js";
 import { mapKeyOf } from "./map-pages.js";
 import { countsOf, keyOf } from "./peer-pages.js";

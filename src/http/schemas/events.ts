@@ -1,5 +1,5 @@
 /** The events of the event stream. */
-import { z } from "zod";
+import * as z from "zod";
 import { count, dialect, milliseconds, peerRefSchema, time } from "./parts.js";
 import { directoryEntrySchema } from "./peer-answers.js";
 

@@ -1,5 +1,5 @@
 /** Shared maps: answers of one peer, and requests to write. */
-import { z } from "zod";
+import * as z from "zod";
 import { topicBytesMax } from "../../api/topics/topic.js";
 import { count, cursor, peerRefSchema, time } from "./parts.js";
 

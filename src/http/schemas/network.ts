@@ -1,5 +1,5 @@
 /** Answers of a network in one process (`hearsay up`). */
-import { z } from "zod";
+import * as z from "zod";
 import { address, count, dialect, milliseconds, peerId, time } from "./parts.js";
 
 /** The state of a peer, by the latest liveness tests or by what other peers say. */

@@ -1,5 +1,5 @@
 /** Reports of the whole network, collected by one peer. */
-import { z } from "zod";
+import * as z from "zod";
 import { count, milliseconds, name, peerId, peerRefSchema, peerStatus, time } from "./parts.js";
 
 const shortId = z

@@ -1,5 +1,5 @@
 /** Common parts of the admin endpoint's schemas: see `../schemas.ts`. */
-import { z } from "zod";
+import * as z from "zod";
 
 /** Milliseconds since 1970. */
 export const time = z.int().min(0).describe("milliseconds since 1970");

@@ -1,5 +1,5 @@
 /** Answers of one peer or seed. */
-import { z } from "zod";
+import * as z from "zod";
 import {
   address,
   count,

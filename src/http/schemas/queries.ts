@@ -1,5 +1,5 @@
 /** Query parameters of the requests. */
-import { z } from "zod";
+import * as z from "zod";
 import { mapKind } from "./maps.js";
 import { peerStatus } from "./parts.js";
 

@@ -1,5 +1,5 @@
 /** Durable queues: their status, their jobs, and the requests that change them. */
-import { z } from "zod";
+import * as z from "zod";
 import { boundedName } from "./maps.js";
 import { count, milliseconds, peerRefSchema, time } from "./parts.js";
 

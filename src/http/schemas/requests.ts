@@ -1,5 +1,5 @@
 /** Requests of actions, and their answers. */
-import { z } from "zod";
+import * as z from "zod";
 import { count, name, peerRefSchema } from "./parts.js";
 
 /** `POST /api/v1/publish`. */

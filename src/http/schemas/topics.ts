@@ -1,5 +1,5 @@
 /** The topics of the whole network, collected by one peer. */
-import { z } from "zod";
+import * as z from "zod";
 import { count, peerRefSchema, time } from "./parts.js";
 
 const perS = z.number().min(0).nullable();
