@@ -26,7 +26,7 @@ describe("the package", () => {
       /^lib\/.+\.d\.c?ts$/,
       /^lib\/playground\/.+\.(html|css|svg)$/,
       /^docs\/(?!internals\/).+\.md$/,
-      /^docs\/pictures\/.+\.png$/,
+      /^docs\/(?!internals\/).+\.(png|svg)$/,
       /^examples\/.+\.(ts|mjs|md)$/,
       /^deploy\/.+\.(ya?ml|json|service|mjs)$/,
     ];
