@@ -2,6 +2,7 @@
 import { spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
+import { patienceMs } from "../support/patience.js";
 import { createPeer } from "../../src/index.js";
 import { startTestPeer } from "../support/api/loopback.js";
 import { killedAtEnd } from "../support/cleanup.js";
@@ -15,14 +16,14 @@ test("a stopped process is named when it is found dead, and no question fails fo
   );
   await Promise.all(others.map((child) => answersOf(child)()));
   await peer.ready({ atLeast: 10 });
-  const first = await peer.ask("pid");
+  const first = await peer.ask("pid", "", { timeoutMs: patienceMs });
   expect(first.missing).toEqual([]);
   expect(first.answers.map((answer) => Number(answer.text())).sort()).toEqual(others.map(({ pid }) => pid!).sort());
   const [stopped] = others;
   stopped!.kill("SIGSTOP");
   const questions = [];
   for (let i = 0; i < 20; i++) {
-    questions.push(peer.ask("pid"));
+    questions.push(peer.ask("pid", "", { timeoutMs: patienceMs }));
     await sleep(250);
   }
   const results = await Promise.all(questions);
@@ -32,7 +33,7 @@ test("a stopped process is named when it is found dead, and no question fails fo
   }
   expect(results[0]!.missing).toHaveLength(1);
   // They have all ended, so it is known to be dead, and is not asked any more.
-  expect((await peer.ask("pid")).missing).toEqual([]);
+  expect((await peer.ask("pid", "", { timeoutMs: patienceMs })).missing).toEqual([]);
   stopped!.kill("SIGCONT");
 });
 

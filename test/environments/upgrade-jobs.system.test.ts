@@ -5,6 +5,7 @@ import { beforeAll, describe, expect, test } from "vitest";
 import * as today from "../../src/index.js";
 import { buildRelease, compatibleReleases, hasRelease } from "../../tools/build/release.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
+import { patienceMs } from "../support/patience.js";
 
 for (const release of compatibleReleases) {
   describe.runIf(process.env.CI || hasRelease(release))(`release ${release.version} and this version`, () => {
@@ -59,7 +60,7 @@ for (const release of compatibleReleases) {
       const upload = dispatcher.dispatch("t", new Uint8Array(1_000_000));
       // The upload begins when the job leaves the queue, and takes several turns of the event loop.
       while (dispatcher.ownTopics()[0]!.waitingJobs > 0) await turn();
-      const answers = await Promise.all([upload, dispatcher.dispatch("t", "", { timeoutMs: 30_000 })]);
+      const answers = await Promise.all([upload, dispatcher.dispatch("t", "", { timeoutMs: patienceMs })]);
       expect(answers.map((answer) => answer.text())).toEqual(["1000000", "0"]);
     });
   });

@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { beforeAll, expect, test } from "vitest";
+import { patienceMs } from "../support/patience.js";
 import { queryDirectory } from "../../src/net/diagnostics/directory-query.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { openQueue } from "../../src/queue/index.js";
@@ -38,7 +39,7 @@ async function withQueue(scene: PeerScene): Promise<PeerScene> {
 
 /** By somebody without a secret, who is turned away. */
 async function visited(scene: PeerScene): Promise<PeerScene> {
-  const network = { address: scene.first.peer.address, network: environment.network, timeoutMs: 5_000 };
+  const network = { address: scene.first.peer.address, network: environment.network, timeoutMs: patienceMs };
   await expect(queryDirectory(network)).rejects.toMatchObject({ code: "wrong-secret" });
   return scene;
 }
