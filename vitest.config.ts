@@ -12,6 +12,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { posix } from "node:path";
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
+import { LongFilesFirst } from "./test/support/long-files-first.js";
 
 const all = readdirSync("test", { recursive: true, encoding: "utf8" })
   .filter((name) => name.endsWith(".test.ts"))
@@ -31,7 +32,7 @@ const filesByMode: Record<string, string[]> = {
  * How many files run at once, chosen for two cores. Simulations only compute. Quick tests often wait for sockets. System
  * tests wait too, but each starts several processes, whose peers declare each other dead if they get too little CPU.
  */
-const workersByMode: Record<string, number> = { quick: 4, sim: 2, system: 3 };
+const workersByMode: Record<string, number> = { quick: 5, sim: 2, system: 3 };
 
 /** Whether a test file has this pattern, or a helper in test/ that it imports. */
 function uses(path: string, pattern: RegExp): boolean {
@@ -110,5 +111,10 @@ export default defineConfig(({ mode }) => {
     // A worker runs one of these after the other, and keeps its imports and its compiled code.
     { ...common, ...built, name: "shared", include: [...left], isolate: false },
   ];
-  return { test: { projects: projects.filter(({ include }) => include.length > 0).map((test) => ({ test })) } };
+  return {
+    test: {
+      sequence: mode === "quick" ? {} : { sequencer: LongFilesFirst },
+      projects: projects.filter(({ include }) => include.length > 0).map((test) => ({ test })),
+    },
+  };
 });

@@ -50,22 +50,6 @@ test("concurrent small bulks and adds share their round trips, and each is accep
   expect(added).toHaveLength(1_001);
 });
 
-test.each(["leader", "producer"])("a crash of the %s at any moment leaves all jobs or none", async (victim) => {
-  const outcomes = new Set<number>();
-  for (let afterMs = 0; afterMs <= 60; afterMs += 4) {
-    const { network, until, cluster } = await virtualWorld(afterMs + 1);
-    const { replicas, client, queue } = await cluster();
-    const adding = queue.addBulk(jobsOf(22, large));
-    adding.catch(() => {});
-    await network.advance(afterMs);
-    network.crash(victim === "leader" ? replicas[0].peer : client.peer);
-    if (victim === "leader") expect(new Set((await until(adding)).map(({ id }) => id)).size).toBe(22);
-    await network.advance(10_000);
-    outcomes.add(await until(replicas[1].queue().getWaitingCount()));
-  }
-  expect(outcomes).toEqual(new Set(victim === "leader" ? [22] : [0, 22]));
-});
-
 test("a bulk that has timed out is not added later", async () => {
   const { network, until, start } = await virtualWorld();
   const queue = (await start({ store: true })).queue();

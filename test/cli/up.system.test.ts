@@ -24,9 +24,20 @@ describe("hearsay up", () => {
 
   for (const dialect of ["classic", "mixed"]) {
     test(`--dialect ${dialect}: every message reaches every peer once`, async () => {
-      const up = workshop.run(["up", "--every", "600ms", "--peers", "5", "--messages", "4", "--dialect", dialect, "--json"]);
-await until(() => up.events().filter(({ event }) => event === "published").length === 20, "all is published", up);
-up.child.kill("SIGINT");
+      const up = workshop.run([
+        "up",
+        "--every",
+        "600ms",
+        "--peers",
+        "5",
+        "--messages",
+        "4",
+        "--dialect",
+        dialect,
+        "--json",
+      ]);
+      await until(() => up.events().filter(({ event }) => event === "published").length === 20, "all is published", up);
+      up.child.kill("SIGINT");
       expect(await up.exit()).toBe(0);
       expect(up.events().at(-1)).toEqual({
         summary: { seeds: 3, peers: 5, messages: 20, expected: 80, delivered: 80, missing: 0, duplicates: 0 },
@@ -40,8 +51,8 @@ up.child.kill("SIGINT");
       FORCE_COLOR: "",
       NO_COLOR: undefined,
     });
-await until(() => up.stdout().includes(" 12 messages"), "all is published", up);
-up.child.kill("SIGINT");
+    await until(() => up.stdout().includes(" 12 messages"), "all is published", up);
+    up.child.kill("SIGINT");
     expect(await up.exit()).toBe(0);
     const lines = up.stdout().trimEnd().split("\n");
     expect(lines[0]).toBe("starting 2 seeds and 4 peers on 127.0.0.1");

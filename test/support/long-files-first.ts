@@ -1,0 +1,35 @@
+import { BaseSequencer, type TestSpecification } from "vitest/node";
+
+/** Beginnings of the paths in test/ whose files take longest. They only affect the order. */
+const longFiles = [
+  "environments/upgrade.",
+  "system/smoke/upgrade.",
+  "system/smoke/data-directory.",
+  "system/smoke/queues-page.",
+  "deploy/containers.",
+  "deploy/image.",
+  "environments/package.",
+  "interop/",
+  "net/guarantees/",
+  "net/nat.",
+  "net/security/rollout.",
+  "data-directory/kills.",
+  "sim/scenario/swarm",
+  "sim/checker/",
+  "tools/checker/",
+  "tools/lab/",
+  "classic/bridge.",
+  "classic/overlay.",
+];
+
+const isLong = ({ moduleId }: TestSpecification) => longFiles.some((path) => moduleId.includes(`/test/${path}`));
+
+/**
+ * A long file that starts last leaves the other workers idle. In a fresh clone Vitest knows no times and starts the
+ * largest files first, but many long tests are a few lines that call a shared scenario.
+ */
+export class LongFilesFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    return (await super.sort(files)).sort((one, other) => Number(isLong(other)) - Number(isLong(one)));
+  }
+}
