@@ -112,7 +112,7 @@ test("while a server's peer drains, no request fails: another server takes over"
     while (!isDrained) expect(await call(text)).toEqual([text]);
   });
   const drained = sleep(60)
-    .then(() => there.drain({ timeoutMs: 10_000 }))
+    .then(() => there.drain())
     .finally(() => (isDrained = true));
   await Promise.all([drained, ...callers]);
 });

@@ -131,7 +131,7 @@ const scripts = {
     frozen.place.freeze();
     const began = Date.now();
     await sendAll(play, one, texts.slice(0, 1));
-    // In virtual time. A frozen peer is dead after more than three seconds.
+    // With peers, `Date` shows virtual time. A frozen peer is dead after more than three seconds.
     if (typeof one.place.carrier !== "number") expect(Date.now() - began, "the sender's wait").toBeLessThan(2_000);
     await play.stage.pass(10_000);
     await sendAll(play, one, texts.slice(1));
@@ -214,8 +214,8 @@ describe.each(libraryNames)("%s", (library) => {
     expect(await run(script, await virtualStage())).toBe(lossesOf(library, script));
   });
 
-  // For Redis, a gap is a partition. Its bursts take seconds.
-  const compared = names.filter((name) => name !== "a gap" && (name !== "a burst" || process.env.HEARSAY_LONG));
+  // For Redis, a gap is a partition.
+  const compared = names.filter((name) => name !== "a gap");
   test.runIf(hasRedisServer).each(compared)("%s: Redis loses no less, or the page says so", async (script) => {
     const withRedis = await run(script, redisStage(redisPort));
     const words = admitted[`${library}: ${script}`];

@@ -44,8 +44,6 @@ export class Program {
   readonly kind: "seed" | "peer";
   readonly port: number;
   readonly child: ChildProcess;
-  /** When it was first seen to listen. */
-  listensSince = 0;
   readonly #folder: string;
   #stdout = "";
   #stderr = "";
@@ -189,7 +187,6 @@ export class Programs {
       () => `${make} ${kind} ${port} listens; ${program.complaints().join("\n")}`,
       patienceMs,
     );
-    program.listensSince = Date.now();
     if (!program.isRunning) throw new Error(`${make} ${kind} ${port} has ended: ${program.complaints().join("\n")}`);
     return program;
   }

@@ -24,6 +24,7 @@ export interface ActorStart {
     | "history"
     | "config"
     | "preset"
+    | "maxPauseMs"
     | "joinTimeoutMs"
     | "randomSeed"
     | "secret"

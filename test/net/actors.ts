@@ -55,11 +55,21 @@ export interface Played {
 
 type Tell = <Value>(command: ActorCommand, argument?: unknown) => Promise<Value>;
 
+/** The actor, bundled with some version of the library. */
+export interface ActorBuild {
+  readonly Actor: typeof Actor;
+  /** The path of the bundled `actor-process.ts`. */
+  readonly program: string;
+}
+
 /** Starts peers, which end with the test. */
 export class Actors {
   readonly #kind: Kind;
+  readonly #build: ActorBuild | undefined;
 
-  constructor(kind: Kind) {
+  /** @param build - default: the current sources */
+  constructor(kind: Kind, build?: ActorBuild) {
+    this.#build = build;
     this.#kind = kind;
   }
 
@@ -107,7 +117,7 @@ export class Actors {
   }
 
   #here(): { tell: Tell } & Pick<Played, "kill" | "signal"> {
-    const actor = new Actor();
+    const actor = new (this.#build?.Actor ?? Actor)();
     let isOver = false;
     const kill = async () => {
       if (!isOver) await actor.crash();
@@ -125,9 +135,10 @@ export class Actors {
 
   #process(namespace: string | undefined, clockAheadMs: number): { tell: Tell } & Pick<Played, "kill" | "signal"> {
     const stdio: StdioOptions = ["ignore", "inherit", "inherit", "ipc"];
-    const inside = ["netns", "exec", namespace ?? "", process.execPath, actorProgram()];
+    const file = this.#build?.program ?? actorProgram();
+    const inside = ["netns", "exec", namespace ?? "", process.execPath, file];
     const execArgv = clockAheadMs === 0 ? [] : ["--import", movedClock(clockAheadMs)];
-    const child = namespace === undefined ? fork(actorProgram(), { stdio, execArgv }) : spawn("ip", inside, { stdio });
+    const child = namespace === undefined ? fork(file, { stdio, execArgv }) : spawn("ip", inside, { stdio });
     const exited = once(child, "exit");
     const kill = async () => {
       child.kill("SIGKILL");

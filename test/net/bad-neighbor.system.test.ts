@@ -7,12 +7,10 @@ import type { Address } from "../../src/core/model/address.js";
 import type { PeerRecord, PeerState } from "../../src/core/model/record.js";
 import { startTestPeer } from "../support/api/loopback.js";
 import { tempFolder } from "../support/cleanup.js";
-import { bytesInUse } from "../support/memory.js";
 import { until } from "../support/patience.js";
 import { serve } from "../support/ports.js";
 import { Enemy, strangeId } from "./enemy.js";
-
-const megabyte = 1_048_576;
+import { Holdings } from "./holdings.js";
 
 let folder: string;
 let peers: Peer[];
@@ -58,13 +56,13 @@ test.each([
     await sleep(200);
   };
   await sayGoodbye();
-  await until(isAlive, "it is alive for all", 10_000);
+  await until(isAlive, "it is alive for all");
   peers.splice(1, 1);
   await victim.close();
   await sayGoodbye();
   const again = await start(1);
   expect(again.id).toBe(id);
-  await until(() => viewsOf(id).every((state) => state?.status === "alive"), "it is back for all", 10_000);
+  await until(() => viewsOf(id).every((state) => state?.status === "alive"), "it is back for all");
 });
 
 test.each([
@@ -82,7 +80,7 @@ test.each([
   const enemy = await Enemy.befriend(peers[0]!.address);
   const text = "x".repeat(255);
   const tags = { a: text, b: text, c: text };
-  const before = bytesInUse();
+  const holdings = new Holdings();
   const from = performance.now();
   for (let sent = 0; sent < 20_000; sent += 50) {
     const epoch = Date.now();
@@ -99,8 +97,10 @@ test.each([
   const seconds = (performance.now() - from) / 1_000;
   expect(Math.max(...peers.map((peer) => peer.peers().length))).toBeLessThan(820 + 20 * seconds);
   expect(dials).toBeLessThan(20 + dialsPerSecond * seconds);
-  // Buffers that a first collection finds are let go of a moment later.
-  await until(() => bytesInUse() - before < 12 * megabyte, "what it has cost is free again");
+  // With 765 bytes of tags in each record, the five peers together keep less than 8 MB of them.
+  enemy.socket.destroy();
+  enemy.heard.length = 0;
+  await holdings.freesReceived(10_000);
 });
 
 // Elsewhere a machine has but one loopback address.

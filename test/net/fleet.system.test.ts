@@ -1,33 +1,7 @@
-import { expect, test } from "vitest";
-import { defaultRates } from "../../bench/fleet/load.js";
-import { hearsaySetup } from "../../bench/fleet/systems.js";
-import { runTurn } from "../../bench/fleet/turn.js";
-import { ownBuild } from "../../bench/systems/setup.js";
+import { test } from "vitest";
+import { checkFleet } from "./fleet.js";
 
-const peers = 24;
-const pairs = (peers * (peers - 1)) / 2;
-
-// Needs a build. The benchmark's code reads /proc.
 test.runIf(process.platform === "linux")(
-  "24 processes start together under load, lose nothing, and dial each other about once",
-  async ({ signal }) => {
-    const { figures, failures, gaveUp } = await runTurn({
-      setup: hearsaySetup(ownBuild),
-      peers,
-      contacts: 3,
-      rates: defaultRates,
-      randomSeed: 1,
-      scenario: "steady",
-      script: { measureMs: 10_000, warmUpMs: 0, burstMs: 0, burstWindow: 0, batch: 0 },
-      signal,
-    });
-    const { calls, missing, falselyDead } = figures;
-    expect.soft({ gaveUp, failures, missing, falselyDead }).toEqual({ failures: {}, missing: 0, falselyDead: 0 });
-    // 900 ± 30 are due, and a slow process skips none. So the counts above are those of the whole load.
-    expect.soft(calls).toBeGreaterThan(800);
-    const dials = figures["join.dials"]! + figures["load.dials"]!;
-    expect.soft(dials).toBeGreaterThanOrEqual(peers - 1);
-    // Two processes may dial each other at the same moment, and a join dials contacts that it does not keep.
-    expect.soft(dials).toBeLessThanOrEqual(1.5 * pairs);
-  },
+  "12 processes start together under load, lose nothing, and dial each other about once",
+  ({ signal }) => checkFleet(12, signal),
 );

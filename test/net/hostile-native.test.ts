@@ -6,13 +6,13 @@ import { type Message, sessionCapability } from "../../src/core/model/message.js
 import { environment } from "../../src/runtime/environment.js";
 import { encodeNative, nativePreamble } from "../../src/wire/native.js";
 import { until } from "../support/patience.js";
+import { propertyRuns } from "../support/seeded.js";
 import { aimed, attack, deadAddress, type Names } from "../wire/aimed-messages.js";
 import { message as anyMessage, cut, cuts } from "../wire/native-messages.js";
 import { Enemy, Trap } from "./enemy.js";
 import { PeerVictim, SeedVictim } from "./victims.js";
 
-const isLong = Boolean(process.env.HEARSAY_LONG);
-const runs = isLong ? 300 : 15;
+const runs = propertyRuns(15);
 
 /** A frame whose length says something else than what follows. */
 const lyingFrame = fc
@@ -76,23 +76,19 @@ describe("a peer that speaks the native protocol", () => {
     await victim.serves();
   });
 
-  test(
-    "goes on whatever messages come from a neighbor",
-    async () => {
-      await fc.assert(
-        fc.asyncProperty(attack, async (messages) => {
-          const enemy = await Enemy.befriend(victim.peer.address);
-          const names = namesOf(victim, enemy);
-          for (const [one, choice] of messages) enemy.say(aimed(one, choice, names));
-          await enemy.isDealtWith();
-          enemy.socket.destroy();
-          await victim.serves();
-        }),
-        { numRuns: runs },
-      );
-    },
-    isLong ? 600_000 : 30_000,
-  );
+  test("goes on whatever messages come from a neighbor", async () => {
+    await fc.assert(
+      fc.asyncProperty(attack, async (messages) => {
+        const enemy = await Enemy.befriend(victim.peer.address);
+        const names = namesOf(victim, enemy);
+        for (const [one, choice] of messages) enemy.say(aimed(one, choice, names));
+        await enemy.isDealtWith();
+        enemy.socket.destroy();
+        await victim.serves();
+      }),
+      { numRuns: runs },
+    );
+  });
 
   test("a peer forwards a message with the maximum hop count, and keeps its links", async () => {
     const enemy = await Enemy.befriend(victim.peer.address);
@@ -154,35 +150,31 @@ describe("a peer that speaks the native protocol", () => {
   });
 });
 
-test(
-  "a peer survives arbitrary messages on a connection that it has dialed",
-  async () => {
-    await fc.assert(
-      fc.asyncProperty(attack, fc.boolean(), async (messages, isAccepting) => {
-        // A peer dials known contacts again whenever it likes, and limits its dials. Only a new one dials predictably.
-        const victim = await PeerVictim.start();
-        try {
-          const trap = await Trap.open();
-          const caught = trap.catches();
-          const inviter = await Enemy.dial(victim.peer.address);
-          inviter.sayHello().say({ type: "shuffle", contacts: [{ id: trap.id, address: trap.address }] });
-          const enemy = await caught;
-          await enemy.sayHello().hears("neighbor-request");
-          expect([enemy.victim.self.id, enemy.isClosed]).toEqual([victim.peer.id, false]);
-          if (isAccepting) enemy.say({ type: "neighbor-reply", accepted: true });
-          enemy.say(...messages.map(([one, choice]) => aimed(one, choice, namesOf(victim, enemy))));
-          enemy.socket.end();
-          await enemy.isHungUp();
-          await victim.serves();
-        } finally {
-          await victim.close();
-        }
-      }),
-      { numRuns: runs },
-    );
-  },
-  isLong ? 600_000 : 30_000,
-);
+test("a peer survives arbitrary messages on a connection that it has dialed", async () => {
+  await fc.assert(
+    fc.asyncProperty(attack, fc.boolean(), async (messages, isAccepting) => {
+      // A peer dials known contacts again whenever it likes, and limits its dials. Only a new one dials predictably.
+      const victim = await PeerVictim.start();
+      try {
+        const trap = await Trap.open();
+        const caught = trap.catches();
+        const inviter = await Enemy.dial(victim.peer.address);
+        inviter.sayHello().say({ type: "shuffle", contacts: [{ id: trap.id, address: trap.address }] });
+        const enemy = await caught;
+        await enemy.sayHello().hears("neighbor-request");
+        expect([enemy.victim.self.id, enemy.isClosed]).toEqual([victim.peer.id, false]);
+        if (isAccepting) enemy.say({ type: "neighbor-reply", accepted: true });
+        enemy.say(...messages.map(([one, choice]) => aimed(one, choice, namesOf(victim, enemy))));
+        enemy.socket.end();
+        await enemy.isHungUp();
+        await victim.serves();
+      } finally {
+        await victim.close();
+      }
+    }),
+    { numRuns: runs },
+  );
+});
 
 describe("a seed that speaks the native protocol", () => {
   let victim: SeedVictim;

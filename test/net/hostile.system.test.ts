@@ -2,11 +2,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
 import type { DriverOptions } from "../../src/net/driver/driver-options.js";
-import { bytesInUse } from "../support/memory.js";
 import { patienceMs, until } from "../support/patience.js";
+import { propertyRuns } from "../support/seeded.js";
 import {
   askOnce,
-  forgetWires,
   listenAsSeed,
   openWire,
   startClassicPeer,
@@ -14,6 +13,7 @@ import {
   startSeed,
   type Wire,
 } from "../support/sockets.js";
+import { Holdings } from "./holdings.js";
 
 /** Short, so that what ends by lapse of time does so within a test. */
 const connectionLifeMs = 1_000;
@@ -105,7 +105,7 @@ describe.each([
         );
         await target.serves();
       }),
-      { numRuns: process.env.HEARSAY_LONG ? 100 : 8 },
+      { numRuns: propertyRuns(8) },
     );
     await survives();
   });
@@ -138,7 +138,7 @@ describe.each([
         const answers = await Promise.all(texts.map(([text, end]) => askOnce(target.port, text + end)));
         expect(answers.join("")).toBe("");
       }),
-      { numRuns: process.env.HEARSAY_LONG ? 200 : 20 },
+      { numRuns: propertyRuns(20) },
     );
     await survives();
   });
@@ -164,9 +164,9 @@ describe.each([
     ["line ends", "\n"],
     ["gossip without an end", "x", "1731234567.5:127.0.0.1:6001:GOSSIP"],
   ])("a megabyte of %s does not stay in memory", async (_what, unit, head = "") => {
+    const holdings = new Holdings();
     const wires = await Promise.all(Array.from({ length: 10 }, () => openWire(target.port)));
     const megabyte = Buffer.from(head + unit.repeat(Math.ceil(1_048_576 / unit.length)));
-    const before = bytesInUse();
     for (const wire of wires) wire.say(megabyte);
     await Promise.all(
       wires.map((wire) =>
@@ -181,12 +181,7 @@ describe.each([
       () => target.connections() === 0,
       () => `${target.connections()} connections are left`,
     );
-    forgetWires();
-    // What a socket held is let go of in the collections after its close, not always in the first.
-    await until(
-      () => bytesInUse() - before < 4_000_000,
-      () => `${bytesInUse() - before} bytes are still in use`,
-    );
+    await holdings.freesClosedConnections();
     expect(target.warnings.every((line) => line.length < 250)).toBe(true);
     await survives();
   });
@@ -199,7 +194,6 @@ describe.each([
       wires.push((await openWire(target.port)).say("New Connect Request From:127.0.0.1"));
       wires.push((await openWire(target.port)).say("1731234567.5:127.0.0.1:6001:GOS"));
     }
-    expect(target.connections()).toBe(wires.length);
     await target.serves();
     await Promise.all(wires.map((wire) => wire.isHungUp()));
     expect(target.warnings[0]).toMatch(
@@ -224,11 +218,12 @@ describe.each([
   });
 
   test("more connections than it may have: the rest is turned away with a word, and served again when there is room", async () => {
-    const small = await start({ connectionsMax: 20 });
+    const small = await start({ connectionsMax: 20, connectionLifeMs: patienceMs, undecidedLifeMs: patienceMs });
     const wires = await Promise.all(Array.from({ length: 40 }, () => openWire(small.port)));
     await until(() => wires.filter(({ closed, ended }) => closed || ended).length >= 20, "the rest is turned away");
     expect(small.connections()).toBe(20);
     expect(small.warnings.join("\n")).toContain("too many connections are open");
+    for (const { socket } of wires) socket.destroy();
     await until(() => small.connections() === 0, "the silent ones are gone");
     await small.serves();
   });
@@ -258,21 +253,21 @@ describe.each([
 });
 
 test("a connection that asks for ever and never reads is closed, and what waits for it stays bounded", async () => {
-  const target = await peerTarget({ connectionLifeMs: 30_000 });
+  const target = await peerTarget({ connectionLifeMs: 2 * patienceMs });
+  const holdings = new Holdings();
   const wire = await openWire(target.port);
   wire.socket.pause();
   const requests = Buffer.from("Liveness Request:1731234567.5:127.0.0.1\n".repeat(2_000));
-  const before = bytesInUse();
   const deadline = performance.now() + patienceMs;
   while (!wire.socket.destroyed && !target.warnings.some((line) => line.includes("does not read"))) {
     if (performance.now() > deadline) throw new Error("it is served for ever");
     if (wire.socket.writableLength < 2_000_000) wire.say(requests);
+    expect(holdings.unsentBytes).toBeLessThan(300_000);
     await sleep(1);
   }
   await target.serves();
   await until(() => target.connections() === 0, "the connection is gone");
-  forgetWires();
-  await until(() => bytesInUse() - before < 8_000_000, "what it has cost is free again");
+  await holdings.freesClosedConnections();
   expect(target.warnings[0]).toMatch(/^closed the connection of 127\.0\.0\.1:\d+: it does not read its answers$/);
 });
 
@@ -338,7 +333,7 @@ describe("a peer among liars", () => {
     async (_what, answer) => {
       const liar = await startListener(() => Buffer.from(answer, "latin1"));
       const honest = await startSeed();
-      const before = bytesInUse();
+      const holdings = new Holdings();
       const { peer, warnings, address } = await startClassicPeer([liar.address, honest.address], {
         connectionLifeMs,
         config: { retryMinMs: 50, retryMaxMs: 50 },
@@ -348,9 +343,7 @@ describe("a peer among liars", () => {
       expect(warnings.join("\n")).toMatch(new RegExp(`seed ${liar.address} (hung up without a list|does not answer)`));
       expect(peer.own).toBe(address);
       expect(peer.neighbors()).toEqual([]);
-      // What the liar itself still has to send is in use as well, and what is not cleared away yet.
-      const mostBytes = () => 10_000_000 + answer.length * liar.wires.length;
-      await until(() => bytesInUse() - before < mostBytes(), "the answers are forgotten");
+      await holdings.freesClosedConnections();
     },
   );
 

@@ -11,9 +11,7 @@ import { patienceMs, until } from "../support/patience.js";
 import { freePort } from "../support/ports.js";
 import { listenAsSeed, startSeed } from "../support/sockets.js";
 import { Actors, type Kind, type Played } from "./actors.js";
-import { started, untilAllSay } from "./played.js";
-
-/** Far more than any of it takes: the machine may be busy. */
+import { mayStall, started, untilAllSay } from "./played.js";
 
 describe.each<Kind>(["in one process", "as processes"])("peers %s", (kind) => {
   const actors = new Actors(kind);
@@ -29,7 +27,7 @@ describe.each<Kind>(["in one process", "as processes"])("peers %s", (kind) => {
       expect(sayings.filter((saying) => saying.startsWith("dead"))).toEqual([`dead ${victim.address}`]);
       expect(alive(peers)).toBe(5);
     }
-  }, 60_000);
+  });
 
   test("a peer that closes has left everywhere, and was never dead", async () => {
     const [first, leaver, ...others] = (await started(actors, 6)) as [Played, Played, ...Played[]];
@@ -43,19 +41,20 @@ describe.each<Kind>(["in one process", "as processes"])("peers %s", (kind) => {
     for (const { sayings } of await untilAllSay(remaining, hasLeft, "it has left")) {
       expect(sayings.filter((saying) => /^(?:leave|dead)/.test(saying))).toEqual([`leave ${leaver.address}`]);
     }
-  }, 60_000);
+  });
 });
 
-test("a process that does nothing else for 1.5 s is never dead, and takes nobody for dead", async () => {
+// test/core/failure/short-stall.test.ts has the default timeouts, in virtual time.
+test("a process that blocks within its announced pause is never dead, and takes nobody for dead", async () => {
   const actors = new Actors("as processes");
-  const [busy, ...others] = (await started(actors, 5)) as [Played, ...Played[]];
+  const [busy, ...others] = (await started(actors, 5, { peer: mayStall })) as [Played, ...Played[]];
   await untilAllSay([busy, ...others], ({ peers }) => alive(peers) === 5, "all know all");
-  await busy.block(1_500);
+  await busy.block(5_000);
   await sleep(2_000);
   for (const { sayings } of await untilAllSay([busy, ...others], ({ peers }) => alive(peers) === 5, "all are alive")) {
     expect(sayings.filter((saying) => saying.startsWith("dead"))).toEqual([]);
   }
-}, 60_000);
+});
 
 describe("a peer", () => {
   async function start(options: PeerOptions): Promise<StartedPeer & { readonly said: string[] }> {

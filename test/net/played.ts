@@ -5,6 +5,12 @@ import type { ActorStart, Report, Sayings } from "./actor.js";
 import type { Actors, Played } from "./actors.js";
 import type { Crossings } from "./crossings.js";
 
+/**
+ * Options for peers that must not be declared dead. A busy host can stall a process for longer than the defaults allow.
+ * With an announced pause, a death shows a fault in the connections instead.
+ */
+export const mayStall = { maxPauseMs: patienceMs };
+
 /** Starts a network: all join through the first, and each has a few neighbors when this returns. */
 export async function started(
   actors: Actors,

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Pace, type Program, Programs } from "../interop/programs.js";
 import { until } from "../support/patience.js";
@@ -6,7 +5,7 @@ import { freePorts } from "../support/ports.js";
 import { askOnce, startClassicPeer } from "../support/sockets.js";
 
 /** Slow enough that a busy machine lets all who are well answer one of three tests in a row. */
-const pace: Pace = { messages: 200, everyMs: 500, livenessMs: 2_500 };
+const pace: Pace = { messages: 10_000, everyMs: 500, livenessMs: 2_500 };
 const ts = "1731234567.5";
 
 describe("a network of processes", () => {
@@ -33,7 +32,7 @@ describe("a network of processes", () => {
     }
     const asked = () => seeds.filter((seed) => seed.listed().includes(accused.address));
     await until(() => asked().every((seed) => seed.told("kept").length > 0), "the seeds have asked the accused");
-    await sleep(500);
+    await until(() => seeds.every((seed) => seed.told("reported").length >= 1_000), "all reports have arrived");
     expect(asked()).toHaveLength(2);
     for (const seed of seeds) {
       expect(seed.told("reported")).toHaveLength(1_000);
@@ -69,9 +68,8 @@ describe("a network of processes", () => {
     for (const peer of neighbors) {
       expect(since(peer, "silent").map(({ silences }) => silences)).toEqual([1, 2, 3]);
       const afterMs = Date.parse(since(peer, "dead")[0]!.time) - stoppedAt;
-      // The first test may be just over: then three whole rounds pass, and the last test waits for its time limit.
+      // test/classic/peer.test.ts has the upper bound, in virtual time.
       expect(afterMs).toBeGreaterThan(2 * pace.livenessMs);
-      if (process.env.HEARSAY_LONG) expect(afterMs).toBeLessThan(3 * pace.livenessMs + 750 + 1_500);
     }
     await until(() => seeds.every((seed) => !seed.listed().includes(victim.address)), "it is off every list");
     for (const peer of neighbors) expect(heldUpBy(victim, peer), peer.address).toEqual([]);

@@ -3,13 +3,14 @@ import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { createPeer } from "../../src/index.js";
+import { patienceMs } from "../support/patience.js";
 
 const run = promisify(execFile);
 const library = pathToFileURL("lib/index.js").href;
 
-/** Runs a module, for 20 seconds at most. What it prints. */
+/** Runs a module, and returns what it prints. */
 async function outputOf(code: string): Promise<string> {
-  const options = { timeout: 20_000, killSignal: "SIGKILL" } as const;
+  const options = { timeout: patienceMs, killSignal: "SIGKILL" } as const;
   const { stdout } = await run(process.execPath, ["--input-type=module", "--eval", code], options);
   return stdout;
 }
@@ -36,5 +37,5 @@ test("it may still leave in good order", async () => {
     const peer = await createPeer({ listen: { host: "127.0.0.1" }, peers: ["${stays.address}"] });
     peer.unref();
     process.once("beforeExit", () => peer.close());`);
-  await expect.poll(() => ends, { timeout: 10_000 }).toEqual(["leave"]);
+  await expect.poll(() => ends).toEqual(["leave"]);
 });

@@ -1,12 +1,12 @@
 import { execFileSync } from "node:child_process";
-import { chmodSync, truncateSync, writeFileSync } from "node:fs";
+import { chmodSync, ReadStream, truncateSync, writeFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { SeedsFileError } from "../../src/net/errors.js";
 import { parseSeeds, readSeedsFile } from "../../src/storage/seeds-file.js";
-import { tempFolder } from "../support/cleanup.js";
+import { atEnd, tempFolder } from "../support/cleanup.js";
 
 const folder = tempFolder();
 
@@ -175,9 +175,11 @@ test.skipIf(isRoot)("a file that is not ours to read", async () => {
 });
 
 test.skipIf(process.platform === "win32")("a device that never ends is not read to its end", async () => {
-  const before = process.memoryUsage().rss;
+  const pieces = vi.spyOn(ReadStream.prototype, "push");
+  atEnd(() => pieces.mockRestore());
   await expect(readSeedsFile("/dev/zero")).rejects.toThrow(/^\/dev\/zero: too large/);
-  expect(process.memoryUsage().rss - before).toBeLessThan(50_000_000);
+  // One byte more than the limit shows that it is too large.
+  expect(pieces.mock.calls.reduce((sum, [piece]) => sum + (piece?.length ?? 0), 0)).toBe(1_048_576 + 1);
 });
 
 test.skipIf(process.platform === "win32")("a pipe is read as a file is", async () => {

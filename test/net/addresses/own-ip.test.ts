@@ -1,4 +1,4 @@
-/** Which connections change the IP of a peer. `nat.patient.test.ts` has a real move. */
+/** Which connections change the IP of a peer. `nat.system.test.ts` has a real move. */
 import { expect, onTestFinished, test } from "vitest";
 import { OwnIp } from "../../../src/net/addresses/own-ip.js";
 

@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import type { Batch } from "../../../src/core/model/batch.js";
 import type { Message } from "../../../src/core/model/message.js";
 import { until } from "../../support/patience.js";
+import { propertyRuns } from "../../support/seeded.js";
 import { listenAsPeer, openWire, startListener, type Wire } from "../../support/sockets.js";
 import { cutAt, gossip, heardOn, linked, probe, spoken, startToy, type ToyOnStage } from "../native-toys.js";
 
@@ -160,7 +161,7 @@ test("frames arrive whole and in order, wherever the stream is cut", async () =>
       wire.socket.destroy();
       expect(toy.core.messages.map(essence)).toEqual(said.map(essence));
     }),
-    { numRuns: process.env.HEARSAY_LONG ? 100 : 10 },
+    { numRuns: propertyRuns(10) },
   );
   expect(toy.turned).toEqual([]);
 });

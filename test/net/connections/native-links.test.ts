@@ -5,9 +5,9 @@ import { progressBytes } from "../../../src/core/effects.js";
 import type { Straight } from "../../../src/core/model/message.js";
 import { NativeReader } from "../../../src/wire/native.js";
 import { atEnd } from "../../support/cleanup.js";
-import { bytesInUse } from "../../support/memory.js";
 import { until } from "../../support/patience.js";
-import { forgetWires, openWire, startListener } from "../../support/sockets.js";
+import { openWire, startListener } from "../../support/sockets.js";
+import { Holdings } from "../holdings.js";
 import { gossip, heardOn, linked, probe, spoken, startToy } from "../native-toys.js";
 
 afterEach(() => {
@@ -109,7 +109,7 @@ test("a closed link lingers only briefly if the other side stays open", async ()
   expect(toy.core.told).toEqual(["up 1 native"]);
 });
 
-test("closing a driver waits at most half a second for open connections", async () => {
+test("closing a driver waits half a second for open connections", async () => {
   const toy = await startToy();
   const wire = await openWire(toy.port);
   wire.say(spoken());
@@ -198,38 +198,37 @@ test("congestion is told within one call: a loop that publishes without end can 
 });
 
 test("a link that never reads is closed at the hard bound, and its memory is given back", async () => {
+  const holdings = new Holdings();
   const toy = await startToy({ queueMaxBytes: 500_000, queueHardMaxBytes: 2_000_000 });
   const wire = await openWire(toy.port);
   wire.say(spoken());
   await until(() => toy.core.told.length === 1, "up");
   wire.socket.pause();
-  const before = bytesInUse();
   let highest = 0;
   for (let seq = 1; toy.turned.length === 0; seq++) {
     toy.send(1, gossip(seq, 50_000));
     await sleep(0);
-    if (seq % 20 === 0) highest = Math.max(highest, bytesInUse() - before);
+    if (toy.turned.length === 0) highest = Math.max(highest, holdings.unsentBytes);
     if (seq > 1_000) throw new Error("it is served for ever");
   }
   await until(() => toy.core.told.length === 3, "down");
   expect(toy.core.told).toEqual(["up 1 native", "congested 1 true", "down 1 reset"]);
   expect(toy.turned).toMatchObject([{ why: "does-not-read" }]);
-  expect(highest).toBeLessThan(6_000_000);
-  forgetWires();
-  await until(
-    () => bytesInUse() - before < 2_000_000,
-    () => `${bytesInUse() - before} bytes are still in use`,
-  );
+  expect(highest).toBeGreaterThan(500_000);
+  expect(highest).toBeLessThanOrEqual(2_000_000);
+  await holdings.freesClosedConnections();
 });
 
 test("a false frame length allocates no memory for bytes that never arrive", async () => {
   const toy = await startToy();
-  const before = bytesInUse();
+  const allocations = vi.spyOn(Buffer, "allocUnsafeSlow");
   // A gossip of 1 MiB, of which 200 bytes come.
   const start = Buffer.concat([spoken(), Buffer.from("0010000010", "hex"), Buffer.alloc(200)]);
   for (let i = 0; i < 100; i++) (await openWire(toy.port)).say(start);
   await until(() => toy.core.told.length === 100, "all are up");
-  expect(bytesInUse() - before).toBeLessThan(10_000_000);
+  const allocated = allocations.mock.calls.reduce((sum, [size]) => sum + size, 0);
+  expect(allocated).toBeGreaterThanOrEqual(100 * 200);
+  expect(allocated).toBeLessThan(1_000_000);
 });
 
 test("a flood of silent connections does not keep a native peer out, stays within its bound, and ends", async () => {

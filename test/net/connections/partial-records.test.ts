@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { PeerCore } from "../../../src/core/peer-core.js";
 import { createPeer } from "../../../src/index.js";
 
-test("the bytes of an incomplete TLS record count as progress", { timeout: 30_000 }, async () => {
+test("the bytes of an incomplete TLS record count as progress", async () => {
   const config = { links: { probeIntervalMs: 300 } };
   const options = {
     network: `records-${process.pid}`,
@@ -35,5 +35,5 @@ test("the bytes of an incomplete TLS record count as progress", { timeout: 30_00
     proxy.close();
     await Promise.all([reader.close(), sender.close()]);
   });
-  await expect.poll(() => receiving.mock.calls.length, { timeout: 15_000 }).toBeGreaterThan(1);
+  await expect.poll(() => receiving.mock.calls.length).toBeGreaterThan(1);
 });

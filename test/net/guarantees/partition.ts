@@ -2,7 +2,7 @@
 import { availableParallelism } from "node:os";
 import { atEnd } from "../../support/cleanup.js";
 import type { Report } from "../actor.js";
-import { Actors, type Kind, type Played } from "../actors.js";
+import { type ActorBuild, Actors, type Kind, type Played } from "../actors.js";
 import { Crossings } from "../crossings.js";
 import { lackingOf, started, untilAll } from "../played.js";
 
@@ -26,7 +26,7 @@ export interface PartitionOutcome {
   readonly reports: readonly Report[];
 }
 
-/** The scenes of the long tests and the benchmark. */
+/** The scenes of the nightly search and the benchmark. */
 export const longPartitions: readonly PartitionScene[] = [
   { peers: 12, partMs: 30_000, links: "silent" },
   { peers: 12, partMs: 30_000, links: "broken" },
@@ -34,10 +34,14 @@ export const longPartitions: readonly PartitionScene[] = [
 ];
 
 /** Rejects if a peer never gets every message. */
-export async function playPartition(kind: Kind, { peers, partMs, links }: PartitionScene): Promise<PartitionOutcome> {
+export async function playPartition(
+  kind: Kind,
+  { peers, partMs, links }: PartitionScene,
+  build?: ActorBuild,
+): Promise<PartitionOutcome> {
   const crossings = new Crossings();
   atEnd(() => crossings.clear());
-  const played = await started(new Actors(kind), peers, { crossings });
+  const played = await started(new Actors(kind, build), peers, { crossings });
   const sides = [played.slice(0, peers / 2), played.slice(peers / 2)] as const;
   await Promise.all(played.map((one) => one.stream({ rate: 1_000, forMs: 2, payloadBytes: 100 })));
   const before = new Map(played.map(({ id }) => [id, 2]));

@@ -1,7 +1,7 @@
 /** One process is stopped during a stream. The tests and bench/recovery.ts share this scene. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Report, Streamed } from "../actor.js";
-import { Actors, type Kind, type Played } from "../actors.js";
+import { type ActorBuild, Actors, type Kind, type Played } from "../actors.js";
 import { lackingOf, started, untilAll } from "../played.js";
 
 const payloadBytes = 256;
@@ -35,7 +35,7 @@ export interface StopOutcome {
   readonly running: readonly Report[];
 }
 
-/** The scene of the short tests. */
+/** The scene of the tests. */
 export const shortStop: StopScene = {
   peers: 5,
   rate: 400,
@@ -47,7 +47,7 @@ export const shortStop: StopScene = {
   afterMs: 0,
 };
 
-/** The scene of the long tests and the benchmark. */
+/** The scene of the benchmark. It fills two cores, so even its losses depend on the host. */
 export function longStop(kind: Kind): StopScene {
   // Two cores that are quiet deliver some 160,000 messages a second to processes of their own, and one process has one core;
   // see what yours can do.
@@ -65,12 +65,12 @@ export function longStop(kind: Kind): StopScene {
 }
 
 /** Rejects if a peer never gets a message, nor a gap for it. */
-export async function playStoppedPeer(kind: Kind, scene: StopScene): Promise<StopOutcome> {
+export async function playStoppedPeer(kind: Kind, scene: StopScene, build?: ActorBuild): Promise<StopOutcome> {
   const options = { peer: { config: { history: { retainedPerOriginMax: retained } } } };
-  const awake = await started(new Actors(kind), scene.peers - 1, options);
+  const awake = await started(new Actors(kind, build), scene.peers - 1, options);
   const source = awake[0]!;
   // A process is stopped as a whole, so this peer has its own in both ways.
-  const stopped = await new Actors("as processes").start([source.address], options);
+  const stopped = await new Actors("as processes", build).start([source.address], options);
   await stopped.join();
   const warm = await warmed(source, scene);
   // Measuring takes longer on a busy machine, so the stream runs until both phases are over.

@@ -1,10 +1,10 @@
-// A peer or seed of the built package that `nat.patient.test.ts` controls. It talks in every way, and counts what comes.
+// A peer or seed of the built package that `../nat.ts` controls. It talks in every way, and counts what comes.
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
-import { createPeer, createSeed } from "../../../lib/index.js";
 
 process.on("disconnect", () => process.exit());
-const { isSeed, ...options } = JSON.parse(process.argv[2]);
+const { library, isSeed, ...options } = JSON.parse(process.argv[2]);
+const { createPeer, createSeed } = await import(library);
 if (isSeed) {
   await createSeed(options);
   process.send({});

@@ -11,8 +11,8 @@ import { authorityOf, createSecret } from "../../../src/net/security/secret.js";
 import { startPeer } from "../../../src/runtime/create-peer.js";
 import { environment } from "../../../src/runtime/environment.js";
 import { countHeard, startTestPeer } from "../../support/api/loopback.js";
-import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
-import { until } from "../../support/patience.js";
+import { atEnd, closedAtEnd, tempFolder } from "../../support/cleanup.js";
+import { patienceMs, until } from "../../support/patience.js";
 import { freePorts, serve } from "../../support/ports.js";
 
 test("only peers with the secret can join, and others learn nothing but the reason", async () => {
@@ -27,12 +27,12 @@ test("only peers with the secret can join, and others learn nothing but the reas
   await one.publish("news", "hello");
   expect((await news.next()).value?.text()).toBe("hello");
 
-  const joinTimeoutMs = 1_500;
+  const joinTimeoutMs = patienceMs;
   const peers = [`127.0.0.1:${new URL(`tcp://${one.address}`).port}`];
   for (const options of [{ seeds }, { seeds, secret: createSecret() }, { peers }]) {
     await expect(createPeer({ ...options, joinTimeoutMs })).rejects.toMatchObject({ code: "wrong-secret" });
   }
-  const query = { address: seeds[0] as never, network: environment.network, timeoutMs: 5_000 };
+  const query = { address: seeds[0] as never, network: environment.network, timeoutMs: patienceMs };
   await expect(queryDirectory(query)).rejects.toMatchObject({ code: "wrong-secret" });
   expect(one.peers()).toHaveLength(2);
 });
@@ -113,7 +113,7 @@ test("whoever asks a peer learns which secrets each one accepts, and a seed answ
   expect(secretsIn(two.peers())).toEqual([[fingerprints[0]], fingerprints]);
   const ask = async (address: string, secret: readonly string[]) => {
     const security = await securityOf({ secret }, createIdentity());
-    return queryDirectory({ address: address as never, network: environment.network, timeoutMs: 5_000, security });
+    return queryDirectory({ address: address as never, network: environment.network, timeoutMs: patienceMs, security });
   };
   expect(secretsIn((await ask(one.address, [old])).entries)).toEqual([[fingerprints[0]], fingerprints]);
 
@@ -213,51 +213,51 @@ test("a network changes from plain to encrypted, one peer at a time", async () =
   }
 });
 
-// Files are read again every five seconds.
-test.runIf(process.env.HEARSAY_LONG)(
-  "a secret is replaced in three steps: nobody dies, and no message is lost",
-  async () => {
-    const folder = tempFolder();
-    const [old, next] = [createSecret(), createSecret()];
-    const files = [1, 2, 3, 4].map((number) => join(folder, `${number}.txt`));
-    for (const file of files) writeFileSync(file, old);
-    const peers: Peer[] = [];
-    const troubles: string[] = [];
+test("a secret is replaced in three steps: nobody dies, and no message is lost", async () => {
+  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+  atEnd(() => vi.useRealTimers());
+  const folder = tempFolder();
+  const [old, next] = [createSecret(), createSecret()];
+  const files = [1, 2, 3, 4].map((number) => join(folder, `${number}.txt`));
+  for (const file of files) writeFileSync(file, old);
+  const peers: Peer[] = [];
+  const troubles: string[] = [];
+  for (const file of files) {
+    const peer = await startTestPeer({ secret: { file }, peers: peers.map(({ address }) => address) });
+    for (const type of ["dead", "gap"] as const) peer.on(type, () => troubles.push(type));
+    peers.push(peer);
+  }
+  const [publisher, ...others] = peers as [Peer, ...Peer[]];
+  const heard = countHeard(others, "news");
+  let published = 0;
+  for (const lines of [[old, next], [next, old], [next]]) {
     for (const file of files) {
-      const peer = await startTestPeer({ secret: { file }, peers: peers.map(({ address }) => address) });
-      for (const type of ["suspect", "dead"] as const) peer.on(type, () => troubles.push(type));
-      peers.push(peer);
+      writeFileSync(file, lines.join("\n"));
+      await publisher.publish("news", "still there?");
+      published++;
     }
-    const [publisher, ...others] = peers as [Peer, ...Peer[]];
-    const heard = countHeard(others, "news");
-    let published = 0;
-    for (const lines of [[old, next], [next, old], [next]]) {
-      for (const file of files) {
-        writeFileSync(file, lines.join("\n"));
-        await publisher.publish("news", "still there?");
-        published++;
-      }
-      // Files are looked at every five seconds.
-      const end = Date.now() + 6_000;
-      while (Date.now() < end) {
-        await publisher.publish("news", "still there?");
-        published++;
-        await new Promise((resolve) => setTimeout(resolve, 100));
-      }
-      const fingerprints = await Promise.all(
-        lines.map(async (line) => (await authorityOf(line)).fingerprint.slice(0, 8)),
-      );
-      for (const peer of peers)
-        expect(peer.peers().map(({ secrets }) => secrets)).toEqual(files.map(() => fingerprints));
-    }
-    await until(
-      () => heard.every((count) => count === published),
-      () => `all is heard: ${heard} of ${published}`,
+    // Files are looked at every five seconds.
+    await vi.advanceTimersByTimeAsync(5_000);
+    const fingerprints = await Promise.all(
+      lines.map(async (line) => (await authorityOf(line)).fingerprint.slice(0, 8)),
     );
-    expect(troubles).toEqual([]);
-    await expect(createPeer({ peers: [publisher.address], secret: old, joinTimeoutMs: 1_500 })).rejects.toMatchObject({
-      code: "wrong-secret",
-    });
-    await startTestPeer({ peers: [publisher.address], secret: next });
-  },
-);
+    await until(async () => {
+      await publisher.publish("news", "still there?");
+      published++;
+      return peers.every(
+        (peer) => peer.peers().filter(({ secrets }) => `${secrets}` === `${fingerprints}`).length === files.length,
+      );
+    }, "all peers know that all have read their files");
+  }
+  await until(
+    () => heard.every((count) => count === published),
+    () => `all is heard: ${heard} of ${published}`,
+  );
+  expect(troubles).toEqual([]);
+  await expect(
+    createPeer({ peers: [publisher.address], secret: old, joinTimeoutMs: patienceMs }),
+  ).rejects.toMatchObject({
+    code: "wrong-secret",
+  });
+  await startTestPeer({ peers: [publisher.address], secret: next });
+});

@@ -4,18 +4,18 @@ import { Redis } from "ioredis";
 import { type Context, ServiceBroker } from "moleculer";
 import { Server } from "socket.io";
 import { beforeAll, describe, expect, test } from "vitest";
-import { HearsayPubSub } from "../../src/adapters/graphql.js";
-import { HearsayTransporter } from "../../src/adapters/moleculer.js";
-import { mqemitter } from "../../src/adapters/mqemitter.js";
-import { HearsayMessageProvider } from "../../src/adapters/qified.js";
-import { createAdapter } from "../../src/adapters/socket.io.js";
-import type { Peer } from "../../src/index.js";
-import { hasRedisServer, startRedisServer } from "../redis/redis-server.js";
-import { request, served, subscriber } from "../redis/wire-client.js";
-import { linkedPeers } from "../support/api/loopback.js";
-import { until } from "../support/patience.js";
-import { type Carrier, type Library, libraries, type Member } from "./libraries.js";
-import { burst, compute } from "./slow-handlers.js";
+import { HearsayPubSub } from "../../../src/adapters/graphql.js";
+import { HearsayTransporter } from "../../../src/adapters/moleculer.js";
+import { mqemitter } from "../../../src/adapters/mqemitter.js";
+import { HearsayMessageProvider } from "../../../src/adapters/qified.js";
+import { createAdapter } from "../../../src/adapters/socket.io.js";
+import type { Peer } from "../../../src/index.js";
+import { type Carrier, type Library, libraries, type Member } from "../../adapters/libraries.js";
+import { burst, compute } from "../../adapters/slow-handlers.js";
+import { hasRedisServer, startRedisServer } from "../../redis/redis-server.js";
+import { request, served, subscriber } from "../../redis/wire-client.js";
+import { linkedPeers } from "../../support/api/loopback.js";
+import { until } from "../../support/patience.js";
 
 /** `io.close()` disconnects the clients before it tells the adapter, so only events for the server can be finished. */
 const serverSide: Library = async (carrier, hear) => {

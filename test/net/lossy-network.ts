@@ -1,0 +1,135 @@
+/**
+ * Real processes on machines of their own, as far as they can tell: network namespaces, with loss and delay on every
+ * way, wires that are cut in one direction or in both, and one machine that is gone from one moment to the next.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { beforeAll, describe, expect, test, vi } from "vitest";
+import { atEnd } from "../support/cleanup.js";
+import type { Sayings } from "./actor.js";
+import { Actors, type Played } from "./actors.js";
+import { Land, type Weather } from "./namespaces/land.js";
+import { lackingOf, untilAll, untilAllSay } from "./played.js";
+
+/** Ends what hangs. No promise is judged by it: a busy machine may leave little time to this test. */
+const limitMs = 180_000;
+/** Each way: a round trip takes 100 ms ± 40, and one in ten is lost. */
+const weather: Partial<Weather> = { delayMs: 50, jitterMs: 20, lossShare: 0.05 };
+const isRequired = process.env.CI === "true" || process.env.HEARSAY_REQUIRE_NAMESPACES === "1";
+const obstacle = Land.obstacle();
+if (obstacle !== undefined && !isRequired) console.log(`skipped: no network namespaces here: ${obstacle}`);
+
+/** Declares the tests. `count` is an even number, because the machines are split in two halves. */
+export function describeLossyNetwork(count: number): void {
+  const knowsAll = ({ peers }: Sayings): boolean => aliveIn(peers).length === count;
+  // A test waits three times at most.
+  vi.setConfig({ testTimeout: 4 * limitMs, hookTimeout: 4 * limitMs });
+
+  describe.skipIf(obstacle !== undefined && !isRequired)(`${count} machines, 5 % loss, 50 ms ± 20 ms`, () => {
+    const actors = new Actors("as processes");
+    let land: Land;
+    let played: Played[] = [];
+    const numbers = Array.from({ length: count }, (_none, number) => number);
+
+    beforeAll(async () => {
+      if (obstacle !== undefined) throw new Error(`network namespaces are required, and there are none: ${obstacle}`);
+      land = await Land.make(count);
+      await land.change(weather);
+      const places = numbers.map((number) => ({
+        namespace: land.namespaces[number]!,
+        ip: land.ipOf(number),
+        port: 7_000,
+      }));
+      // Who was deaf is on probation for long: shorter here, or the test would take minutes.
+      const peer = { insecure: true, config: { directory: { flapDampingMs: 5_000 } } };
+      played = await Promise.all(places.map((place) => actors.start([`${land.ipOf(0)}:7000`], { ...place, peer })));
+      for (const one of played) await one.join();
+    });
+
+    // Before any peer starts, so that all have ended when it runs.
+    atEnd(() => land?.remove());
+
+    test("all find each other", async () => {
+      await untilAllSay(played, knowsAll, "all know all", limitMs);
+    });
+
+    test("messages get everywhere, once and in order, and nobody is taken for dead", async () => {
+      const sources = [played[1]!, played[4]!];
+      const streamed = await Promise.all(
+        sources.map((source) => source.stream({ rate: 20, forMs: 5_000, payloadBytes: 100 })),
+      );
+      const due = new Map(sources.map(({ id }, i) => [id, streamed[i]!.published]));
+      for (const { published, failed } of streamed) {
+        // On a busy machine nobody may confirm a message in time. Then its publisher is told so.
+        const { timeout = 0, ...others } = failed;
+        expect([published + timeout, others]).toEqual([100, {}]);
+      }
+      const reports = await untilAll(played, (report) => lackingOf(report, due) === 0, "all have all", limitMs);
+      for (const { faults, gaps } of reports) expect({ faults, gaps }).toEqual({ faults: [], gaps: [] });
+      for (const { sayings } of await untilAllSay(played, knowsAll, "all know all", limitMs))
+        expect(deathsIn(sayings)).toEqual([]);
+      expect((await land.change({})).lost).toBeGreaterThan(50);
+    });
+
+    test("one who hears nothing and one who cannot be heard: all others agree about both, and both come back", async () => {
+      const [deaf, mute] = [1, 4];
+      const others = numbers.filter((number) => number !== deaf && number !== mute);
+      const toDeaf = numbers.filter((from) => from !== deaf).map((from) => [from, deaf] as const);
+      const fromMute = numbers.filter((to) => to !== mute).map((to) => [mute, to] as const);
+      await land.change({ cuts: [...toDeaf, ...fromMute] });
+      const judges = others.map((number) => played[number]!);
+      const gone = [played[deaf]!.id, played[mute]!.id].sort();
+      // Nobody believes those two about the others, not even for a moment.
+      const agrees = ({ peers }: Sayings) => {
+        const dead = peers.filter(({ status }) => status === "dead").map(({ id }) => id);
+        return dead.sort().join() === gone.join() && aliveIn(peers).length === judges.length;
+      };
+      const said = await untilAllSay(judges, agrees, "both are dead to the others, and nobody else is", limitMs);
+      const addresses = [deaf, mute].map((number) => `dead ${played[number]!.address}`);
+      for (const { sayings } of said) expect(new Set(deathsIn(sayings))).toEqual(new Set(addresses));
+      // By now TCP has given its pauses between attempts some length.
+      await sleep(5_000);
+      await land.change({ cuts: [] });
+      await untilAllSay(played, knowsAll, "all know all again", limitMs);
+    });
+
+    test("a network that is cut in two becomes one again, with the same directory everywhere", async () => {
+      const half = count / 2;
+      const cuts = numbers.flatMap((from) =>
+        numbers.filter((to) => from < half !== to < half).map((to) => [from, to] as const),
+      );
+      await land.change({ cuts });
+      const seesHalf = ({ peers }: Sayings) => aliveIn(peers).length === half;
+      await untilAllSay(played, seesHalf, "each half is alone", limitMs);
+      await sleep(3_000);
+      await land.change({ cuts: [] });
+      const all = await untilAllSay(played, knowsAll, "all know all again", limitMs);
+      for (const { peers } of all) expect(aliveIn(peers)).toEqual(aliveIn(all[0]!.peers));
+    });
+
+    test("a machine that is gone is dead everywhere, and it alone", async () => {
+      const victim = played.at(-1)!;
+      const remaining = played.slice(0, -1);
+      await untilAllSay(played, knowsAll, "all know all", limitMs);
+      // What said what before is no concern of this one.
+      const before = (await Promise.all(remaining.map((one) => one.sayings()))).map(({ sayings }) => sayings.length);
+      const number = count - 1;
+      await land.change({ cuts: numbers.flatMap((other) => [[other, number] as const, [number, other] as const]) });
+      await victim.kill();
+      const isDead = ({ peers }: Sayings) => peers.find(({ id }) => id === victim.id)?.status === "dead";
+      const said = await untilAllSay(remaining, isDead, "it is dead", limitMs);
+      for (const [i, { sayings }] of said.entries()) {
+        expect(deathsIn(sayings.slice(before[i]))).toEqual([`dead ${victim.address}`]);
+      }
+    });
+  });
+}
+
+/** Who is alive, with what tells their states apart. */
+function aliveIn(peers: Sayings["peers"]): string[] {
+  const living = peers.filter(({ status }) => status === "alive");
+  return living.map(({ id, address, epoch }) => `${id} ${address} ${epoch}`).sort();
+}
+
+function deathsIn(sayings: readonly string[]): string[] {
+  return sayings.filter((saying) => saying.startsWith("dead"));
+}

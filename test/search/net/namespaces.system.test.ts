@@ -1,0 +1,3 @@
+import { describeLossyNetwork } from "../../net/lossy-network.js";
+
+describeLossyNetwork(10);

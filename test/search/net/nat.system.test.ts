@@ -1,0 +1,6 @@
+import { test } from "vitest";
+import { longTalk, playNat, skipsNat } from "../../net/nat.js";
+
+test.skipIf(skipsNat())("peers behind NATs and a proxy, and one that moves, stay full members for five minutes", () =>
+  playNat({ ...longTalk, preset: "wan" }),
+);
