@@ -11,6 +11,7 @@ import { fleetTable } from "./fleet/rows.js";
 import { scenarioNames } from "./fleet/scenarios.js";
 import { fleetSystems } from "./fleet/systems.js";
 import { benchFleet, type FleetOptions } from "./fleet.js";
+import { benchFloods } from "./floods.js";
 import { BenchError } from "./harness/workspace.js";
 import { benchJobs, type JobsBenchOptions } from "./jobs.js";
 import { benchLiveness, type LivenessPart, livenessParts, livenessTable } from "./liveness.js";
@@ -24,8 +25,9 @@ import { progress, report } from "./output.js";
 import { benchPlayground, playgroundTable } from "./playground.js";
 import { queueTable } from "./queue/rows.js";
 import { benchQueue, type QueueBenchOptions, queueParts, usualQueueParts } from "./queue.js";
-import { benchRecovery, type RecoveryOptions, recoveryLayouts, recoveryParts, recoveryTable } from "./recovery.js";
+import { benchRecovery, type RecoveryOptions, recoveryLayouts, recoveryParts, usualRecoveryParts } from "./recovery.js";
 import { benchRedis, redisTable } from "./redis.js";
+import { sceneTable } from "./scene-figures.js";
 import { benchSeed } from "./seed.js";
 import { benchSim, simTable } from "./sim.js";
 import { benchSizing, sizingTable } from "./sizing.js";
@@ -327,14 +329,29 @@ program
 
 program
   .command("recovery")
-  .description("time until peers have every message after a partition or a stop, and what a stop costs the others")
-  .option("--parts <list>", "what to measure", someOf("Parts", recoveryParts), [...recoveryParts])
+  .description("time to recover from a partition, a stop, a late start, a new secret or a new IP")
+  .option(
+    "--parts <list>",
+    `what to measure, of ${recoveryParts.join(", ")}`,
+    someOf("Parts", recoveryParts),
+    usualRecoveryParts,
+  )
+  .option("--release", "take turns with the last release, built from Git history")
+  .option("--rounds <n>", "how often each scene is played", integer(1, 100), 1)
   .option("--layouts <list>", "all peers in one process, or each in its own", someOf("Layouts", recoveryLayouts), [
     ...recoveryLayouts,
   ])
   .option("--json", "print one JSON object for each figure")
   .action(async ({ json, ...plan }: RecoveryFlags) => {
-    report(await benchRecovery({ ...plan, progress }), recoveryTable, json);
+    report(await benchRecovery({ ...plan, progress }), sceneTable, json);
+  });
+
+program
+  .command("floods")
+  .description("the time and memory that hostile input costs a peer")
+  .option("--json", "print one JSON object for each figure")
+  .action(async ({ json }: { readonly json?: boolean }) => {
+    report(await benchFloods(progress), sceneTable, json);
   });
 
 program

@@ -1,106 +1,86 @@
 /**
- * Measures how soon real peers recover from a partition and from a stopped process, in the scenes of the long tests.
- * These fill a two-core machine, so the times depend on its speed. test/core/history/catch-up-times.sim.test.ts has
- * the same deadlines in virtual time.
+ * Measures how soon real peers recover from faults, in the scenes of the socket tests. These fill a two-core machine, so
+ * the times depend on its speed. Taking turns with the last release tells a regression from a slow host.
  */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import type { Kind } from "../test/net/actors.js";
-import { longPartitions, playPartition } from "../test/net/guarantees/partition.js";
-import { longStop, playStoppedPeer, toldOf } from "../test/net/guarantees/stopped-peer.js";
+import { Machine } from "../test/net/namespaces/machines.js";
 import { endFile } from "../test/support/cleanup.js";
-import { columns } from "./figures.js";
+import { orderOf } from "./harness/rounds.js";
+import { BenchError } from "./harness/workspace.js";
+import { type Build, currentBuild, releaseBuild } from "./recovery/builds.js";
+import { type Scene, scenesByPart } from "./recovery/scenes.js";
+import { atMost, type Figure, type SceneRow } from "./scene-figures.js";
 
 /** Parts of the benchmark, in order of measuring. */
-export const recoveryParts = ["partition", "stopped"] as const;
+export const recoveryParts = Object.keys(scenesByPart) as readonly Part[];
+/** The default parts. `nat` needs root. */
+export const usualRecoveryParts = recoveryParts.filter((part) => part !== "nat");
 /** Whether all peers share a process, or each has its own. */
 export const recoveryLayouts = ["together", "separate"] as const;
 
-type Part = (typeof recoveryParts)[number];
+type Part = keyof typeof scenesByPart;
 type Layout = (typeof recoveryLayouts)[number];
 
 /** Options of the benchmark. */
 export interface RecoveryOptions {
   readonly parts: readonly Part[];
   readonly layouts: readonly Layout[];
+  /** Whether the last release plays each scene too. */
+  readonly release?: boolean;
+  readonly rounds: number;
   readonly progress: (line: string) => void;
 }
 
-/** One measured value. */
-interface Figure {
-  readonly figure: string;
-  readonly value: number;
-  readonly goal: string | null;
-  readonly met: boolean | null;
-}
-
-/** A value, and the scene that it is from. */
-export interface RecoveryRow extends Figure {
-  readonly scene: string;
-}
-
-const catchUpMs = 5_000;
 const kinds: Readonly<Record<Layout, Kind>> = { together: "in one process", separate: "as processes" };
 
-/** Returns all figures. Throws if a peer never recovers. */
-export async function benchRecovery({ parts, layouts, progress }: RecoveryOptions): Promise<RecoveryRow[]> {
-  const rows: RecoveryRow[] = [];
-  const measure = async (scene: string, play: () => Promise<Figure[]>): Promise<void> => {
-    progress(scene);
-    const figures = await play().finally(endFile);
-    rows.push(...figures.map((figure) => ({ scene, ...figure })));
-  };
-  for (const kind of layouts.map((layout) => kinds[layout])) {
-    for (const scene of parts.includes("partition") ? longPartitions : []) {
-      await measure(`${scene.peers} peers ${kind}, ${scene.links} links`, async () => {
-        const { healedMs, busyMs } = await playPartition(kind, scene);
-        // New processes first compile the code that heals. On as many machines, they would do that side by side.
-        const healed =
-          kind === "as processes"
-            ? [plain("healed, ms", healedMs), atMost("healed without computing, ms", healedMs - busyMs, catchUpMs)]
-            : [atMost("healed, ms", healedMs, catchUpMs)];
-        return [...healed, plain("computing, ms", busyMs)];
-      });
+/** Returns the figures of each round. Only those of the current checkout are compared with the goals. */
+export async function benchRecovery(options: RecoveryOptions): Promise<SceneRow[]> {
+  const { parts, layouts, rounds, progress } = options;
+  const obstacle = parts.includes("nat") ? Machine.obstacle() : undefined;
+  if (obstacle !== undefined) throw new BenchError(`the part nat can't run here: ${obstacle}`);
+  const chosenKinds = layouts.map((layout) => kinds[layout]);
+  const scenes = parts.flatMap((part): Scene[] => scenesByPart[part](chosenKinds));
+  const folder = mkdtempSync(join(tmpdir(), "hearsay-bench-"));
+  try {
+    const builds = new Map([["current", await currentBuild(join(folder, "current"))]]);
+    if (options.release) builds.set("release", await releaseBuild(join(folder, "release")));
+    const rows: SceneRow[] = [];
+    for (const [index, { name, play }] of scenes.entries()) {
+      for (let round = 0; round < rounds; round++) {
+        const scene = { name: rounds > 1 ? `${name}, round ${round + 1}` : name, play };
+        rows.push(...(await playRound(scene, orderOf([...builds], index * rounds + round), progress)));
+      }
     }
-    if (parts.includes("stopped"))
-      await measure(`${longStop(kind).peers} peers ${kind}, one stopped`, () => stopped(kind));
+    return rows;
+  } finally {
+    rmSync(folder, { recursive: true });
   }
-  return rows;
 }
 
-async function stopped(kind: Kind): Promise<Figure[]> {
-  const scene = longStop(kind);
-  const { failed, before, during, caughtUpMs, running } = await playStoppedPeer(kind, scene);
-  const sumOf = (values: readonly number[]): number => values.reduce((sum, value) => sum + value, 0);
-  return [
-    plain("processor before, %", before.cpuPercent),
-    plain("median latency before, ms", before.medianMs),
-    // Where a millisecond is usual, a few more do no harm.
-    atMost("median latency during, ms", during.medianMs, 2 * before.medianMs + 20),
-    atLeast("messages a second during", during.rate, 0.8 * Math.min(before.rate, scene.rate)),
-    atMost("caught up, ms", caughtUpMs, catchUpMs),
-    atMost("failed publishes", sumOf(failed.flatMap((byCode) => Object.values(byCode))), 0),
-    atMost("lost at running peers", sumOf(running.map(toldOf)), 0),
-  ];
-}
-
-function plain(figure: string, value: number): Figure {
-  return { figure, value: Math.round(value), goal: null, met: null };
-}
-
-function atMost(figure: string, value: number, max: number): Figure {
-  return { ...plain(figure, value), goal: `≤ ${Math.round(max)}`, met: value <= max };
-}
-
-function atLeast(figure: string, value: number, min: number): Figure {
-  return { ...plain(figure, value), goal: `≥ ${Math.round(min)}`, met: value >= min };
-}
-
-/** Formats the rows as a table. */
-export function recoveryTable(rows: readonly RecoveryRow[]): string {
-  const cells = rows.map(({ scene, figure, value, goal, met }) => [
-    `${scene}: ${figure}`,
-    value.toLocaleString("en"),
-    goal ?? "",
-    met === null ? "" : met ? "met" : "MISSED",
-  ]);
-  return columns(["figure", "value", "goal", ""], cells);
+async function playRound(
+  scene: Scene,
+  builds: readonly [string, Build][],
+  progress: RecoveryOptions["progress"],
+): Promise<SceneRow[]> {
+  const figures = new Map<string, Figure[]>();
+  for (const [label, build] of builds) {
+    progress(`${scene.name} (${label})`);
+    try {
+      figures.set(label, await scene.play(build));
+    } catch (error) {
+      // The other scenes have taken minutes, so their figures are still reported.
+      progress(`failed: ${error}`);
+      figures.set(label, [atMost("failed runs", 1, 0)]);
+    }
+    await endFile();
+  }
+  const ofRelease = figures.get("release");
+  return figures.get("current")!.map((one) => ({
+    scene: scene.name,
+    ...one,
+    ...(ofRelease && { release: ofRelease.find(({ figure }) => figure === one.figure)?.value ?? null }),
+  }));
 }

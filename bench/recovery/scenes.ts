@@ -1,0 +1,95 @@
+/** The scenes of the benchmark, with their figures and goals. */
+import { Actors, type Kind } from "../../test/net/actors.js";
+import { playLateJoiner } from "../../test/net/guarantees/late-joiner.js";
+import { longPartitions, type PartitionScene, playPartition } from "../../test/net/guarantees/partition.js";
+import { longStop, playStoppedPeer, toldOf } from "../../test/net/guarantees/stopped-peer.js";
+import { longTalk, playNat } from "../../test/net/nat.js";
+import { playFirstSecret, playRotation } from "../../test/net/security/rollout.js";
+import { atLeast, atMost, type Figure, plain } from "../scene-figures.js";
+import { sum } from "../statistics.js";
+import type { Build } from "./builds.js";
+
+/** A scene, which rejects if a peer never recovers. */
+export interface Scene {
+  readonly name: string;
+  play(build: Build): Promise<Figure[]>;
+}
+
+const catchUpMs = 5_000;
+
+/** The scenes of each part, in the order of measuring. Secrets and NATs always have separate processes. */
+export const scenesByPart = {
+  partition: (kinds) =>
+    kinds.flatMap((kind) =>
+      longPartitions.map((scene) => ({
+        name: `${scene.peers} peers ${kind}, ${scene.links} links`,
+        play: (build) => partition(kind, scene, build),
+      })),
+    ),
+  stopped: (kinds) =>
+    kinds.map((kind) => ({
+      name: `${longStop(kind).peers} peers ${kind}, one stopped`,
+      play: (build) => stopped(kind, build),
+    })),
+  joiner: (kinds) =>
+    kinds.map((kind) => ({ name: `20 peers ${kind}, a late joiner`, play: (build) => joiner(kind, build) })),
+  secret: () => [
+    { name: "20 processes replace their secret", play: rotation },
+    { name: "20 processes get a secret", play: firstSecret },
+  ],
+  nat: () => [{ name: "8 processes with NATs", play: nat }],
+} satisfies Record<string, (kinds: readonly Kind[]) => Scene[]>;
+
+async function partition(kind: Kind, scene: PartitionScene, build: Build): Promise<Figure[]> {
+  const { healedMs, busyMs } = await playPartition(kind, scene, build);
+  // New processes first compile the code that heals. On as many machines, they would do that side by side.
+  const healed =
+    kind === "as processes"
+      ? [plain("healed, ms", healedMs), atMost("healed without computing, ms", healedMs - busyMs, catchUpMs)]
+      : [atMost("healed, ms", healedMs, catchUpMs)];
+  return [...healed, plain("computing, ms", busyMs)];
+}
+
+async function stopped(kind: Kind, build: Build): Promise<Figure[]> {
+  const scene = longStop(kind);
+  const { failed, before, during, caughtUpMs, running } = await playStoppedPeer(kind, scene, build);
+  return [
+    plain("CPU before, %", before.cpuPercent),
+    plain("median latency before, ms", before.medianMs),
+    // Where a millisecond is usual, a few more do no harm.
+    atMost("median latency during, ms", during.medianMs, 2 * before.medianMs + 20),
+    atLeast("messages a second during", during.rate, 0.8 * Math.min(before.rate, scene.rate)),
+    atMost(
+      "memory growth per running peer, KB",
+      (during.usedBytes - before.usedBytes) / running.length / 1_000,
+      10_000,
+    ),
+    atMost("caught up, ms", caughtUpMs, catchUpMs),
+    atMost("failed publishes", sum(failed.flatMap((byCode) => Object.values(byCode))), 0),
+    atMost("lost at running peers", sum(running.map(toldOf)), 0),
+  ];
+}
+
+async function joiner(kind: Kind, build: Build): Promise<Figure[]> {
+  return [atMost("9,000 messages replayed, ms", await playLateJoiner(new Actors(kind, build), 3_000), 2_000)];
+}
+
+async function rotation(build: Build): Promise<Figure[]> {
+  const { backMs, suspicions } = await playRotation(new Actors("as processes", build), 20);
+  return [atMost("stopped peer is back, ms", backMs, catchUpMs), atMost("false suspicions", suspicions, 0)];
+}
+
+async function firstSecret(build: Build): Promise<Figure[]> {
+  return [atMost("false suspicions", await playFirstSecret(new Actors("as processes", build), 20), 0)];
+}
+
+async function nat({ library }: Build): Promise<Figure[]> {
+  const outcome = await playNat({ ...longTalk, preset: "lan" }, library);
+  return [
+    plain("p99 latency, ms", outcome.p99Ms),
+    plain("worst latency around a move, ms", outcome.worstAroundMovesMs),
+    plain("longest stall, ms", outcome.pauseMaxMs),
+    atMost("false suspicions and abandoned handshakes", outcome.falseAlarms, 0),
+    ...Object.entries(outcome.deathsMs).map(([victim, ms]) => atMost(`death detected (${victim}), ms`, ms, 5_000)),
+  ];
+}
