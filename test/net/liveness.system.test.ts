@@ -44,7 +44,7 @@ describe.each<Kind>(["in one process", "as processes"])("peers %s", (kind) => {
   });
 });
 
-// test/core/failure/short-stall.test.ts has the default timeouts, in virtual time.
+// test/core/failure/short-stall.sim.test.ts has the default timeouts, in virtual time.
 test("a process that blocks within its announced pause is never dead, and takes nobody for dead", async () => {
   const actors = new Actors("as processes");
   const [busy, ...others] = (await started(actors, 5, { peer: mayStall })) as [Played, ...Played[]];

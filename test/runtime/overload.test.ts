@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { deferred } from "../../src/api/scheduling/waiting.js";
 import { linkedPeers } from "../support/api/loopback.js";
+import { patienceMs } from "../support/patience.js";
 
 const block = (ms: number) => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 
@@ -35,7 +36,7 @@ test("behind a backlog a request is busy or moves, and a cancelled backlog is no
   await measured.promise;
   await expect(caller!.request("t", "", { timeoutMs: 10_000 })).rejects.toMatchObject({ code: "busy" });
   other!.answer("t", () => "");
-  await caller!.findPeers({ answers: "t", timeoutMs: 10_000 });
+  await caller!.findPeers({ answers: "t", timeoutMs: patienceMs });
   const keyed = Array.from({ length: 20 }, (_, i) => caller!.request("t", "", { key: `${i}`, timeoutMs: 5_000 }));
   expect(new Set((await Promise.all(keyed)).map(({ peer }) => peer.id))).toEqual(new Set([other!.id]));
   stop.abort();

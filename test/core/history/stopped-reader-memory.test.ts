@@ -23,6 +23,8 @@ test.each([
   const missed = [...batches];
   // Evicted batches are kept for a while, in case the peer resumes soon.
   stream(20_000);
+  // The recorded `published` events refer to their batches.
+  running[0].events.length = 0;
   // A `WeakRef` keeps its target until the current task ends.
   await turn();
   collectGarbage();

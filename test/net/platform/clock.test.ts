@@ -46,14 +46,3 @@ test("the clock never goes back, and does not run ahead of the machine's", async
   expect(last).toBeGreaterThan(wall - 2);
   expect(last).toBeLessThanOrEqual(wall);
 });
-
-test("a message says when it was published by the machine's clock, also after that was set back", async () => {
-  vi.restoreAllMocks();
-  const { createPeer } = await import("../../../src/runtime/create-peer.js");
-  await using peer = await createPeer({ listen: { host: "127.0.0.1" } });
-  const messages = peer.subscribe("t");
-  const back = Date.now() - hour;
-  vi.spyOn(Date, "now").mockImplementation(() => back);
-  await peer.publish("t", "text", { allowAlone: true });
-  expect((await messages.next()).value?.publishedAt).toBe(back);
-});

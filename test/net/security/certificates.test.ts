@@ -18,6 +18,7 @@ import { until } from "../../support/patience.js";
 import { serve } from "../../support/ports.js";
 import { linked, probe, startToy, type ToyOnStage } from "../native-toys.js";
 import { TestAuthority } from "./test-authority.js";
+import { setClockTo } from "./wall-clock.js";
 
 const folder = tempFolder();
 const ours = new TestAuthority(folder, "ours");
@@ -204,16 +205,15 @@ test("a handshake that was begun before an authority was removed does not get in
 });
 
 test("a link is closed when the other side's certificate expires", async () => {
-  // Certificates know whole seconds only.
-  const end = Math.ceil(Date.now() / 1_000) * 1_000 + 4_000;
+  const end = Date.now() + 600_000;
   const from = await certified(ours.issue("short", { to: end }));
   const to = await certified(ours.issue("to"));
   await linked(from, to);
   to.security.onRevalidate?.();
   expect(to.core.told).toEqual(["up 1 native"]);
+  setClockTo(end);
   await until(() => {
     to.security.onRevalidate?.();
     return to.core.told.includes("down 1 closed");
   }, "the link is closed");
-  expect(Date.now()).toBeGreaterThanOrEqual(end);
 });

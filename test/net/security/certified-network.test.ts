@@ -13,6 +13,7 @@ import { countHeard, startTestPeer } from "../../support/api/loopback.js";
 import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
 import { patienceMs, until } from "../../support/patience.js";
 import { TestAuthority } from "./test-authority.js";
+import { setClockTo } from "./wall-clock.js";
 
 const folder = tempFolder();
 const ours = new TestAuthority(folder, "ours");
@@ -122,8 +123,8 @@ test("new certificate files take effect once they match each other", async () =>
 
 test("a certificate that runs out is told in time; then the program lives and is not ready, and others close its links", async () => {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
-  const end = Date.now() + 8_000;
-  const tls = ours.issue("short", { from: end - 30_000, to: end });
+  const end = Date.now() + 80_000;
+  const tls = ours.issue("short", { from: end - 600_000, to: end });
   const short = await startPeer({ tls });
   closedAtEnd(short.peer);
   await short.join();
@@ -135,7 +136,9 @@ test("a certificate that runs out is told in time; then the program lives and is
   await until(() => told.length > 0, "it is told that the certificate expires");
   expect([told, subject.notReady()]).toEqual([["expiring"], []]);
 
-  await until(() => Date.now() > end, "it has expired");
+  setClockTo(end);
+  // The step of the clock alone does not break the link.
+  await other.publish("news", "still linked");
   expect([subject.notReady(), other.neighbors().length]).toEqual([["its certificate has expired"], 1]);
   // An orchestrator restarts what fails /healthz. A restart would not renew the certificate.
   const endpoint = await startEndpoint(subject, { port: 0 });
