@@ -19,7 +19,7 @@ const scenes: Readonly<Record<string, (victim: PeerVictim) => Promise<Figure[]>>
   "announcements of 2^53 messages": (victim) => costOf(() => hugeAnnouncements(victim), 2_000),
   "500 invented inventories": (victim) => costOf(() => inventedInventories(victim, 500), 2_000),
   "5,000 invented inventories": (victim) => costOf(() => inventedInventories(victim, 5_000), 5_000),
-  "20,000 expired repairs": (victim) => costOf(() => expiredRepairs(victim), 5_000),
+  "20,000 expired repairs": (victim) => costOf(() => expiredRepairs(victim, "unknown"), 5_000),
   "2,000 requests for 8 MB": repeatedRequests,
 };
 

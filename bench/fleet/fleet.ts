@@ -21,6 +21,8 @@ export interface FleetPlan {
   readonly rates: Rates;
   /** The processor time that an answer takes. Default: 0. */
   readonly handlerMs?: number;
+  /** How long a request or a message may take before it counts as lost. Default: {@link requestTimeoutMs}. */
+  readonly timeoutMs?: number;
   /** Chooses the moments and readers of the calls, which are the same for all systems. */
   readonly randomSeed: number;
   /** The workers' Node.js binary. Default: this one. */
@@ -72,7 +74,7 @@ export class Fleet {
       responders: respondersOf(peers),
       payloadBytes,
       contacts,
-      requestTimeoutMs,
+      requestTimeoutMs: plan.timeoutMs ?? requestTimeoutMs,
     };
     this.#job = { ...deployment, adapter: setup.adapter, topics, rates, handlerMs, randomSeed };
     const command = setup.server?.(serverPort!);

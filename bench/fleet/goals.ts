@@ -43,6 +43,8 @@ export function goalOf(figure: FigureName, { scenario, peers, isDefaultLoad }: S
     if (figure === "knownDeadS") return goal(scenario.startsWith("kill") ? 1.5 : 6);
     return figure === "calmS" && scenario === "burst" ? goal(10) : undefined;
   }
+  // Two processes may dial each other at the same moment, and a join dials contacts that it does not keep.
+  if (figure === "dialsPerPair") return peers === 24 || peers === 32 ? goal(1.5) : undefined;
   const steady = steadyGoals[peers];
   if (figure === "joinS") return goal(steady?.[figure]);
   if (figure === "lateCpuPercent") return goal(steady?.cpuTimesNats, "timesNats");

@@ -43,6 +43,7 @@ export const titles = {
   "request.lateP99Ms": "last 10 s: request p99, ms",
   lateCpuPercent: "last 10 s: processor, % of a core",
   "load.dials": "load: dials",
+  dialsPerPair: "join and load: dials per pair",
   "load.checks": "load: checks",
   "load.repairs": "load: repairs",
   "load.suspicions": "load: suspect events",
@@ -110,6 +111,7 @@ export function measuredOf(peers: number, histories: readonly History[], notes: 
       maxLinks: Math.max(...resources.links),
     }),
   };
+  figures.dialsPerPair = (figures["join.dials"]! + figures["load.dials"]!) / ((peers * (peers - 1)) / 2);
   return { figures, failures, gaveUp };
 }
 

@@ -4,6 +4,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { machineMs } from "../clock.js";
 import { freePorts } from "../harness/ports.js";
 import { Fleet, FleetFailure, type FleetPlan } from "./fleet.js";
+import { requestTimeoutMs } from "./load.js";
 import { type Measured, measuredOf, type TurnNotes } from "./measured.js";
 import { outcomesOf } from "./outcomes.js";
 import { type ScenarioName, type Script, scenarios } from "./scenarios.js";
@@ -17,8 +18,6 @@ export interface Turn extends FleetPlan {
   readonly onTimeline?: ((table: string) => void) | undefined;
 }
 
-/** What has not arrived so long after the last call has settled is missing. The same as a request's timeout. */
-const arrivalMaxMs = 10_000;
 /** How long a failed fleet gets for its last reports. */
 const lastReportMaxMs = 5_000;
 
@@ -67,9 +66,10 @@ async function endLoad(fleet: Fleet): Promise<void> {
   await fleet.wait("the end of the load", Promise.all(fleet.running.map((member) => member.order("endLoad", until))));
 }
 
-/** Waits for the messages on their way. */
+/** Waits for the messages on their way. Those that take longer than a request may are missing. */
 async function awaitArrivals(fleet: Fleet): Promise<void> {
-  for (const limitAt = machineMs() + arrivalMaxMs; ; await fleet.pause(500)) {
+  const { timeoutMs = requestTimeoutMs } = fleet.plan;
+  for (const limitAt = machineMs() + timeoutMs; ; await fleet.pause(500)) {
     await fleet.wait("the last report", fleet.collect());
     if (machineMs() >= limitAt || outcomesOf(fleet.histories).every(({ missing }) => missing === 0)) return;
   }

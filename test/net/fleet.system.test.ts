@@ -1,7 +1,6 @@
 import { test } from "vitest";
 import { checkFleet } from "./fleet.js";
 
-test.runIf(process.platform === "linux")(
-  "12 processes start together under load, lose nothing, and dial each other about once",
-  ({ signal }) => checkFleet(12, signal),
+test.runIf(process.platform === "linux")("12 processes start together under load, and lose nothing", ({ signal }) =>
+  checkFleet(12, signal),
 );

@@ -1,22 +1,23 @@
 /**
- * Processes start together under load. Whether the default timeouts cause false deaths depends on the host, so
- * `bench fleet` and test/tools/lab/fleet-guarantees.sim.test.ts check that.
+ * Processes start together under load. On a busy host, late probes cause further dials and even false deaths, so
+ * `bench fleet` and test/tools/lab/fleet-guarantees.sim.test.ts check those with the default timeouts.
  */
 import { expect } from "vitest";
 import { defaultRates } from "../../bench/fleet/load.js";
 import { hearsaySetup } from "../../bench/fleet/systems.js";
 import { runTurn } from "../../bench/fleet/turn.js";
 import { ownBuild } from "../../bench/systems/setup.js";
+import { patienceMs } from "../support/patience.js";
 import { mayStall } from "./played.js";
 
-/** Checks that the processes lose nothing, and dial each other about once. Needs a build, and Linux for /proc. */
+/** Checks that the processes lose nothing. Needs a build, and Linux for /proc. */
 export async function checkFleet(peers: number, signal: AbortSignal): Promise<void> {
-  const pairs = (peers * (peers - 1)) / 2;
   const { figures, failures, gaveUp } = await runTurn({
     setup: hearsaySetup(ownBuild, mayStall),
     peers,
     contacts: 3,
     rates: defaultRates,
+    timeoutMs: patienceMs,
     randomSeed: 1,
     scenario: "steady",
     script: { measureMs: 10_000, warmUpMs: 0, burstMs: 0, burstWindow: 0, batch: 0 },
@@ -28,6 +29,4 @@ export async function checkFleet(peers: number, signal: AbortSignal): Promise<vo
   expect.soft(calls).toBeGreaterThan(800);
   const dials = figures["join.dials"]! + figures["load.dials"]!;
   expect.soft(dials).toBeGreaterThanOrEqual(peers - 1);
-  // Two processes may dial each other at the same moment, and a join dials contacts that it does not keep.
-  expect.soft(dials).toBeLessThanOrEqual(1.5 * pairs);
 }

@@ -83,9 +83,19 @@ export async function inventedInventories(victim: PeerVictim, count: number): Pr
   expect(victim.unlinks).toEqual([]);
 }
 
-/** 20,000 unrequested repairs of the highest age. They are not retained. */
-export async function expiredRepairs(victim: PeerVictim): Promise<void> {
+/** 20,000 unrequested repairs of the highest age. They are not retained, whether or not their publisher is a member. */
+export async function expiredRepairs(victim: PeerVictim, publisher: "known" | "unknown"): Promise<void> {
   const enemy = await Enemy.befriend(victim.peer.address);
+  const record = {
+    id: origin,
+    address: enemy.self.address,
+    epoch: 1,
+    incarnation: 1,
+    hasLeft: false,
+    tags: {},
+    secrets: [],
+  };
+  if (publisher === "known") enemy.say({ type: "news", records: [record], ended: [], accusations: [] });
   const payload = new Uint8Array(1_000);
   for (let seq = 1; seq <= 20_000; seq++) {
     const head = { origin, epoch: 1, seq, publishedAt: 0, address: enemy.self.address };

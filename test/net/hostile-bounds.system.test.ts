@@ -101,10 +101,15 @@ describe("what a neighbor costs a peer", () => {
     for (let i = 0; i < 10; i++) await victim.serves();
   });
 
-  test("unrequested repairs of the highest age are neither retained nor kept in memory", async () => {
+  test.each([
+    // The encoder keeps its last message, and the peers keep their records and the honest messages.
+    ["known", 100],
+    // Up to 4 MiB of batches wait for their publisher's record.
+    ["unknown", 4_194],
+  ])("of 20,000 expired repairs whose publisher is %s, at most %i stay in memory", async (publisher, keptMax) => {
     const holdings = new Holdings();
-    await expiredRepairs(victim);
-    await holdings.freesReceived(0);
+    await expiredRepairs(victim, publisher);
+    await holdings.freesReceived(keptMax);
   });
 });
 

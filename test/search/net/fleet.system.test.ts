@@ -1,7 +1,6 @@
 import { test } from "vitest";
 import { checkFleet } from "../../net/fleet.js";
 
-test.runIf(process.platform === "linux")(
-  "24 processes start together under load, lose nothing, and dial each other about once",
-  ({ signal }) => checkFleet(24, signal),
+test.runIf(process.platform === "linux")("24 processes start together under load, and lose nothing", ({ signal }) =>
+  checkFleet(24, signal),
 );
