@@ -6,7 +6,7 @@ import { checkNames } from "../api/options/option-names.js";
 import type { Peer } from "../api/peer.js";
 import type { Endpoint } from "../queue/endpoint.js";
 import { DiskFile } from "../queue/file/disk-file.js";
-import { folderAt, measureHeap, openOnDisk } from "../queue/file-storage.js";
+import { factoryFilesAt, measureHeap, openOnDisk } from "../queue/file-storage.js";
 import type { Queue, QueueOptions } from "../queue/index.js";
 import { noteWorker, registryOf } from "../queue/local-queues.js";
 import { badOption, replicaSettingsOf } from "../queue/options.js";
@@ -61,22 +61,26 @@ export class Queues {
     if (shared !== undefined && sandboxProgram.test(process.argv[1] ?? "")) noteWorker(peer);
     if (store === false) DirectoryStorage.optOut(peer);
     if (usesShared || !stores || hooks.schedule.isEnded) return;
-    const folder = dataDir === undefined ? undefined : folderAt(peer, dataDir, { prefersOlderNames: true });
+    const files = dataDir === undefined ? undefined : factoryFilesAt(peer, dataDir);
     measureHeap(peer);
-    this.#stored = storeForFactory(peer, hooks, folder, limits);
+    this.#stored = storeForFactory(peer, hooks, files, limits);
   }
 
   /** @throws HearsayError as a rejection: see `openQueue` */
   async open(name: string): Promise<OpenQueue> {
+    const withdraw = this.#stored?.announceOpening(name);
     const opening = openOnDisk(this.peer, name, this.#handleOptions, "bullmq");
     // Read before the `await`, because the registry drops the endpoint if the peer closes meanwhile.
     const endpoint = registryOf<Endpoint>(this.peer).byName.get(name)!;
-    const handle = await opening;
+    let handle: Queue | undefined;
     try {
+      handle = await opening;
       if (this.#stored !== undefined) await endpoint.holdDrain(this.#stored.store(name));
     } catch (error) {
-      await handle.close();
+      await handle?.close();
       throw error;
+    } finally {
+      withdraw?.();
     }
     return { handle, endpoint };
   }

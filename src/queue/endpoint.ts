@@ -8,6 +8,7 @@ import { Listeners } from "./client/listeners.js";
 import { placeOf } from "./file/locked-storage.js";
 import type { StoredFile } from "./file/queue-folder.js";
 import { Group, type GroupListener } from "./group/group.js";
+import { isSelfSufficient } from "./group/standing.js";
 import { TroubleWatch } from "./health/trouble-watch.js";
 import { noteWorker, registryOf } from "./local-queues.js";
 import { idOf } from "./model/records.js";
@@ -15,6 +16,7 @@ import type { ReplicaSettings } from "./options.js";
 import { type Reply, type Request, refusal } from "./protocol/messages.js";
 import { Replica } from "./replica.js";
 import type { Totals } from "./replication/term.js";
+import { isBullmqName, Requests } from "./storage/requests.js";
 import type { JobHandler, LocalQueue } from "./types.js";
 import { JobStarter, type LocalReplica } from "./worker/job-starter.js";
 import { Worker } from "./worker/worker.js";
@@ -79,6 +81,7 @@ export class Endpoint implements GroupListener {
     this.#cleanUps = [
       () => this.#troubles.end(),
       () => registry.byName.delete(queue),
+      () => Requests.of(peer, hooks).set(queue, this, undefined),
       peer.onDrain(() => this.#drain()),
       hooks.onClose(() => this.#close()),
       hooks.schedule.whenEnded(() => void this.#end()),
@@ -198,7 +201,18 @@ export class Endpoint implements GroupListener {
     if (hasNewLeader) this.worker.leaderChanged();
     this.#replica?.membersChanged(hasNewLeader);
     this.#troubles.changed();
+    this.#reportSelfSufficiency();
     if (this.group.members.some(({ name, worker }) => worker && name === this.group.self)) noteWorker(this.#peer);
+  }
+
+  /**
+   * A factory that starts while a queue's own replicas are down would take the queue for a new one. Only its clients
+   * can tell that factory otherwise.
+   */
+  #reportSelfSufficiency(): void {
+    const { queue, replicas, hooks } = this.group;
+    if (!this.hasReplica && !this.#isObserver && isBullmqName(queue) && isSelfSufficient(replicas))
+      Requests.of(this.#peer, hooks).set(queue, this, { wasSelfSufficient: true });
   }
 
   statusChanged(): void {

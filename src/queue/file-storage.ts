@@ -6,10 +6,12 @@ import type { Peer } from "../api/peer.js";
 import { heapBudget } from "./client/heap-budget.js";
 import { DiskFile } from "./file/disk-file.js";
 import { DiskFolder, type FolderOptions } from "./file/disk-folder.js";
+import { foreignMarksIn } from "./file/foreign-marks.js";
 import { heapLimitBytes } from "./heap-limit.js";
 import { HeapShare } from "./model/heap-share.js";
 import { type OpenOptions, openQueue } from "./open-queue.js";
 import { DirectoryStorage } from "./storage/directory-storage.js";
+import type { FactoryFiles } from "./storage/factory-storage.js";
 import type { Queue, QueueOptions } from "./types.js";
 
 /** `openQueue` with real files. */
@@ -43,6 +45,15 @@ export function folderAt(peer: Peer, path: string, options: Omit<FolderOptions, 
     ...options,
     report: (path, message) => hooks.emit({ type: "storage", path, message }),
   });
+}
+
+/** The files of a BullMQ factory that has its own folder. */
+export function factoryFilesAt(peer: Peer, dataDir: string): FactoryFiles {
+  const hooks: ExtensionHooks = Reflect.get(peer, extensionKey);
+  return {
+    folder: folderAt(peer, dataDir, { prefersOlderNames: true }),
+    marks: foreignMarksIn(dataDir, (path, message) => hooks.emit({ type: "storage", path, message })),
+  };
 }
 
 /**

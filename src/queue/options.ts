@@ -8,6 +8,7 @@ import { checkNames, choice } from "../api/options/option-names.js";
 import { checkedBackoff } from "../api/options/retry-backoff.js";
 import type { OptionNames } from "../api/options/unknown-options.js";
 import { checkTopic, isBroad } from "../api/topics/topic.js";
+import type { Standing } from "./group/members.js";
 import { contentBytes, defaultBackoff, durationMaxMs, type JobRecord, type JobSettings } from "./model/records.js";
 import { asBuffer } from "./protocol/codec.js";
 import type { AddOptions, JobDefaults, JobListState, QueueCallOptions, QueueOptions, QueueStorage } from "./types.js";
@@ -38,6 +39,8 @@ export interface ReplicaSettings {
    * file. Default: it must.
    */
   readonly needsHandover?: (() => boolean) | undefined;
+  /** Default: `opened`. */
+  readonly standing?: Standing | undefined;
 }
 
 /** All states in which a job can be listed. */

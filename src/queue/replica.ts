@@ -90,12 +90,20 @@ export class Replica implements OwnReplica, Tenant {
     return this.settings.sharesHeap;
   }
 
+  get isLoading(): boolean {
+    return this.leader?.isMerging ?? !this.follower.hasSnapshot;
+  }
+
   get stagedBytes(): number {
     return this.leader?.stagedBytes ?? 0;
   }
 
   get followerShare(): number {
     return this.leader?.followerShare ?? Number.POSITIVE_INFINITY;
+  }
+
+  merged(): void {
+    this.#heap.update(this);
   }
 
   get allowance(): Allowance | undefined {
@@ -130,13 +138,13 @@ export class Replica implements OwnReplica, Tenant {
   }
 
   /** Changes the limits and the number of copies. A leader begins a new term, because its quorum may have changed. */
-  configure({ copies, maxJobs, maxBytes, sharesHeap, needsHandover }: ReplicaSettings): void {
+  configure({ copies, maxJobs, maxBytes, sharesHeap, needsHandover, standing }: ReplicaSettings): void {
     const before = this.settings;
-    this.#writable.settings = { ...before, copies, maxJobs, maxBytes, sharesHeap, needsHandover };
+    this.#writable.settings = { ...before, copies, maxJobs, maxBytes, sharesHeap, needsHandover, standing };
     const hasSameLimits =
       maxJobs === before.maxJobs && maxBytes === before.maxBytes && sharesHeap === before.sharesHeap;
-    if (copies === before.copies && hasSameLimits) return;
-    this.#resign();
+    if (copies !== before.copies || !hasSameLimits) this.#resign();
+    else if (standing === before.standing || before.storage === undefined) return;
     if (isMember(this.state)) this.#announce();
   }
 
@@ -262,7 +270,10 @@ export class Replica implements OwnReplica, Tenant {
   #announce(): void {
     const { copies, storage } = this.settings;
     const isDraining = this.state === "draining" || this.state === "released";
-    this.#group.announce({ replica: { rank: this.#rank, copies, hasFile: storage !== undefined, isDraining } });
+    const standing = storage && (this.settings.standing ?? "opened");
+    this.#group.announce({
+      replica: { rank: this.#rank, copies, hasFile: storage !== undefined, standing, isDraining },
+    });
   }
 
   async #join(): Promise<void> {

@@ -99,6 +99,7 @@ test.each([0, 1])(
     await until(leader.queue("old").addBulk(jobsOf(300, mail)));
     await leader.worker("old").run(300, "completed");
     const queues = ["a", "b", "c", "d"].map((name) => client.queue(name));
+    await until(Promise.all(queues.map(({ name }) => leader.queue(name).waitUntilReady())));
     await until(Promise.all(queues.map((queue) => queue.add("job", 0))));
     await expect(until(queues[0].addBulk(jobsOf(500, mail)))).rejects.toMatchObject({ code: "busy" });
     expect(await until(leader.queue("old").getCompletedCount())).toBe(300);
@@ -151,7 +152,7 @@ test("the events of all queues share one memory limit", async () => {
 
 test("of many unawaited progress updates and log lines, the latest are stored before the job completes", async () => {
   const { until, start } = await virtualWorld();
-  await start(alone);
+  await until((await start(alone)).queue().waitUntilReady());
   const client = await start();
   const [queue, { next }] = [client.queue(), client.worker()];
   await until(queue.add("job", 0));

@@ -1,5 +1,6 @@
 /** The files of factories: those in a `dataDir` of their own, and those in the directory of their peer. */
-import { readdirSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { type BackendOptions, createBackendFactory } from "../../src/bullmq/index.js";
 import { createPeer, type Peer, type PeerOptions } from "../../src/index.js";
@@ -105,4 +106,15 @@ test("with store: false, the other processes of the peer's directory store its q
   const holder = await startPeer({ dataDir });
   await queue().add("job", 1);
   expect([stores(producer), stores(holder)]).toEqual([false, true]);
+});
+
+test("a factory's folder records the queue of another service, until its own application opens that queue", async () => {
+  const dataDir = tempFolder();
+  const mark = join(dataDir, "foreign", "bull%3amail");
+  const owner = await startPeer();
+  await bullOf(owner, { dataDir: tempFolder(), copies: 1 }).queue().add("job", 1);
+  const other = bullOf(await startPeer({ peers: [owner.address] }), { dataDir, copies: 1 });
+  await until(() => existsSync(mark), "the queue is marked");
+  expect(await other.queue().getWaitingCount()).toBe(1);
+  expect(existsSync(mark)).toBe(false);
 });

@@ -22,3 +22,10 @@ export interface QueueFolder {
   /** The file of a queue. Nothing is read or written before its `open` is called. */
   fileOf(queue: string): StoredFile;
 }
+
+/** The names of the queues that a factory knows to belong to other services. They outlast its process. */
+export interface ForeignMarks {
+  has(queue: string): boolean;
+  add(queue: string): void;
+  delete(queue: string): void;
+}

@@ -246,7 +246,7 @@ export class Group {
     if (this.leader === undefined && directory !== undefined)
       return `no process has opened its file in ${directory}. Check the storage events, and that store is not false`;
     if (this.leader === undefined)
-      return "it has no replica, so all copies are missing. Open it in two processes with store: true, or give the peer a dataDir";
+      return "it has no replica, so all copies are missing. Start the service that stores it. Otherwise open it in two processes with store: true, or give the peer a dataDir";
     const { copies } = this.leader.replica;
     const missing = copies - this.replicas.length;
     if (missing <= 0) return reason ?? "its replicas have not answered";

@@ -9,6 +9,15 @@ export { queuePrefix } from "../../api/outbound/queue-name-hints.js";
 /** The bytes of a message that are reserved for its head and for a job's last error. */
 export const reservedBytes = 8_192;
 
+/**
+ * Why a replica stores its queue:
+ *
+ * - `opened`: its application has opened the queue.
+ * - `found`: it has found the queue's file in its folder.
+ * - `volunteer`: other processes use the queue.
+ */
+export type Standing = "opened" | "found" | "volunteer";
+
 /** What a replica announces. */
 export interface ReplicaTraits {
   /**
@@ -18,6 +27,8 @@ export interface ReplicaTraits {
   readonly rank: number;
   readonly copies: number;
   readonly hasFile: boolean;
+  /** Set if the replica has a file. Read it with `standingOf`. */
+  readonly standing?: Standing | undefined;
   readonly isDraining: boolean;
   /** Whether its peer has `maxPauseMs`, and so stays a member while it stalls. */
   readonly mayPause?: boolean | undefined;

@@ -1,7 +1,8 @@
 /** Decides whether something fits into a queue, and evicts its history to make space. */
 
-import { addTo, type Footprint, noFootprint, type Tier } from "../model/footprint.js";
+import { addTo, type Footprint, footprintOf, noFootprint, type Tier, tierOf } from "../model/footprint.js";
 import type { Allowance } from "../model/heap-share.js";
+import type { StoredJob } from "../model/job-index.js";
 import type { QueueStatus } from "../types.js";
 import type { JobWriter } from "./job-writer.js";
 
@@ -83,17 +84,41 @@ export class Capacity {
   /** Evicts history until this much more fits. @returns false, and evicts nothing, if it can't fit */
   makeSpace(more: Readonly<Footprint>): boolean {
     if (!this.fits(more)) return false;
-    this.evict(more);
+    this.#evict(more, nothing);
     return true;
   }
 
-  /** Evicts the oldest completed jobs, and then the oldest failed ones, until this much is left of `maxJobs` and `maxBytes`. */
-  evict({ jobs, bytes }: Readonly<Footprint> = nothing): void {
+  /** Evicts history for a job that was added without regard to the limits. */
+  evictForAdded(job: Readonly<Footprint>): void {
+    this.#evict(nothing, job);
+  }
+
+  /** Evicts history for the result or the error of a job, which can't be refused. */
+  evictForFinished(job: StoredJob): void {
+    this.#evict(nothing, tierOf(job) === "failed" ? { ...footprintOf(job), jobs: 0 } : nothing);
+  }
+
+  /**
+   * Evicts the oldest completed jobs, and then the oldest failed ones, until `more` fits into `maxJobs` and `maxBytes`.
+   *
+   * A queue that was stored under higher limits exceeds them from the start, and one call must not delete all of that
+   * excess. So failed jobs give up only the space that a new job takes.
+   *
+   * @param added - a new or newly failed job that is stored already
+   */
+  #evict(more: Readonly<Footprint>, added: Readonly<Footprint>): void {
     const { copy, settings } = this.#writer.term;
     const { store } = copy;
-    const isOver = (): boolean => store.size + jobs > settings.maxJobs || store.bytes + bytes > settings.maxBytes;
-    if (isOver()) store.entries.expire(copy.now);
-    for (const tier of history) while (isOver() && this.#evictOldest(tier, "raise maxJobs and maxBytes"));
+    const exceeds = (jobs: number, bytes: number): boolean =>
+      store.size + more.jobs > jobs || store.bytes + more.bytes > bytes;
+    if (!exceeds(settings.maxJobs, settings.maxBytes)) return;
+    const raise = "raise maxJobs and maxBytes";
+    const jobsMax = Math.max(settings.maxJobs, store.size - added.jobs);
+    const bytesMax = Math.max(settings.maxBytes, store.bytes - added.bytes);
+    store.entries.expire(copy.now);
+    while (exceeds(settings.maxJobs, settings.maxBytes) && this.#evictOldest("completed", raise));
+    if (more.jobs <= 0 && added === nothing && bytesMax > settings.maxBytes) return;
+    while (exceeds(jobsMax, bytesMax) && this.#evictOldest("failed", raise));
   }
 
   /** Evicts the history that exceeds a replica's heap allowance. @returns whether more is left to evict */

@@ -137,6 +137,11 @@ export class Leader implements Term {
     return this.#bulks.demand.heapBytes;
   }
 
+  /** Whether jobs may be coming from another replica. */
+  get isMerging(): boolean {
+    return this.#replication.links.some((link) => link.state === "merging");
+  }
+
   get followerShare(): number {
     let least = Number.POSITIVE_INFINITY;
     for (const { hasCopy, allowance } of this.#replication.links)

@@ -3,7 +3,7 @@
 import { HearsayError } from "../../api/errors.js";
 import { type Random, seededRandom } from "../../core/random.js";
 import { failureEventOf } from "../model/failure-event.js";
-import { footprintOfText } from "../model/footprint.js";
+import { footprintOfText, tierOf } from "../model/footprint.js";
 import type { StoredJob } from "../model/job-index.js";
 import {
   closedWorkerError,
@@ -104,6 +104,7 @@ export class Outcomes {
       this.#writer.requeue(job, state, now);
       totals.retried++;
     }
+    if (isLast && tierOf(job) === "failed") this.#capacity.evictForFinished(job);
     // A worker announces all other failures itself, because only it has the error with its stack.
     if (failure.kind !== "crash") return;
     const attempt = { queue: group.queue, jobId: idOf(state), attempt: state.attempts, isLast };
@@ -146,6 +147,6 @@ export class Outcomes {
     if (isKept) forgetFailure(this.#writer, job);
     if (isKept && result !== "") this.#writer.annotate(job, "result", result);
     this.#writer.finish(job, { type: "completed", state: isKept ? completed(job, now) : undefined, data: result }, now);
-    if (isKept) this.#capacity.evict();
+    if (isKept) this.#capacity.evictForFinished(job);
   }
 }

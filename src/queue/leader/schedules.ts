@@ -11,7 +11,7 @@
 
 import type { Group } from "../group/group.js";
 import { type Plan, planAfterRun, planForClock, planForNewRun } from "../model/cron-plan.js";
-import { footprintOfText } from "../model/footprint.js";
+import { footprintOf, footprintOfText } from "../model/footprint.js";
 import { dueAtOf, type StoredJob } from "../model/job-index.js";
 import { stateOf } from "../model/job-life-cycle.js";
 import {
@@ -345,7 +345,7 @@ export class Schedules {
       key: runKeyOf(name, nextAt),
     };
     this.#writer.add(record, settingsOf(record));
-    this.#capacity.evict();
+    this.#capacity.evictForAdded(footprintOf({ record }));
     for (const expiration of store.expirations(now)) term.write(expiration);
   }
 

@@ -4,6 +4,9 @@
  *
  * Pinned jobs get what they need, until the share is used up. History has the rest, and the queues with the most of it
  * give some back whenever the share is exceeded.
+ *
+ * Jobs that were stored under a higher limit can exceed the share from the start. A script with a small heap would
+ * delete them merely by reading. So loading evicts nothing, and failed jobs then give way only as new jobs arrive.
  */
 import type { Schedule } from "../../api/scheduling/schedule.js";
 import type { Store } from "./store.js";
@@ -19,6 +22,8 @@ const baseBytes = 33_554_432;
 const eventsShare = 1 / 16;
 /** History is evicted in steps of this part of the share, because dividing it visits every queue. */
 const evictionStep = 1 / 128;
+/** Jobs grow while they run. After loading, that evicts nothing up to this part of the share. */
+const growthShare = 1 / 16;
 /** Leaders in other processes are told when the space for pinned jobs has changed by this part of the share. */
 const newsStep = 1 / 16;
 /**
@@ -43,6 +48,8 @@ export interface Tenant {
   readonly store: Store;
   /** False if the replica has limits of its own. All its jobs then count as pinned. */
   readonly sharesHeap: boolean;
+  /** Whether it is getting jobs that were stored before, from its file or from another replica. */
+  readonly isLoading: boolean;
   /** The heap that the staged pages of bulks take, whose jobs are not in the store yet. */
   readonly stagedBytes: number;
   /** The smallest heap share among its followers, if the replica leads. */
@@ -57,6 +64,8 @@ type HistoryLimits = Pick<Allowance, "failed" | "completed">;
 interface Account {
   use: Use;
   followerShare: number;
+  /** `Store.arrivals` at the last update. */
+  arrivals: number;
   limits: HistoryLimits | undefined;
 }
 
@@ -96,6 +105,10 @@ export class HeapShare {
   readonly #total: Use = { ...noUse };
   /** The used bytes when history was last divided. 0 once the evictions have brought them within the share. */
   #dividedAt = 0;
+  /** Up to these used bytes nothing is evicted. Set by loading, and 0 once a new job has arrived. */
+  #toleratedBytes = 0;
+  /** What pinned and failed jobs took when they were loaded. 0 once they are within the share. */
+  #inheritedBytes = 0;
   #toldPinned = 0;
   #followerShare = Number.POSITIVE_INFINITY;
 
@@ -125,7 +138,7 @@ export class HeapShare {
   }
 
   enter(tenant: Tenant): void {
-    this.#accounts.set(tenant, { use: noUse, followerShare: Number.POSITIVE_INFINITY, limits: undefined });
+    this.#accounts.set(tenant, { use: noUse, arrivals: 0, followerShare: Number.POSITIVE_INFINITY, limits: undefined });
   }
 
   leave(tenant: Tenant): void {
@@ -133,14 +146,21 @@ export class HeapShare {
     if (!this.#accounts.delete(tenant)) return;
     this.#follow(account!, Number.POSITIVE_INFINITY);
     this.#book(account!, noUse);
+    this.#enforce(account!);
   }
 
   /** Records what a replica holds now. @returns its allowance, or undefined if it does not share the heap */
   update(tenant: Tenant): Allowance | undefined {
     const account = this.#accounts.get(tenant);
     if (account === undefined) return undefined;
+    const { maxBytes, usedBytes } = this;
+    const { arrivals } = tenant.store;
     this.#follow(account, tenant.sharesHeap ? tenant.followerShare : Number.POSITIVE_INFINITY);
     this.#book(account, useOf(tenant));
+    if (this.maxBytes < maxBytes || (this.usedBytes > usedBytes && tenant.isLoading)) this.#inherit();
+    else if (arrivals > account.arrivals && !tenant.isLoading) this.#toleratedBytes = 0;
+    account.arrivals = arrivals;
+    this.#enforce(account);
     if (!tenant.sharesHeap) return undefined;
     const pinned = Math.max(0, this.maxBytes - this.#total.pinned + account.use.pinned);
     return { share: this.ownBytes, pinned, ...account.limits };
@@ -155,15 +175,26 @@ export class HeapShare {
 
   #book(account: Account, use: Use): void {
     const total = this.#total;
-    const { maxBytes } = this;
     total.pinned += use.pinned - account.use.pinned;
     total.failed += use.failed - account.use.failed;
     total.completed += use.completed - account.use.completed;
     total.events += use.events - account.use.events;
     account.use = use;
     if (account.limits !== undefined && !exceeds(use, account.limits)) account.limits = undefined;
+  }
+
+  #inherit(): void {
+    this.#inheritedBytes = this.#total.pinned + this.#total.failed;
+    this.#toleratedBytes = this.usedBytes + growthShare * this.maxBytes;
+  }
+
+  /** Limits what exceeds the share after an account has changed, and tells the other tenants. */
+  #enforce(account: Account): void {
+    const total = this.#total;
+    const { maxBytes } = this;
+    if (total.pinned + total.failed <= maxBytes) this.#inheritedBytes = 0;
     if (total.events > eventsShare * this.heapBytes) this.#shrinkEvents();
-    if (this.usedBytes <= maxBytes) this.#dividedAt = 0;
+    if (this.usedBytes <= Math.max(maxBytes, this.#toleratedBytes)) this.#dividedAt = 0;
     else if (this.usedBytes > this.#dividedAt + evictionStep * maxBytes) this.#divideHistory();
     else this.#dividedAt = Math.min(this.#dividedAt, this.usedBytes);
     if (Math.abs(total.pinned - this.#toldPinned) <= newsStep * maxBytes) return;
@@ -180,8 +211,11 @@ export class HeapShare {
 
   #divideHistory(): void {
     const { pinned, failed } = this.#total;
-    const room = (1 - evictionStep) * this.maxBytes - pinned;
-    const limits = { failed: this.#levelOf("failed", room), completed: this.#levelOf("completed", room - failed) };
+    const taken = pinned + evictionStep * this.maxBytes;
+    const limits = {
+      failed: this.#levelOf("failed", Math.max(this.maxBytes, this.#inheritedBytes) - taken),
+      completed: this.#levelOf("completed", this.maxBytes - taken - failed),
+    };
     this.#dividedAt = this.usedBytes;
     for (const [tenant, account] of this.#accounts) {
       account.limits = exceeds(account.use, limits) ? limits : undefined;

@@ -46,6 +46,7 @@ interface Session {
   staged: QueueRecord[];
   /** The leader's position up to which this replica counts as a copy. */
   position: number;
+  hasSnapshot: boolean;
 }
 
 /** A job in a listing begins with its state, or with its key if it has none. */
@@ -73,6 +74,11 @@ export class Follower {
 
   get isFollowing(): boolean {
     return this.#session?.state === "following";
+  }
+
+  /** Whether the leader has sent all earlier jobs, so that any further one is new. */
+  get hasSnapshot(): boolean {
+    return this.#session?.hasSnapshot === true;
   }
 
   /** The leases that this replica has granted, and that still last. */
@@ -118,7 +124,16 @@ export class Follower {
   }
 
   #begin(name: string): void {
-    this.#session = { name, state: "voted", listing: sourceOf([]), listed: [], merged: 0, staged: [], position: -1 };
+    this.#session = {
+      name,
+      state: "voted",
+      listing: sourceOf([]),
+      listed: [],
+      merged: 0,
+      staged: [],
+      position: -1,
+      hasSnapshot: false,
+    };
   }
 
   /**
@@ -193,7 +208,11 @@ export class Follower {
       const reason = copy.journal?.error?.message;
       if (!isPartial) session.position = isOpen && reason === undefined ? position : -1;
       changes.notify();
-      return isOpen ? { ok: true, reason, claimedNow: copy.clock.claimed, heap: this.#allowance() } : refusal;
+      if (!isOpen) return refusal;
+      // The last page of a snapshot must still count as loaded.
+      const heap = this.#allowance();
+      if (!isPartial) session.hasSnapshot = position >= 0 && !isStandby;
+      return { ok: true, reason, claimedNow: copy.clock.claimed, heap };
     };
     return copy.journal === undefined ? confirm(true) : changes.until(copy.flush()).then(confirm);
   }

@@ -206,6 +206,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
     // The jobs on which the copies agreed may have been replaced by those of a third one since.
     if (merge.relation === "ahead" && owner.adoptions !== adoptions) throw new SessionEnded();
     owner.adopt(merge, this.hasCopy);
+    this.term.replica.merged();
     this.#writable.broughtCopy ||= this.hasCopy;
     this.#hasJoinedBacklog ??= store.size > 0;
     this.markReconciled();

@@ -2,6 +2,7 @@
 
 import type { Writable } from "../../core/writable.js";
 import { byPreference, type ReplicaMember } from "../group/members.js";
+import { mayReplace } from "../group/standing.js";
 import { compareHistories } from "../model/history.js";
 import type { StreamPosition } from "../protocol/messages.js";
 import { type Durability, type Followers, hasQuorum } from "./durability.js";
@@ -207,6 +208,7 @@ export class Replication implements Followers, LinkOwner {
         if (link.fileError === undefined && link.unfitError === undefined) holders++;
         if (this.#isComplete(link)) complete++;
       } else if (link.isStaying && link.isNewcomer && newcomers++ < settings.copies) link.copyPlan = "hold";
+      else if (link.isStaying && this.#lacksHeirs(link)) link.copyPlan = "hold";
       else link.copyPlan = complete >= settings.copies && link.isStaying ? "drop" : "keep";
     }
   }
@@ -379,6 +381,13 @@ export class Replication implements Followers, LinkOwner {
     if (copy.journal !== undefined) group.hooks.emit({ type: "storage", path: settings.storage!.path, message });
   }
 
+  /** Whether fewer than `copies` of the replicas ahead of this one may replace it, because the others are only lent. */
+  #lacksHeirs(link: ReplicaLink): boolean {
+    const { group, settings } = this.#term;
+    const ahead = [group.leader!, ...this.links.slice(0, this.links.indexOf(link)).map(({ member }) => member)];
+    return ahead.filter((heir) => mayReplace(heir, link.member)).length < settings.copies;
+  }
+
   #isComplete(link: ReplicaLink): boolean {
     return link.isHealthy && link.position >= this.#mergedAt;
   }
@@ -389,11 +398,17 @@ export class Replication implements Followers, LinkOwner {
    * has never had a job, the file stays as it is, or its replica would later warn of jobs that it has left to others.
    */
   #isFileObsolete({ member, position, isReconciled }: ReplicaLink): boolean {
-    const { copy, replica, settings } = this.#term;
+    const { copy, group, replica, settings } = this.#term;
     if (!member.replica.hasFile || !isReconciled || copy.store.isBlank) return false;
-    const isOwnKept = replica.state === "serving" && copy.isOnDisk && this.#isMergeWritten();
+    const isOwnKept =
+      replica.state === "serving" && copy.isOnDisk && this.#isMergeWritten() && mayReplace(group.leader!, member);
     const others = this.#count(
-      (link) => link.isStaying && link.isOnDisk && this.#isComplete(link) && link.position >= position,
+      (link) =>
+        link.isStaying &&
+        link.isOnDisk &&
+        this.#isComplete(link) &&
+        link.position >= position &&
+        mayReplace(link.member, member),
     );
     return Number(isOwnKept) + others >= settings.copies;
   }

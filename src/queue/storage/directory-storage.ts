@@ -6,6 +6,7 @@ import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
 import type { PeerId } from "../../core/model/identity.js";
 import type { QueueFolder } from "../file/queue-folder.js";
+import type { Standing } from "../group/members.js";
 import { registryOf } from "../local-queues.js";
 import { HeapShare } from "../model/heap-share.js";
 import { defaultLimits } from "../options.js";
@@ -174,8 +175,12 @@ export class DirectoryStorage implements StoragePolicy {
     };
   }
 
-  opensFileOf(): boolean {
-    return true;
+  standingOfFile(): Standing {
+    return "found";
+  }
+
+  isOpenedBySibling(requests: QueueFacts["requests"]): boolean {
+    return requests.some((request) => request.use === "wanted" && this.#isLocal(request));
   }
 
   #traits(): ProcessTraits {

@@ -2,29 +2,39 @@
  * The queues that a factory of BullMQ stores, in memory or in a directory that no other process uses.
  *
  * It also *volunteers* for the queues of other processes, which may belong to another service with replicas and limits of
- * its own. A volunteer must not weaken such a queue when it comes to lead it:
+ * its own. A volunteer adds a copy, and must neither weaken such a queue nor take it over:
  *
  * - With more than 2 × `copies` − 1 replicas a partition could split the queue, so it fills only the places up to that.
- * - Without files it would confirm jobs that are not on disk, so it then stays out of a queue that has had files.
+ * - A queue that has been seen with `copies` files of its own is *foreign*, and its service expects every job in those
+ *   files. So it gets fewer volunteers than a quorum, and they serve only while one of its own replicas does.
+ * - Without files it would confirm jobs that are not on disk. So it then stays out of a queue that has had files, and of
+ *   one without replicas, whose files may be about to return.
  * - It takes the options of the replicas that are there.
  */
 
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
-import type { QueueFolder } from "../file/queue-folder.js";
-import { memberOf, queuePrefix, type ReplicaMember, replicasOf } from "../group/members.js";
+import type { ForeignMarks, QueueFolder } from "../file/queue-folder.js";
+import { memberOf, queuePrefix, type ReplicaMember, replicasOf, type Standing } from "../group/members.js";
+import { isSelfSufficient, standingOf } from "../group/standing.js";
 import { isBullmqName, type ReplicaOptions, Requests } from "./requests.js";
 import { type Interest, needsReplicas, type QueueFacts, type StoragePolicy, StoredQueues } from "./stored-queues.js";
+
+/** What a factory with a folder keeps on disk. */
+export interface FactoryFiles {
+  readonly folder: QueueFolder;
+  readonly marks: ForeignMarks;
+}
 
 /** Begins to store BullMQ's queues. The replicas of native queues stay where the application has put them. */
 export function storeForFactory(
   peer: Peer,
   hooks: ExtensionHooks,
-  folder: QueueFolder | undefined,
+  files: FactoryFiles | undefined,
   options: ReplicaOptions,
 ): StoredQueues {
-  const context = { peer, hooks, requests: Requests.of(peer, hooks), folder, isBullmq: true };
-  const queues = new StoredQueues(context, new FactoryPolicy(peer, options, folder !== undefined));
+  const context = { peer, hooks, requests: Requests.of(peer, hooks), folder: files?.folder, isBullmq: true };
+  const queues = new StoredQueues(context, new FactoryPolicy(peer, options, files));
   queues.start();
   // A replica that begins to drain frees a place for a volunteer, and announces that only in its queue's presence list.
   const changed = new Set<string>();
@@ -45,39 +55,47 @@ export function storeForFactory(
 class FactoryPolicy implements StoragePolicy {
   readonly #peer: Peer;
   readonly #options: ReplicaOptions;
-  readonly #hasFiles: boolean;
+  readonly #files: FactoryFiles | undefined;
+  /** The foreign queues that this process has met. Its disk may have refused their marks. */
+  readonly #foreign = new Set<string>();
   /** The queues of other processes that have had a replica with a file, which may only be restarting. */
   readonly #onDisk = new Set<string>();
 
-  constructor(peer: Peer, options: ReplicaOptions, hasFiles: boolean) {
+  constructor(peer: Peer, options: ReplicaOptions, files: FactoryFiles | undefined) {
     this.#peer = peer;
     this.#options = options;
-    this.#hasFiles = hasFiles;
+    this.#files = files;
   }
 
   interestIn(queue: QueueFacts): Interest {
-    const { name, requests, isOwn } = queue;
+    const { name, requests, standing } = queue;
     const { id, isDraining } = this.#peer;
-    // Another factory of this peer may be about to store the queue with other options.
-    const isUsed = requests.some((one) => needsReplicas(one) && (isOwn || (one.isBullmq && one.id !== id)));
-    if (isDraining || !isUsed) return "none";
-    if (isOwn) return "wanted";
+    if (isDraining || !isBullmqName(name)) return "none";
+    if (standing !== "volunteer") return requests.some(needsReplicas) ? "wanted" : "none";
     const replicas = this.#replicasOf(name);
-    if (!this.#hasFiles && replicas.some(({ replica }) => replica.hasFile)) this.#onDisk.add(name);
-    const place = replicas.findIndex((one) => one.id === id);
     const isVolunteer = (other: ReplicaMember): boolean =>
       requests.some((one) => one.id === other.id && one.isVolunteer);
+    const isForeign = this.#isForeign(queue, replicas);
+    if (isForeign && replicas.every((one) => one.replica.isDraining || isVolunteer(one))) return "suspended";
+    // Another factory of this peer may be about to store the queue with other options.
+    const isUsed = requests.some((one) => needsReplicas(one) && one.isBullmq && one.id !== id);
+    if (!isForeign && !isUsed) return "none";
+    if (replicas.length === 0 && !this.#mayCreate(queue)) return "none";
+    if (this.#files === undefined && replicas.some(({ replica }) => replica.hasFile)) this.#onDisk.add(name);
+    const place = replicas.findIndex((one) => one.id === id);
     // Volunteers that have joined at the same moment agree that the later ones leave.
     const ahead = replicas.filter(
       (other, index) =>
         !other.replica.isDraining && index !== place && (place < 0 || index < place || !isVolunteer(other)),
     );
     const { copies = 2 } = this.optionsOf(queue);
-    return this.#onDisk.has(name) || ahead.length >= 2 * copies - 1 ? "declined" : "wanted";
+    const isFull = ahead.length >= 2 * copies - 1 || (isForeign && ahead.filter(isVolunteer).length >= copies - 1);
+    if (this.#onDisk.has(name) || isFull) return "declined";
+    return isUsed ? "wanted" : "none";
   }
 
-  optionsOf({ name, requests, isOwn, options }: QueueFacts): ReplicaOptions {
-    if (isOwn) return this.#options;
+  optionsOf({ name, requests, standing, options }: QueueFacts): ReplicaOptions {
+    if (standing !== "volunteer") return this.#options;
     const { id } = this.#peer;
     const others = requests.filter((one) => one.id !== id && one.stored);
     const first = options.copies === undefined ? (others[0] ?? this.#options) : options;
@@ -93,8 +111,45 @@ class FactoryPolicy implements StoragePolicy {
   /**
    * Only BullMQ's files are opened, because the application may keep the files of native queues in the same directory.
    */
-  opensFileOf(queue: string): boolean {
-    return isBullmqName(queue);
+  standingOfFile(queue: string): Standing | undefined {
+    if (!isBullmqName(queue)) return undefined;
+    return this.#files!.marks.has(queue) ? "volunteer" : "found";
+  }
+
+  opened(queue: string): void {
+    this.#forget(queue);
+  }
+
+  /**
+   * Whether this factory may be a queue's first replica. A process that only stores can't be told from a service that
+   * has started before the queue's owner. A file keeps the jobs in either case, until that owner merges them.
+   */
+  #mayCreate({ requests }: QueueFacts): boolean {
+    const hasOwner = requests.some((one) => one.isOpening || one.use === "wanted" || (one.stored && !one.isVolunteer));
+    return this.#files !== undefined && !hasOwner;
+  }
+
+  /** Decides whether a queue is foreign, and remembers it until the queue is obliterated or opened here. */
+  #isForeign({ name, requests }: QueueFacts, replicas: readonly ReplicaMember[]): boolean {
+    const local = replicas.find(({ id }) => id === this.#peer.id);
+    if (this.#files === undefined || (local && standingOf(local) === "opened")) return false;
+    const { folder, marks } = this.#files;
+    const isEvident = isSelfSufficient(replicas) || requests.some((one) => one.wasSelfSufficient);
+    if (requests.some(({ stored }) => stored === "erased")) {
+      this.#forget(name);
+      return isEvident;
+    }
+    if (this.#foreign.has(name)) return true;
+    // A file that this process does not have open is that of another process which shares the folder.
+    if (!marks.has(name) && (!isEvident || (local === undefined && folder.queues().includes(name)))) return false;
+    this.#foreign.add(name);
+    marks.add(name);
+    return true;
+  }
+
+  #forget(queue: string): void {
+    this.#foreign.delete(queue);
+    this.#files?.marks.delete(queue);
   }
 
   #replicasOf(queue: string): ReplicaMember[] {

@@ -36,6 +36,10 @@ export interface QueueRequest extends ReplicaOptions {
   readonly stored?: "serving" | "erased" | undefined;
   /** Whether a factory stores the queue only because other processes use it. */
   readonly isVolunteer?: boolean | undefined;
+  /** Whether the process's factory is about to store the queue for its application. */
+  readonly isOpening?: boolean | undefined;
+  /** Whether the process has seen the queue with enough files of its own: see `isSelfSufficient`. */
+  readonly wasSelfSufficient?: boolean | undefined;
   /** Why the process can't store the queue. */
   readonly error?: string | undefined;
 }
@@ -152,6 +156,8 @@ export class Requests {
       isBullmq: first("isBullmq"),
       stored: first("stored"),
       isVolunteer: first("isVolunteer"),
+      isOpening: first("isOpening"),
+      wasSelfSufficient: first("wasSelfSufficient"),
       error: first("error"),
     };
   }

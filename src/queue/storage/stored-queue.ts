@@ -6,6 +6,7 @@ import { backoffMs } from "../../core/timing/backoff.js";
 import { Endpoint } from "../endpoint.js";
 import { asLocked } from "../file/locked-storage.js";
 import { inUseMessage, type QueueFolder, type StoredFile } from "../file/queue-folder.js";
+import type { Standing } from "../group/members.js";
 import { erasedLabel } from "../model/entries.js";
 import { HeapShare } from "../model/heap-share.js";
 import { checkName, type ReplicaSettings, replicaSettingsOf, sharedLimitsOf } from "../options.js";
@@ -36,8 +37,8 @@ export interface StorageContext {
  */
 export class StoredQueue {
   readonly name: string;
-  /** See `QueueFacts.isOwn`. */
-  isOwn = false;
+  /** Takes effect with the next {@link start}. */
+  standing: Standing = "volunteer";
   readonly #context: StorageContext;
   #running:
     | { readonly endpoint: Endpoint; readonly replica: Replica; readonly file: StoredFile | undefined }
@@ -141,7 +142,11 @@ export class StoredQueue {
     const stored = this.#running && (this.isErased ? "erased" : "serving");
     const error = this.#failure?.message;
     // A factory's replica has no handle whose request would carry its options, so they are published here.
-    const ofFactory = isBullmq && { ...this.#options, isBullmq, isVolunteer: !this.isOwn || undefined };
+    const ofFactory = isBullmq && {
+      ...this.#options,
+      isBullmq,
+      isVolunteer: this.standing === "volunteer" || undefined,
+    };
     requests.set(this.name, this, stored || error ? { ...ofFactory, stored, error } : undefined);
   }
 
@@ -209,7 +214,7 @@ export class StoredQueue {
   #settings(file: StoredFile | undefined): ReplicaSettings {
     const settings = replicaSettingsOf({ ...this.#options, store: true, file }, () => file!)!;
     const limits = sharedLimitsOf(this.#options, HeapShare.of(this.#context.hooks.schedule).ownBytes);
-    return { ...settings, ...limits, needsHandover: this.#context.needsHandover };
+    return { ...settings, ...limits, standing: this.standing, needsHandover: this.#context.needsHandover };
   }
 
   #fail(error: Error, isAsked: boolean): void {

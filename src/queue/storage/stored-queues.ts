@@ -1,5 +1,6 @@
 /** Keeps the replicas of a data directory, or of a factory of BullMQ, in line with what the network asks for. */
 
+import type { Standing } from "../group/members.js";
 import type { Replica } from "../replica.js";
 import type { Published, QueueRequest, ReplicaOptions } from "./requests.js";
 import { type StorageContext, StoredQueue } from "./stored-queue.js";
@@ -13,21 +14,29 @@ const handoverTimeoutMs = 25_000;
 export interface QueueFacts {
   readonly name: string;
   readonly requests: readonly Published<QueueRequest>[];
-  /** Whether the application of this process has asked for the queue, or the queue had a file at the start. */
-  readonly isOwn: boolean;
+  readonly standing: Standing;
   /** The options that its replica has now, or had last. */
   readonly options: ReplicaOptions;
 }
 
-/** `declined`: the queue is left to other replicas, if it has enough of them. */
-export type Interest = "wanted" | "declined" | "none";
+/**
+ * - `wanted`: the queue is stored.
+ * - `none`: it is stored only if it already is, or has a file.
+ * - `declined`: it is left to other replicas, if it has enough of them.
+ * - `suspended`: it must not be served now. Its file stays for later.
+ */
+export type Interest = "wanted" | "none" | "declined" | "suspended";
 
 /** Decides which queues are stored, and how. */
 export interface StoragePolicy {
   interestIn(queue: QueueFacts): Interest;
   optionsOf(queue: QueueFacts): ReplicaOptions;
-  /** Whether the file of a queue is opened although no process has asked for it. */
-  opensFileOf(queue: string): boolean;
+  /** The standing of a file that is there at the start. Undefined if it is opened only when a process asks for it. */
+  standingOfFile(queue: string): Standing | undefined;
+  /** Is called when the application of this process first opens a queue. */
+  opened?(queue: string): void;
+  /** Whether another process of the same application has the queue open. */
+  isOpenedBySibling?(requests: QueueFacts["requests"]): boolean;
 }
 
 /**
@@ -50,8 +59,8 @@ export class StoredQueues {
   readonly #kept = new Set<string>();
   /** The queues that are about to be dropped. */
   readonly #leaving = new Set<string>();
-  /** See `QueueFacts.isOwn`. */
-  readonly #own = new Set<string>();
+  /** By queue. Default: `volunteer`. */
+  readonly #standings = new Map<string, Standing>();
   #isRunning = false;
   #cancelReview: (() => void) | undefined;
 
@@ -86,9 +95,10 @@ export class StoredQueues {
   start(): void {
     this.#isRunning = true;
     for (const name of this.#context.folder?.queues() ?? []) {
-      if (!this.#policy.opensFileOf(name)) continue;
+      const standing = this.#policy.standingOfFile(name);
+      if (standing === undefined) continue;
       this.#kept.add(name);
-      this.#own.add(name);
+      if (!this.#standings.has(name)) this.#standings.set(name, standing);
     }
     this.#context.hooks.schedule.soon(() => this.changed(this.#names()));
   }
@@ -102,6 +112,19 @@ export class StoredQueues {
     this.#review(names);
   }
 
+  /**
+   * Says that {@link store} is about to follow. Reading a file takes a while, and a volunteer would create the queue
+   * meanwhile.
+   *
+   * @returns a function that withdraws the announcement
+   */
+  announceOpening(name: string): () => void {
+    const { requests } = this.#context;
+    const owner = {};
+    if (this.#queues.get(name)?.replica === undefined) requests.set(name, owner, { isOpening: true });
+    return () => requests.set(name, owner, undefined);
+  }
+
   /** Stores a queue for the application. @throws HearsayError as a rejection: see `openQueue` */
   async store(name: string): Promise<void> {
     if (!this.#isRunning) return;
@@ -109,7 +132,8 @@ export class StoredQueues {
     const queue = this.#queueOf(name);
     const others = (requests.byQueue.get(name) ?? []).filter(({ id }) => id !== peer.id);
     const own = { ...requests.own(name), id: peer.id, process: this.#context.hooks.dataDirectory?.self ?? "" };
-    this.#own.add(name);
+    if (this.#standings.get(name) !== "opened") this.#policy.opened?.(name);
+    this.#standings.set(name, "opened");
     await this.#start(queue, this.#policy.optionsOf({ ...this.#factsOf(name), requests: [own, ...others] }), true);
     if (queue.replica !== undefined) this.#kept.add(name);
   }
@@ -138,13 +162,14 @@ export class StoredQueues {
   }
 
   #start(queue: StoredQueue, options: ReplicaOptions, isAsked = false): Promise<void> {
-    queue.isOwn = this.#own.has(queue.name);
+    queue.standing = this.#factsOf(queue.name).standing;
     return queue.start(options, isAsked);
   }
 
   #factsOf(name: string): QueueFacts {
     const requests = this.#context.requests.byQueue.get(name) ?? [];
-    return { name, requests, isOwn: this.#own.has(name), options: this.#queues.get(name)?.options ?? {} };
+    const standing = this.#standings.get(name) ?? "volunteer";
+    return { name, requests, standing, options: this.#queues.get(name)?.options ?? {} };
   }
 
   #queueOf(name: string): StoredQueue {
@@ -169,6 +194,7 @@ export class StoredQueues {
     if (!this.#isRunning || !requests.isReady) return;
     for (const name of names ?? this.#names()) {
       const known = this.#queues.get(name);
+      if (this.#policy.isOpenedBySibling?.(requests.byQueue.get(name) ?? [])) this.#standings.set(name, "opened");
       if (known?.isBusy || this.#leaving.has(name)) {
         this.#reviewLater();
         continue;
@@ -176,7 +202,7 @@ export class StoredQueues {
       const facts = this.#factsOf(name);
       const interest = this.#policy.interestIn(facts);
       if (known?.replica !== undefined) this.#reviewRunning(known, facts, interest);
-      else if (interest === "wanted" || this.#kept.has(name)) {
+      else if (interest === "wanted" || (this.#kept.has(name) && interest !== "suspended")) {
         const queue = this.#queueOf(name);
         const options = this.#policy.optionsOf(facts);
         const isDue = (queue.retryAt ?? 0) <= hooks.schedule.now || !areEqual(options, queue.options);
@@ -197,7 +223,8 @@ export class StoredQueues {
     else if (queue.isErased && !asked.some(({ use }) => use !== undefined)) void this.#dropErased(queue, asked);
     else if (interest === "declined" && (queue.otherReplicas >= settings.copies || copy.store.isBlank))
       void this.#leave(queue);
-    else if (!areEqual(options, queue.options)) void this.#start(queue, options);
+    else if (interest === "suspended") void this.#leave(queue, true);
+    else if (!areEqual(options, queue.options) || facts.standing !== queue.standing) void this.#start(queue, options);
   }
 
   /**
@@ -230,7 +257,8 @@ export class StoredQueues {
     );
   }
 
-  async #leave(queue: StoredQueue): Promise<void> {
+  /** @param returns - whether a file that still has jobs is opened again once the policy allows it */
+  async #leave(queue: StoredQueue, returns = false): Promise<void> {
     const { store } = queue.replica!.copy;
     this.#leaving.add(queue.name);
     if (!store.isBlank) await this.#handOver(queue, true);
@@ -241,13 +269,14 @@ export class StoredQueues {
     }
     // A file that still has jobs stays. It is merged at the next start, like that of any replica that returns.
     const hasHeirs = queue.otherReplicas > 0;
-    if (this.#isRunning) await this.#drop(queue, () => store.isBlank && hasHeirs);
+    if (this.#isRunning) await this.#drop(queue, () => store.isBlank && (hasHeirs || returns));
+    if (returns && !store.isBlank) this.#kept.add(queue.name);
     this.#leaving.delete(queue.name);
   }
 
   async #drop(queue: StoredQueue, deletesFile: () => boolean): Promise<void> {
     this.#kept.delete(queue.name);
-    if (!queue.isAskedFor) this.#own.delete(queue.name);
+    if (!queue.isAskedFor) this.#standings.delete(queue.name);
     await queue.stop(deletesFile);
     this.#reviewLater();
   }

@@ -211,7 +211,7 @@ export class LeaderClaims {
       now,
     );
     if (keep.count !== 0) this.#retainer.trim(type, keep, at, finishedAtOf, keep.expiredMax);
-    this.#capacity.evict();
+    this.#capacity.evictForFinished(job);
     if (historyMinutes !== undefined) countInHistory(writer, type, at, historyMinutes);
   }
 

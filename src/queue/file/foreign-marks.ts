@@ -1,0 +1,35 @@
+/** Records in a factory's folder which queues belong to other services, as one empty file for each. */
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { fileNameOf } from "./file-names.js";
+import type { ForeignMarks } from "./queue-folder.js";
+
+/**
+ * The marks in a folder. Two processes may share it, and a file for each queue needs no lock.
+ *
+ * @param report - gets the errors of the disk. The process goes on, because only its successor needs the marks
+ */
+export function foreignMarksIn(folder: string, report: (path: string, message: string) => void): ForeignMarks {
+  const root = resolve(folder, "foreign");
+  // Without the suffix, so that a search for queue files does not find the marks.
+  const pathOf = (queue: string): string => join(root, fileNameOf(queue).replace(/\.queue$/, ""));
+  const change = (queue: string, isMarked: boolean): void => {
+    const path = pathOf(queue);
+    if (existsSync(path) === isMarked) return;
+    try {
+      mkdirSync(dirname(path), { recursive: true });
+      if (isMarked) writeFileSync(path, "");
+      else rmSync(path, { force: true });
+    } catch (error) {
+      report(
+        path,
+        `cannot record which service stores the queue ${JSON.stringify(queue)}: ${(error as Error).message}`,
+      );
+    }
+  };
+  return {
+    has: (queue) => existsSync(pathOf(queue)),
+    add: (queue) => change(queue, true),
+    delete: (queue) => change(queue, false),
+  };
+}

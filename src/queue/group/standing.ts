@@ -1,0 +1,28 @@
+/**
+ * Tells a queue's own replicas from those that other services lend to it.
+ *
+ * Factories of BullMQ and data directories also store queues that their applications have never opened. Such a copy may
+ * belong to an unrelated service, which stops, moves or is deleted without regard to the queue. So it may add to the
+ * copies, but the queue's own files must never depend on it.
+ */
+import { formatOf, type ReplicaMember, type Standing } from "./members.js";
+
+/**
+ * Why a replica has its file. Before format 3 a replica existed only where the queue was opened. Undefined without a
+ * file, and for release 0.7, which does not say.
+ */
+export function standingOf(member: ReplicaMember): Standing | undefined {
+  return member.replica.hasFile && formatOf(member) < 3 ? "opened" : member.replica.standing;
+}
+
+/** Whether the copy of `heir` is a reason to empty the file of `leaver`. */
+export function mayReplace(heir: ReplicaMember, leaver: ReplicaMember): boolean {
+  if (!leaver.replica.hasFile || standingOf(leaver) === "volunteer") return true;
+  return (standingOf(heir) ?? "opened") === "opened";
+}
+
+/** Whether the applications that have opened a queue keep `copies` files of it, so that it needs no volunteer. */
+export function isSelfSufficient(replicas: readonly ReplicaMember[]): boolean {
+  const own = replicas.filter((member) => standingOf(member) === "opened");
+  return own.some(({ replica }) => own.length >= replica.copies);
+}

@@ -1,0 +1,76 @@
+/** Jobs that were stored under higher limits are not deleted because a process with lower ones loads them. */
+import { expect, test } from "vitest";
+import { serviceWorld } from "./services.js";
+import { jobsOf } from "./virtual-world.js";
+
+/** The queues' share of this heap holds about 35 finished jobs with the payload `mail`. */
+const smallHeap = 2_000_000;
+const mail = "x".repeat(10_000);
+const stored = { failed: 60, completed: 10, waiting: 1 };
+
+async function filledWorld() {
+  const world = await serviceWorld();
+  const first = await world.service("disk", "mail", { copies: 1 });
+  const client = await world.start();
+  const [queue, worker] = [client.queue(), client.worker()];
+  await world.until(queue.addBulk(jobsOf(71, mail)));
+  await worker.run(60, "failed");
+  await worker.run(10, "completed");
+  const counts = async () => {
+    await world.network.advance(5_000);
+    return world.until(queue.getJobCounts());
+  };
+  return { ...world, first, queue, worker, counts };
+}
+
+const limits = [
+  ["heap", {}, smallHeap],
+  ["maxJobs", { maxJobs: 30 }, undefined],
+  ["maxBytes", { maxBytes: 300_000 }, undefined],
+] as const;
+
+test.each(limits)(
+  "a lower %s deletes nothing at the start, and then failed jobs only for new ones",
+  async (_name, options, heap) => {
+    const { service, until, first, queue, worker, counts } = await filledWorld();
+    await first.drain();
+    await service("disk", "mail", { copies: 1, ...options }, heap);
+    expect(await counts()).toMatchObject(stored);
+    const job = await worker.next();
+    await until(job.updateProgress(50));
+    await until(job.moveToCompleted(1, job.token, false));
+    expect(await counts()).toMatchObject({ failed: 60 });
+    await until(queue.addBulk(jobsOf(5, mail)));
+    const { failed, completed } = await counts();
+    expect(completed).toBe(0);
+    expect(failed).toBeGreaterThanOrEqual(55);
+    expect(failed).toBeLessThan(60);
+  },
+);
+
+test.each(limits)("failed jobs that exceed a lower %s do not grow over many restarts", async (_name, options, heap) => {
+  const { service, until, first, queue, worker, counts } = await filledWorld();
+  for (let restart = 0, replica = first; restart < 20; restart++) {
+    await replica.drain();
+    replica = await service("disk", "mail", { copies: 1, ...options }, heap);
+    await until(queue.add("job", mail));
+    await worker.run(1, "failed");
+  }
+  expect((await counts()).failed).toBeLessThanOrEqual(61);
+});
+
+test("a replica with a small heap deletes nothing when it follows, or when it takes the lead", async () => {
+  const { service, first, counts } = await filledWorld();
+  await service("other", "mail", { copies: 1 }, smallHeap);
+  expect(await counts()).toMatchObject(stored);
+  await first.drain();
+  expect(await counts()).toMatchObject(stored);
+});
+
+test("a leader with a small heap deletes nothing of the file that it merges", async () => {
+  const { service, first, counts } = await filledWorld();
+  await first.drain();
+  await service("other", "mail", { copies: 1 }, smallHeap);
+  await service("disk", "mail", { copies: 1 });
+  expect(await counts()).toMatchObject(stored);
+});

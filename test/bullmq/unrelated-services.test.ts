@@ -1,0 +1,134 @@
+/** A service may lend a copy to the queue of another, but never replaces that queue's own replicas. */
+import { expect, test } from "vitest";
+import { serviceWorld } from "./services.js";
+import { jobsOf } from "./virtual-world.js";
+
+const one = { copies: 1 };
+const outcomeOf = (adding) =>
+  adding.then(
+    () => "stored",
+    ({ code }) => code,
+  );
+
+test.each([
+  [1, 1, 1],
+  [2, 2, 1],
+  [2, 2, 3],
+  [2, 3, 3],
+])(
+  "with %i copies, %i own replicas and %i unrelated ones, a stopped service has all its confirmed jobs",
+  async (copies, own, others) => {
+    const { service, start, until, network } = await serviceWorld();
+    const startAll = async (name, count) => {
+      const all = [];
+      for (let index = 0; index < count; index++) all.push(await service(`${name}${index}`, name, { copies }));
+      return all;
+    };
+    const [mail, billing] = [await startAll("mail", others), await startAll("billing", own)];
+    const queue = (await start()).queue("billing");
+    for (const replica of billing) {
+      await until(queue.add("job", 0));
+      await replica.drain();
+      await network.advance(3_000);
+    }
+    expect(await until(outcomeOf(queue.add("job", 0)))).toBe("timeout");
+    for (const replica of mail) await replica.drain();
+    await startAll("billing", own);
+    expect(await until(queue.count())).toBe(own);
+  },
+);
+
+test.each(["a client", "its own folder"])(
+  "a factory that starts while a queue's owner is down learns of it from %s",
+  async (witness) => {
+    const { service, start, until } = await serviceWorld();
+    const billing = await service("billing", "billing", one);
+    let queue = (await start()).queue("billing");
+    await until(queue.add("job", 0));
+    if (witness === "its own folder") {
+      await (await service("mail", "mail", one)).drain();
+      await until(queue.close());
+    }
+    await billing.drain();
+    const mail = await service("mail", "mail", one);
+    queue = (await start()).queue("billing");
+    expect(await until(outcomeOf(queue.add("job", 0)))).toBe("timeout");
+    expect(mail.disk.folder.queues()).toEqual(["bull:mail"]);
+  },
+);
+
+test("a factory without files is never the first replica of a queue that it has not opened", async () => {
+  const { start, until } = await serviceWorld();
+  await start({ store: true, ...one });
+  await expect(until((await start()).queue().add("job", 0))).rejects.toThrow("Start the service that stores it");
+});
+
+test("a factory with files stores a queue that has no owner, also after its restart", async () => {
+  const { service, start, until } = await serviceWorld();
+  const store = await service("store", undefined, one);
+  const queue = (await start()).queue();
+  await until(queue.add("job", 0));
+  await store.drain();
+  await service("store", undefined, one);
+  await until(queue.add("job", 0));
+  expect(await until(queue.count())).toBe(2);
+});
+
+test.each([false, true])(
+  "jobs from before the owner's first start reach its file and stay there (the other service restarts: %s)",
+  async (restarts) => {
+    const { service, start, until } = await serviceWorld();
+    let mail = await service("mail", "mail", one);
+    const queue = (await start()).queue("billing");
+    await until(queue.addBulk(jobsOf(3)));
+    if (restarts) mail = await mail.drain().then(() => service("mail", "mail", one));
+    await (await service("billing", "billing", one)).drain();
+    await mail.drain();
+    await service("billing", "billing", one);
+    expect(await until(queue.count())).toBe(3);
+  },
+);
+
+test("equal processes continue a queue after the only one that had opened it has crashed", async () => {
+  const { service, start, until, network } = await serviceWorld();
+  const [owner] = [await service("a", "tenant"), await service("b", undefined), await service("c", undefined)];
+  const queue = (await start()).queue("tenant");
+  await until(queue.add("job", 0));
+  network.crash(owner.peer);
+  await until(queue.add("job", 0));
+  expect(await until(queue.count())).toBe(2);
+});
+
+test("a lent copy serves again when an own replica returns, even one with an empty disk", async () => {
+  const { service, start, until, network } = await serviceWorld();
+  const own = [await service("a", "billing"), await service("b", "billing")];
+  const mail = await service("mail", undefined);
+  const queue = (await start()).queue("billing");
+  await until(queue.add("job", 0));
+  await until(Promise.all(own.map(({ peer }) => peer.drain())));
+  await network.advance(30_000);
+  expect(mail.stores("billing")).toBe(false);
+  await service("new", "billing");
+  expect(await until(queue.count())).toBe(1);
+});
+
+test("a queue is no longer foreign once the factory's application opens it, or it is obliterated", async () => {
+  const { service, until, network } = await serviceWorld();
+  const [owner, other] = [await service("a", "opened", one), await service("b", undefined, one)];
+  await owner.open("obliterated");
+  await network.advance(3_000);
+  expect([...other.disk.marks]).toEqual(["bull:opened", "bull:obliterated"]);
+  await other.open("opened");
+  await until(owner.queue("obliterated").obliterate());
+  await network.advance(3_000);
+  expect([...other.disk.marks]).toEqual([]);
+});
+
+test("a data directory keeps its jobs when it stops before the directory of an unrelated service", async () => {
+  const { directory, until } = await serviceWorld();
+  const [billing, mail] = [await directory("billing", "billing"), await directory("mail", "mail")];
+  await until(billing.queue.add("job"));
+  await billing.drain();
+  await mail.drain();
+  expect(await until((await directory("billing", "billing")).queue.counts())).toMatchObject({ waiting: 1 });
+});
