@@ -8,10 +8,11 @@ import { journalOf } from "../observe/peer-journal.js";
 import type { StartedPeer } from "../runtime/create-peer.js";
 import { exitAlone, exitInterrupted } from "./exit-codes.js";
 import { Failure } from "./failure.js";
-import { type ContactOptions, type Contacts, contactsText, readSomeContacts } from "./options/contacts.js";
+import { type ContactOptions, type Contacts, contactsText } from "./options/contacts.js";
 import { type NativeOptions, startNative } from "./options/native-start.js";
+import { readVisitorContacts, type VisitorContacts } from "./options/visitor-contacts.js";
 import { type Output, type OutputOptions, withProgress } from "./terminal/output.js";
-import { takeTerminal } from "./terminal/shutdown-signal.js";
+import { type ShutdownSignal, takeTerminal } from "./terminal/shutdown-signal.js";
 
 /** The options of a command that joins as an observer: its contacts, its own address, and its timeout. */
 export interface ObserverOptions extends OutputOptions, ContactOptions, NativeOptions {
@@ -26,22 +27,39 @@ const warningsMax = 3;
  * Joins, does the work, and leaves. Resolves with the exit code of the work.
  *
  * @param unfinished - the error's text if the user ends the command first
- * @param files - whether the command opens the queues of a data directory itself if no other process does. With
- * `create`, the directory need not exist yet
  */
 export async function withObserver(
   options: ObserverOptions,
   unfinished: string,
   work: (peer: Peer, output: Output) => Promise<number>,
-  files?: "open" | "create",
 ): Promise<number> {
-  const { output, shutdown } = takeTerminal(options);
-  const observer = await Observer.start(await readSomeContacts(options, files === "create"), options);
+  const terminal = takeTerminal(options);
+  const contacts = await readVisitorContacts(options, { ...terminal, waitMs: options.timeout });
+  return observe(contacts, { ...terminal, options, unfinished }, work);
+}
+
+/** What {@link observe} needs of its command. */
+export interface Observation {
+  readonly options: ObserverOptions;
+  readonly output: Output;
+  readonly shutdown: ShutdownSignal;
+  readonly unfinished: string;
+  /** False if the work can do without another peer. */
+  readonly needsNeighbor?: boolean;
+}
+
+/** Like {@link withObserver}, for a command that has chosen its contacts. Resolves with the result of the work. */
+export async function observe<Result>(
+  contacts: VisitorContacts,
+  { options, output, shutdown, unfinished, needsNeighbor }: Observation,
+  work: (peer: Peer, output: Output) => Promise<Result>,
+): Promise<Result> {
+  const observer = await Observer.start(contacts, options);
   try {
-    const working = observer.join(output, files !== undefined).then(() => work(observer.peer, output));
-    const exitCode = await Promise.race([working, shutdown.requested]);
-    if (exitCode === undefined) throw new Failure(unfinished, exitInterrupted);
-    return exitCode;
+    return await Promise.race([
+      observer.join(output, needsNeighbor).then(() => work(observer.peer, output)),
+      shutdown.requested.then(() => Promise.reject(new Failure(unfinished, exitInterrupted))),
+    ]);
   } finally {
     await observer.peer.close();
   }
@@ -69,7 +87,7 @@ export class Observer {
   }
 
   /** Starts to listen, and does not join yet. */
-  static async start(contacts: Contacts, options: ObserverOptions, config: PeerTuning = {}): Promise<Observer> {
+  static async start(contacts: VisitorContacts, options: ObserverOptions, config: PeerTuning = {}): Promise<Observer> {
     const { timeout } = options;
     const started = await startNative(contacts, options, {
       observer: true,
@@ -83,14 +101,10 @@ export class Observer {
   /**
    * Joins, and waits for a neighbor, which may start at the same time. Throws a {@link Failure} if there is none.
    *
-   * @param opensFiles - with a data directory, open its queues instead of waiting for a neighbor
+   * @param needsNeighbor - with false, it only joins
    */
-  async join(output: Output, opensFiles = false): Promise<void> {
-    const isSelfSufficient = opensFiles && this.#contacts.dataDir !== undefined;
-    const joining = this.#started.join().then(async () => {
-      if (isSelfSufficient) (await import("../queue/file-storage.js")).storeDirectory(this.peer);
-      else await this.#firstNeighbor();
-    });
+  async join(output: Output, needsNeighbor = true): Promise<void> {
+    const joining = this.#started.join().then(() => (needsNeighbor ? this.#firstNeighbor() : undefined));
     await withProgress(output, `joining through ${contactsText(this.#contacts)}`, joining);
   }
 

@@ -6,7 +6,6 @@ import { action } from "../action.js";
 import { exitFine, exitInterrupted } from "../exit-codes.js";
 import { Failure, usageFailure } from "../failure.js";
 import type { ObserverOptions } from "../observer.js";
-import { readSomeContacts } from "../options/contacts.js";
 import { contactOptions, portOption, secondsOption } from "../options/flags.js";
 import { topicValue } from "../options/values.js";
 import { withProgress } from "../terminal/output.js";
@@ -48,7 +47,8 @@ async function runPublish(topic: string, text: string | undefined, options: Publ
   const { Observer } = await import("../observer.js");
   const { publishLines } = await import("./publish/publish-lines.js");
   const { output, shutdown } = takeTerminal(options);
-  const contacts = await readSomeContacts(options);
+  const { readVisitorContacts } = await import("../options/visitor-contacts.js");
+  const contacts = await readVisitorContacts(options, { output, shutdown, waitMs: options.timeout, creates: true });
   // The signal handlers are installed by now, so only this race lets Ctrl-C end a wait for input.
   const read = () => Promise.race([wholeInput(), shutdown.requested.then(() => undefined)]);
   const payload = isLines ? undefined : text === "-" ? await read() : text;

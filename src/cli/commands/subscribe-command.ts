@@ -8,7 +8,7 @@ import { counted, textOf } from "../../observe/format.js";
 import { action } from "../action.js";
 import { exitFailed, exitFine, exitTimeout } from "../exit-codes.js";
 import { Failure } from "../failure.js";
-import { type ContactOptions, contactsText, readSomeContacts } from "../options/contacts.js";
+import { type ContactOptions, contactsText } from "../options/contacts.js";
 import { contactOptions, day, historyOption, messagesMax, portOption } from "../options/flags.js";
 import type { NativeOptions } from "../options/native-start.js";
 import { countValue, durationValue, topicValues } from "../options/values.js";
@@ -53,7 +53,12 @@ async function runSubscribe(topics: readonly string[], options: SubscribeCommand
     import("../../observe/peer-journal.js"),
   ]);
   const { output, shutdown } = takeTerminal(options);
-  const contacts = await readSomeContacts(options);
+  const { readVisitorContacts } = await import("../options/visitor-contacts.js");
+  const contacts = await readVisitorContacts(options, {
+    output,
+    shutdown,
+    waitMs: options.for ?? Number.POSITIVE_INFINITY,
+  });
   const started = await startNative(contacts, options, { observer: true });
   const { peer } = started;
   const journal = journalOf(peer, {

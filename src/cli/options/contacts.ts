@@ -1,5 +1,5 @@
 /** Reads the seeds and peers that a command joins through, from options, variables and `config.txt`. */
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import type { Address } from "../../core/model/address.js";
 import { environment } from "../../runtime/environment.js";
 import { usageFailure } from "../failure.js";
@@ -29,23 +29,40 @@ const usualConfig = "config.txt";
  * @throws {@link SeedsFileError} if the list of seeds can't be used; HearsayError `bad-option` if a variable is invalid
  */
 export async function readContacts(options: ContactOptions): Promise<Contacts> {
-  const { config, seed, peer, dataDir = environment.dataDir } = options;
+  const { dataDir = environment.dataDir } = options;
+  return { ...(await addressesOf(options, impliedConfig(options))), ...(dataDir !== undefined && { dataDir }) };
+}
+
+/** Like {@link readContacts}, for a command whose folder leads to no process, and so does not replace `config.txt`. */
+export function readAddresses(options: ContactOptions): Promise<Contacts> {
+  return addressesOf(options, defaultConfig(options));
+}
+
+/** Whether there is a seed or a peer. */
+export function hasAddresses({ seeds, peers }: Contacts): boolean {
+  return seeds.length + peers.length > 0;
+}
+
+async function addressesOf({ config, seed, peer }: ContactOptions, implied: string | undefined): Promise<Contacts> {
   const seeds = seed ?? (config === undefined ? environment.seeds : undefined);
   const peers = peer ?? environment.peers;
-  const path = config ?? impliedConfig(options);
+  const path = config ?? implied;
   // Imported lazily: `--help` loads this file, and whatever it shares with the library is bundled into `hearsay/sim`.
   const { readSeedsFile } = await import("../../storage/seeds-file.js");
   const listed = path === undefined ? [] : await readSeedsFile(path);
   return {
     seeds: [...new Set([...listed, ...(seeds ?? [])])],
     peers: peers ?? [],
-    ...(dataDir !== undefined && { dataDir }),
   };
 }
 
 /** `config.txt`, if it exists and no option or variable names a seed, a peer, a data directory or another file. */
-export function impliedConfig({ config, seed, peer, dataDir }: ContactOptions): string | undefined {
-  const named = config ?? seed ?? peer ?? dataDir ?? environment.seeds ?? environment.peers ?? environment.dataDir;
+export function impliedConfig(options: ContactOptions): string | undefined {
+  return (options.dataDir ?? environment.dataDir) === undefined ? defaultConfig(options) : undefined;
+}
+
+function defaultConfig({ config, seed, peer }: ContactOptions): string | undefined {
+  const named = config ?? seed ?? peer ?? environment.seeds ?? environment.peers;
   return named === undefined && existsSync(usualConfig) ? usualConfig : undefined;
 }
 
@@ -57,15 +74,15 @@ export function impliedConfig({ config, seed, peer, dataDir }: ContactOptions): 
 export async function readSomeContacts(options: ContactOptions, createsDirectory = false): Promise<Contacts> {
   const contacts = await readContacts(options);
   if (contacts.dataDir !== undefined && !createsDirectory) mustBeDataDirectory(contacts.dataDir);
-  if (contacts.dataDir !== undefined || contacts.seeds.length + contacts.peers.length > 0) return contacts;
+  if (contacts.dataDir !== undefined || hasAddresses(contacts)) return contacts;
   throw usageFailure(
     `no seed or peer is given, and there is no ${usualConfig} here: use --data-dir, --seed ip:port, --peer ip:port, --config, or the variable HEARSAY_SEEDS`,
   );
 }
 
-/** @throws Failure if there is nothing at this path */
+/** @throws Failure if there is no folder at this path */
 export function mustBeDataDirectory(path: string): void {
-  if (!existsSync(path)) throw usageFailure(`there is no data directory ${path}`);
+  if (!existsSync(path) || !statSync(path).isDirectory()) throw usageFailure(`there is no data directory ${path}`);
 }
 
 /** Names the first three contacts, and counts the others. */

@@ -6,8 +6,8 @@ import { type StartedPeer, startPeer } from "../../runtime/create-peer.js";
 import { environment } from "../../runtime/environment.js";
 import { given } from "../../runtime/option-checks.js";
 import type { PeerOptions } from "../../runtime/peer-options.js";
-import type { Contacts } from "./contacts.js";
 import { type SecretOptions, secretOf } from "./security.js";
+import type { VisitorContacts } from "./visitor-contacts.js";
 
 /** Options for the address and the settings of a peer. */
 export interface NativeOptions extends SecretOptions {
@@ -25,7 +25,11 @@ export interface NativeOptions extends SecretOptions {
 }
 
 /** Starts to listen, and does not join yet. Throws like {@link startPeer}. */
-export function startNative(contacts: Contacts, options: NativeOptions, more: PeerOptions = {}): Promise<StartedPeer> {
+export function startNative(
+  contacts: VisitorContacts,
+  options: NativeOptions,
+  more: PeerOptions = {},
+): Promise<StartedPeer> {
   const { port, lastPort, advertise, network, history, tag: tags, observer, identity, preset } = options;
   const { maxPause: maxPauseMs = environment.maxPauseMs } = options;
   // With a data directory, a peer listens on loopback by default, where the directory's processes in other containers
@@ -33,7 +37,7 @@ export function startNative(contacts: Contacts, options: NativeOptions, more: Pe
   const { host = contacts.dataDir === undefined ? undefined : environment.listen?.host } = options;
   const listen = given({ port, lastPort, host });
   const traits = given({ advertise, network, history, tags, observer, identity, preset, maxPauseMs });
-  return startPeer({ ...contacts, listen, ...traits, ...secretOf(options), ...more });
+  return startPeer({ ...given(contacts), listen, ...traits, ...secretOf(options), ...more });
 }
 
 export { eventFields } from "../../observe/event-fields.js";

@@ -4,11 +4,11 @@ import { join, resolve } from "node:path";
 import { shellWord } from "../model/shell-word.js";
 import { DiskFile } from "./disk-file.js";
 import { fileNameOf, olderFileNameOf, queueOfFile } from "./file-names.js";
-import { queueNameOf } from "./format.js";
+import { networkOf, queueNameOf } from "./format.js";
 import type { QueueFolder, StoredFile } from "./queue-folder.js";
 
-/** The bytes that are read to learn a file's queue: enough for the preamble and the longest name. */
-const headBytes = 512;
+/** The bytes that are read to learn a file's queue and network: enough for the preamble and the longest names. */
+const headBytes = 1_024;
 
 /** Says whether a folder is a data directory, how it names its files, and where it reports conflicts. */
 export interface FolderOptions {
@@ -30,8 +30,19 @@ export class DiskFolder implements QueueFolder {
   }
 
   queues(): string[] {
-    const names = this.#files().flatMap((file) => queueOfFile(file, () => nameIn(join(this.#path, file))) ?? []);
+    const names = this.#files().flatMap(
+      (file) => queueOfFile(file, () => fromHead(join(this.#path, file), queueNameOf)) ?? [],
+    );
     return [...new Set(names)];
+  }
+
+  /** The network that the files name. Undefined if none does, as with those of release 0.5. */
+  network(): string | undefined {
+    for (const queue of this.queues()) {
+      const network = fromHead(this.pathOf(queue), networkOf);
+      if (network !== undefined) return network;
+    }
+    return undefined;
   }
 
   fileOf(queue: string): StoredFile {
@@ -51,7 +62,7 @@ export class DiskFolder implements QueueFolder {
     if (unused !== undefined) {
       this.#options.report(
         unused,
-        `the queue ${JSON.stringify(queue)} has two files, and uses only ${path}. To get the jobs of ${unused}, move it into an empty directory, and pipe hearsay queue export ${shellWord(queue)} --data-dir <that directory> --network <this network> into hearsay queue import ${shellWord(queue)}`,
+        `the queue ${JSON.stringify(queue)} has two files, and uses only ${path}. To get the jobs of ${unused}, move it into an empty directory, and pipe hearsay queue export ${shellWord(queue)} --data-dir <that directory> into hearsay queue import ${shellWord(queue)}`,
       );
     }
     return path;
@@ -67,12 +78,12 @@ export class DiskFolder implements QueueFolder {
   }
 }
 
-function nameIn(path: string): string | undefined {
+function fromHead(path: string, read: (head: Buffer) => string | undefined): string | undefined {
   try {
     const head = Buffer.alloc(headBytes);
     const descriptor = openSync(path, "r");
     try {
-      return queueNameOf(head.subarray(0, readSync(descriptor, head)));
+      return read(head.subarray(0, readSync(descriptor, head)));
     } finally {
       closeSync(descriptor);
     }

@@ -65,6 +65,14 @@ export function hasOwnerEnded(file: string): boolean {
   return contentOf(file)?.host === hostname() && runningOwnerOf(`${file}.lock`) === undefined;
 }
 
+/** Whether a process has the file open. For one in another container, only a recent renewal shows that. */
+export function isLocked(file: string): boolean {
+  const path = `${file}.lock`;
+  if (contentOf(file)?.host === hostname()) return runningOwnerOf(path) !== undefined;
+  const renewedAt = statSync(path, { throwIfNoEntry: false })?.mtimeMs;
+  return renewedAt !== undefined && Date.now() - renewedAt <= abandonedMs;
+}
+
 function runningOwnerOf(path: string): number | undefined {
   try {
     const { pid, host, start, lockedAt, isRenewed, descriptor } = JSON.parse(readFileSync(path, "utf8"));

@@ -70,7 +70,7 @@ export function removeIfPossible(path: string): void {
 }
 
 /** Files are written for their owner only. If root used another user's directory, that user would be locked out. */
-function mustOwn(path: string, subject: string, mayBeRoots: boolean): void {
+export function mustOwn(path: string, subject: string, mayBeRoots: boolean): void {
   const owner = ownerOf(path);
   const user = owner === undefined ? undefined : currentUser();
   if (user === undefined || owner === user || (owner === 0 && mayBeRoots)) return;

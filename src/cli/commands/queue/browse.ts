@@ -5,7 +5,7 @@ import { exitFine } from "../../exit-codes.js";
 import type { ObserverOptions } from "../../observer.js";
 import { tableLines } from "../../terminal/table.js";
 import { jobFields, jobText, timeText, valueLine } from "./job-print.js";
-import { missingFailure, withObserverQueue } from "./observer-queue.js";
+import { missingFailure, readObserverQueue } from "./observer-queue.js";
 
 /** Prints the jobs in a state as they are fetched, or their number. Resolves with the exit code. */
 export function runJobList(
@@ -14,7 +14,7 @@ export function runJobList(
   options: ObserverOptions & { readonly limit?: number; readonly count?: boolean },
 ): Promise<number> {
   const call = { waitMs: options.timeout };
-  return withObserverQueue(name, options, async (queue, output, peer) => {
+  return readObserverQueue(name, options, async (queue, output, peer) => {
     if (options.count) {
       const count = await queue.count(state, call);
       output.line(String(count));
@@ -36,7 +36,7 @@ export function runJobList(
 /** Prints one job with its log. Resolves with the exit code. */
 export function runShow(name: string, keyOrId: string, options: ObserverOptions): Promise<number> {
   const call = { waitMs: options.timeout };
-  return withObserverQueue(name, options, async (queue, output, peer) => {
+  return readObserverQueue(name, options, async (queue, output, peer) => {
     const job = await queue.get(keyOrId, call);
     if (job === undefined) throw missingFailure(output, name, "job", keyOrId);
     const log = await queue.logs(job.id, call);
@@ -54,7 +54,7 @@ export function runShow(name: string, keyOrId: string, options: ObserverOptions)
 
 /** Prints one row for each schedule. Resolves with the exit code. */
 export function runSchedules(name: string, options: ObserverOptions): Promise<number> {
-  return withObserverQueue(name, options, async (queue, output) => {
+  return readObserverQueue(name, options, async (queue, output) => {
     const schedules = await queue.schedules({ waitMs: options.timeout });
     const rows = schedules.map((one) => [timeText(one.nextAt), printable(timingText(one)), printable(one.name)]);
     if (rows.length === 0) output.note("No schedules");

@@ -5,12 +5,13 @@ import { settingsAtLeader } from "../../../observe/queue-pages.js";
 import { knownQueues, surveyQueue, usageOf } from "../../../observe/queue-survey.js";
 import type { QueueSettings, QueueStatus, ReplicaStatus, Retention } from "../../../queue/index.js";
 import { exitFine, exitTimeout } from "../../exit-codes.js";
-import { type ObserverOptions, withObserver } from "../../observer.js";
+import type { ObserverOptions } from "../../observer.js";
 import { payloadFields } from "../../terminal/message-print.js";
 import { withProgress } from "../../terminal/output.js";
 import { tableLines } from "../../terminal/table.js";
 import { doubtText, previewOf } from "./job-print.js";
-import { withObserverQueue } from "./observer-queue.js";
+import { readObserverQueue } from "./observer-queue.js";
+import { withQueueObserver } from "./queue-observer.js";
 
 const columns: Readonly<Record<string, (status: QueueStatus) => number | string>> = {
   state: stateOf,
@@ -25,9 +26,9 @@ const columns: Readonly<Record<string, (status: QueueStatus) => number | string>
 
 /** Prints one row for each queue. Resolves with the exit code. */
 export function runList(options: ObserverOptions): Promise<number> {
-  return withObserver(
+  return withQueueObserver(
     options,
-    "stopped before all queues had responded",
+    { access: "read", unfinished: "stopped before all queues had responded" },
     async (peer, output) => {
       const survey = knownQueues(peer, options.timeout).then((listings) =>
         Promise.all(listings.map((listing) => surveyQueue(peer, listing, options.timeout))),
@@ -45,13 +46,12 @@ export function runList(options: ObserverOptions): Promise<number> {
       }
       return queues.every(({ status }) => status !== null) ? exitFine : exitTimeout;
     },
-    "open",
   );
 }
 
 /** Prints the status of one queue. Resolves with the exit code. */
 export function runStatus(name: string, options: ObserverOptions): Promise<number> {
-  return withObserverQueue(name, options, async (queue, output, peer) => {
+  return readObserverQueue(name, options, async (queue, output, peer) => {
     const status = await queue.status({ waitMs: options.timeout });
     // A leader of release 0.5 has neither completed jobs nor settings.
     const settings =
@@ -75,7 +75,7 @@ export function runFailed(
   name: string,
   options: ObserverOptions & { readonly limit?: number; readonly doubtful?: boolean },
 ): Promise<number> {
-  return withObserverQueue(name, options, async (queue, output) => {
+  return readObserverQueue(name, options, async (queue, output) => {
     let printed = 0;
     for await (const job of queue.failed({ waitMs: options.timeout, doubtful: options.doubtful })) {
       const { id, name: jobName, attempts, error, addedAt, failedAt, headers } = job;

@@ -8,29 +8,31 @@ import { checkName } from "../../../queue/options.js";
 import { DirectoryStorage } from "../../../queue/storage/directory-storage.js";
 import { exitAlone, exitFailed } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
-import { type ObserverOptions, withObserver } from "../../observer.js";
+import type { ObserverOptions } from "../../observer.js";
 import { type Output, withProgress } from "../../terminal/output.js";
+import { withQueueObserver } from "./queue-observer.js";
 
 /**
  * Joins, opens the queue, and resolves with the exit code of `work`. With `--json`, an error of the queue is also
  * printed as a result.
  *
  * @param command - `add` and `import` create the queue in a data directory if it is missing. `export`, `import` and
- * `purge` print their own progress
+ * `purge` print their own progress. `read` stands for the other commands that change nothing
  */
 export function withObserverQueue(
   name: string,
   options: ObserverOptions,
   work: (queue: Queue, output: Output, peer: Peer) => Promise<number>,
-  command?: "add" | "export" | "import" | "purge",
+  command?: "read" | "add" | "export" | "import" | "purge",
 ): Promise<number> {
   checkName(name);
-  const longWork = command === "add" ? undefined : command;
+  const longWork = command === "add" || command === "read" ? undefined : command;
   const creates = command === "add" || command === "import";
   const unfinished = longWork === undefined ? "the queue had responded" : `the ${longWork} was complete`;
-  return withObserver(
+  const access = creates ? "create" : command === "read" || command === "export" ? "read" : "change";
+  return withQueueObserver(
     options,
-    `stopped before ${unfinished}`,
+    { access, name, unfinished: `stopped before ${unfinished}` },
     async (peer, output) => {
       try {
         if (creates && DirectoryStorage.of(peer)?.hasFile(name) === false)
@@ -46,8 +48,16 @@ export function withObserverQueue(
         throw new Failure(`${error.message}${hint}; see hearsay queue list`, exitAlone, error);
       }
     },
-    creates ? "create" : "open",
   );
+}
+
+/** Like {@link withObserverQueue}, for a command that changes nothing. */
+export function readObserverQueue(
+  name: string,
+  options: ObserverOptions,
+  work: (queue: Queue, output: Output, peer: Peer) => Promise<number>,
+): Promise<number> {
+  return withObserverQueue(name, options, work, "read");
 }
 
 /** The failure for a job or schedule that a queue does not have. With `--json`, it is also printed as a result. */

@@ -6,6 +6,7 @@ import type { Peer } from "../../../api/peer.js";
 import { readVariable } from "../../../net/platform/read-variable.js";
 import { counted } from "../../../observe/format.js";
 import { Transfer } from "../../../queue/client/transfer.js";
+import { DiskFolder } from "../../../queue/file/disk-folder.js";
 import { type Item, withProducers } from "../../../queue/model/export-items.js";
 import type { ImportCounts } from "../../../queue/protocol/commands.js";
 import type { Queue } from "../../../queue/types.js";
@@ -93,7 +94,7 @@ async function unnamedDirectory(options: ImportCommandOptions): Promise<string |
   const { dataDir, seeds, peers } = await readContacts(options);
   const isNamed = options.network !== undefined || Boolean(readVariable("HEARSAY_NETWORK")?.trim());
   if (dataDir === undefined || isNamed || seeds.length + peers.length > 0) return undefined;
-  return isDataDirectory(dataDir) ? undefined : dataDir;
+  return isDataDirectory(dataDir) || new DiskFolder(dataDir, { report() {} }).queues().length > 0 ? undefined : dataDir;
 }
 
 function summarize(name: string, counts: ImportCounts, hasNewIds: boolean, output: Output): void {

@@ -10,7 +10,7 @@ import { isDataDirectory } from "../../../storage/data-directory/layout.js";
 import { createFolder } from "../../../storage/whole-file.js";
 import { exitFailed, exitFine } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
-import { type ContactOptions, contactsText, readContacts } from "../../options/contacts.js";
+import { type ContactOptions, contactsText, readAddresses, readContacts } from "../../options/contacts.js";
 import { endpointSettings, type HttpOptions, openEndpoint, printEndpoint } from "../../options/http-options.js";
 import { eventFields, type NativeOptions, startNative } from "../../options/native-start.js";
 import { printSecurity } from "../../options/security.js";
@@ -36,12 +36,12 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
   for (const name of names) checkName(name);
   const { output, shutdown } = takeTerminal(options, "server");
   const place = await endpointSettings(options);
-  const { dataDir, seeds, peers } = await readContacts(options);
+  const { dataDir = environment.dataDir } = options;
   // In release 0.6, `--data-dir` named a plain folder for this replica's files, without a secret or other defaults. The
   // flag keeps that meaning unless the folder already is a data directory.
   const isShared = dataDir !== undefined && (options.dataDir === undefined || isDataDirectory(dataDir));
   const ownDir = isShared ? undefined : dataDir;
-  const contacts = { seeds, peers, ...(isShared && { dataDir }) };
+  const contacts = await (isShared ? readContacts(options) : readAddresses(options));
   if (ownDir !== undefined) await createDirectory(ownDir);
   const listen = listenPlace(options);
   // A replica runs no application code, so `peer.owner()` must never elect it.

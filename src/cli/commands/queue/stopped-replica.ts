@@ -1,0 +1,49 @@
+/** Serves the files of a stopped replica to one command. */
+import { readFile } from "node:fs/promises";
+import { type ExtensionHooks, extensionKey } from "../../../api/extension.js";
+import type { Peer } from "../../../api/peer.js";
+import type { DiskFolder } from "../../../queue/file/disk-folder.js";
+import type { QueueFolder, StoredFile } from "../../../queue/file/queue-folder.js";
+import { measureHeap } from "../../../queue/file-storage.js";
+import { Requests } from "../../../queue/storage/requests.js";
+import { type StoragePolicy, StoredQueues } from "../../../queue/storage/stored-queues.js";
+
+const onlyWhenAsked: StoragePolicy = {
+  interestIn: () => "none",
+  optionsOf: () => ({ copies: 1 }),
+  standingOfFile: () => undefined,
+};
+
+/** Lets a peer without contacts be the only replica of a folder's queues. Each one opens with its call of `store`. */
+export function storeFolder(peer: Peer, folder: QueueFolder): StoredQueues {
+  const hooks: ExtensionHooks = Reflect.get(peer, extensionKey);
+  measureHeap(peer);
+  const queues = new StoredQueues(
+    { peer, hooks, requests: Requests.of(peer, hooks), folder, isBullmq: false },
+    onlyWhenAsked,
+  );
+  queues.start();
+  return queues;
+}
+
+/**
+ * A view of a folder that discards all writes. Opening a file would otherwise lock it, and rewrite it in today's format
+ * as this user. Each of those can keep its replica from starting.
+ */
+export function readOnly(folder: DiskFolder): QueueFolder {
+  return { queues: () => folder.queues(), fileOf: (queue) => readOnlyFile(folder.pathOf(queue)) };
+}
+
+function readOnlyFile(path: string): StoredFile {
+  return {
+    path,
+    open: () => readFile(path),
+    async append() {},
+    async replace(chunks) {
+      for await (const _ of chunks);
+    },
+    setAside: async () => path,
+    async close() {},
+    deleteOnClose() {},
+  };
+}

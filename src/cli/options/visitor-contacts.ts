@@ -1,0 +1,75 @@
+/**
+ * The contacts of a command that only visits a network.
+ *
+ * A peer turns its `dataDir` into a data directory of its own network. A visitor may not know that network, and the
+ * folder's owner could then no longer start. So a visitor joins only a folder that already is a data directory.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { now } from "../../net/platform/clock.js";
+import { readVariable } from "../../net/platform/read-variable.js";
+import { DiskFolder } from "../../queue/file/disk-folder.js";
+import { isDataDirectory } from "../../storage/data-directory/layout.js";
+import { exitAlone, exitInterrupted } from "../exit-codes.js";
+import { Failure, usageFailure } from "../failure.js";
+import { type Output, withProgress } from "../terminal/output.js";
+import type { ShutdownSignal } from "../terminal/shutdown-signal.js";
+import { type ContactOptions, type Contacts, hasAddresses, readAddresses, readSomeContacts } from "./contacts.js";
+
+const pollIntervalMs = 100;
+
+/** Where a visitor joins. */
+export interface VisitorContacts extends Contacts {
+  /** The network that the files of a replica's folder name, unless the user has named one. */
+  readonly network?: string | undefined;
+}
+
+/** The flags that say where a visitor joins. */
+export type VisitorOptions = ContactOptions & { readonly network?: string };
+
+/** How a command treats a folder that no process has used yet. */
+export interface Visit {
+  readonly output: Output;
+  readonly shutdown: ShutdownSignal;
+  /** How long it waits for an application that is just starting there. */
+  readonly waitMs: number;
+  /** Whether it starts a network there instead, as the first process of an application would. */
+  readonly creates?: boolean;
+}
+
+/** Like `readSomeContacts`, but leaves out a folder that is not a data directory. @throws Failure if nothing is left */
+export async function readVisitorContacts(options: VisitorOptions, visit: Visit): Promise<VisitorContacts> {
+  const contacts = await readSomeContacts(options);
+  const { dataDir, ...addresses } = contacts;
+  if (dataDir === undefined || isDataDirectory(dataDir)) return contacts;
+  const folder = new DiskFolder(dataDir, { report() {} });
+  if (folder.queues().length > 0) return replicaContacts(dataDir, folder, options);
+  if (hasAddresses(addresses)) return addresses;
+  if (!visit.creates)
+    await withProgress(visit.output, `waiting for a process to use ${dataDir}`, firstUse(dataDir, visit));
+  return contacts;
+}
+
+/** The contacts through which the replica of a folder has probably joined. @throws Failure if there are none */
+export async function replicaContacts(
+  path: string,
+  folder: DiskFolder,
+  options: VisitorOptions,
+): Promise<VisitorContacts> {
+  const addresses = await readAddresses(options);
+  if (hasAddresses(addresses)) return { ...addresses, network: networkFor(folder, options) };
+  throw usageFailure(
+    `${path} has the files of one replica, which do not say where it runs: add --peer with its address, or the --seed or --config that it has, and its --secret-file if it has one`,
+  );
+}
+
+/** The network that the user has named, or else the one of a folder's files. */
+export function networkFor(folder: DiskFolder, { network }: VisitorOptions): string | undefined {
+  return network ?? (readVariable("HEARSAY_NETWORK")?.trim() ? undefined : folder.network());
+}
+
+async function firstUse(path: string, { shutdown, waitMs }: Visit): Promise<void> {
+  for (const deadline = now() + waitMs; !isDataDirectory(path); await sleep(pollIntervalMs)) {
+    if (shutdown.isRequested) throw new Failure(`stopped before a process had used ${path}`, exitInterrupted);
+    if (now() >= deadline) throw new Failure(`no process uses the data directory ${path}`, exitAlone);
+  }
+}
