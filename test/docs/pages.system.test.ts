@@ -46,7 +46,7 @@ describe("the programs on each page run, and print what the page says", () => {
     .filter((name) => name.endsWith(".md"))
     .sort()
     .map((name) => `docs/${name}`)
-    // Their programs run until they are stopped, or need each other: readme.test.ts runs them.
+    // Their programs run until they are stopped, or need each other: readme.system.test.ts runs them.
     .filter((path) => path !== "docs/start.md" && path !== "docs/operate/network.md")
     .map((path) => ({ path, programs: programsOf(readFileSync(path, "utf8")) }))
     // Their second programs run until SIGTERM, which readme.system.test.ts and register.system.test.ts send.

@@ -2,10 +2,10 @@
 import { spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { patienceMs } from "../support/patience.js";
 import { createPeer } from "../../src/index.js";
 import { startTestPeer } from "../support/api/loopback.js";
 import { killedAtEnd } from "../support/cleanup.js";
+import { patienceMs } from "../support/patience.js";
 import { answersOf, program, type Role } from "./programs.js";
 
 test("a stopped process is named when it is found dead, and no question fails for it", async () => {

@@ -1,12 +1,12 @@
 import { readFileSync } from "node:fs";
 import { beforeAll, expect, test } from "vitest";
-import { patienceMs } from "../support/patience.js";
 import { queryDirectory } from "../../src/net/diagnostics/directory-query.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { openQueue } from "../../src/queue/index.js";
 import { environment } from "../../src/runtime/environment.js";
 import { TestAuthority } from "../net/security/test-authority.js";
 import { tempFolder } from "../support/cleanup.js";
+import { patienceMs } from "../support/patience.js";
 import { networkScene, type PeerScene, peerScene, seedScene } from "./endpoints.js";
 
 const expiresAt = Math.ceil(Date.now() / 1_000) * 1_000 + 86_400_000;

@@ -158,7 +158,7 @@ for (const release of compatibleReleases.slice(compatibleReleases.indexOf(releas
       const newFile = join(tempFolder(), "mail.queue");
       const after = await openAfter({ file: newFile, copies: 1 });
       await expect.poll(async () => (await after.status()).replicas.length).toBe(2);
-      expect((await (way === "an upgrade" ? after : before).status()).format).toBe(2);
+      expect((await (way === "an upgrade" ? after : before).status()).format).toBe(release.version === "0.6" ? 2 : 3);
       await after.update("k", { payload: "changed" });
       await after.configure({ concurrency: 1 });
       await after.schedule("s", "", { everyMs: 3_600_000 });
