@@ -1,5 +1,5 @@
 /**
- * Queue files, exports and data directories, as releases wrote them with `write-files.ts`. `files.system.test.ts` has the file
+ * Queue files, exports and data directories, as releases wrote them with `write-files.ts`. `released-files.system.test.ts` has the file
  * of format 1. No release writes exports of version 1, so `0.6/mail.jsonl` is from the last commit that did, 0ab8fcec.
  */
 import { chmodSync, copyFileSync, cpSync, existsSync, readFileSync } from "node:fs";
