@@ -1,6 +1,7 @@
 /** What hostile input costs a peer, in counts. `bench floods` measures time and memory. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { History } from "../../src/core/history/history.js";
 import type { Address } from "../../src/core/model/address.js";
 import { NewBatch } from "../../src/core/model/batch.js";
 import type { PeerId } from "../../src/core/model/identity.js";
@@ -88,14 +89,15 @@ describe("what a neighbor costs a peer", () => {
     expect(factor).toBeLessThan(10);
   });
 
-  test("repeated requests for 8 MB queue less than one copy if they are not read, and others are served", async () => {
+  test("repeated requests for 8 MB queue little if the repairs are not read, and others are served", async () => {
     await fillHistory(victim);
-    const holdings = new Holdings();
+    // Repairs wait in the core's send queue as well as in the socket, so count them as they leave the history.
+    const lookups = vi.spyOn(History.prototype, "next");
+    onTestFinished(() => lookups.mockRestore());
     const enemy = await unreadRepairs(victim);
-    for (let i = 0; i < 10; i++) {
-      await victim.serves();
-      expect(holdings.unsentBytes).toBeLessThan(2_000 * 4_096);
-    }
+    await until(() => lookups.mock.calls.length > 0, "the repairs begin");
+    for (let i = 0; i < 10; i++) await victim.serves();
+    expect(4_096 * lookups.mock.calls.length).toBeLessThan(2_000_000);
     enemy.socket.resume();
     await enemy.hears("repair");
     for (let i = 0; i < 10; i++) await victim.serves();

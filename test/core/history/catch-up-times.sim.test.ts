@@ -1,5 +1,5 @@
 /**
- * How soon peers have what they have missed, in virtual time. test/net/guarantees/ has the same deadlines on real
+ * How soon peers have what they have missed, in virtual time. `bench recovery` has the same deadlines on real
  * sockets, where computing can hide a wait or look like one. A failure here is one of the protocol.
  */
 import { expect, test } from "vitest";
