@@ -80,16 +80,20 @@ test("reading the files of an earlier release changes none of their bytes", asyn
   expect(contentOf(folder)).toEqual(before);
 });
 
-test("a change to a stopped replica's queue is stored in its file, and claims no folder", async () => {
+test("simultaneous changes to a stopped replica's queue are stored in its file, and claim no folder", async () => {
   const { folder, peer } = await replicaWithJob();
   await peer.drain();
-  expect(await hearsay("queue add mail bob", folder)).toMatchObject({ code: 0 });
-  expect([await waitingJobs(folder), readdirSync(folder)]).toEqual([2, ["mail.queue"]]);
+  const adds = ["bob", "cleo", "dan"].map((name) => hearsay(`queue add mail ${name} --timeout 100s`, folder));
+  for (const result of await Promise.all(adds)) expect(result, result.stderr).toMatchObject({ code: 0 });
+  expect([await waitingJobs(folder), readdirSync(folder)]).toEqual([4, ["mail.queue"]]);
 });
 
 test("a command says how to reach a running replica, and takes the network's name from its files", async () => {
   const { folder, peer } = await replicaWithJob();
-  expect(await hearsay("queue list", folder)).toMatchObject({ code: 2, stderr: expect.stringContaining("add --peer") });
+  expect(await hearsay("queue list --timeout 1s", folder)).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining("add --peer"),
+  });
   expect(await waitingJobs(folder, ` --peer ${peer.address}`)).toBe(1);
   expect(readdirSync(folder)).toEqual(["mail.queue", "mail.queue.lock"]);
 });

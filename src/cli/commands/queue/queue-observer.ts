@@ -1,17 +1,21 @@
 /** Decides how a command reaches queues: through a data directory, through the network, or in a stopped replica's files. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
+import { now } from "../../../net/platform/clock.js";
 import { knownQueues } from "../../../observe/queue-survey.js";
 import { DiskFolder } from "../../../queue/file/disk-folder.js";
 import { isLocked } from "../../../queue/file/lock.js";
 import { storeDirectory } from "../../../queue/file-storage.js";
 import { directoryError, isDataDirectory, mustOwn } from "../../../storage/data-directory/layout.js";
 import { type ObserverOptions, observe } from "../../observer.js";
-import { hasAddresses, readSomeContacts } from "../../options/contacts.js";
+import { hasAddresses, readAddresses, readSomeContacts } from "../../options/contacts.js";
 import { networkFor, replicaContacts } from "../../options/visitor-contacts.js";
-import type { Output } from "../../terminal/output.js";
+import { type Output, withProgress } from "../../terminal/output.js";
 import { takeTerminal } from "../../terminal/shutdown-signal.js";
 import { readOnly, storeFolder } from "./stopped-replica.js";
+
+const pollIntervalMs = 100;
 
 /** What a command does to queues. */
 export interface QueueUse {
@@ -43,8 +47,18 @@ export async function withQueueObserver(
       return work(peer, output);
     });
   }
-  if (stored.some((queue) => isLocked(folder.pathOf(queue))))
-    return observe(await replicaContacts(dataDir, folder, options), run, work);
+  const isInUse = (): boolean => stored.some((queue) => isLocked(folder.pathOf(queue)));
+  const deadline = now() + options.timeout;
+  /** Another command has the files only for a moment. @returns false if they stay in use */
+  const whenFree = async (): Promise<boolean> => {
+    for (; isInUse(); await sleep(pollIntervalMs)) if (now() >= deadline || run.shutdown.isRequested) return false;
+    return true;
+  };
+  const isRunning =
+    isInUse() &&
+    (hasAddresses(await readAddresses(options)) ||
+      !(await withProgress(run.output, `waiting for the process that uses ${dataDir}`, whenFree())));
+  if (isRunning) return observe(await replicaContacts(dataDir, folder, options), run, work);
 
   const network = networkFor(folder, options);
   const names = name === undefined ? stored : access === "create" || stored.includes(name) ? [name] : [];
@@ -52,17 +66,21 @@ export async function withQueueObserver(
     // Running replicas have newer jobs than the files of a stopped one.
     const exitCode = await observe({ ...addresses, network }, alone, async (peer, output) => {
       const known = await knownQueues(peer, options.timeout);
-      const isRunning = known.some((queue) => queue.replicas > 0 && names.includes(queue.name));
-      return isRunning || names.length === 0 ? work(peer, output) : undefined;
+      const hasReplica = known.some((queue) => queue.replicas > 0 && names.includes(queue.name));
+      return hasReplica || names.length === 0 ? work(peer, output) : undefined;
     });
     if (exitCode !== undefined) return exitCode;
   }
   if (access !== "read") mustOwnFiles(dataDir, folder);
   return observe({ seeds: [], peers: [], network }, alone, async (peer, output) => {
     const queues = storeFolder(peer, access === "read" ? readOnly(folder) : folder);
+    const open = (queue: string): Promise<void> =>
+      queues
+        .store(queue)
+        .catch(async (error) => (isInUse() && (await whenFree()) ? open(queue) : Promise.reject(error)));
     for (const queue of names) {
       try {
-        await queues.store(queue);
+        await open(queue);
       } catch (error) {
         // One unusable file must not hide the others from a listing.
         if (name !== undefined || !(error instanceof HearsayError) || error.code !== "storage") throw error;
