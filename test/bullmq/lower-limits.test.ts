@@ -74,3 +74,13 @@ test("a leader with a small heap deletes nothing of the file that it merges", as
   await service("disk", "mail", { copies: 1 });
   expect(await counts()).toMatchObject(stored);
 });
+
+test("setting a job scheduler again at the start deletes nothing", async () => {
+  const { service, until, first, queue, counts } = await filledWorld();
+  const declare = () => until(queue.upsertJobScheduler("yearly", { pattern: "0 3 1 7 *" }));
+  await declare();
+  await first.drain();
+  await service("disk", "mail", { copies: 1 }, smallHeap);
+  await declare();
+  expect(await counts()).toMatchObject(stored);
+});

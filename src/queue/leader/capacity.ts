@@ -95,7 +95,9 @@ export class Capacity {
 
   /** Evicts history for the result or the error of a job, which can't be refused. */
   evictForFinished(job: StoredJob): void {
-    this.#evict(nothing, tierOf(job) === "failed" ? { ...footprintOf(job), jobs: 0 } : nothing);
+    const growth =
+      tierOf(job) === "failed" ? addTo(footprintOf(job), footprintOf({ record: job.record }), -1) : nothing;
+    this.#evict(nothing, growth);
   }
 
   /**
@@ -104,7 +106,7 @@ export class Capacity {
    * A queue that was stored under higher limits exceeds them from the start, and one call must not delete all of that
    * excess. So failed jobs give up only the space that a new job takes.
    *
-   * @param added - a new or newly failed job that is stored already
+   * @param added - what is stored already of a new job, or of a new failure
    */
   #evict(more: Readonly<Footprint>, added: Readonly<Footprint>): void {
     const { copy, settings } = this.#writer.term;

@@ -64,8 +64,8 @@ type HistoryLimits = Pick<Allowance, "failed" | "completed">;
 interface Account {
   use: Use;
   followerShare: number;
-  /** `Store.arrivals` at the last update. */
-  arrivals: number;
+  /** The number of jobs after loading. A job that replaces another, as a schedule's run does at each start, is not new. */
+  loadedJobs: number;
   limits: HistoryLimits | undefined;
 }
 
@@ -138,7 +138,12 @@ export class HeapShare {
   }
 
   enter(tenant: Tenant): void {
-    this.#accounts.set(tenant, { use: noUse, arrivals: 0, followerShare: Number.POSITIVE_INFINITY, limits: undefined });
+    this.#accounts.set(tenant, {
+      use: noUse,
+      loadedJobs: 0,
+      followerShare: Number.POSITIVE_INFINITY,
+      limits: undefined,
+    });
   }
 
   leave(tenant: Tenant): void {
@@ -154,12 +159,10 @@ export class HeapShare {
     const account = this.#accounts.get(tenant);
     if (account === undefined) return undefined;
     const { maxBytes, usedBytes } = this;
-    const { arrivals } = tenant.store;
     this.#follow(account, tenant.sharesHeap ? tenant.followerShare : Number.POSITIVE_INFINITY);
     this.#book(account, useOf(tenant));
     if (this.maxBytes < maxBytes || (this.usedBytes > usedBytes && tenant.isLoading)) this.#inherit();
-    else if (arrivals > account.arrivals && !tenant.isLoading) this.#toleratedBytes = 0;
-    account.arrivals = arrivals;
+    else if (tenant.store.size > account.loadedJobs && !tenant.isLoading) this.#toleratedBytes = 0;
     this.#enforce(account);
     if (!tenant.sharesHeap) return undefined;
     const pinned = Math.max(0, this.maxBytes - this.#total.pinned + account.use.pinned);
@@ -184,6 +187,7 @@ export class HeapShare {
   }
 
   #inherit(): void {
+    for (const [{ store }, account] of this.#accounts) account.loadedJobs = store.size;
     this.#inheritedBytes = this.#total.pinned + this.#total.failed;
     this.#toleratedBytes = this.usedBytes + growthShare * this.maxBytes;
   }
