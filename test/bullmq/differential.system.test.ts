@@ -46,7 +46,8 @@ const programs: Record<string, (bull: ReturnType<typeof bullOn>) => Promise<unkn
 describe.runIf(hasRedisServer)("BullMQ", () => {
   test.each(Object.entries(programs))("on Hearsay as on Redis, %s", async (_what, program) => {
     const redis = bullOn(undefined, { host: "127.0.0.1", port: (await startRedisServer()).port });
-    const [client] = await bullPeers({}, { store: true }, { store: true });
+    const [client, replica] = await bullPeers({}, { store: true }, { store: true });
+    await replica.queue().waitUntilReady();
     expect(await program(client)).toEqual(await program(redis));
     expect(client.errors).toEqual([]);
   });

@@ -107,6 +107,7 @@ test("with enableOfflineQueue: false, calls fail during an outage, and work agai
   await expect(until(impatient.add("job", 0))).rejects.toThrow("enableOfflineQueue");
   await network.advance(5_000);
   const replicas = [await start({ store: true }), await start({ store: true })];
+  replicas[0]!.queue();
   await until(first);
   await until(replicas[1]!.peer.drain());
   await network.advance(1_500);

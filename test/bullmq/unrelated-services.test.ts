@@ -132,3 +132,18 @@ test("a data directory keeps its jobs when it stops before the directory of an u
   await mail.drain();
   expect(await until((await directory("billing", "billing")).queue.counts())).toMatchObject({ waiting: 1 });
 });
+
+test.each([1, 2])(
+  "%i factories that only store keep their queue after scripts with folders have opened it",
+  async (copies) => {
+    const { service, start, until } = await serviceWorld();
+    for (let index = 0; index < copies; index++) await service(`store${index}`, undefined, { copies });
+    const queue = (await start()).queue();
+    await until(queue.add("job", 0));
+    const scripts = [];
+    for (let index = 0; index < copies; index++) scripts.push(await service(`script${index}`, "mail", { copies }));
+    for (const script of scripts) await script.drain();
+    await until(queue.add("job", 0));
+    expect(await until(queue.count())).toBe(2);
+  },
+);

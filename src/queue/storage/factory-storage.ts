@@ -60,6 +60,9 @@ class FactoryPolicy implements StoragePolicy {
   readonly #foreign = new Set<string>();
   /** The queues of other processes that have had a replica with a file, which may only be restarting. */
   readonly #onDisk = new Set<string>();
+  /** The queues that it has stored while they had no replicas of their own. */
+  readonly #ownerless = new Set<string>();
+  #hasOpenedQueue = false;
 
   constructor(peer: Peer, options: ReplicaOptions, files: FactoryFiles | undefined) {
     this.#peer = peer;
@@ -91,7 +94,10 @@ class FactoryPolicy implements StoragePolicy {
     const { copies = 2 } = this.optionsOf(queue);
     const isFull = ahead.length >= 2 * copies - 1 || (isForeign && ahead.filter(isVolunteer).length >= copies - 1);
     if (this.#onDisk.has(name) || isFull) return "declined";
-    return isUsed ? "wanted" : "none";
+    if (!isUsed) return "none";
+    if (this.#files && !isForeign && replicas.every((one) => isVolunteer(one) || standingOf(one) === "found"))
+      this.#ownerless.add(name);
+    return "wanted";
   }
 
   optionsOf({ name, requests, standing, options }: QueueFacts): ReplicaOptions {
@@ -117,6 +123,7 @@ class FactoryPolicy implements StoragePolicy {
   }
 
   opened(queue: string): void {
+    this.#hasOpenedQueue = true;
     this.#forget(queue);
   }
 
@@ -140,6 +147,8 @@ class FactoryPolicy implements StoragePolicy {
       return isEvident;
     }
     if (this.#foreign.has(name)) return true;
+    // A process that only stores is not another service, and must not lose its queues to a script with a folder.
+    if (!this.#hasOpenedQueue && this.#ownerless.has(name)) return false;
     // A file that this process does not have open is that of another process which shares the folder.
     if (!marks.has(name) && (!isEvident || (local === undefined && folder.queues().includes(name)))) return false;
     this.#foreign.add(name);
@@ -149,6 +158,7 @@ class FactoryPolicy implements StoragePolicy {
 
   #forget(queue: string): void {
     this.#foreign.delete(queue);
+    this.#ownerless.delete(queue);
     this.#files?.marks.delete(queue);
   }
 
