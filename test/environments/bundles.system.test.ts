@@ -38,11 +38,12 @@ const body = `
     await (await all["hearsay/redis"].serveRedis(first, { port: 0 })).close();
     all["hearsay/otel"].tracePeer(first);
     all["hearsay/crossws"].hearsay({ peer: first, channel: "chat" });
-    const { runScenario, scenario } = all["hearsay/sim"];
-    seen.violations = runScenario(scenario({ peers: 2 })).violations;
     seen.empty = Object.keys(all).filter((name) => !Object.values(all[name]).some((one) => typeof one === "function"));
     await second.close();
     await first.close();
+    // A simulation blocks the event loop, and a running peer would warn of that.
+    const { runScenario, scenario } = all["hearsay/sim"];
+    seen.violations = runScenario(scenario({ peers: 2 })).violations;
     console.log(JSON.stringify(seen));
   }
   main();`;
@@ -97,7 +98,8 @@ test.for([
 
   const { stdout, stderr } = await promisify(execFile)(process.execPath, [file], { timeout: patienceMs });
   const seen = JSON.parse(stdout);
-  expect({ ...seen, stderr }).toMatchObject({ answer: "hello", violations: [], empty: [], stderr: "" });
+  expect(stderr).toBe("");
+  expect(seen).toMatchObject({ answer: "hello", violations: [], empty: [] });
   expect(seen.metrics).toContain("hearsay_ready 1");
   expect(seen.page).toBe(readFileSync("lib/web/index.html", "utf8"));
   expect(seen.script === readFileSync(join("lib/web", /src="([^"]+)"/.exec(seen.page)![1]!), "utf8")).toBe(true);
