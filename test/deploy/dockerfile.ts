@@ -36,6 +36,8 @@ export interface Steps {
 
 const prelude = `
 set -euo pipefail
+# The npm that runs the tests exports this setting of our .npmrc, but Docker passes no variables to a build.
+unset npm_config_include
 layers=$(mktemp -d)
 mount -t tmpfs tmpfs "$layers"
 stage() {
