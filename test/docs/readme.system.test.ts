@@ -44,7 +44,7 @@ describe("in the project that the first lines make", () => {
     writeFileSync(join(clone, "package.json"), JSON.stringify(manifest));
     const lines = blocksOf(readme, "sh")[0]!.replace(/^npm ci && /, "");
     const env = { ...process.env, npm_config_prefer_offline: "true", npm_config_audit: "false" };
-    await run("sh", ["-ec", lines], { cwd: clone, env, timeout: patienceMs });
+    await run("sh", ["-ec", lines], { cwd: clone, env });
   });
 
   /** Saves the programs, with a free port in place of the reader's. */

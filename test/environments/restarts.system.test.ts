@@ -1,7 +1,7 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { beforeEach, expect, onTestFinished, test } from "vitest";
+import { beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
 import { Seed } from "../../src/runtime/create-seed.js";
 import type { Report } from "../net/actor.js";
 import { Actors } from "../net/actors.js";
@@ -12,6 +12,9 @@ import { testRollingRestarts } from "./rolling-restarts.js";
 const actors = new Actors("as processes");
 /** For lives that need no process of their own: many of them start in a second. */
 const quick = new Actors("in one process");
+// The first start of a process bundles its program synchronously, which would stall the peers in this process.
+beforeAll(async () => (await actors.start([])).kill());
+
 let folder: string;
 beforeEach(() => {
   folder = tempFolder();
