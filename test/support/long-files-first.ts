@@ -6,6 +6,7 @@ const longFiles = [
   "system/smoke/upgrade.",
   "system/smoke/data-directory.",
   "system/smoke/queues-page.",
+  "bullmq/register.",
   "deploy/containers.",
   "deploy/image.",
   "environments/package.",
