@@ -22,11 +22,9 @@ function loadedBy(entry: string): {
       if (specifier!.startsWith(".")) files.add(join(dirname(file), specifier!));
       else packages.add(specifier!);
     }
-    // The build writes above each source where it stood, and above packages of others which they are.
+    // The build writes above each source where it stood, also for those of bundled packages.
     for (const [, source] of text.matchAll(/^\/\/ (src\/\S+\.ts)$/gm)) sources.add(source!);
-    for (const [, names] of text.matchAll(/^\/\/ (.+): see \S+-LICENSES\.md$/gm)) {
-      for (const name of names!.split(", ")) packages.add(name);
-    }
+    for (const [, name] of text.matchAll(/^\/\/\S* \S*node_modules\/((?:@[^/]+\/)?[^/]+)\//gm)) packages.add(name!);
   }
   return { files: [...files], sources: [...sources], packages: [...packages] };
 }
