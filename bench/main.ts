@@ -27,6 +27,7 @@ import { queueTable } from "./queue/rows.js";
 import { benchQueue, type QueueBenchOptions, queueParts, usualQueueParts } from "./queue.js";
 import { benchRecovery, type RecoveryOptions, recoveryLayouts, recoveryParts, usualRecoveryParts } from "./recovery.js";
 import { benchRedis, redisTable } from "./redis.js";
+import { benchRestart, type RestartOptions, restartParts, restartTable } from "./restart.js";
 import { sceneTable } from "./scene-figures.js";
 import { benchSeed } from "./seed.js";
 import { benchSim, simTable } from "./sim.js";
@@ -87,6 +88,10 @@ interface LivenessFlags {
 }
 
 interface RecoveryFlags extends Omit<RecoveryOptions, "progress"> {
+  readonly json?: boolean;
+}
+
+interface RestartFlags extends Omit<RestartOptions, "progress"> {
   readonly json?: boolean;
 }
 
@@ -275,6 +280,23 @@ program
   .option("--json", "print one JSON object for each figure")
   .action(async ({ json, ...plan }: { json?: boolean; rounds: number; jobs: number }) => {
     report(await benchDirectory({ ...plan, progress }), queueTable, json);
+  });
+
+program
+  .command("restart")
+  .description(
+    "the memory and time of a restart, and the stalls of a large queue, compared with the last release (Linux)",
+  )
+  .option("--parts <list>", "what to measure", someOf("Parts", restartParts), [...restartParts])
+  .option("--jobs <n>", "backlog, completed: jobs of 200 bytes", integer(1, 500_000), 100_000)
+  .option("--large-jobs <n>", "large: retained jobs of 40 kB, in a heap of 256 MiB", integer(1, 2_000), 1_500)
+  .option("--queues <n>", "tenants: the number of queues", integer(1, 1_000), 50)
+  .option("--stall-jobs <n>", "stalls: jobs of 200 bytes", integer(1, 1_000_000), 500_000)
+  .option("--rounds <n>", "restarts for each median", integer(1, 100), 3)
+  .option("--no-release", "leave out the last release, which is built from Git history")
+  .option("--json", "print one JSON object for each figure")
+  .action(async ({ json, ...plan }: RestartFlags) => {
+    report(await benchRestart({ ...plan, progress }), restartTable, json);
   });
 
 program
