@@ -12,3 +12,11 @@ export function bytesInUse(): number {
   const { heapUsed, arrayBuffers } = process.memoryUsage();
   return heapUsed + arrayBuffers;
 }
+
+/** How many of these objects something still refers to. */
+export async function survivorsOf(references: readonly WeakRef<object>[]): Promise<number> {
+  // A `WeakRef` keeps its target until the current task ends.
+  await new Promise((resolve) => setImmediate(resolve));
+  collectGarbage();
+  return references.filter((one) => one.deref() !== undefined).length;
+}

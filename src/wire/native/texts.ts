@@ -33,7 +33,8 @@ export class RecentTexts {
       while (same < length && known[same] === bytes[start + same]) same++;
       if (same === length) return this.#texts[slot]!;
     }
-    const own = bytes.slice(start, end);
+    // The `slice` of a Buffer is a view, which would keep a whole file or message in memory.
+    const own = new Uint8Array(bytes.subarray(start, end));
     const text = this.#spell(own);
     this.#bytes[slot] = own;
     this.#texts[slot] = text;
