@@ -13,15 +13,20 @@ export interface RecordSource<Item extends QueueRecord = QueueRecord> {
   shift(): unknown;
 }
 
-/** Reads an iterable on demand. */
+/**
+ * Reads an iterable on demand. A finished generator still holds its variables, such as all jobs of a snapshot, and a
+ * source may live as long as a session. So it lets go of the iterator at the end.
+ */
 export function sourceOf<Item extends QueueRecord>(records: Iterable<Item>): RecordSource<Item> {
-  const iterator: Iterator<Item, undefined> = records[Symbol.iterator]();
+  let iterator: Iterator<Item, undefined> | undefined = records[Symbol.iterator]();
   const source = {
-    first: iterator.next().value,
+    first: undefined as Item | undefined,
     shift(): void {
-      source.first = iterator.next().value;
+      source.first = iterator?.next().value;
+      if (source.first === undefined) iterator = undefined;
     },
   };
+  source.shift();
   return source;
 }
 

@@ -1,6 +1,7 @@
 /** What a follower must get to have the leader's copy. */
 import { partialHistory } from "../model/history.js";
 import type { StoredJob } from "../model/job-index.js";
+import { type RecordSource, sourceOf } from "../model/pages.js";
 import type { QueueRecord } from "../model/records.js";
 import { changesOf, recordsOf, type Store } from "../model/store.js";
 import type { Merge } from "./merge.js";
@@ -8,7 +9,7 @@ import type { Merge } from "./merge.js";
 /** The leader's copy at one position. The records that are written afterwards must follow it. */
 export interface FollowerSnapshot {
   /** The jobs that the follower lacks, completion records and events. They are read lazily, and applied page by page. */
-  readonly additions: Iterable<QueueRecord>;
+  readonly additions: RecordSource;
   /** The records that replace the follower's own states and values. They are one group. */
   readonly replacements: QueueRecord[];
 }
@@ -50,5 +51,5 @@ export function followerSnapshot(
     for (const part of [first, completions, events]) yield* part;
     for (const job of lacking) if (store.getEvenRemoved(job.record) === job) yield* recordsOf(job);
   }
-  return { additions: additions(), replacements };
+  return { additions: sourceOf(additions()), replacements };
 }

@@ -148,7 +148,7 @@ export class Merge {
         if (job.record.addedAt <= this.#horizon) this.#quarantine(job);
         else if (relation === "ahead") this.#admitLate(job);
       }
-      for (const job of this.#lateRuns) this.#dropIfUnplanned(job);
+      for (const job of this.#lateRuns.splice(0)) this.#dropIfUnplanned(job);
       if (hasCopy || this.#horizon > store.horizon) term.write({ type: "horizon", at: this.#horizon });
       if (relation === "ahead") term.write({ type: "history", spans: this.#history });
       else if (relation === "diverged" && this.#history.length > 0)
@@ -160,6 +160,12 @@ export class Merge {
     const { duplicates } = this.#doubts;
     const were = duplicates === 1 ? "was" : "were";
     reportDoubts(term.group, duplicates, `${were} added by a leader that was cut off, and may duplicate others`);
+  }
+
+  /** Forgets what the copies have in common, once the replica's snapshot is computed. The session may last for months. */
+  release(): void {
+    this.agreed.clear();
+    this.sharedEvents.clear();
   }
 
   #decide(job: StoredJob, listed: JobSummary, relation: Relation): void {

@@ -7,7 +7,7 @@ import { Backlog, type Change, recordsIn } from "../model/backlog.js";
 import { isForStandbys } from "../model/entries.js";
 import type { Allowance } from "../model/heap-share.js";
 import { compareHistories } from "../model/history.js";
-import { sourceOf, takeBulkPage, takePage } from "../model/pages.js";
+import { type RecordSource, sourceOf, takeBulkPage, takePage } from "../model/pages.js";
 import { idOf, type JobKey, type JobRecord, type QueueRecord, recordOverheadBytes } from "../model/records.js";
 import type { Body, ClockReading, InSession, Vote } from "../protocol/messages.js";
 import { followerSnapshot } from "./follower-snapshot.js";
@@ -263,26 +263,19 @@ export class ReplicaLink extends Link<ReplicaMember> {
   async #stream(merge: Merge | undefined): Promise<void> {
     const { copy, group } = this.term;
     const { log, lease } = this.#owner;
-    const held = this.#holding.some;
     const backlog = new Backlog();
     this.#enter("copying");
     this.#backlog = backlog;
     let { position } = log;
     let history: QueueRecord = { type: "history", spans: copy.store.history };
-    const { additions, replacements } = followerSnapshot(copy.store, held, merge, this.hasCopy);
+    const { additions, replacements } = followerSnapshot(copy.store, this.#holding.some, merge, this.hasCopy);
     const { arrivals } = copy.store;
     this.#writable.hasCopy = true;
-    merge?.agreed.clear();
-    for (const source = sourceOf(additions); source.first !== undefined; ) {
+    merge?.release();
+    while (additions.first !== undefined) {
       await this.#yieldToSuccessor();
       if (this.#isDropped(backlog)) return;
-      const page = takeBulkPage(source, group.pageBytes);
-      this.#pageSentAt = group.schedule.now;
-      await this.#append({ records: page });
-      for (const record of page) {
-        const job = record.type === "job" ? copy.store.get(record) : undefined;
-        if (job !== undefined) held.add(job);
-      }
+      await this.#appendAdditions(additions);
     }
     // The snapshot was read lazily, so its pages may show changes up to this position without the rest of their groups.
     const completeAt = log.position;
@@ -292,7 +285,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
       const { confirmed } = log;
       if (this.state === "copying") {
         history = records.findLast(({ type }) => type === "history") ?? history;
-        records = records.filter(({ type }) => type !== "history");
+        records = records.splice(0).filter(({ type }) => type !== "history");
         if (isComplete) records.push(history);
         this.#pageSentAt = group.schedule.now;
       }
@@ -300,6 +293,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
       const head = { position: isComplete ? position : undefined };
       await (isOnePage ? this.#append({ records, ...head }) : this.#appendGroup(records, head));
       this.#holding.setBelow(sentBelow ?? this.#orderAfter(records));
+      // A suspended function keeps its variables, and this one may wait for days after a large group.
+      records.length = 0;
       if (this.#isDropped(backlog)) return;
       if (isComplete) {
         if (this.state === "copying") this.#enter("following");
@@ -316,6 +311,18 @@ export class ReplicaLink extends Link<ReplicaMember> {
       isOnePage = this.isSynced && bytes - backlog.bytes <= group.pageBytes;
       position += records.length;
       sentBelow = backlog.size === 0 ? copy.store.arrivals : undefined;
+    }
+  }
+
+  /** Sends the next page of a snapshot, and notes that the replica has its jobs. */
+  async #appendAdditions(additions: RecordSource): Promise<void> {
+    const { copy, group } = this.term;
+    const page = takeBulkPage(additions, group.pageBytes);
+    this.#pageSentAt = group.schedule.now;
+    await this.#append({ records: page });
+    for (const record of page) {
+      const job = record.type === "job" ? copy.store.get(record) : undefined;
+      if (job !== undefined) this.#holding.some.add(job);
     }
   }
 
