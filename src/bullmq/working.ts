@@ -6,6 +6,7 @@ import type { Endpoint } from "../queue/endpoint.js";
 import type { Group } from "../queue/group/group.js";
 import type { AttributeValues } from "../queue/model/attributes.js";
 import { idOf, processOf } from "../queue/model/records.js";
+import { truncate } from "../queue/model/truncate.js";
 import type { Destination } from "../queue/protocol/commands.js";
 import type { Connection } from "./connection.js";
 import { connectionClosedError, mustSucceed } from "./errors.js";
@@ -69,7 +70,7 @@ function failureAttributes(
   const charactersMax = Math.floor(jobMaxBytes / 8);
   let trace = stacktrace;
   while (trace !== undefined && trace.length > charactersMax) trace = JSON.stringify(JSON.parse(trace).slice(1));
-  return { error: String(failedReason ?? "").slice(0, charactersMax), trace };
+  return { error: truncate(String(failedReason ?? ""), charactersMax), trace };
 }
 
 function reportDroppedResult({ hooks, queue, self }: Group, jobId: string, error: Error): void {

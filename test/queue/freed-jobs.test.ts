@@ -1,6 +1,8 @@
 /** Nothing may refer to the records of a job that is gone, whatever has happened while it was stored. */
 import { expect, onTestFinished, test } from "vitest";
+import { errorCharactersMax } from "../../src/queue/model/records.js";
 import { Store } from "../../src/queue/model/store.js";
+import { messageOf } from "../../src/queue/worker/thrown.js";
 import { survivorsOf } from "../support/memory.js";
 import { cluster } from "./cluster.js";
 import { empty, listed, numbers } from "./world.js";
@@ -36,4 +38,10 @@ test.each(["drain", "crash"])("replicas free the jobs that they had when each re
   expect(await until(app.queue.counts())).toEqual(empty);
   expect(watched().length).toBeGreaterThan(600);
   expect(await survivorsOf(watched())).toBe(0);
+});
+
+test("a long error is cut to a copy, which does not keep the whole message", () => {
+  // No WeakRef can watch a string. But a slice would end with half of the last character, which the copy replaces.
+  const head = "x".repeat(errorCharactersMax - 1);
+  expect(messageOf(new Error(`${head}😀`))).toBe(`${head}\ufffd`);
 });

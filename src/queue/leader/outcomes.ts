@@ -28,6 +28,7 @@ import {
   versionOf,
   workerOf,
 } from "../model/transitions.js";
+import { truncate } from "../model/truncate.js";
 import type { Capacity } from "./capacity.js";
 import type { JobWriter } from "./job-writer.js";
 import { forgetFailure, noteFailure } from "./last-failure.js";
@@ -37,11 +38,6 @@ const stalledNamesMax = 1_000;
 
 /** Errors are cut to this length in a queue that has used up its reserve. */
 const shortErrorCharacters = 64;
-
-/** A copy of the beginning of a string. A slice would keep the whole string in memory. */
-function flat(text: string, characters: number): string {
-  return Buffer.from(text.slice(0, characters)).toString();
-}
 
 /** Completes, fails or hands back jobs according to the results that workers report. */
 export class Outcomes {
@@ -119,7 +115,7 @@ export class Outcomes {
     const isShort = error.length <= shortErrorCharacters;
     return isShort || this.#capacity.hasReserve(footprintOfText(error.length))
       ? error
-      : flat(error, shortErrorCharacters);
+      : truncate(error, shortErrorCharacters);
   }
 
   /** Fails a waiting job that must not start. */

@@ -1,5 +1,7 @@
 /** Describes what a handler has thrown, which can be any value. */
+
 import { errorCharactersMax } from "../model/records.js";
+import { truncate } from "../model/truncate.js";
 
 const stackCharactersMax = 2_000;
 /** A stack begins with the message, and a long one would leave no space for the frames. */
@@ -11,7 +13,7 @@ export function messageOf(error: unknown): string {
     const { message, errors } = Object(error) as Partial<AggregateError>;
     // A refused connection to a host with several addresses is an AggregateError without a message.
     const text = String(message || (errors?.[0] instanceof Error ? errors.join("; ") : error));
-    return (text === "[object Object]" ? JSON.stringify(error) : text).slice(0, errorCharactersMax);
+    return truncate(text === "[object Object]" ? JSON.stringify(error) : text, errorCharactersMax);
   } catch {
     return "the handler threw a value that can't be converted to a string";
   }

@@ -31,6 +31,7 @@ import {
   versionOf,
   workerOf,
 } from "../../model/transitions.js";
+import { truncate } from "../../model/truncate.js";
 import { viewRecordsOf, whyViewTooLarge } from "../../model/views.js";
 import { itemBytes } from "../../protocol/batch.js";
 import type { ArgsOf, CommandContext, Destination, Handlers, Refusal, ResultOf } from "../../protocol/commands.js";
@@ -203,7 +204,7 @@ export class LeaderClaims {
     const retained = (): StateRecord =>
       type === "completed"
         ? completed(job, now, ended)
-        : next(job, "fail", { at: now, detail: data.slice(0, errorCharactersMax) }, ended);
+        : next(job, "fail", { at: now, detail: truncate(data, errorCharactersMax) }, ended);
     const isExhausted = attempts >= (destination.attempts ?? Number.POSITIVE_INFINITY);
     writer.finish(
       job,
