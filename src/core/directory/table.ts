@@ -75,6 +75,7 @@ export class DirectoryTable implements Members {
   /** Peers known before the last {@link invalidate}, and not mentioned since. */
   readonly #unconfirmed = new Map<PeerId, PeerRecord>();
   #cursor = this.#records.values();
+  #removedSinceStep = 0;
 
   /** @param retainedMaxAgeMs - how long messages are kept: newcomers need their publishers' records */
   constructor(config: DirectoryConfig, timers: Timers, changed: Changed, retainedMaxAgeMs = 0) {
@@ -150,6 +151,7 @@ export class DirectoryTable implements Members {
 
   /** See {@link Members}. */
   next(): PeerRecord | undefined {
+    this.#removedSinceStep = 0;
     const step = this.#cursor.next();
     if (!step.done) return step.value;
     this.#cursor = this.#records.values();
@@ -239,6 +241,11 @@ export class DirectoryTable implements Members {
     this.#tally(record, -1);
     this.#records.delete(id);
     this.#notes.delete(id);
+    // In V8, an iterator that is not advanced keeps each table that its Map has replaced, with the records in it. After
+    // this many removals its position means little, so it starts over.
+    if (++this.#removedSinceStep <= this.#records.size) return;
+    this.#removedSinceStep = 0;
+    this.#cursor = this.#records.values();
   }
 
   /** Declares peers dead that nobody has mentioned since {@link invalidate}. */

@@ -6,6 +6,7 @@ import { parseAddress } from "../../../src/core/model/address.js";
 import { parsePeerId } from "../../../src/core/model/identity.js";
 import type { PeerRecord } from "../../../src/core/model/record.js";
 import { Timers } from "../../../src/core/timing/timers.js";
+import { survivorsOf } from "../../support/memory.js";
 
 function record(number: number, changes: Partial<PeerRecord> = {}): PeerRecord {
   const id = parsePeerId(number.toString(16).padStart(2, "0").repeat(16))!;
@@ -120,4 +121,16 @@ describe("a directory's table", () => {
     expect(digestOf(record(1), true)).not.toEqual(digestOf(record(1), false));
     expect(digestOf(record(1), false)).not.toEqual(digestOf(record(1, { incarnation: 101 }), false));
   });
+});
+
+test("forgotten records are freed although the cycle over the peers is not advanced", async () => {
+  const { table } = scene();
+  const records = Array.from({ length: 200 }, (_, index) => {
+    const one = record(index + 6);
+    table.put(0, one);
+    table.remove(record(index + 1).id);
+    return new WeakRef(one);
+  });
+  expect(await survivorsOf(records.slice(0, 150))).toBe(0);
+  expect(table.next()).toBeDefined();
 });
