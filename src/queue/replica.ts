@@ -2,6 +2,7 @@
 
 import { HearsayError } from "../api/errors.js";
 import type { Writable } from "../core/writable.js";
+import { EventExpiry } from "./event-expiry.js";
 import type { StoredFile } from "./file/queue-folder.js";
 import type { Group } from "./group/group.js";
 import { Leader } from "./leader/leader.js";
@@ -44,6 +45,7 @@ export class Replica implements OwnReplica, Tenant {
   readonly #group: Group;
   readonly #totals: Totals;
   readonly #heap: HeapShare;
+  readonly #eventExpiry: EventExpiry;
   #rank = 0;
   #opening: Promise<void> | undefined;
   /** The highest term that this replica has proposed, or that a voter has named in a refusal. */
@@ -76,6 +78,7 @@ export class Replica implements OwnReplica, Tenant {
     );
     this.follower = new Follower(group, this.copy, () => this.allowance);
     this.#heap = HeapShare.of(group.schedule);
+    this.#eventExpiry = new EventExpiry(group, this.store.events, () => this.#heap.update(this));
     this.allowanceChanged = group.schedule.once(() => {
       if (this.leader !== undefined) this.leader.changed();
       else if (this.follower.isFollowing) void group.greet();
@@ -107,6 +110,7 @@ export class Replica implements OwnReplica, Tenant {
   }
 
   get allowance(): Allowance | undefined {
+    this.#eventExpiry.eventsChanged();
     return this.#heap.update(this);
   }
 
@@ -152,6 +156,7 @@ export class Replica implements OwnReplica, Tenant {
     const group = this.#group;
     this.copy.clock.setAlone(group.replicas.every(({ name }) => name === group.self));
     this.copy.holdings.membersChanged(group.replicas);
+    this.#eventExpiry.membersChanged();
     if (hasNewLeader) this.follower.endSession();
     if (group.leader?.name !== group.self || !isMember(this.state)) this.#resign();
     else (this.leader ?? this.#stand()).membersChanged();
@@ -257,8 +262,10 @@ export class Replica implements OwnReplica, Tenant {
     const before = this.state;
     this.#writable.state = transition(before, state);
     if (!isMember(state)) this.#resign();
-    if (state === "ended") this.#heap.leave(this);
-    if (state === "displaced") {
+    if (state === "ended") {
+      this.#heap.leave(this);
+      this.#eventExpiry.end();
+    } else if (state === "displaced") {
       this.follower.endSession();
       this.#release = undefined;
       this.#group.announce({ replica: undefined });

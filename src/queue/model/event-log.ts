@@ -59,6 +59,10 @@ export class EventLog {
     return this.#bytes;
   }
 
+  get size(): number {
+    return this.#events.size;
+  }
+
   /** 0 before the first event. */
   get lastId(): number {
     return this.#lastId;
