@@ -5,6 +5,7 @@ import type { ExtensionHooks } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
 import { Client } from "./client/client.js";
 import { Listeners } from "./client/listeners.js";
+import { keepSender, takeSender } from "./client/sender.js";
 import { placeOf } from "./file/locked-storage.js";
 import type { StoredFile } from "./file/queue-folder.js";
 import { Group, type GroupListener } from "./group/group.js";
@@ -70,17 +71,25 @@ export class Endpoint implements GroupListener {
   private constructor(peer: Peer, hooks: ExtensionHooks, queue: string) {
     const registry = registryOf(peer);
     const { epoch, isObserver } = hooks.peer(peer.id)!;
-    const self = `${peer.id}-${epoch.toString(36)}-${(++registry.opened).toString(36)}`;
+    const sender = takeSender(
+      peer,
+      queue,
+      () => `${peer.id}-${epoch.toString(36)}-${(++registry.opened).toString(36)}`,
+    );
     this.#peer = peer;
     this.#isObserver = isObserver === true;
-    this.group = new Group(peer, hooks, { queue, self }, this);
-    this.client = new Client(this.group, (at) => this.#replica?.follower.reaches(at) ?? false);
+    this.group = new Group(peer, hooks, { queue, self: sender.name }, this);
+    this.client = new Client(this.group, sender, (at) => this.#replica?.follower.reaches(at) ?? false);
     this.listeners = new Listeners(this.group);
     this.worker = new Worker(this.group, this.client, Endpoint.#starterOf(peer, hooks));
     this.#troubles = new TroubleWatch(peer, this.group, () => this.#replica?.leader?.status());
     this.#cleanUps = [
       () => this.#troubles.end(),
       () => registry.byName.delete(queue),
+      () => {
+        // A leader ties its sessions to a member's name, and relies on one batch per lane being under way.
+        if (!this.group.hasAnnounced && this.client.isSettled) keepSender(peer, queue, sender);
+      },
       () => Requests.of(peer, hooks).set(queue, this, undefined),
       peer.onDrain(() => this.#drain()),
       hooks.onClose(() => this.#close()),

@@ -15,6 +15,7 @@ import { errorOf, queueClosedError } from "./errors.js";
 import { Lane } from "./lane.js";
 import { PendingNotes } from "./pending-notes.js";
 import { Producer, type ResolvesWith } from "./producer.js";
+import type { Sender } from "./sender.js";
 
 /** What applications call the commands whose own names would mean nothing to them in an error. */
 const callNames: { readonly [Name in CommandName]?: string } = {
@@ -73,12 +74,17 @@ export class Client {
   #reason: string | undefined;
 
   /** @param reaches - see `Follower.reaches` */
-  constructor(group: Group, reaches: (at: StreamPosition) => Promise<boolean> | false) {
+  constructor(group: Group, sender: Sender, reaches: (at: StreamPosition) => Promise<boolean> | false) {
     this.#group = group;
     const onReason = (reason: string | undefined): void => {
       this.#reason = reason;
     };
-    const lane = (name: LaneName): Lane => new Lane(group, name, name === "add" ? { onReason, reaches } : { onReason });
+    const lane = (name: LaneName): Lane =>
+      new Lane(group, name, {
+        nextNumber: () => ++sender.commandNumbers[name],
+        onReason,
+        ...(name === "add" && { reaches }),
+      });
     this.lanes = {
       status: lane("status"),
       read: lane("read"),
@@ -86,8 +92,14 @@ export class Client {
       change: lane("change"),
       work: lane("work"),
     };
-    this.#producer = new Producer(group, this.lanes);
+    this.#producer = new Producer(group, this.lanes, sender.jobNumbers);
     this.#notifySoon = group.schedule.once(() => group.changes.notify());
+  }
+
+  /** Whether no request that changes the queue can still reach a leader. */
+  get isSettled(): boolean {
+    const { add, change, work } = this.lanes;
+    return add.isSettled && change.isSettled && work.isSettled;
   }
 
   /** Whether a handle has open calls. Default: any handle. */

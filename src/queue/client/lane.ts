@@ -23,6 +23,8 @@ export interface Caller {
 
 /** What a lane needs of its client. */
 export interface LaneOwner {
+  /** Numbers a command. */
+  nextNumber(): number;
   /** The leader has refused a request for this reason, or has answered it. */
   onReason(reason: string | undefined): void;
   /** If the owner has this, its process may be the second copy of a change. See `Follower.reaches`. */
@@ -47,7 +49,7 @@ export class Lane {
   readonly #name: LaneName;
   readonly #owner: LaneOwner;
   readonly #pending = new Set<Pending>();
-  #lastNumber = 0;
+  #unanswered = 0;
   #isSending = false;
 
   constructor(group: Group, name: LaneName, owner: LaneOwner) {
@@ -56,11 +58,16 @@ export class Lane {
     this.#owner = owner;
   }
 
+  /** Whether each request so far was answered, so that none of them can still reach a leader. */
+  get isSettled(): boolean {
+    return this.#unanswered === 0;
+  }
+
   /** @returns a function that gives the command up */
   push(name: CommandName, args: object, records: readonly QueueRecord[] | undefined, caller: Caller): () => void {
     const { jobMaxBytes, pageBytes, changes } = this.#group;
     const bytes = Math.min(itemBytes(args, records), carriesPages(name) ? pageBytes : Number.POSITIVE_INFINITY);
-    const pending = { command: { name, number: ++this.#lastNumber, args, records }, bytes, caller };
+    const pending = { command: { name, number: this.#owner.nextNumber(), args, records }, bytes, caller };
     if (changes.isEnded) caller.onEnd?.();
     else if (bytes <= jobMaxBytes) this.#pending.add(pending);
     else
@@ -94,6 +101,7 @@ export class Lane {
       const [commands, records] = pack(batch.map(({ command }) => command));
       // After a failure, any follower may confirm the change.
       const mayConfirm = (failures === 0 && this.#owner.reaches !== undefined) || undefined;
+      this.#unanswered++;
       let reply: Reply<"commands"> | undefined = await group.call(leader, {
         op: "commands",
         lane: this.#name,
@@ -102,6 +110,7 @@ export class Lane {
         records,
         mayConfirm,
       });
+      if (reply !== undefined) this.#unanswered--;
       if (reply?.ok && reply.awaits !== undefined && !(await this.#owner.reaches!(reply.awaits))) reply = undefined;
       this.#owner.onReason(reply?.ok ? undefined : reply?.reason);
       if (reply?.ok) this.#take(batch, reply);

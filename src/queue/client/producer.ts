@@ -8,7 +8,7 @@ import type { AddVerdicts } from "../protocol/commands.js";
 import { Bulk, type BulkResult } from "./bulk.js";
 import { errorOf } from "./errors.js";
 import { heapBudget } from "./heap-budget.js";
-import { JobNumbers } from "./job-numbers.js";
+import type { JobNumbers } from "./job-numbers.js";
 import type { Lane } from "./lane.js";
 
 /** Limits for the jobs of one queue and process that wait for the leader. See also {@link heapBudget}. */
@@ -42,11 +42,12 @@ export class Producer {
   readonly #lanes: { readonly add: Lane; readonly change: Lane };
   /** In the order of the calls. The jobs that have been sent have a number. */
   readonly #pending = new Set<PendingJob | PendingBulk>();
-  readonly #numbers = new JobNumbers();
+  readonly #numbers: JobNumbers;
   #pendingBytes = 0;
   #isSending = false;
 
-  constructor(group: Group, lanes: { readonly add: Lane; readonly change: Lane }) {
+  constructor(group: Group, lanes: { readonly add: Lane; readonly change: Lane }, numbers: JobNumbers) {
+    this.#numbers = numbers;
     this.#group = group;
     this.#lanes = lanes;
   }

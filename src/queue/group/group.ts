@@ -133,6 +133,11 @@ export class Group {
     return this.replicas[0];
   }
 
+  /** Whether this process has been a member: a replica, a worker or a listener. */
+  get hasAnnounced(): boolean {
+    return this.#announcement !== undefined;
+  }
+
   get pageBytes(): number {
     return Math.min(pageMaxBytes, Math.floor(this.jobMaxBytes / 2));
   }

@@ -1,0 +1,45 @@
+/**
+ * The name and the counters under which a process calls a queue.
+ *
+ * Replicas remember each name for a day, to recognize its resends. An application that opens a queue for each request
+ * would leave one name per request. So a queue that is opened again continues under its last name, as if it had stayed
+ * open.
+ */
+import type { Peer } from "../../api/peer.js";
+import { lruSet } from "../../core/collections/lru.js";
+import type { LaneName } from "../protocol/commands.js";
+import { JobNumbers } from "./job-numbers.js";
+
+/** A peer remembers the senders of this many closed queues. */
+const closedMax = 1_000;
+
+/** What must continue together with a name, or new calls would be taken for resends. */
+export interface Sender {
+  readonly name: string;
+  readonly jobNumbers: JobNumbers;
+  /** The number of each lane's last command. */
+  readonly commandNumbers: Record<LaneName, number>;
+}
+
+/** By queue, least recently closed first. */
+const closedByPeer = new WeakMap<Peer, Map<string, Sender>>();
+
+/** The sender that {@link keepSender} has kept for a queue, or else a new one. */
+export function takeSender(peer: Peer, queue: string, newName: () => string): Sender {
+  const closed = closedByPeer.get(peer);
+  const kept = closed?.get(queue);
+  closed?.delete(queue);
+  return (
+    kept ?? {
+      name: newName(),
+      jobNumbers: new JobNumbers(),
+      commandNumbers: { status: 0, read: 0, add: 0, change: 0, work: 0 },
+    }
+  );
+}
+
+/** Keeps the sender of a queue that this peer has closed. */
+export function keepSender(peer: Peer, queue: string, sender: Sender): void {
+  if (!closedByPeer.has(peer)) closedByPeer.set(peer, new Map());
+  lruSet(closedByPeer.get(peer)!, queue, sender, closedMax);
+}
