@@ -105,6 +105,14 @@ export class Replica implements OwnReplica, Tenant {
     return this.leader?.followerShare ?? Number.POSITIVE_INFINITY;
   }
 
+  get clockMs(): number {
+    return this.#group.schedule.clockMs();
+  }
+
+  get producersMax(): number | undefined {
+    return this.#heap.producersMaxOf(this);
+  }
+
   merged(): void {
     this.#heap.update(this);
   }

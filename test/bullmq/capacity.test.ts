@@ -48,7 +48,9 @@ test("the queues of a process share one capacity, and removing jobs from one fre
   const store = await start(alone, smallHeap);
   const [one, other] = [store.queue("one"), store.queue("other")];
   await until(one.addBulk(jobsOf(20, mail)));
-  expect(20 + (await fill(until, other))).toBe(37);
+  // `drain` leaves this job, so that it frees only jobs, and not also their producer.
+  await until(one.add("job", mail, { delay: 3_600_000 }));
+  expect(21 + (await fill(until, other))).toBe(37);
   expect(store.heap.usedBytes).toBeLessThanOrEqual(store.heap.maxBytes);
   expect(await store.status("other")).toMatchObject({ sharesHeap: true, usage: expect.closeTo(1, 0.8) });
   await expect(until(other.add("job", mail))).rejects.toThrow("--max-old-space-size");

@@ -1,8 +1,11 @@
 /** Processes that have called a queue and gone must not fill its replicas. */
 import { expect, test } from "vitest";
 import { openQueue } from "../../src/queue/index.js";
+import { HeapShare } from "../../src/queue/model/heap-share.js";
 import { keyOf } from "../../src/queue/model/records.js";
-import { listed, numbers, queueWorld } from "./world.js";
+import { cluster } from "./cluster.js";
+import { watchStores } from "./stores.js";
+import { listed, numbers, queueWorld, scheduleOf } from "./world.js";
 
 test("a peer that opens a queue for each request is one producer, and each of its calls takes effect", async () => {
   const { network, client, replica } = await queueWorld();
@@ -39,3 +42,61 @@ test.each(["was a worker", "has an unanswered call"])(
     expect(keyOf(after).producer).not.toBe(keyOf(before).producer);
   },
 );
+
+const minuteMs = 60_000;
+/** It has space for 78 producers without jobs, and for 31,250 bytes of results. */
+const smallHeap = 1_000_000;
+const sumOf = (stores, amountOf) => stores.reduce((sum, store) => sum + amountOf(store), 0);
+
+/** Three replicas of two queues. Their stores are in the order of the replicas. */
+async function tenantWorld() {
+  const stores = watchStores();
+  const { network, app, until } = await cluster("");
+  const names = ["one", "other"];
+  async function replica(folder) {
+    const peer = network.addPeer();
+    HeapShare.of(scheduleOf(peer)).heapBytes = smallHeap;
+    for (const name of names) await until(openQueue(peer, name, { file: `/${folder}/${name}` }));
+    await network.advance(1_000);
+    return peer;
+  }
+  const peers = [await replica("a"), await replica("b"), await replica("c")];
+  /** Listening makes the caller a member, so that it has a new name each time, as a script has. */
+  async function script(name) {
+    const queue = await openQueue(app.peer, name);
+    await queue.listen(() => {});
+    await queue.remove(await queue.add("job"));
+    await queue.close();
+  }
+  async function scripts(count) {
+    for (const _ of numbers(count)) await until(Promise.all(names.map(script)));
+    await network.advance(1_000);
+  }
+  return { network, until, stores, peers, replica, scripts };
+}
+
+test("producers and results are bounded across queues, but stay for as long as their senders may resend", async () => {
+  const { network, stores, scripts } = await tenantWorld();
+  await scripts(130);
+  await network.advance(2 * minuteMs);
+  await scripts(1);
+  for (const store of stores) expect([store.idleProducers, store.calls.records().length]).toEqual([131, 131]);
+  await network.advance(11 * minuteMs);
+  await scripts(1);
+  expect(sumOf(stores, (store) => store.idleProducers) / 3).toBeLessThanOrEqual(78);
+  expect(sumOf(stores, (store) => store.calls.bytes) / 3).toBeLessThan(32_000);
+});
+
+test("producers are not forgotten early while a replica is absent, so its old jobs do not become doubtful", async () => {
+  const { network, until, stores, peers, replica, scripts } = await tenantWorld();
+  const queue = await until(openQueue(peers[0], "one"));
+  const id = await until(queue.add("job"));
+  await network.advance(1_000);
+  network.crash(peers[2]);
+  await until(queue.remove(id));
+  await scripts(60);
+  await network.advance(15 * minuteMs);
+  await replica("c");
+  expect(await until(queue.status())).toMatchObject({ doubtfulJobs: 0 });
+  expect(sumOf(stores.slice(0, 2), (store) => store.idleProducers)).toBeLessThanOrEqual(78);
+});

@@ -1,8 +1,11 @@
 /** Decides whether something fits into a queue, and evicts its history to make space. */
 
+import { resendMaxMs } from "../model/call-results.js";
 import { addTo, type Footprint, footprintOf, noFootprint, type Tier, tierOf } from "../model/footprint.js";
-import type { Allowance } from "../model/heap-share.js";
+import { gapOf } from "../model/gap.js";
+import { type Allowance, producersMin } from "../model/heap-share.js";
 import type { StoredJob } from "../model/job-index.js";
+import { completionsMaxAgeMs } from "../model/store.js";
 import type { QueueStatus } from "../types.js";
 import type { JobWriter } from "./job-writer.js";
 
@@ -13,6 +16,8 @@ import type { JobWriter } from "./job-writer.js";
 const runningReserve = 1.25;
 /** The limit for the jobs that one call of `evictForHeap` evicts, so that it does not block the event loop. */
 const evictionsMax = 8_192;
+/** Up to this usage, completion records are kept for an absent replica. It is below the warning for a full queue. */
+const absenceShare = 0.75;
 const history = ["completed", "failed"] as const;
 const unlimited = Number.POSITIVE_INFINITY;
 const nothing: Readonly<Footprint> = noFootprint();
@@ -135,6 +140,31 @@ export class Capacity {
       }
     }
     return false;
+  }
+
+  /**
+   * Forgets the producers without stored jobs that exceed a replica's allowance.
+   *
+   * That raises the horizon, so the finished jobs in the file of an absent replica would come back as doubtful. It is
+   * therefore the last resort while one is absent. If the absent ones may have jobs that this copy lacks, even jobs that
+   * have never run would become doubtful, and nothing is forgotten early.
+   *
+   * @param links - to all other running replicas
+   * @returns when it must be called again
+   */
+  forgetProducers(now: number, links: readonly { readonly isReconciled: boolean }[]): number {
+    const { term } = this.#writer;
+    const { store } = term.copy;
+    if (store.idleProducers <= producersMin || store.isCleared) return unlimited;
+    let kept = term.replica.producersMax ?? unlimited;
+    for (const { allowance } of this.#followers()) kept = Math.min(kept, allowance?.producers ?? unlimited);
+    if (store.idleProducers <= kept) return unlimited;
+    const merged = 1 + links.filter(({ isReconciled }) => isReconciled).length;
+    const isComplete = merged > links.length && merged >= store.replicaCount;
+    const isEarly = isComplete || (this.status.usage! > absenceShare && !gapOf(store, merged, term.settings.copies));
+    const ageMs = isEarly ? resendMaxMs : completionsMaxAgeMs;
+    for (const record of store.expirations(now, { kept, ageMs })) term.write(record);
+    return store.idleProducers > kept ? store.idleSince + ageMs : unlimited;
   }
 
   #fitsWithin(more: Readonly<Footprint>, factor: number): boolean {

@@ -176,6 +176,7 @@ export class Scheduler implements Work {
     const workAt = Math.min(
       mayDelete && capacity.evictForHeap() ? now : store.index.nextDueAt,
       mayDelete ? retainer.run(now) : Number.POSITIVE_INFINITY,
+      isReplicated ? capacity.forgetProducers(now, this.#replication.links) : Number.POSITIVE_INFINITY,
       limitedMs > 0 ? now + limitedMs : Number.POSITIVE_INFINITY,
     );
     this.#wakeAt(isAudited ? Math.min(this.#auditAt, workAt) : workAt, now);

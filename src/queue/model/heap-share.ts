@@ -9,7 +9,7 @@
  * delete them merely by reading. So loading evicts nothing, and failed jobs then give way only as new jobs arrive.
  */
 import type { Schedule } from "../../api/scheduling/schedule.js";
-import type { Store } from "./store.js";
+import { idleProducerHeapBytes, type Store } from "./store.js";
 
 /**
  * The part of the heap for stored jobs. The rest is for the application, for calls in progress, and for the garbage
@@ -20,6 +20,17 @@ const jobsShare = 0.4;
 const baseBytes = 33_554_432;
 /** The part of the heap for events. They are only in memory, and any replica may drop them by itself. */
 const eventsShare = 1 / 16;
+/** The part of the heap for the results of calls, which any replica may also drop by itself. */
+const callsShare = 1 / 32;
+const callsReviewMs = 60_000;
+/** The part of the share for producers without stored jobs. Each script that adds a job leaves one behind. */
+const producersShare = 1 / 8;
+/**
+ * After an outage, the last senders of a queue may resend however long ago they were heard. So each queue keeps this
+ * many producers, and about as many results.
+ */
+export const producersMin = 32;
+const callsMinBytes = 8_192;
 /** History is evicted in steps of this part of the share, because dividing it visits every queue. */
 const evictionStep = 1 / 128;
 /** Jobs grow while they run. After loading, that evicts nothing up to this part of the share. */
@@ -31,8 +42,11 @@ const newsStep = 1 / 16;
  * GB.
  */
 const virtualHeapBytes = 2_147_483_648;
-/** In the global registry, because a process may load both the ES module and the CommonJS copy of this file. */
-const shareKey = Symbol.for("hearsay.queues.heap");
+/**
+ * In the global registry, because a process may load both the ES module and the CommonJS copy of this file. The number
+ * keeps out the copy of a release whose share has other methods.
+ */
+const shareKey = Symbol.for("hearsay.queues.heap.2");
 
 /** How many bytes of a replica's heap one queue may take, by tier. History has a limit only while it must shrink. */
 export interface Allowance {
@@ -41,6 +55,8 @@ export interface Allowance {
   readonly pinned: number;
   readonly failed?: number | undefined;
   readonly completed?: number | undefined;
+  /** The number of producers without stored jobs. Set only while it must shrink. */
+  readonly producers?: number | undefined;
 }
 
 /** A replica, as one user of the shared heap. */
@@ -54,11 +70,14 @@ export interface Tenant {
   readonly stagedBytes: number;
   /** The smallest heap share among its followers, if the replica leads. */
   readonly followerShare: number;
+  /** The time by the machine's clock. */
+  readonly clockMs: number;
   /** Is called when the queue's leader must read this replica's {@link Allowance} again. */
   allowanceChanged(): void;
 }
 
-type Use = Record<"pinned" | "failed" | "completed" | "events", number>;
+/** In bytes, except for `producers`, whose bytes are part of `pinned`. */
+type Use = Record<"pinned" | "failed" | "completed" | "events" | "calls" | "producers", number>;
 type HistoryLimits = Pick<Allowance, "failed" | "completed">;
 
 interface Account {
@@ -67,16 +86,20 @@ interface Account {
   /** The number of jobs after loading. A job that replaces another, as a schedule's run does at each start, is not new. */
   loadedJobs: number;
   limits: HistoryLimits | undefined;
+  producersMax?: number | undefined;
 }
 
-const noUse: Use = { pinned: 0, failed: 0, completed: 0, events: 0 };
+const noUse: Use = { pinned: 0, failed: 0, completed: 0, events: 0, calls: 0, producers: 0 };
 
 function useOf({ store, sharesHeap, stagedBytes }: Tenant): Use {
   const pinned = store.footprint("pinned").heapBytes + stagedBytes;
   const failed = store.footprint("failed").heapBytes;
   const completed = store.footprint("completed").heapBytes;
   const events = store.events.bytes;
-  return sharesHeap ? { pinned, failed, completed, events } : { ...noUse, pinned: pinned + failed + completed, events };
+  const calls = store.calls.bytes;
+  const producers = store.idleProducers;
+  if (sharesHeap) return { pinned, failed, completed, events, calls, producers };
+  return { pinned: pinned + failed + completed, failed: 0, completed: 0, events, calls, producers };
 }
 
 /**
@@ -109,6 +132,9 @@ export class HeapShare {
   #toleratedBytes = 0;
   /** What pinned and failed jobs took when they were loaded. 0 once they are within the share. */
   #inheritedBytes = 0;
+  /** The number of producers when they were last divided, or the lowest since. */
+  #producersDividedAt = 0;
+  #callsReviewedAt = Number.NEGATIVE_INFINITY;
   #toldPinned = 0;
   #followerShare = Number.POSITIVE_INFINITY;
 
@@ -164,9 +190,15 @@ export class HeapShare {
     if (this.maxBytes < maxBytes || (this.usedBytes > usedBytes && tenant.isLoading)) this.#inherit();
     else if (tenant.store.size > account.loadedJobs && !tenant.isLoading) this.#toleratedBytes = 0;
     this.#enforce(account);
+    if (this.#total.calls > callsShare * this.heapBytes) this.#shrinkCalls(tenant.clockMs);
     if (!tenant.sharesHeap) return undefined;
     const pinned = Math.max(0, this.maxBytes - this.#total.pinned + account.use.pinned);
-    return { share: this.ownBytes, pinned, ...account.limits };
+    return { share: this.ownBytes, pinned, producers: account.producersMax, ...account.limits };
+  }
+
+  /** See {@link Allowance.producers}. This limit also applies to a replica that has its own limits for jobs. */
+  producersMaxOf(tenant: Tenant): number | undefined {
+    return this.#accounts.get(tenant)?.producersMax;
   }
 
   #follow(account: Account, followerShare: number): void {
@@ -182,7 +214,10 @@ export class HeapShare {
     total.failed += use.failed - account.use.failed;
     total.completed += use.completed - account.use.completed;
     total.events += use.events - account.use.events;
+    total.calls += use.calls - account.use.calls;
+    total.producers += use.producers - account.use.producers;
     account.use = use;
+    if (use.producers <= (account.producersMax ?? -1)) account.producersMax = undefined;
     if (account.limits !== undefined && !exceeds(use, account.limits)) account.limits = undefined;
   }
 
@@ -198,6 +233,7 @@ export class HeapShare {
     const { maxBytes } = this;
     if (total.pinned + total.failed <= maxBytes) this.#inheritedBytes = 0;
     if (total.events > eventsShare * this.heapBytes) this.#shrinkEvents();
+    this.#divideProducers();
     if (this.usedBytes <= Math.max(maxBytes, this.#toleratedBytes)) this.#dividedAt = 0;
     else if (this.usedBytes > this.#dividedAt + evictionStep * maxBytes) this.#divideHistory();
     else this.#dividedAt = Math.min(this.#dividedAt, this.usedBytes);
@@ -224,6 +260,31 @@ export class HeapShare {
     for (const [tenant, account] of this.#accounts) {
       account.limits = exceeds(account.use, limits) ? limits : undefined;
       if (account.limits !== undefined) tenant.allowanceChanged();
+    }
+  }
+
+  #divideProducers(): void {
+    const { producers } = this.#total;
+    const fitting = this.maxBytes / idleProducerHeapBytes;
+    // Loaded producers stay, like loaded jobs, unless they would keep out the new job that ends this tolerance.
+    const mostShare = this.usedBytes <= this.#toleratedBytes ? 1 / 2 : producersShare;
+    this.#producersDividedAt = Math.min(this.#producersDividedAt, producers);
+    if (producers <= Math.max(mostShare * fitting, this.#producersDividedAt + evictionStep * fitting)) return;
+    this.#producersDividedAt = producers;
+    const level = Math.max(producersMin, this.#levelOf("producers", (producersShare - evictionStep) * fitting)!);
+    for (const [tenant, account] of this.#accounts) {
+      account.producersMax = account.use.producers > level ? level : undefined;
+      if (account.producersMax !== undefined) tenant.allowanceChanged();
+    }
+  }
+
+  #shrinkCalls(now: number): void {
+    if (Math.abs(now - this.#callsReviewedAt) < callsReviewMs) return;
+    this.#callsReviewedAt = now;
+    const level = Math.max(callsMinBytes, this.#levelOf("calls", callsShare * this.heapBytes)!);
+    for (const [{ store }, account] of this.#accounts) {
+      store.calls.shrink(level, now);
+      this.#book(account, { ...account.use, calls: store.calls.bytes });
     }
   }
 

@@ -13,17 +13,19 @@ const compareRanges = (one: Range, other: Range): number => one.first - other.fi
 
 /** The sequence numbers of one producer's completed or removed jobs. No two of its ranges overlap or touch. */
 export class RangeSet {
-  readonly #ranges = new SortedList(compareRanges);
+  /** Nearly every past producer has one range, and a list would take several times its memory. At most one is set. */
+  #only: Range | undefined;
+  #ranges: SortedList<Range> | undefined;
 
   /** The number of ranges. */
   get size(): number {
-    return this.#ranges.size;
+    return this.#ranges?.size ?? (this.#only === undefined ? 0 : 1);
   }
 
   /** A new array with the first and last number of each range, ascending. */
   get bounds(): number[] {
-    const bounds: number[] = [];
-    for (const { first, last } of this.#ranges) bounds.push(first, last);
+    const bounds = this.#only === undefined ? [] : [this.#only.first, this.#only.last];
+    for (const { first, last } of this.#ranges ?? []) bounds.push(first, last);
     return bounds;
   }
 
@@ -34,20 +36,33 @@ export class RangeSet {
 
   /** @returns the change in the number of ranges */
   add(first: number, last: number): number {
-    const ranges = this.#ranges;
-    const before = ranges.size;
+    const before = this.size;
     const range = this.#firstEndingFrom(first - 1);
-    if (range === undefined || range.first > last + 1) ranges.add({ first, last });
+    if (range === undefined || range.first > last + 1) this.#insert({ first, last });
     else {
       let end = Math.max(last, range.last);
       for (let next = this.#after(range); next !== undefined && next.first <= end + 1; next = this.#after(range)) {
         end = Math.max(end, next.last);
-        ranges.delete(next);
+        this.#ranges!.delete(next);
       }
       range.first = Math.min(first, range.first);
       range.last = end;
     }
-    return ranges.size - before;
+    if (this.#ranges?.size === 1) {
+      this.#only = this.#ranges.first;
+      this.#ranges = undefined;
+    }
+    return this.size - before;
+  }
+
+  #insert(range: Range): void {
+    if (this.#only !== undefined) {
+      this.#ranges = new SortedList(compareRanges);
+      this.#ranges.add(this.#only);
+      this.#only = undefined;
+    }
+    if (this.#ranges === undefined) this.#only = range;
+    else this.#ranges.add(range);
   }
 
   #after(range: Range): Range | undefined {
@@ -55,6 +70,7 @@ export class RangeSet {
   }
 
   #firstEndingFrom(number: number): Range | undefined {
-    return this.#ranges.find(({ last }) => last >= number);
+    if (this.#only !== undefined) return this.#only.last >= number ? this.#only : undefined;
+    return this.#ranges?.find(({ last }) => last >= number);
   }
 }

@@ -24,13 +24,17 @@ import {
 } from "./records.js";
 
 /** The completion records of a producer without stored jobs are kept this long, and for this many producers. */
-const completionsMaxAgeMs = 86_400_000;
+export const completionsMaxAgeMs = 86_400_000;
 const idleProducersMax = 10_000;
 /** Upper bound for an encoded completion record. */
 const rangeBytes = 25;
 /** What a completion record and a producer take of the heap. */
 const rangeHeapBytes = 64;
 const producerHeapBytes = 640;
+/** What a producer without stored jobs takes of the heap, with its first completion record. */
+export const idleProducerHeapBytes = 320;
+/** All producers without stored jobs share this map, which stays empty. */
+const noJobs = new Map<number, StoredJob>();
 const indexedPerStep = 2_048;
 /** The list of the jobs that {@link Store.load} has yet to index. */
 const unindexed = new Set<StoredJob>();
@@ -39,7 +43,7 @@ const neverPaused: PauseRecord = { type: "pause", version: 0, isPaused: false };
 
 interface ProducerJobs {
   readonly name: string;
-  readonly jobs: Map<number, StoredJob>;
+  jobs: Map<number, StoredJob>;
   readonly done: RangeSet;
   doneAt: number;
 }
@@ -116,8 +120,20 @@ export class Store {
     if (tier !== "pinned") return { ...this.#tiers[tier] };
     const { bytes, tombstoneBytes } = this.entries;
     const rest = footprintOfText(bytes, 0);
-    rest.heapBytes += 2 * tombstoneBytes + rangeHeapBytes * this.#ranges + producerHeapBytes * this.#producers.size;
+    const idle = this.#idle.size;
+    rest.heapBytes += 2 * tombstoneBytes + rangeHeapBytes * (this.#ranges - idle);
+    rest.heapBytes += producerHeapBytes * (this.#producers.size - idle) + idleProducerHeapBytes * idle;
     return addTo(rest, this.#tiers.pinned);
+  }
+
+  /** The number of producers of which only completion records are left. */
+  get idleProducers(): number {
+    return this.#idle.size;
+  }
+
+  /** When the producer that is forgotten next had its last job completed. Infinity if all producers have jobs. */
+  get idleSince(): number {
+    return this.#idle.values().next().value?.doneAt ?? Number.POSITIVE_INFINITY;
   }
 
   /** The number of jobs that must not be lost. Completed jobs don't count, because they are kept only as history. */
@@ -331,10 +347,15 @@ export class Store {
     return records();
   }
 
-  /** The records that drop expired completion records. Apply each before reading the next. */
-  *expirations(now: number): Iterable<QueueRecord> {
+  /**
+   * The records that drop expired completion records. Apply each before reading the next.
+   *
+   * @param early - while there are more than `kept` producers without jobs, they expire at this lower age
+   */
+  *expirations(now: number, early?: { readonly kept: number; readonly ageMs: number }): Iterable<QueueRecord> {
     for (const { name, doneAt } of this.#idle) {
-      if (this.#idle.size <= idleProducersMax && now - doneAt < completionsMaxAgeMs) return;
+      const ageMs = early !== undefined && this.#idle.size > early.kept ? early.ageMs : completionsMaxAgeMs;
+      if (this.#idle.size <= idleProducersMax && now - doneAt < ageMs) return;
       yield { type: "horizon", at: doneAt };
       yield { type: "forget", producer: name };
     }
@@ -354,7 +375,10 @@ export class Store {
       revision: 0,
       list: undefined,
     };
-    if (producer.jobs.size === 0) this.#idle.delete(producer);
+    if (producer.jobs === noJobs) {
+      this.#idle.delete(producer);
+      producer.jobs = new Map();
+    }
     producer.jobs.set(record.seq, job);
     this.#enter(job);
     return true;
@@ -431,7 +455,9 @@ export class Store {
     producer.doneAt = Math.max(producer.doneAt, at);
     if (last - first < jobs.size) for (let seq = first; seq <= last; seq++) this.#delete(producer, seq);
     else for (const seq of jobs.keys()) if (first <= seq && seq <= last) this.#delete(producer, seq);
-    if (jobs.size === 0) this.#idle.add(producer);
+    if (jobs.size > 0) return true;
+    producer.jobs = noJobs;
+    this.#idle.add(producer);
     return true;
   }
 
@@ -454,7 +480,7 @@ export class Store {
   #clear(): void {
     for (const producer of this.#producers.values()) {
       for (const job of producer.jobs.values()) job.list = undefined;
-      producer.jobs.clear();
+      producer.jobs = noJobs;
       if (producer.done.size > 0) this.#idle.add(producer);
       else this.#producers.delete(producer.name);
     }
@@ -490,7 +516,7 @@ export class Store {
 
   #producerOf(name: string): ProducerJobs {
     if (!this.#producers.has(name))
-      this.#producers.set(name, { name, jobs: new Map(), done: new RangeSet(), doneAt: 0 });
+      this.#producers.set(name, { name, jobs: noJobs, done: new RangeSet(), doneAt: 0 });
     return this.#producers.get(name)!;
   }
 }

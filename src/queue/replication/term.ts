@@ -43,6 +43,8 @@ export interface OwnReplica {
    * `HeapShare`.
    */
   readonly allowance: Allowance | undefined;
+  /** How many producers without stored jobs its heap allows. Set only while there are more. */
+  readonly producersMax: number | undefined;
   /** Is called as a merge ends, so that its jobs count as loaded, and not as new ones for which history is evicted. */
   merged(): void;
   /** Ends this term and begins a higher one, because a replica has voted for a term that is at least as high. */
