@@ -7,7 +7,7 @@ import { heapBudget } from "./client/heap-budget.js";
 import { DiskFile } from "./file/disk-file.js";
 import { DiskFolder, type FolderOptions } from "./file/disk-folder.js";
 import { foreignMarksIn } from "./file/foreign-marks.js";
-import { heapLimitBytes } from "./heap-limit.js";
+import { heapLimitOf, memoryFacts } from "./heap-limit.js";
 import { HeapShare } from "./model/heap-share.js";
 import { type OpenOptions, openQueue } from "./open-queue.js";
 import { DirectoryStorage } from "./storage/directory-storage.js";
@@ -34,7 +34,7 @@ export function measureHeap(peer: Peer): void {
   const hooks: ExtensionHooks | undefined = Reflect.get(Object(peer), extensionKey);
   if (hooks === undefined || hooks.schedule.runner.virtualLogs !== undefined) return;
   const heap = HeapShare.of(hooks.schedule);
-  heap.heapBytes = heapLimitBytes();
+  heap.setLimit(heapLimitOf(memoryFacts()));
   heapBudget.setHeap(heap);
 }
 

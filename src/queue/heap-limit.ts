@@ -1,34 +1,60 @@
-/** Finds out how much this thread can keep in its heap. */
+/** Finds out how much this thread can keep in its heap, before either the runtime or the container ends the process. */
 import { getHeapStatistics } from "node:v8";
 import { resourceLimits } from "node:worker_threads";
+import { mayReadMemoryLimit } from "../net/platform/permissions.js";
+import type { MemoryLimit } from "./model/memory-limit.js";
 
-const isDeno = "deno" in process.versions;
 const mebibyte = 1_048_576;
 /** The young generation of Node.js 24. Earlier versions have a smaller one. */
 const youngMaxBytes = 192 * mebibyte;
+/** Without a flag, Node.js gives its heap half of a container, up to this size. */
+const defaultMaxBytes = 4_096 * mebibyte;
+/** The most that a heap can take of a container. The rest is for the runtime, buffers and the young generation. */
+const containerShare = 0.75;
 
-function flags(): string[] {
+/** What a runtime says about its memory. */
+export interface MemoryFacts {
+  readonly runtime: "node" | "bun" | "deno";
+  /** `heap_size_limit`, which includes the young generation. */
+  readonly reportedBytes: number;
+  /** The limit of the old generation from a flag or the thread's options. 0 if there is none. */
+  readonly givenBytes: number;
+  /** The container's limit. Without one, it is the machine's memory or more. */
+  readonly containerBytes: number;
+}
+
+/** Asks the runtime. It needs no permission, and never prompts for one. */
+export function memoryFacts(): MemoryFacts {
+  const runtime = "bun" in process.versions ? "bun" : "deno" in process.versions ? "deno" : "node";
   // Deno may not be allowed to read the environment, and ignores this variable.
-  const options = isDeno ? undefined : process.env.NODE_OPTIONS;
-  return [options ?? "", ...process.execArgv];
+  const options = runtime === "deno" ? undefined : process.env.NODE_OPTIONS;
+  const flags = [options ?? "", ...process.execArgv].join(" ");
+  const flag = [...flags.matchAll(/--max[-_]old[-_]space[-_]size[= ](\d+)/g)].at(-1)?.[1];
+  return {
+    runtime,
+    reportedBytes: getHeapStatistics().heap_size_limit,
+    givenBytes: mebibyte * (Number(flag) || (resourceLimits?.maxOldGenerationSizeMb ?? 0)),
+    containerBytes: (mayReadMemoryLimit() && process.constrainedMemory?.()) || Number.POSITIVE_INFINITY,
+  };
 }
 
 /**
  * The limit of the old generation, where stored jobs end up. V8 reports it only together with the young generation,
- * which can be the larger part of a small heap. So an explicit limit is read from the flags, or from the thread's
- * options.
+ * which can be the larger part of a small heap. So an explicit limit is preferred.
  */
-export function heapLimitBytes(): number {
-  const { heap_size_limit: wholeBytes } = getHeapStatistics();
-  const flag = [
-    ...flags()
-      .join(" ")
-      .matchAll(/--max[-_]old[-_]space[-_]size[= ](\d+)/g),
-  ].at(-1)?.[1];
-  const givenBytes = mebibyte * (Number(flag) || (resourceLimits?.maxOldGenerationSizeMb ?? 0));
-  if (givenBytes > 0 && givenBytes < wholeBytes) return givenBytes;
-  // A limit that was set in another way can't be read. So the young generation is subtracted, whose size follows from
-  // the machine's memory.
-  const memoryBytes = (isDeno ? 0 : process.constrainedMemory?.()) || Number.POSITIVE_INFINITY;
-  return wholeBytes - Math.min(youngMaxBytes, memoryBytes / 16, 0.6 * wholeBytes);
+function oldGenerationBytes({ runtime, reportedBytes, givenBytes, containerBytes }: MemoryFacts): number {
+  // Bun's heap has no limit, and the one that it reports follows its peak memory. So it gets what Node.js would have.
+  if (runtime === "bun") return givenBytes || Math.min(defaultMaxBytes, containerBytes / 2);
+  if (givenBytes > 0 && givenBytes < reportedBytes) return givenBytes;
+  // A limit that was set in another way can't be read. So the young generation is subtracted, whose size Node.js derives
+  // from the container's memory.
+  const youngBytes = runtime === "node" ? containerBytes / 16 : youngMaxBytes;
+  return reportedBytes - Math.min(youngMaxBytes, youngBytes, 0.6 * reportedBytes);
+}
+
+/** How large the heap can become, and which limit decides that. */
+export function heapLimitOf(facts: MemoryFacts): { readonly heapBytes: number; readonly limitedBy: MemoryLimit } {
+  const heapBytes = oldGenerationBytes(facts);
+  const fittingBytes = containerShare * facts.containerBytes;
+  return heapBytes < fittingBytes ? { heapBytes, limitedBy: "heap" } : { heapBytes: fittingBytes, limitedBy: "container" };
 }

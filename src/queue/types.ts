@@ -288,8 +288,15 @@ export interface QueueStatus {
   readonly maxBytes: number;
   /** Whether its capacity is a share of the heap. */
   readonly sharesHeap?: boolean | undefined;
-  /** The share of its capacity that no eviction can free. At 1, `add` rejects. Undefined if the leader runs an earlier release. */
+  /** With `sharesHeap`, whether the heap's limit or the container's decides that share at the smallest replica. */
+  readonly limitedBy?: "heap" | "container" | undefined;
+  /**
+   * The share of its capacity that no eviction can free, including what other queues take of a shared heap. At 1, `add`
+   * rejects. Undefined if the leader runs an earlier release.
+   */
   readonly usage?: number | undefined;
+  /** Like `usage`, without the other queues. */
+  readonly ownUsage?: number | undefined;
   readonly copies: number;
   /** The copies that the queue lacks. While this is above 0, `add` waits. */
   readonly missingCopies: number;

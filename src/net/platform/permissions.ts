@@ -6,7 +6,7 @@ import dns from "node:dns";
 import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 
-type Permission = { readonly name: "net"; readonly host: string } | { readonly name: "read"; readonly path: string };
+type Permission = { readonly name: "net"; readonly host: string } | { readonly name: "read"; readonly path: string } | { readonly name: "sys"; readonly kind: string };
 type DenoPermissions = Record<"querySync" | "requestSync", (permission: Permission) => { readonly state: string }>;
 
 const deno = (globalThis as { Deno?: { readonly permissions: DenoPermissions } }).Deno?.permissions;
@@ -38,6 +38,11 @@ export function isVisibleFile(path: string): boolean {
   } catch {
     return false;
   }
+}
+
+/** Whether this process may ask for the size of its memory. Never prompts. */
+export function mayReadMemoryLimit(): boolean {
+  return deno === undefined || deno.querySync({ name: "sys", kind: "systemMemoryInfo" }).state === "granted";
 }
 
 /** Rejects if Deno does not let this process listen there. Without a host, `listen` itself throws. */

@@ -29,6 +29,9 @@ const resolutions: Readonly<Record<Cause, string>> = {
   paused: "is no longer paused",
 };
 
+/** The queue for which each peer reports a full shared heap. Hundreds of others may have the same trouble. */
+const sharedReporters = new WeakMap<Peer, TroubleWatch>();
+
 /** Samples the troubles of one queue in one process. It has a timer only after a change, or during a grace period. */
 export class TroubleWatch {
   readonly #peer: Peer;
@@ -55,6 +58,7 @@ export class TroubleWatch {
 
   end(): void {
     this.#cancelSample?.();
+    this.#stopReportingShared();
     this.#publish([]);
   }
 
@@ -71,13 +75,25 @@ export class TroubleWatch {
     this.#publish(found ?? []);
     const disagreement = disagreementOf([...this.#group.replicas, ...this.#group.stalled]);
     const troubles = [...(found ?? this.#heard()), ...(disagreement ? [disagreement] : [])];
-    for (const { cause, text, remedy } of this.#lasting.update(troubles, schedule.now)) {
+    for (const { cause, text, remedy } of this.#lasting.update(this.#withoutRepeated(troubles), schedule.now)) {
       const isResolved = !this.#lasting.isLasting(cause);
       const message = `the queue ${JSON.stringify(queue)} ${isResolved ? resolutions[cause] : `${text}: ${remedy}`}`;
       const kind = cause === "differing-copies" ? ({ cause: "missing-copies", detail: cause } as const) : { cause };
       hooks.emit({ type: "queue-trouble", queue, ...kind, isResolved, message });
     }
     if (this.#lasting.isUndecided) this.changed();
+  }
+
+  /** Leaves out a shared trouble that another queue reports. One that was reported here stays, or it would seem resolved. */
+  #withoutRepeated(troubles: readonly Trouble<Cause>[]): readonly Trouble<Cause>[] {
+    if (!troubles.some(({ isShared }) => isShared)) this.#stopReportingShared();
+    else if (!sharedReporters.has(this.#peer)) sharedReporters.set(this.#peer, this);
+    if (sharedReporters.get(this.#peer) === this) return troubles;
+    return troubles.filter(({ isShared, cause }) => !isShared || this.#lasting.isLasting(cause));
+  }
+
+  #stopReportingShared(): void {
+    if (sharedReporters.get(this.#peer) === this) sharedReporters.delete(this.#peer);
   }
 
   /**

@@ -1,6 +1,7 @@
 /** Judges the state of a queue. The logger, `hearsay doctor` and the dashboard all use these rules and words. */
 import type { QueueTroubleCause } from "../../api/events/queue-trouble-event.js";
 import type { ReplicaMember } from "../group/members.js";
+import { settingOf } from "../model/memory-limit.js";
 import { shellWord } from "../model/shell-word.js";
 import type { QueueStatus } from "../types.js";
 
@@ -16,6 +17,8 @@ export interface Trouble<Cause extends string = QueueTroubleCause> {
   /** Continues "the queue …". */
   readonly text: string;
   readonly remedy: string;
+  /** Set if all queues that share a heap with this one have the same trouble. */
+  readonly isShared?: boolean;
 }
 
 /** The jobs that count toward `maxJobs`, apart from completed ones, which give way to new jobs. */
@@ -110,8 +113,16 @@ function unsynced({ copies, missingCopies }: QueueStatus): Trouble {
 }
 
 function fullness(status: QueueStatus): Trouble {
-  const { name, counts, maxJobs, maxBytes, sharesHeap } = status;
+  const { name, counts, maxJobs, maxBytes, sharesHeap, limitedBy, ownUsage = usageOf(status) } = status;
   const tenths = Math.floor(10 * usageOf(status));
+  if (ownUsage < nearlyFull) {
+    return {
+      cause: "nearly-full",
+      text: `shares its capacity with other queues, and together they ${tenths >= 10 ? "have filled it, so add rejects with busy" : `take at least ${10 * tenths}% of it`}`,
+      remedy: `work off or remove the jobs of the largest (hearsay queue list), or raise ${settingOf(limitedBy)} on all replicas`,
+      isShared: true,
+    };
+  }
   const limits = sharesHeap
     ? "(its capacity is a share of the heap, or maxJobs if that is set)"
     : `(maxJobs is ${maxJobs}, and maxBytes is ${maxBytes})`;
@@ -120,6 +131,6 @@ function fullness(status: QueueStatus): Trouble {
   return {
     cause: "nearly-full",
     text: tenths >= 10 ? `is full ${limits}, so add rejects with busy` : `is at least ${10 * tenths}% full ${limits}`,
-    remedy: `${failed}add workers, or raise ${sharesHeap ? "--max-old-space-size or maxJobs" : "the limits"} on all replicas`,
+    remedy: `${failed}add workers, or raise ${sharesHeap ? `${settingOf(limitedBy)} or maxJobs` : "the limits"} on all replicas`,
   };
 }

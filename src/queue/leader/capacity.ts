@@ -5,6 +5,7 @@ import { addTo, type Footprint, footprintOf, noFootprint, type Tier, tierOf } fr
 import { gapOf } from "../model/gap.js";
 import { type Allowance, producersMin } from "../model/heap-share.js";
 import type { StoredJob } from "../model/job-index.js";
+import { settingOf } from "../model/memory-limit.js";
 import { completionsMaxAgeMs } from "../model/store.js";
 import type { QueueStatus } from "../types.js";
 import type { JobWriter } from "./job-writer.js";
@@ -50,21 +51,28 @@ export class Capacity {
     const has = `it has ${size} jobs (${index.failed.size} failed) and ${bytes} bytes`;
     const limits = `maxJobs is ${settings.maxJobs}, and maxBytes is ${settings.maxBytes}`;
     if (!settings.sharesHeap) return `${has}; ${limits}`;
-    const heap = `the smallest heap among its replicas has ${this.#heapMax("pinned")} bytes for it, which --max-old-space-size raises`;
+    const heap = `the smallest heap among its replicas has ${this.#heapMax("pinned")} bytes for it, which ${this.#setting} raises`;
     return `${has}; ${heap}; ${limits}`;
   }
 
-  get status(): Required<Pick<QueueStatus, "maxJobs" | "maxBytes" | "sharesHeap" | "usage">> {
+  get status(): Required<Pick<QueueStatus, "maxJobs" | "maxBytes" | "sharesHeap" | "limitedBy" | "usage" | "ownUsage">> {
     const { copy, settings } = this.#writer.term;
     const { maxJobs, maxBytes, sharesHeap } = settings;
     const { jobs, bytes, heapBytes } = copy.store.footprint("pinned");
     const heapMax = Math.max(1, this.#heapMax("pinned"));
     const fitting = jobs === 0 ? unlimited : Math.ceil((jobs * heapMax) / heapBytes);
+    const smallest = this.#smallest;
+    const share = Math.max(1, smallest?.share ?? unlimited);
+    const ownUsage = Math.max(jobs / maxJobs, bytes / maxBytes, heapBytes / share);
+    // What this queue may not take of the share is taken by the others.
+    const sharedUsage = smallest === undefined ? 0 : (share - this.#heapMax("pinned") + heapBytes) / share;
     return {
       maxJobs: Math.min(maxJobs, fitting),
       maxBytes: Math.min(maxBytes, heapMax),
       sharesHeap,
-      usage: Math.max(jobs / maxJobs, bytes / maxBytes, heapBytes / heapMax),
+      limitedBy: smallest && (smallest.limitedBy ?? "heap"),
+      usage: Math.max(ownUsage, sharedUsage),
+      ownUsage,
     };
   }
 
@@ -134,9 +142,11 @@ export class Capacity {
     let count = 0;
     for (const tier of history) {
       const maxBytes = this.#heapMax(tier);
-      while (maxBytes < unlimited && store.footprint(tier).heapBytes > maxBytes) {
+      if (maxBytes === unlimited) continue;
+      const raise = `raise ${this.#setting} on all replicas`;
+      while (store.footprint(tier).heapBytes > maxBytes) {
         if (++count > evictionsMax) return true;
-        if (!this.#evictOldest(tier, "raise --max-old-space-size on all replicas")) break;
+        if (!this.#evictOldest(tier, raise)) break;
       }
     }
     return false;
@@ -187,6 +197,18 @@ export class Capacity {
     let least = own[tier] ?? unlimited;
     for (const { allowance } of this.#followers()) least = Math.min(least, allowance?.[tier] ?? unlimited);
     return least;
+  }
+
+  /** The allowance of the replica with the smallest share. Undefined if the leader has limits of its own. */
+  get #smallest(): Allowance | undefined {
+    let smallest = this.#writer.term.replica.allowance;
+    if (smallest === undefined) return undefined;
+    for (const { allowance } of this.#followers()) if (allowance && allowance.share < smallest.share) smallest = allowance;
+    return smallest;
+  }
+
+  get #setting(): string {
+    return settingOf(this.#smallest?.limitedBy);
   }
 
   /** Evicts one job, and warns once for each tier. @returns false if the tier has no job to evict */

@@ -9,6 +9,7 @@
  * delete them merely by reading. So loading evicts nothing, and failed jobs then give way only as new jobs arrive.
  */
 import type { Schedule } from "../../api/scheduling/schedule.js";
+import type { MemoryLimit } from "./memory-limit.js";
 import { idleProducerHeapBytes, type Store } from "./store.js";
 
 /**
@@ -52,6 +53,8 @@ const shareKey = Symbol.for("hearsay.queues.heap.2");
 export interface Allowance {
   /** The whole share of that heap. */
   readonly share: number;
+  /** Set if the container decides that share. */
+  readonly limitedBy?: "container" | undefined;
   readonly pinned: number;
   readonly failed?: number | undefined;
   readonly completed?: number | undefined;
@@ -122,8 +125,9 @@ function exceeds({ failed, completed }: Use, limits: HistoryLimits): boolean {
 
 /** Adds up what the replicas in one heap take, and gives each an {@link Allowance}. */
 export class HeapShare {
-  /** The limit of the heap. */
+  /** The limit of the heap, or what the container leaves of it. */
   heapBytes: number = virtualHeapBytes;
+  limitedBy: MemoryLimit = "heap";
   readonly #accounts = new Map<Tenant, Account>();
   readonly #total: Use = { ...noUse };
   /** The used bytes when history was last divided. 0 once the evictions have brought them within the share. */
@@ -163,6 +167,14 @@ export class HeapShare {
     return pinned + failed + completed;
   }
 
+  /** Takes a new measurement. A container's limit can be lowered while it runs, which counts like a restart in it. */
+  setLimit({ heapBytes, limitedBy }: Pick<HeapShare, "heapBytes" | "limitedBy">): void {
+    const isLower = heapBytes < this.heapBytes;
+    this.heapBytes = heapBytes;
+    this.limitedBy = limitedBy;
+    if (isLower && this.usedBytes > 0) this.#inherit();
+  }
+
   enter(tenant: Tenant): void {
     this.#accounts.set(tenant, {
       use: noUse,
@@ -193,7 +205,8 @@ export class HeapShare {
     if (this.#total.calls > callsShare * this.heapBytes) this.#shrinkCalls(tenant.clockMs);
     if (!tenant.sharesHeap) return undefined;
     const pinned = Math.max(0, this.maxBytes - this.#total.pinned + account.use.pinned);
-    return { share: this.ownBytes, pinned, producers: account.producersMax, ...account.limits };
+    const limitedBy = this.limitedBy === "container" ? this.limitedBy : undefined;
+    return { share: this.ownBytes, limitedBy, pinned, producers: account.producersMax, ...account.limits };
   }
 
   /** See {@link Allowance.producers}. This limit also applies to a replica that has its own limits for jobs. */
