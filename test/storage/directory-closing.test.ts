@@ -19,9 +19,9 @@ vi.mock("node:fs", async (original) => {
       system.links.push(link);
       fs.symlinkSync(target, link);
     },
-    rmSync(path: string, options: object) {
+    unlinkSync(path: string) {
       if (system.keepsLinks && system.links.includes(path)) throw new Error("the file system is read-only");
-      fs.rmSync(path, options);
+      fs.unlinkSync(path);
     },
   };
 });

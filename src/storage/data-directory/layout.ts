@@ -1,5 +1,5 @@
 /** Creates a data directory, and decides whether this process may use it. */
-import { existsSync, rmSync, statSync } from "node:fs";
+import { existsSync, statSync, unlinkSync } from "node:fs";
 import { link } from "node:fs/promises";
 import { join } from "node:path";
 import { HearsayError } from "../../api/errors.js";
@@ -63,9 +63,11 @@ export async function createOnce(path: string, content: string): Promise<void> {
 /** Deletes a file that does no harm if it stays. It never throws, so it can't cut a clean-up short. */
 export function removeIfPossible(path: string): void {
   try {
-    rmSync(path, { force: true });
+    // `rmSync` would `lstat` the file first. While the last file that Node.js 20 has examined is a socket, its
+    // `realpathSync` resolves no further links, and the application can't import linked packages.
+    unlinkSync(path);
   } catch {
-    // The file stays.
+    // The file stays, or was not there.
   }
 }
 

@@ -69,7 +69,9 @@ export function removeOrphans(folder: string): void {
   const used = new Set(listProcesses(folder).map(socketNameOf));
   for (const file of readdirSync(folder)) {
     if (!/\.(?:sock|draft)$/.test(file) || used.has(file)) continue;
-    const changedAt = statSync(join(folder, file), { throwIfNoEntry: false })?.mtimeMs ?? Date.now();
+    // A result in bigints has its own buffer in Node.js, so it can't break imports: see `removeIfPossible`.
+    const stats = statSync(join(folder, file), { bigint: true, throwIfNoEntry: false });
+    const changedAt = Number(stats?.mtimeMs ?? Date.now());
     if (Date.now() - changedAt > orphanedMs) removeIfPossible(join(folder, file));
   }
 }
