@@ -6,7 +6,7 @@ import { type ExtensionHooks, extensionKey } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
 import { openOnDisk } from "../queue/file-storage.js";
 import { memberOf, queuePrefix, replicasOf } from "../queue/group/members.js";
-import { disagreementOf, shortageOf, type Trouble, troublesOf } from "../queue/health/troubles.js";
+import { damageOf, disagreementOf, shortageOf, type Trouble, troublesOf } from "../queue/health/troubles.js";
 import { listQueues, type Queue, type QueueListing, type QueueStatus } from "../queue/index.js";
 import { DirectoryStorage } from "../queue/storage/directory-storage.js";
 
@@ -16,7 +16,7 @@ export { usageOf } from "../queue/health/troubles.js";
 export const confirmationMs = 4_000;
 
 /** A trouble as it is seen from outside, where the leader may also be silent. */
-export type SurveyedTrouble = Trouble<QueueTroubleCause | "no-answer">;
+export type SurveyedTrouble = Trouble<QueueTroubleCause | "no-answer" | "damaged-file">;
 
 /** One queue, with its leader's status or the reason why there is none. */
 export type SurveyedQueue = QueueListing &
@@ -83,12 +83,11 @@ async function withHandle<Result>(peer: Peer, name: string, use: (queue: Queue) 
 /** What is wrong with a queue at this moment. It may be a passing state of a rollout: see {@link confirmationMs}. */
 export function surveyedTroubles(peer: Peer, { name, replicas, status, error }: SurveyedQueue): SurveyedTrouble[] {
   const hooks: ExtensionHooks = Reflect.get(peer, extensionKey);
-  if (status !== null)
-    return withDisagreement(
-      peer,
-      name,
-      troublesOf(status, () => hooks.hasTopicWorker(name)),
-    );
+  if (status !== null) {
+    const troubles = troublesOf(status, () => hooks.hasTopicWorker(name));
+    const damage = damageOf(status);
+    return [...withDisagreement(peer, name, troubles), ...(damage ? [damage] : [])];
+  }
   const remedy = "check that its replicas are neither frozen nor cut off, and read their logs";
   return [shortageOf(replicas, 1) ?? { cause: "no-answer", text: `does not respond (${error})`, remedy }];
 }

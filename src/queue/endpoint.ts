@@ -82,7 +82,10 @@ export class Endpoint implements GroupListener {
     this.client = new Client(this.group, sender, (at) => this.#replica?.follower.reaches(at) ?? false);
     this.listeners = new Listeners(this.group);
     this.worker = new Worker(this.group, this.client, Endpoint.#starterOf(peer, hooks));
-    this.#troubles = new TroubleWatch(peer, this.group, () => this.#replica?.leader?.status());
+    this.#troubles = new TroubleWatch(peer, this.group, {
+      status: () => this.#replica?.leader?.status(),
+      isOpening: () => this.#replica?.copy.journal?.isOpening === true,
+    });
     this.#cleanUps = [
       () => this.#troubles.end(),
       () => registry.byName.delete(queue),

@@ -39,6 +39,8 @@ export interface ReplicaSettings {
    * file. Default: it must.
    */
   readonly needsHandover?: (() => boolean) | undefined;
+  /** Whether an application waits for the queue, so that its file is read before others. Default: one does. */
+  readonly isAwaited?: (() => boolean) | undefined;
   /** Default: `opened`. */
   readonly standing?: Standing | undefined;
 }

@@ -51,9 +51,12 @@ export class Replica implements OwnReplica, Tenant {
   /** The highest term that this replica has proposed, or that a voter has named in a refusal. */
   #lastTerm = 0;
   #wasOnDisk = true;
+  #announcedDamage: readonly string[] | undefined;
   #warnedAt = Number.NEGATIVE_INFINITY;
   /** The last report of lost jobs. */
   #loss: string | undefined;
+  /** The last report of unsaved results. */
+  #repeats: string | undefined;
   /** When half of the handover's timeout is over. Set once the replica is asked to leave. */
   #halfTimeAt: number | undefined;
   #handingOver: Promise<void> | undefined;
@@ -163,7 +166,7 @@ export class Replica implements OwnReplica, Tenant {
   membersChanged(hasNewLeader: boolean): void {
     const group = this.#group;
     this.copy.clock.setAlone(group.replicas.every(({ name }) => name === group.self));
-    this.copy.holdings.membersChanged(group.replicas);
+    if (this.copy.holdings.membersChanged(group.replicas)) this.copy.journal?.forgetResults();
     this.#eventExpiry.membersChanged();
     if (hasNewLeader) this.follower.endSession();
     if (group.leader?.name !== group.self || !isMember(this.state)) this.#resign();
@@ -206,8 +209,10 @@ export class Replica implements OwnReplica, Tenant {
     if (!isForced && hooks.hasDrainBegun) await Promise.race([this.handOver(hooks.drainDeadline), this.closed]);
     else if (!isForced) await this.leader?.handover.spread();
     if (!isForced) await changes.until(this.copy.flush());
+    if (!isForced && isMember(this.state)) await this.copy.journal?.repair();
     if (this.state === "ended") return isForced ? undefined : this.closed;
     if (this.copy.isOnDisk || !isMember(this.state)) return;
+    if (!this.#areResultsKept) this.#reportResults();
     if (hooks.hasDrainBegun && !isForced) return void this.#reportLoss(this.#soleJobs());
     if (this.leader === undefined || schedule.now < this.#warnedAt + warningIntervalMs) return;
     const count = this.copy.holdings.unsaved(this.#group.leader).length;
@@ -217,20 +222,43 @@ export class Replica implements OwnReplica, Tenant {
     hooks.emit({ type: "storage", path: this.settings.storage?.path ?? "", message });
   }
 
-  /** Stops serving, and closes the file. @throws HearsayError `storage` if jobs end with this replica */
+  /** Stops serving, and closes the file. @throws HearsayError `storage` if jobs or results end with this replica */
   async end(): Promise<void> {
     const { state, copy } = this;
     if (state === "ended") return;
     const { schedule } = this.#group;
     const unsaved = this.#soleJobs();
+    const areResultsKept = this.#areResultsKept;
     this.#enter("ended");
     // The caller of `open` gets its error.
     if (state === "opening") await this.#opening?.catch(() => {});
     await copy.close();
     this.#markClosed();
     if (copy.isOnDisk || copy.journal?.lock === "taken" || schedule.isEnded) return;
-    const message = this.#reportLoss(unsaved);
-    if (message !== undefined) throw new HearsayError("storage", message);
+    const messages = [this.#reportLoss(unsaved), areResultsKept ? undefined : this.#reportResults()];
+    const message = messages.filter((one) => one !== undefined).join("; ");
+    if (message !== "") throw new HearsayError("storage", message);
+  }
+
+  get #areResultsKept(): boolean {
+    return this.copy.holdings.hasKeeper(this.#group.leader);
+  }
+
+  /**
+   * Emits `storage` for jobs that have ended since the file was last written.
+   *
+   * @returns the message, or undefined if there are no such jobs
+   */
+  #reportResults(): string | undefined {
+    const { queue, hooks } = this.#group;
+    const jobIds = this.copy.journal?.unsavedResults() ?? [];
+    if (jobIds.length === 0) return undefined;
+    const [results, they] = jobIds.length === 1 ? ["result", "it"] : ["results", "they"];
+    const message = `the ${results} of ${jobsIn(jobIds.length, queue)} could not be saved, so ${they} may run again: ${this.#whyNoFile}`;
+    const { path } = this.settings.storage!;
+    if (message !== this.#repeats) hooks.emit({ type: "storage", path, message, unsaved: { queue, jobIds } });
+    this.#repeats = message;
+    return message;
   }
 
   get #whyNoFile(): string {
@@ -286,8 +314,10 @@ export class Replica implements OwnReplica, Tenant {
     const { copies, storage } = this.settings;
     const isDraining = this.state === "draining" || this.state === "released";
     const standing = storage && (this.settings.standing ?? "opened");
+    const damagedFiles = this.copy.journal?.damagedFiles;
+    this.#announcedDamage = damagedFiles;
     this.#group.announce({
-      replica: { rank: this.#rank, copies, hasFile: storage !== undefined, standing, isDraining },
+      replica: { rank: this.#rank, copies, hasFile: storage !== undefined, standing, isDraining, damagedFiles },
     });
   }
 
@@ -370,6 +400,7 @@ export class Replica implements OwnReplica, Tenant {
     const { state, copy } = this;
     if (copy.isDisplaced && (isMember(state) || state === "joining")) this.#enter("displaced");
     else if (!copy.isDisplaced && state === "displaced") void this.#join();
+    else if (copy.journal?.damagedFiles !== this.#announcedDamage && isMember(state)) this.#announce();
     if (this.copy.isOnDisk !== this.#wasOnDisk) void this.#group.greet();
     this.#wasOnDisk = this.copy.isOnDisk;
     this.#group.changes.notify();

@@ -259,6 +259,11 @@ export interface ReplicaStatus {
   /** Whether it counts as a copy: it has caught up with the leader, and can write its file. */
   readonly isSynced: boolean;
   readonly isDraining: boolean;
+  /**
+   * Set if its file was found damaged, so that jobs may be missing: the paths of up to four copies that were set aside.
+   * Each is listed until it is moved or deleted.
+   */
+  readonly damagedFiles?: readonly string[] | undefined;
 }
 
 /** A queue as its leader sees it. It can be written as JSON. */

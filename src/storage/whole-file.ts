@@ -59,9 +59,26 @@ export async function writeAll(file: FileHandle, bytes: Uint8Array, position?: n
 
 /** An unused path for keeping a damaged file: `<path>.damaged`, or else `<path>.damaged.2`, and so on. */
 export function damagedPathOf(path: string): string {
-  let aside = `${path}.damaged`;
-  for (let number = 2; existsSync(aside); number++) aside = `${path}.damaged.${number}`;
-  return aside;
+  return unusedPathOf(`${path}.damaged`);
+}
+
+/** The path itself if nothing is there, or else `<path>.2`, and so on. */
+export function unusedPathOf(path: string): string {
+  let unused = path;
+  for (let number = 2; existsSync(unused); number++) unused = `${path}.${number}`;
+  return unused;
+}
+
+/** The paths in a file's folder that begin with its own. Errors are left to the read or write that follows. */
+export async function siblingsOf(path: string): Promise<string[]> {
+  const name = basename(path);
+  const names = await readdir(dirname(path)).catch((): string[] => []);
+  return names.filter((other) => other.startsWith(name)).map((other) => path + other.slice(name.length));
+}
+
+/** Those of a file's siblings that {@link damagedPathOf} has named. */
+export function damagedCopiesOf(path: string, siblings: readonly string[]): string[] {
+  return siblings.filter((other) => /^\.damaged(?:\.\d+)?$/.test(other.slice(path.length))).sort();
 }
 
 /** Creates a folder and those above it, so that they survive a power loss. @throws the errors of Node.js */
@@ -73,13 +90,9 @@ export async function createFolder(path: string, mode?: number): Promise<void> {
 }
 
 /** Removes the temporary files that killed processes have left next to a file. */
-export async function removeDrafts(path: string): Promise<void> {
-  const [folder, name] = [dirname(path), basename(path)];
-  // Errors are ignored here, because the write that follows reports them.
-  for (const other of await readdir(folder).catch((): string[] => [])) {
-    if (other.startsWith(name) && draftSuffix.test(other.slice(name.length)))
-      await removeIfPossible(join(folder, other));
-  }
+export async function removeDrafts(path: string, siblings?: readonly string[]): Promise<void> {
+  for (const other of siblings ?? (await siblingsOf(path)))
+    if (draftSuffix.test(other.slice(path.length))) await removeIfPossible(other);
 }
 
 /** The absolute path behind all symbolic links. The file need not exist. */

@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { createPeer, type Peer } from "../../src/index.js";
@@ -69,6 +69,46 @@ test("a dedicated replica joins a directory that peers share", async () => {
   await until(() => (replica.stdout() + replica.stderr()).includes("Storing the queue mail"), "its start", replica);
   await peer.drain();
   expect(JSON.parse((await hearsay(dataDir, ["queue", "status", "mail", "--json"])).stdout).counts.waiting).toBe(1);
+});
+
+function damage(file: string): Buffer {
+  const bytes = readFileSync(file).fill(0, 0, 512);
+  writeFileSync(file, bytes);
+  return bytes;
+}
+
+test("doctor and status report a damaged file, with and without the application, until its copy is deleted", async () => {
+  const dataDir = tempFolder();
+  const file = join(dataDir, "mail.queue");
+  const finding = (text: string) => ({ code: 1, stdout: expect.stringContaining(text) });
+  await hearsay(dataDir, ["queue", "add", "mail", "x".repeat(600)]);
+  damage(file);
+  expect(await hearsay(dataDir, ["doctor"])).toMatchObject(finding("has a damaged file"));
+  expect((await hearsay(dataDir, ["queue", "list"])).stderr).toContain("was set aside");
+  expect((await hearsay(dataDir, ["queue", "status", "mail"])).stdout).toMatch(/^damaged .*mail.queue.damaged/m);
+  expect(await hearsay(dataDir, ["doctor"])).toMatchObject(finding("has had a damaged file"));
+  const peer = closedAtEnd(await createPeer({ dataDir, network: await networkOfDirectory(dataDir) }));
+  await openQueue(peer, "mail");
+  expect(await hearsay(dataDir, ["doctor"])).toMatchObject(finding("has had a damaged file"));
+  await peer.close();
+  rmSync(`${file}.damaged`);
+  expect((await hearsay(dataDir, ["doctor"])).code).toBe(0);
+});
+
+test("reading the damaged file of a stopped replica warns, and changes nothing", async () => {
+  const folder = tempFolder();
+  const file = join(folder, "mail.queue");
+  const peer = closedAtEnd(await createPeer({ listen: "127.0.0.1:0", network: randomUUID() }));
+  const queue = await openQueue(peer, "mail", { copies: 1, file });
+  for (const payload of ["x".repeat(600), "readable"]) await queue.add(payload);
+  await peer.close();
+  const bytes = damage(file);
+  expect(await hearsay(folder, ["queue", "export", "mail"])).toMatchObject({
+    stdout: expect.stringContaining("readable"),
+    stderr: expect.stringContaining("is damaged, and was left as it is"),
+  });
+  expect((await hearsay(folder, ["doctor"])).stdout).toContain("has a damaged file");
+  expect([readdirSync(folder), readFileSync(file)]).toEqual([["mail.queue"], bytes]);
 });
 
 /** The directories of three machines with ten jobs, in the order in which they were stopped. */

@@ -134,7 +134,7 @@ test("a journal closes its file even if the disk can't tell whether that was del
   const owner = { name: "mail", network: "test", adoptFrom: undefined, jobMaxBytes: 1_000, store: new Store() };
   const journal = new Journal(file, { ...owner, schedule, progressed() {}, report() {}, absorb() {} });
   await journal.open();
-  disk.failing = "fstatSync";
+  disk.failing = "statSync";
   await journal.close();
   expect([disk.failing, [...disk.open], existsSync(`${file.path}.lock`)]).toEqual([undefined, [], false]);
 });

@@ -1,9 +1,10 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { AnswerError } from "../../src/index.js";
-import { blockOf, headOf, newMarker, readBlocks, whyForeign } from "../../src/queue/file/format.js";
+import { blockOf, headOf, newMarker, whyForeign } from "../../src/queue/file/format.js";
 import { openQueue } from "../../src/queue/index.js";
 import { doubtfulError, type StateRecord } from "../../src/queue/model/records.js";
+import { readContent } from "./file-content.js";
 import { empty, numbers, queueWorld, sleep, TestDisk } from "./world.js";
 
 function diskWith(content: Buffer) {
@@ -209,28 +210,24 @@ test("compaction shrinks the file, and keeps the jobs that are added meanwhile",
   expect(await counts()).toEqual({ ...empty, waiting: 4 + added });
 });
 
-test("a truncation or a changed byte anywhere in a file costs at most one block, and never goes unnoticed", () => {
+test("a truncation or a changed byte anywhere in a file costs at most one block, and never goes unnoticed", async () => {
   const marker = newMarker();
   const blocks = [1, 2, 3].map((at) => blockOf([{ type: "horizon", at }], marker));
   const file = Buffer.concat([headOf("mail", marker), blockOf([], marker), ...blocks]);
-  const read = (bytes: Buffer) => {
-    const reader = readBlocks(bytes);
-    for (let records = 0; ; ) {
-      const { done, value } = reader.next();
-      if (done) return { records, verdict: value };
-      records += value.length;
-    }
+  const read = async (bytes: Buffer) => {
+    const { records, condition } = await readContent(bytes);
+    return { records: records.length, verdict: condition };
   };
   for (let cut = 1; cut < blocks[2]!.length; cut++)
-    expect(read(file.subarray(0, -cut))).toEqual({ records: 2, verdict: "torn" });
+    expect(await read(file.subarray(0, -cut))).toEqual({ records: 2, verdict: "torn" });
   for (let at = 0; at < file.length; at++) {
     const changed = Buffer.from(file);
     changed[at]! ^= 0x42;
-    const { records, verdict } = read(changed);
+    const { records, verdict } = await read(changed);
     expect(records).toBeGreaterThanOrEqual(verdict === "intact" ? 3 : 2);
-    expect(whyForeign(changed, "mail")).toBeUndefined();
+    expect(whyForeign((await readContent(changed)).head, "mail")).toBeUndefined();
   }
-  expect(read(Buffer.alloc(10_000))).toEqual({ records: 0, verdict: "damaged" });
+  expect(await read(Buffer.alloc(10_000))).toEqual({ records: 0, verdict: "damaged" });
 });
 
 /** Never write this file again: every later release must open it. */

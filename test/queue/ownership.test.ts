@@ -1,9 +1,10 @@
 /** A file belongs to one queue of one network, and to one process at a time. */
 import { expect, test } from "vitest";
-import { blockOf, headOf, networkBlockOf, networkOf, newMarker, readBlocks } from "../../src/queue/file/format.js";
+import { blockOf, headOf, networkBlockOf, networkOf, newMarker } from "../../src/queue/file/format.js";
 import type { LockedStorage } from "../../src/queue/file/locked-storage.js";
 import { openQueue } from "../../src/queue/index.js";
 import { doubtfulError, type QueueRecord, type StateRecord } from "../../src/queue/model/records.js";
+import { readContent } from "./file-content.js";
 import { empty, numbers, queueWorld, TestDisk } from "./world.js";
 
 /** A volume that several containers mount. Each `open` takes the lock from whoever has it. */
@@ -63,10 +64,10 @@ test("the file of another network is refused until it is adopted, and then belon
 
 test.each(["a", "ü".repeat(127)])(
   "the block with the network's name has no records, so older releases skip it (%#)",
-  (name) => {
+  async (name) => {
     const { content } = fileOf(name);
     expect(networkOf(content)).toBe(name);
-    expect([...readBlocks(content)].flat()).toEqual([{ type: "pause", version: 1, isPaused: true }]);
+    expect((await readContent(content)).records).toEqual([{ type: "pause", version: 1, isPaused: true }]);
   },
 );
 

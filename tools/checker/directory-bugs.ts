@@ -25,7 +25,7 @@ export const directoryBugs = {
   "unread-file": directoryBug("no job lost", 3, {
     file: journal,
     from: "await this.#restore(content, this.#owner.store);",
-    to: "",
+    to: "{};",
   }),
   // A holder that was replaced during a stall ignores both the directory's lock and the refusals of its file.
   "displaced-holder-serves": {
@@ -45,7 +45,7 @@ export const directoryBugs = {
   // The simulator's file stands in for `DiskFile`, which checks its lock after each write.
   "unfenced-write": directoryBug("a file has one owner", 54, {
     file: "src/sim/data-directory/virtual-folder.ts",
-    from: 'this.#checkLock();\n    if (this.isDeleted()) throw new Error("it was deleted or replaced");',
+    from: 'this.#checkLock();\n    if (this.isGone()) throw new Error("it was deleted or replaced");',
     to: "",
   }),
   "restless-files": directoryBug("files stay", 1, {

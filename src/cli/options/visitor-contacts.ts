@@ -56,15 +56,15 @@ export async function replicaContacts(
   options: VisitorOptions,
 ): Promise<VisitorContacts> {
   const addresses = await readAddresses(options);
-  if (hasAddresses(addresses)) return { ...addresses, network: networkFor(folder, options) };
+  if (hasAddresses(addresses)) return { ...addresses, network: await networkFor(folder, options) };
   throw usageFailure(
     `${path} has the files of one replica, which do not say where it runs: add --peer with its address, or the --seed or --config that it has, and its --secret-file if it has one`,
   );
 }
 
 /** The network that the user has named, or else the one of a folder's files. */
-export function networkFor(folder: DiskFolder, { network }: VisitorOptions): string | undefined {
-  return network ?? (readVariable("HEARSAY_NETWORK")?.trim() ? undefined : folder.network());
+export async function networkFor(folder: DiskFolder, { network }: VisitorOptions): Promise<string | undefined> {
+  return network ?? (readVariable("HEARSAY_NETWORK")?.trim() ? undefined : await folder.network());
 }
 
 async function firstUse(path: string, { shutdown, waitMs }: Visit): Promise<void> {

@@ -45,6 +45,11 @@ export const queueStatusSchema = z
         hasFile: z.boolean(),
         isSynced: z.boolean().describe("it has caught up with the leader, and can write its file"),
         isDraining: z.boolean(),
+        damagedFiles: z
+          .array(z.string())
+          .readonly()
+          .optional()
+          .describe("the copies of its file that were set aside as damaged"),
       }),
     ),
   })
@@ -59,7 +64,7 @@ export const queueSchema = z
     troubles: z
       .array(
         z.object({
-          cause: z.enum(["missing-copies", "no-worker", "nearly-full", "paused", "no-answer"]),
+          cause: z.enum(["missing-copies", "no-worker", "nearly-full", "paused", "no-answer", "damaged-file"]),
           text: z.string().describe("for people; it continues the words “the queue”"),
           remedy: z.string(),
         }),

@@ -2,13 +2,24 @@
 import { closeSync, constants, existsSync, fstatSync, openSync, rmSync, statSync, writeSync } from "node:fs";
 import { copyFile, type FileHandle, link, open, rename } from "node:fs/promises";
 import { dirname } from "node:path";
-import { whenUnlocked } from "../../net/platform/file-locks.js";
-import { createFolder, damagedPathOf, removeDrafts, targetOf, writeAll, writeWhole } from "../../storage/whole-file.js";
+import {
+  createFolder,
+  damagedCopiesOf,
+  damagedPathOf,
+  removeDrafts,
+  siblingsOf,
+  targetOf,
+  unusedPathOf,
+  writeAll,
+  writeWhole,
+} from "../../storage/whole-file.js";
+import { DiskBytes } from "./disk-bytes.js";
+import { asFileBytes, type FileBytes, wholeOf } from "./file-bytes.js";
+import { type Found, KnownFile } from "./known-file.js";
 import { FileLock, hasOwnerEnded, type LockKind, LockWatch, lockKindOf } from "./lock.js";
-import { goneMessage, type LockedStorage, lockLostMessage } from "./locked-storage.js";
+import { type FileListener, goneMessage, type LockedStorage, lockLostMessage } from "./locked-storage.js";
 import { inUseMessage, type StoredFile } from "./queue-folder.js";
 
-const readMaxBytes = 67_108_864;
 /**
  * `O_DSYNC` saves each commit a second trip through the thread pool. It is used only where it is known to equal
  * `fdatasync`: on macOS it does not flush the drive's cache, and other runtimes may ignore the flag.
@@ -29,6 +40,11 @@ export class DiskFile implements LockedStorage, StoredFile {
   #file: FileHandle | undefined;
   /** A second descriptor of the file, without {@link syncFlag}. The first {@link write} opens it. */
   #unsynced: number | undefined;
+  /** The file that this process has last read or written. Undefined if there was none. */
+  #known: KnownFile | undefined;
+  #reading: FileBytes | undefined;
+  #damagedCopies: string[] = [];
+  #listener: FileListener | undefined;
 
   /** @param isHolder - for a file in a data directory: whether this process holds that directory */
   constructor(path: string, isHolder?: () => boolean) {
@@ -39,13 +55,13 @@ export class DiskFile implements LockedStorage, StoredFile {
     this.#watch = new LockWatch(this.target);
   }
 
-  async peek(): Promise<Uint8Array | undefined> {
+  async peek(): Promise<FileBytes | undefined> {
     const target = this.target;
     if (this.#isSpareInUse) return undefined;
     // The last holder of the directory has ended or been replaced, so a second read would only delay the takeover.
     if (this.#isHolder !== undefined && lockKindOf(target) === "shared") return undefined;
     if (!existsSync(`${target}.lock`) || !statSync(target, { throwIfNoEntry: false })?.isFile()) return undefined;
-    return await whenUnlocked(() => readAll(target));
+    return await DiskBytes.open(target);
   }
 
   isHeld(): boolean {
@@ -68,13 +84,26 @@ export class DiskFile implements LockedStorage, StoredFile {
    * Reports a deletion only in a data directory. Elsewhere the application owns the file, and may delete it before it
    * closes the peer.
    */
-  isDeleted(): boolean {
+  isGone(): boolean {
     try {
-      return this.#isHolder !== undefined && this.#file !== undefined && fstatSync(this.#file.fd).nlink === 0;
+      // Any process may take a spare file, and then replaces it.
+      if (this.#file === undefined || (this.#kind === "spare" && !this.isHeld())) return false;
+      const found = this.#find();
+      if (found !== "none") return found === "other";
+      return this.#isHolder !== undefined || fstatSync(this.#file.fd).nlink > 0;
     } catch {
       // The next write reports a disk error. Here it would keep the journal from closing the file.
       return false;
     }
+  }
+
+  listen(listener: FileListener): void {
+    this.#listener = listener;
+  }
+
+  damagedCopies(): readonly string[] {
+    this.#damagedCopies = this.#damagedCopies.filter((path) => existsSync(path));
+    return this.#damagedCopies;
   }
 
   deleteOnClose(): void {
@@ -89,6 +118,7 @@ export class DiskFile implements LockedStorage, StoredFile {
 
   delete(): void {
     this.#lock!.check();
+    if (this.#find() === "other") throw new Error(goneMessage);
     rmSync(this.target);
   }
 
@@ -97,6 +127,10 @@ export class DiskFile implements LockedStorage, StoredFile {
   }
 
   async open(): Promise<Uint8Array> {
+    return await wholeOf(await this.openInPieces());
+  }
+
+  async openInPieces(): Promise<FileBytes> {
     const target = this.target;
     // A device or a pipe must be neither read nor replaced.
     if (statSync(target, { throwIfNoEntry: false })?.isFile() === false) throw new Error("it is not a regular file");
@@ -106,13 +140,19 @@ export class DiskFile implements LockedStorage, StoredFile {
     if (this.#isHolder?.() === false) throw new Error(lockLostMessage);
     if (this.#isSpareInUse) throw new Error(inUseMessage);
     this.#lock = new FileLock(target, this.#kind);
+    if (this.#isHolder === undefined) this.#lock.onRenewal = () => this.#listener?.check();
+    this.#known = undefined;
     try {
-      await removeDrafts(target);
-      const content = await whenUnlocked(() => readAll(target));
-      this.wasEmpty = content.length === 0;
+      const siblings = await siblingsOf(target);
+      this.#damagedCopies = damagedCopiesOf(target, siblings);
+      await removeDrafts(target, siblings);
+      const content = await DiskBytes.open(target);
+      this.#reading = content;
+      this.#known = new KnownFile(target, content.size, true);
+      this.wasEmpty = content.size === 0;
       return content;
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "ENOENT") return new Uint8Array(0);
+      if ((error as NodeJS.ErrnoException).code === "ENOENT") return asFileBytes(new Uint8Array(0));
       // The caller needs the error that has made the file unusable, and not one of the clean-up.
       await this.close().catch(() => {});
       throw error;
@@ -121,33 +161,42 @@ export class DiskFile implements LockedStorage, StoredFile {
 
   async append(bytes: Uint8Array): Promise<void> {
     const file = this.#file!;
+    const known = this.#beginAppend(bytes);
     await writeAll(file, bytes);
+    known.endAppend(bytes.length);
     if (syncFlag === 0) await file.datasync();
-    this.#checkKept(file);
+    this.#checkKept();
   }
 
   write(bytes: Uint8Array): void {
+    const known = this.#beginAppend(bytes);
     this.#unsynced ??= this.#reopen(this.#file!);
     for (let done = 0; done < bytes.length; ) done += writeSync(this.#unsynced, bytes, done, bytes.length - done);
+    known.endAppend(bytes.length);
     this.#lock!.check();
   }
 
   async sync(): Promise<void> {
-    const file = this.#file!;
-    await file.datasync();
-    this.#checkKept(file);
+    await this.#file!.datasync();
+    this.#checkKept();
   }
 
   async replace(chunks: AsyncIterable<Uint8Array>): Promise<void> {
     this.#lock!.check();
+    let bytes = 0;
     const fill = async (draft: FileHandle): Promise<void> => {
-      for await (const chunk of chunks) await writeAll(draft, chunk);
+      for await (const chunk of chunks) {
+        await writeAll(draft, chunk);
+        bytes += chunk.length;
+      }
     };
     await writeWhole(this.target, fill, async (draft) => {
       // Windows can't replace an open file.
       await this.#closeFile();
       this.#lock!.check();
+      if (this.#find() === "other") await this.#keepOther();
       await rename(draft, this.target);
+      this.#known = new KnownFile(this.target, bytes);
     });
     this.#file = await open(this.target, constants.O_WRONLY | constants.O_APPEND | syncFlag);
   }
@@ -155,7 +204,8 @@ export class DiskFile implements LockedStorage, StoredFile {
   /** The damaged file also stays at its path, so a crash before `replace` loses none of the recovered jobs. */
   async setAside(): Promise<string> {
     const aside = damagedPathOf(this.target);
-    await link(this.target, aside).catch(() => copyFile(this.target, aside));
+    await this.#keepAs(aside);
+    this.#damagedCopies.push(aside);
     return aside;
   }
 
@@ -167,7 +217,7 @@ export class DiskFile implements LockedStorage, StoredFile {
       if (this.#deletesOnClose && lock?.isHeld) {
         // Windows can't delete an open file.
         await this.#closeFile();
-        if (lock.isHeld) rmSync(this.target, { force: true });
+        if (lock.isHeld && this.#find() === "same") rmSync(this.target, { force: true });
       }
     } finally {
       try {
@@ -178,12 +228,36 @@ export class DiskFile implements LockedStorage, StoredFile {
     }
   }
 
-  /**
-   * Throws unless the file is still locked and not deleted. Otherwise its next owner might never read the last write.
-   */
-  #checkKept(file: FileHandle): void {
+  #find(): Found {
+    return this.#known?.find(true) ?? (existsSync(this.target) ? "other" : "none");
+  }
+
+  /** A backup that was copied over the file has its inode, and a write would spoil it. So the check comes first. */
+  #beginAppend({ length }: Uint8Array): KnownFile {
+    const known = this.#known!;
+    if (known.find(false) !== "same") throw new Error(this.isHeld() ? goneMessage : lockLostMessage);
+    known.beginAppend(length);
+    return known;
+  }
+
+  /** Throws unless the file is still locked and in its place. Otherwise its next owner might never read the last write. */
+  #checkKept(): void {
     this.#lock!.check();
-    if (fstatSync(file.fd).nlink === 0) throw new Error(goneMessage);
+    if (this.#known!.find(false) !== "same") throw new Error(goneMessage);
+  }
+
+  /** Saves a file that someone has put in the place of this one. It may be their only copy of a backup. */
+  async #keepOther(): Promise<void> {
+    const aside = unusedPathOf(`${this.target}.replaced`);
+    await this.#keepAs(aside);
+    this.#known = new KnownFile(this.target, statSync(aside).size);
+    this.#listener?.keptOther(aside);
+    this.#lock!.check();
+  }
+
+  /** A link needs no space, and also gets what another program is still writing. */
+  async #keepAs(path: string): Promise<void> {
+    await link(this.target, path).catch(() => copyFile(this.target, path));
   }
 
   /** Opens a second descriptor. By now the path may lead to the file of another process, so the inodes are compared. */
@@ -195,27 +269,12 @@ export class DiskFile implements LockedStorage, StoredFile {
   }
 
   async #closeFile(): Promise<void> {
-    const [file, unsynced] = [this.#file, this.#unsynced];
-    this.#file = this.#unsynced = undefined;
+    const [file, unsynced, reading] = [this.#file, this.#unsynced, this.#reading];
+    this.#file = this.#unsynced = this.#reading = undefined;
     try {
       if (unsynced !== undefined) closeSync(unsynced);
     } finally {
-      await file?.close();
+      await Promise.all([file?.close(), reading?.close()]);
     }
-  }
-}
-
-/** Reads a whole file in parts, because `readFile` refuses files above 2 GiB. */
-async function readAll(path: string): Promise<Uint8Array> {
-  const file = await open(path, "r");
-  try {
-    const bytes = Buffer.alloc((await file.stat()).size);
-    let done = 0;
-    for (let read = 1; read > 0 && done < bytes.length; done += read) {
-      read = (await file.read(bytes, done, Math.min(readMaxBytes, bytes.length - done), done)).bytesRead;
-    }
-    return bytes.subarray(0, done);
-  } finally {
-    await file.close();
   }
 }

@@ -2,13 +2,12 @@
 import { closeSync, openSync, readdirSync, readSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { shellWord } from "../model/shell-word.js";
+import { DiskBytes } from "./disk-bytes.js";
 import { DiskFile } from "./disk-file.js";
 import { fileNameOf, olderFileNameOf, queueOfFile } from "./file-names.js";
-import { networkOf, queueNameOf } from "./format.js";
+import { headBytes, queueNameOf } from "./format.js";
 import type { QueueFolder, StoredFile } from "./queue-folder.js";
-
-/** The bytes that are read to learn a file's queue and network: enough for the preamble and the longest names. */
-const headBytes = 1_024;
+import { readHead } from "./read-head.js";
 
 /** Says whether a folder is a data directory, how it names its files, and where it reports conflicts. */
 export interface FolderOptions {
@@ -30,17 +29,18 @@ export class DiskFolder implements QueueFolder {
   }
 
   queues(): string[] {
-    const names = this.#files().flatMap(
-      (file) => queueOfFile(file, () => fromHead(join(this.#path, file), queueNameOf)) ?? [],
-    );
+    const names = this.#files().flatMap((file) => queueOfFile(file, () => nameIn(join(this.#path, file))) ?? []);
     return [...new Set(names)];
   }
 
   /** The network that the files name. Undefined if none does, as with those of release 0.5. */
-  network(): string | undefined {
+  async network(): Promise<string | undefined> {
     for (const queue of this.queues()) {
-      const network = fromHead(this.pathOf(queue), networkOf);
-      if (network !== undefined) return network;
+      // An unreadable file is reported when its queue is opened.
+      const head = await DiskBytes.open(this.pathOf(queue))
+        .then((file) => readHead(file).finally(() => file.close()))
+        .catch(() => undefined);
+      if (head?.network !== undefined) return head.network;
     }
     return undefined;
   }
@@ -78,12 +78,12 @@ export class DiskFolder implements QueueFolder {
   }
 }
 
-function fromHead(path: string, read: (head: Buffer) => string | undefined): string | undefined {
+function nameIn(path: string): string | undefined {
   try {
     const head = Buffer.alloc(headBytes);
     const descriptor = openSync(path, "r");
     try {
-      return read(head.subarray(0, readSync(descriptor, head)));
+      return queueNameOf(head.subarray(0, readSync(descriptor, head)));
     } finally {
       closeSync(descriptor);
     }

@@ -2,17 +2,31 @@
  * The bytes of a queue file: a preamble, a block with the queue's name, one with its network's, a snapshot, an empty
  * block, and later changes. Unlike in a map file, each block has its own checksum. So a commit takes one sync, and damage
  * costs only its block.
+ *
+ * A producer record that no other record follows has no effect in any release. So such *notes* can add to the format
+ * without changing it: they hold the network's name, the headers of sections, stamps and padding.
  */
 
-import { latestFormat, type QueueRecord } from "../model/records.js";
-import { decodePage, encodePage } from "../protocol/codec.js";
-import { fromOlder } from "../protocol/older-records.js";
+import { pageMaxBytes, type RecordSource } from "../model/pages.js";
+import { latestFormat, type QueueRecord, recordBytes } from "../model/records.js";
+import { encodeInto } from "../protocol/codec.js";
 
 const magic = "hearsayq";
 /** The version is followed by its complement, so that damage is not taken for a later release. */
-const preambleBytes = magic.length + 2;
+export const preambleBytes: number = magic.length + 2;
+/** Enough for the preamble, and the blocks with the longest names of a queue and a network. */
+export const headBytes = 1_024;
 /** Offsets in a block. The checksum covers the length and the body. */
-const at = { checksum: 8, length: 12, body: 16 } as const;
+export const at = { checksum: 8, length: 12, body: 16 } as const;
+/** Offsets in a section. Its header is a note with the same fields as a block's, in hexadecimal, because notes are text. */
+export const inSection = { marker: 2, checksum: 18, length: 26, body: 34 } as const;
+/** The unit in which disks lose data. */
+export const sectorBytes = 4_096;
+/** The limit for the records under one checksum, by `recordBytes`. That is at most 64 jobs. */
+export const sectionMaxBytes = 8_192;
+/** A block of this size, or with this many records, is worth a sector of padding. */
+const padded = { bytes: 65_536, records: 512 } as const;
+const stampTag = notesOf("\u0001stamp");
 
 const crcTable = Int32Array.from({ length: 256 }, (_, byte) => {
   let crc = byte;
@@ -21,13 +35,13 @@ const crcTable = Int32Array.from({ length: 256 }, (_, byte) => {
 });
 
 /** The native CRC-32 is several times as fast for large blocks. The simulator also runs in browsers, which lack it. */
-const zlibCrc32: ((bytes: Uint8Array) => number) | undefined =
+const zlibCrc32: ((bytes: Uint8Array, before: number) => number) | undefined =
   globalThis.process?.getBuiltinModule?.("node:zlib").crc32;
 
-/** CRC-32 as in zlib. */
-function crc32(bytes: Uint8Array): number {
-  if (zlibCrc32 !== undefined) return zlibCrc32(bytes);
-  let crc = -1;
+/** CRC-32 as in zlib. @param before - that of the preceding bytes */
+export function crc32(bytes: Uint8Array, before = 0): number {
+  if (zlibCrc32 !== undefined) return zlibCrc32(bytes, before);
+  let crc = ~before;
   for (let i = 0; i < bytes.length; i++) crc = crcTable[(crc ^ bytes[i]!) & 0xff]! ^ (crc >>> 8);
   return ~crc >>> 0;
 }
@@ -44,108 +58,189 @@ function sealed(block: Buffer, marker: Uint8Array): Buffer {
   return block;
 }
 
+function blockWith(marker: Uint8Array, ...parts: Uint8Array[]): Buffer {
+  return sealed(Buffer.concat([Buffer.alloc(at.body), ...parts]), marker);
+}
+
+function notesOf(...texts: string[]): Uint8Array {
+  const encoded = texts.map((text) => new TextEncoder().encode(text));
+  return Uint8Array.from(encoded.flatMap((bytes) => [0, bytes.length, ...bytes]));
+}
+
 /** Encodes the preamble, and the first block, which has the queue's name. */
 export function headOf(name: string, marker: Uint8Array, format: number = latestFormat): Buffer {
-  const block = sealed(Buffer.concat([Buffer.alloc(at.body), Buffer.from(name)]), marker);
-  return Buffer.concat([Buffer.from(magic), Buffer.of(format, 0xff - format), block]);
+  return Buffer.concat([Buffer.from(magic), Buffer.of(format, 0xff - format), blockWith(marker, Buffer.from(name))]);
 }
 
-/**
- * Encodes the second block, which has the network's name. Its body is a page that names a producer and has no records,
- * so a reader that knows no networks skips it. Files of release 0.5 lack this block.
- */
+/** Encodes the second block, which has the network's name. Files of release 0.5 lack it. */
 export function networkBlockOf(network: string, marker: Uint8Array): Buffer {
-  const name = Buffer.from(network);
-  return sealed(Buffer.concat([Buffer.alloc(at.body), Buffer.of(0, name.length), name]), marker);
+  return blockWith(marker, notesOf(network));
 }
 
-/** The network in which a file was written. Undefined if release 0.5 wrote it, or if that part is damaged. */
-export function networkOf(file: Buffer): string | undefined {
-  const body = bodyAt(file, endOfBlock(file, preambleBytes));
-  return body?.[0] === 0 && body[1] === body.length - 2 ? body.toString("utf8", 2) : undefined;
+/** Encodes a *stamp*: a block that repeats what the start of the file says, in case that is destroyed. */
+export function stampOf(name: string, network: string, marker: Uint8Array): Buffer {
+  return blockWith(marker, stampTag, notesOf(String(latestFormat), name, network));
 }
 
-/** Encodes records as one block, which its checksum makes atomic. */
-export function blockOf(records: readonly QueueRecord[], marker: Uint8Array): Buffer {
-  return sealed(encodePage(records, at.body), marker);
+/** Whether a write needs a stamp. One for each doubling of the size keeps a stamp in the second half of any file. */
+export function needsStamp(fileBytes: number, writtenBytes: number): boolean {
+  return Math.floor(Math.log2(fileBytes + writtenBytes)) > Math.floor(Math.log2(fileBytes));
 }
 
-function endOfBlock(file: Buffer, start: number): number {
-  return start + at.body + (start + at.body > file.length ? 0 : file.readUInt32BE(start + at.length));
+/** Records that share a checksum. `bytes` is an upper bound for their encoded size. */
+interface Section {
+  readonly records: QueueRecord[];
+  bytes: number;
 }
 
-function bodyAt(file: Buffer, start: number): Buffer | undefined {
-  const end = endOfBlock(file, start);
-  if (end > file.length || crc32(file.subarray(start + at.length, end)) !== file.readUInt32BE(start + at.checksum))
-    return undefined;
-  return file.subarray(start + at.body, end);
+/** A job that had lost only its state would run again, or with an outdated payload. So its records stay together. */
+function isAttached(record: QueueRecord, before: QueueRecord): boolean {
+  if (record.type === "mark") return true;
+  return "seq" in record && "seq" in before && record.seq === before.seq && record.producer === before.producer;
 }
 
-function versionOf(file: Buffer): number | undefined {
-  const version = file[magic.length]!;
-  return file.toString("latin1", 0, magic.length) === magic && file[magic.length + 1] === 0xff - version
-    ? version
-    : undefined;
+/** Adds a record to the last section, or begins the next. @returns false if `mayBegin` has prevented that */
+function place(record: QueueRecord, sections: Section[], mayBegin = true): boolean {
+  const bytes = recordBytes(record);
+  const last = sections.at(-1);
+  if (last !== undefined && (last.bytes + bytes <= sectionMaxBytes || isAttached(record, last.records.at(-1)!))) {
+    last.records.push(record);
+    last.bytes += bytes;
+    return true;
+  }
+  if (mayBegin) sections.push({ records: [record], bytes });
+  return mayBegin;
+}
+
+/** Splits records into the parts that damage can cost. */
+export function sectionsOf(records: readonly QueueRecord[]): Section[] {
+  const sections: Section[] = [];
+  for (const record of records) place(record, sections);
+  return sections;
+}
+
+/** The bytes that begin each section of a file. */
+export function sectionTagOf(marker: Uint8Array): Buffer {
+  const code = Buffer.of(0, inSection.body - inSection.marker);
+  return Buffer.concat([code, Buffer.from(Buffer.from(marker).toString("hex"))]);
+}
+
+function putHex(bytes: Buffer, start: number, value: number): void {
+  for (let i = 0; i < 8; i++) bytes[start + i] = "0123456789abcdef".charCodeAt((value >>> (28 - 4 * i)) & 15);
 }
 
 /**
- * Whether an earlier release has written a file. A file with a damaged preamble counts as older: the older meanings
- * rarely apply to today's records, whereas a doubtful job that is read as failed could be retried.
+ * Encodes records as one block, which its checksum makes atomic. A bulk can have any size, so a large block is divided
+ * into *sections* with checksums of their own.
+ *
+ * The sections of a broken block are used only if another block shows that its write was complete, so an empty one
+ * follows. Padding keeps one bad sector from destroying both.
  */
-function isOlderFile(file: Buffer): boolean {
-  return versionOf(file) !== latestFormat;
+export function blockOf(records: readonly QueueRecord[], marker: Uint8Array): Buffer {
+  const sections = sectionsOf(records);
+  if (sections.length <= 1) return blocksOf([sections[0] ?? { records: [], bytes: 0 }], marker);
+  const tag = sectionTagOf(marker);
+  const bytes = Buffer.allocUnsafe(
+    sections.reduce((sum, section) => sum + inSection.body + section.bytes, 3 * at.body + sectorBytes),
+  );
+  let end: number = at.body;
+  for (const section of sections) {
+    const start = end;
+    end = encodeInto(section.records, bytes, start + inSection.body);
+    bytes.set(tag, start);
+    putHex(bytes, start + inSection.length, end - start - inSection.body);
+    putHex(bytes, start + inSection.checksum, crc32(bytes.subarray(start + inSection.length, end)));
+  }
+  sealed(bytes.subarray(0, end), marker);
+  // Two zeros are an empty note.
+  if (end >= padded.bytes || records.length >= padded.records)
+    end += sealed(bytes.subarray(end, end + at.body + sectorBytes).fill(0), marker).length;
+  end += sealed(bytes.subarray(end, end + at.body), marker).length;
+  return bytes.subarray(0, end);
 }
 
-/** Whether an intact file has today's format, and names this network. */
-export function isCurrentFile(file: Buffer, network: string): boolean {
-  return !isOlderFile(file) && networkOf(file) === network;
+/** Takes about a page of a snapshot, and encodes it. A rename makes the snapshot atomic, so its blocks can be small. */
+export function takeBlocks(source: RecordSource, marker: Uint8Array): Buffer {
+  const sections: Section[] = [];
+  for (let bytes = 0; source.first !== undefined; source.shift()) {
+    const [count, lastBytes] = [sections.length, sections.at(-1)?.bytes ?? 0];
+    if (!place(source.first, sections, bytes + lastBytes < pageMaxBytes - sectionMaxBytes)) break;
+    if (sections.length > count) bytes += lastBytes;
+  }
+  return blocksOf(sections, marker);
 }
 
-/** The marker of an intact file. */
-export function markerOf(file: Buffer): Uint8Array {
-  return Uint8Array.from(file.subarray(preambleBytes, preambleBytes + at.checksum));
+function blocksOf(sections: readonly Section[], marker: Uint8Array): Buffer {
+  const bytes = Buffer.allocUnsafe(sections.reduce((sum, section) => sum + at.body + section.bytes, 0));
+  let end = 0;
+  for (const { records } of sections)
+    end += sealed(bytes.subarray(end, encodeInto(records, bytes, end + at.body)), marker).length;
+  return bytes.subarray(0, end);
+}
+
+/** Where a block ends according to its header, which may be damaged. */
+export function endOfBlock(bytes: Buffer, start: number): number {
+  return start + at.body + (start + at.body > bytes.length ? 0 : bytes.readUInt32BE(start + at.length));
+}
+
+/** The body of a block. Undefined if the block is incomplete or damaged. */
+export function bodyAt(bytes: Buffer, start: number): Buffer | undefined {
+  const end = endOfBlock(bytes, start);
+  if (end > bytes.length || crc32(bytes.subarray(start + at.length, end)) !== bytes.readUInt32BE(start + at.checksum))
+    return undefined;
+  return bytes.subarray(start + at.body, end);
+}
+
+/** Whether these bytes are at this offset. For a few bytes, it is much faster than `Buffer.compare`. */
+export function hasAt(bytes: Uint8Array, start: number, part: Uint8Array): boolean {
+  for (let i = 0; i < part.length; i++) if (bytes[start + i] !== part[i]) return false;
+  return true;
+}
+
+/** A copy of the marker of the block at this offset. */
+export function markerAt(bytes: Buffer, start: number): Uint8Array {
+  return new Uint8Array(bytes.subarray(start, start + at.checksum));
+}
+
+/** What a file says about itself. A field is undefined if damage has destroyed it. */
+export interface FileIdentity {
+  readonly format: number | undefined;
+  readonly name: string | undefined;
+  /** Also undefined if release 0.5 wrote the file. */
+  readonly network: string | undefined;
+}
+
+/** Decodes a stamp. Undefined for the body of any other block. */
+export function identityInStamp(body: Buffer): FileIdentity | undefined {
+  if (!hasAt(body, 0, stampTag)) return undefined;
+  const notes: string[] = [];
+  for (let start = stampTag.length; start < body.length; start += 2 + body[start + 1]!)
+    notes.push(body.toString("utf8", start + 2, start + 2 + body[start + 1]!));
+  return { format: Number(notes[0]), name: notes[1], network: notes[2] };
+}
+
+/** The format in a file's preamble. Undefined if that is damaged. */
+export function formatOf(head: Buffer): number | undefined {
+  const format = head[magic.length]!;
+  const isValid = head.toString("latin1", 0, magic.length) === magic && head[magic.length + 1] === 0xff - format;
+  return isValid && format > 0 ? format : undefined;
 }
 
 /** The queue that a file holds. Undefined if that part is damaged. */
-export function queueNameOf(file: Buffer): string | undefined {
-  return bodyAt(file, preambleBytes)?.toString();
+export function queueNameOf(head: Buffer): string | undefined {
+  return bodyAt(head, preambleBytes)?.toString();
+}
+
+/** The network in which a file was written. Undefined if release 0.5 wrote it, or if that part is damaged. */
+export function networkOf(head: Buffer): string | undefined {
+  const body = bodyAt(head, endOfBlock(head, preambleBytes));
+  return body?.[0] === 0 && body[1] === body.length - 2 ? body.toString("utf8", 2) : undefined;
 }
 
 /**
  * Why the queue `name` must not use a file: a later release wrote it, or it holds another queue. Otherwise undefined.
  */
-export function whyForeign(file: Buffer, name: string): string | undefined {
-  const version = versionOf(file) ?? latestFormat;
-  if (version > latestFormat) return `it has format ${version}, and this release reads up to ${latestFormat}`;
-  const owner = queueNameOf(file) ?? name;
-  return owner === name ? undefined : `it holds the queue ${JSON.stringify(owner)}`;
-}
-
-/** What reading a file has found. `torn`: only the last write is incomplete. */
-export type FileCondition = "intact" | "torn" | "damaged";
-
-/** Yields the records of each intact block. */
-export function* readBlocks(file: Buffer): Generator<QueueRecord[], FileCondition> {
-  if (file.length === 0) return "intact";
-  const isOlder = isOlderFile(file);
-  let isDamaged = !versionOf(file);
-  let hasSnapshot = false;
-  let markerAt = preambleBytes;
-  for (let start = preambleBytes; start < file.length; ) {
-    const body = bodyAt(file, start);
-    if (body === undefined) {
-      const next = file.indexOf(file.subarray(markerAt, markerAt + at.checksum), start + 1);
-      if (next < 0) return !isDamaged && hasSnapshot && endOfBlock(file, start) > file.length ? "torn" : "damaged";
-      // Without one intact block, the marker may be any bytes, such as zeros that match everywhere.
-      if (markerAt === preambleBytes && start > preambleBytes && bodyAt(file, markerAt) === undefined) return "damaged";
-      isDamaged = true;
-      start = next;
-      continue;
-    }
-    hasSnapshot ||= body.length === 0;
-    if (start > preambleBytes) yield isOlder ? decodePage(body).map(fromOlder) : decodePage(body);
-    markerAt = start;
-    start += at.body + body.length;
-  }
-  return isDamaged || !hasSnapshot ? "damaged" : "intact";
+export function whyForeign({ format = latestFormat, name: owner }: FileIdentity, name: string): string | undefined {
+  if (format > latestFormat) return `it has format ${format}, and this release reads up to ${latestFormat}`;
+  return owner === undefined || owner === name ? undefined : `it holds the queue ${JSON.stringify(owner)}`;
 }

@@ -5,27 +5,21 @@ import { backoffMs } from "../../core/timing/backoff.js";
 import type { Writable } from "../../core/writable.js";
 import { fileTrouble } from "../../storage/file-trouble.js";
 import { Backlog, type Change } from "../model/backlog.js";
-import { pageMaxBytes, sourceOf, takePage } from "../model/pages.js";
+import { pageMaxBytes, sourceOf } from "../model/pages.js";
 import type { QueueRecord } from "../model/records.js";
 import { Store } from "../model/store.js";
-import { asBuffer } from "../protocol/codec.js";
 import type { QueueStorage } from "../types.js";
-import {
-  blockOf,
-  type FileCondition,
-  headOf,
-  isCurrentFile,
-  markerOf,
-  networkBlockOf,
-  newMarker,
-  readBlocks,
-} from "./format.js";
+import { Damage } from "./damage.js";
+import type { FileBytes } from "./file-bytes.js";
+import { FileReading, type Restored } from "./file-reading.js";
+import { blockOf, headOf, needsStamp, networkBlockOf, newMarker, stampOf, takeBlocks } from "./format.js";
 import { asLocked, goneMessage, type LockedStorage, lockLostMessage } from "./locked-storage.js";
-import { type FileOwner, mustFit, mustOwn, validate } from "./validate.js";
+import type { Reader } from "./read-turns.js";
+import { type Compactable, SharedSlack, slackMaxBytes, slackMinBytes } from "./slack.js";
+import { UnsavedResults } from "./unsaved-results.js";
+import type { FileOwner } from "./validate.js";
 import { Watchdog } from "./watchdog.js";
 
-/** The file is compacted when it exceeds twice the state by this much. */
-const slackBytes = 4_194_304;
 /** The limit for the pages of one write, because they are all encoded in one turn of the event loop. */
 const writePagesMax = 8;
 const retryFirstMs = 1_000;
@@ -34,9 +28,9 @@ const retryMaxMs = 10_000;
 const lockTrustMs = 100;
 
 /** What a journal needs of its replica. */
-export interface JournalOwner extends FileOwner {
+export interface JournalOwner extends FileOwner, Reader {
   readonly store: Store;
-  /** `position` or `error` has changed. */
+  /** `position`, `error` or `damagedFiles` has changed. */
   progressed(): void;
   report(message: string): void;
   /** Merges the state that another process has left in the file into the replica's store. */
@@ -44,7 +38,7 @@ export interface JournalOwner extends FileOwner {
 }
 
 /** Writes one replica's changes to its file, and rewrites the whole file after a failure. */
-export class Journal {
+export class Journal implements Compactable {
   readonly #writable: Writable<Journal> = this;
   /**
    * The number of appended records that are on disk, or that no longer wait for the disk because of an {@link error}.
@@ -62,9 +56,19 @@ export class Journal {
   #lockCheckedAt = Number.NEGATIVE_INFINITY;
   readonly #watchdog: Watchdog;
   readonly #owner: JournalOwner;
+  readonly #reading: FileReading;
+  readonly #damage: Damage;
+  readonly #slack: SharedSlack;
   #marker = newMarker();
-  #pending = new Backlog();
+  readonly #pending = new Backlog();
+  /** The pages that have left `#pending`, and may not be on disk. */
+  readonly #unconfirmed: QueueRecord[][] = [];
+  /** Set while there is an {@link error}. */
+  #unsaved: UnsavedResults | undefined;
   #fileBytes = 0;
+  /** By how much the last snapshot exceeded twice its estimate. No compaction could free those bytes. */
+  #misjudgedBytes = 0;
+  #isCompactionDue = false;
   /** The bytes that are in the file, but may not be on disk. */
   #unsyncedBytes = 0;
   /** The {@link position} that the last {@link flush} has asked for. */
@@ -88,11 +92,6 @@ export class Journal {
   #writing: Promise<void> | undefined;
   #wasRead = false;
   #failures = 0;
-  /**
-   * The number of jobs that were read from a damaged file. Set until that file is set aside, which a full disk can
-   * delay.
-   */
-  #recoveredJobs: number | undefined;
   #cancelRetry: (() => void) | undefined;
 
   constructor(storage: QueueStorage, owner: JournalOwner) {
@@ -100,24 +99,62 @@ export class Journal {
     this.#locked = asLocked(storage);
     this.#watchdog = new Watchdog(storage, owner.schedule);
     this.#owner = owner;
+    this.#reading = new FileReading(storage, owner);
+    this.#damage = new Damage(storage, owner.report);
+    this.#slack = SharedSlack.of(owner.schedule);
+    this.#locked?.listen?.({
+      check: () => owner.schedule.soon(() => this.checkFile()),
+      keptOther: (path) => {
+        // A plain copy may have read some of the other file's bytes.
+        this.#isCompactionDue = true;
+        owner.report(
+          `${storage.path} was replaced while it was in use. The queue keeps its jobs, and the other file is now ${path}. To restore a backup, stop all processes first`,
+        );
+      },
+    });
   }
 
   /** Restores the state and replaces the file. @throws HearsayError `storage` */
   async open(): Promise<void> {
-    const content = await this.#take().catch((error) => Promise.reject(this.#failure("open", error)));
+    let isTaken = false;
     try {
-      const isReusable = await this.#restore(content, this.#owner.store);
-      this.#fileBytes = content.length;
-      await (isReusable && !this.#needsRewrite ? this.#copy(content) : this.#rewrite()).catch((error) => {
-        // Working off the backlog may be what frees the disk.
-        if (error?.code !== "ENOSPC" && error?.code !== "EDQUOT") throw error;
-        this.#fail(error);
+      await this.#reading.take(async (content) => {
+        isTaken = true;
+        const { head, isReusable } = await this.#restore(content, this.#owner.store);
+        this.#fileBytes = content.size;
+        const copies = isReusable && this.#slackBytes <= slackMinBytes;
+        await (copies ? this.#copy(content, head.marker!) : this.#rewrite()).catch((error) => {
+          // Working off the backlog may be what frees the disk.
+          if (error?.code !== "ENOSPC" && error?.code !== "EDQUOT") throw error;
+          this.#fail(error);
+        });
       });
+      this.#damage.refresh();
       this.#wasRead = true;
     } catch (error) {
-      await this.close();
+      if (isTaken) await this.close();
       throw this.#failure("open", error as Error);
     }
+  }
+
+  /** Whether {@link open} waits for its turn, or is making progress. */
+  get isOpening(): boolean {
+    return !this.#wasRead && this.#reading.isUnderWay;
+  }
+
+  /** See `ReplicaStatus.damagedFiles`. */
+  get damagedFiles(): readonly string[] | undefined {
+    return this.#damage.paths;
+  }
+
+  /** The IDs of the jobs that have ended, but are unfinished in the file because of an {@link error}. */
+  unsavedResults(): string[] {
+    return this.#unsaved?.ids() ?? [];
+  }
+
+  /** Notes that the file of another replica has the results so far. */
+  forgetResults(): void {
+    this.#unsaved &&= new UnsavedResults(this.#owner.store, []);
   }
 
   get isWriting(): boolean {
@@ -173,10 +210,29 @@ export class Journal {
     if (!this.#locked.isHeld()) this.#fail(new Error(lockLostMessage));
   }
 
-  /** Sets {@link error} if the file has been deleted, so that the retry writes it again. */
+  /**
+   * Notices what an operator has done between writes. It sets {@link error} if the file is no longer in its place, so
+   * that the retry writes it again.
+   */
   checkFile(): void {
-    if (this.#state === "current" && this.#writing === undefined && this.#locked?.isDeleted?.())
-      this.#fail(new Error(goneMessage));
+    if (this.#state === "current" && this.#writing === undefined && this.#locked?.isGone?.())
+      this.#fail(new Error(this.#locked.isHeld() || this.#locked.isFree() ? goneMessage : lockLostMessage));
+    if (this.damagedFiles !== undefined && this.#damage.refresh()) this.#owner.progressed();
+  }
+
+  /** Rewrites the file without its dead records. */
+  compact(): void {
+    this.#isCompactionDue = true;
+    // The caller may be the journal of another peer.
+    this.#owner.schedule.soon(() => this.flush());
+  }
+
+  /** Checks the file, and after a failure tries to write it without waiting for the backoff. */
+  async repair(): Promise<void> {
+    this.checkFile();
+    if (this.#state !== "waiting") return;
+    this.#retry();
+    await this.#writing;
   }
 
   /**
@@ -188,6 +244,7 @@ export class Journal {
       if (this.#locked?.delete === undefined) return;
       this.#locked.delete();
       this.#state = "deleted";
+      this.#slack.remove(this);
       this.#released = this.#storage.close().catch((error) => this.#reportUnclosed(error));
     } catch {
       // Windows can't delete an open file, and a write reports any other cause.
@@ -214,6 +271,7 @@ export class Journal {
     if (this.#state === "waiting") this.#retry();
     if (this.#writing !== undefined) await this.#writing;
     this.#state = "closed";
+    this.#slack.remove(this);
     this.#cancelRetry?.();
     await this.#watchdog.close().catch((error) => this.#reportUnclosed(error));
   }
@@ -229,17 +287,11 @@ export class Journal {
   }
 
   get #needsRewrite(): boolean {
-    return this.#fileBytes > 2 * this.#owner.store.snapshotBytes + slackBytes;
+    return this.#isCompactionDue || this.#slackBytes > slackMaxBytes;
   }
 
-  /**
-   * Opens the file. Taking its lock stops the process that has it, so an unusable file is refused before the lock is
-   * taken.
-   */
-  async #take(): Promise<Buffer> {
-    const preview = await this.#locked?.peek();
-    if (preview !== undefined) await validate(asBuffer(preview), this.#owner);
-    return asBuffer(await this.#storage.open());
+  get #slackBytes(): number {
+    return this.#fileBytes - 2 * this.#owner.store.snapshotBytes - this.#misjudgedBytes;
   }
 
   /**
@@ -255,57 +307,28 @@ export class Journal {
   async #reopen(): Promise<void> {
     await this.#released;
     this.#released = undefined;
-    const content = await this.#take();
     const state = new Store();
-    try {
-      await this.#restore(content, state);
-    } catch (error) {
-      await this.#storage.close().catch((unclosed) => this.#reportUnclosed(unclosed));
-      throw error;
-    }
+    await this.#reading.take(async (content) => {
+      try {
+        await this.#restore(content, state);
+      } catch (error) {
+        await this.#storage.close().catch((unclosed) => this.#reportUnclosed(unclosed));
+        throw error;
+      }
+    });
     this.#owner.absorb(state);
   }
 
-  /** @returns whether this release could have written the file just as it is */
-  async #restore(file: Buffer, store: Store): Promise<boolean> {
-    const { schedule, report } = this.#owner;
-    const { path } = this.#storage;
-    mustOwn(file, this.#owner);
-    let condition = "intact" as FileCondition;
-    let { skewMs } = this;
-    function* blocks(): Iterable<readonly QueueRecord[]> {
-      const source = readBlocks(file);
-      let block = source.next();
-      for (; !block.done; block = source.next()) {
-        for (const record of block.value) if (record.type === "clock") skewMs = record.skewMs;
-        yield block.value;
-      }
-      condition = block.value;
-    }
-    for (const _ of store.load(blocks())) {
-      // A busy queue has a block for each job, and an `await` would take longer than that block.
-      const turn = schedule.slices.turnIfOver();
-      if (turn !== undefined) await turn;
-    }
-    this.#writable.skewMs = skewMs;
-    mustFit(store, this.#owner);
-    if (this.#locked?.wasEmpty) report(`${path} had no bytes, so any jobs that it held must come from other replicas`);
-    if (condition === "torn") report(`${path} ends with an incomplete write, which was discarded`);
-    if (condition !== "damaged") return condition === "intact" && isCurrentFile(file, this.#owner.network);
-    store.markIncomplete();
-    this.#recoveredJobs = store.size;
-    return false;
-  }
-
-  async #setAside(): Promise<void> {
+  async #restore(file: FileBytes, store: Store): Promise<Restored> {
     const { report } = this.#owner;
     const { path } = this.#storage;
-    const aside = await this.#storage.setAside();
-    const recovered = this.#recoveredJobs;
-    this.#recoveredJobs = undefined;
-    report(
-      `${path} is damaged, and was set aside as ${aside}. ${recovered} jobs were recovered from it; any others must come from other replicas`,
-    );
+    const restored = await this.#reading.restore(file, store);
+    const { condition, head, skewMs = this.skewMs } = restored;
+    this.#writable.skewMs = skewMs;
+    if (this.#locked?.wasEmpty) report(`${path} had no bytes, so any jobs that it held must come from other replicas`);
+    if (condition === "torn") report(`${path} ends with an incomplete write, which was discarded`);
+    if (condition === "damaged") this.#damage.found(store.size, head);
+    return restored;
   }
 
   async #writeAll(): Promise<void> {
@@ -316,13 +339,29 @@ export class Journal {
       await write.catch((error) => this.#fail(error));
       this.#isOccupied = false;
       if (this.error !== undefined && this.#state === "current") this.#recover();
+      if (rewrites && this.#damage.refresh()) this.#owner.progressed();
+      this.#slack.update(this, this.#state === "current" && !this.#needsRewrite ? this.#slackBytes : 0);
     } while (this.#hasWork);
     this.#writing = undefined;
   }
 
+  /** Encodes the next pending changes. */
+  #takeBlocks(): Uint8Array {
+    const blocks: Uint8Array[] = [];
+    let bytes = 0;
+    while (this.#pending.size > 0 && blocks.length < writePagesMax) {
+      const page = this.#pending.take(pageMaxBytes);
+      this.#unconfirmed.push(page);
+      blocks.push(blockOf(page, this.#marker));
+      bytes += blocks.at(-1)!.length;
+    }
+    if (needsStamp(this.#fileBytes, bytes)) blocks.push(stampOf(this.#owner.name, this.#owner.network, this.#marker));
+    return blocks.length === 1 ? blocks[0]! : Buffer.concat(blocks);
+  }
+
   #write(): void {
     if (this.#pending.size === 0) return;
-    const block = blockOf(this.#pending.take(pageMaxBytes), this.#marker);
+    const block = this.#takeBlocks();
     this.#locked!.write!(block);
     this.#fileBytes += block.length;
     this.#unsyncedBytes += block.length;
@@ -331,7 +370,9 @@ export class Journal {
   async #writeAndSync(): Promise<void> {
     this.#write();
     const position = this.appended;
+    const pages = this.#unconfirmed.length;
     await this.#sync();
+    this.#unconfirmed.splice(0, pages);
     this.#advance(position);
   }
 
@@ -351,14 +392,12 @@ export class Journal {
 
   /** Appends and syncs the next pending changes. @returns the appended bytes */
   async #commit(): Promise<Uint8Array> {
-    const blocks: Uint8Array[] = [];
-    while (this.#pending.size > 0 && blocks.length < writePagesMax)
-      blocks.push(blockOf(this.#pending.take(pageMaxBytes), this.#marker));
-    const bytes = blocks.length === 1 ? blocks[0]! : Buffer.concat(blocks);
+    const bytes = this.#takeBlocks();
     const position = this.appended - this.#pending.size;
     // An `append` need not sync more than its own bytes.
     if (this.#unsyncedBytes > 0) await this.#sync();
     await this.#watchdog.append(bytes);
+    this.#unconfirmed.length = 0;
     this.#fileBytes += bytes.length;
     this.#advance(position);
     return bytes;
@@ -367,8 +406,10 @@ export class Journal {
   async #rewrite(): Promise<void> {
     if (this.lock !== "held") await this.#retake();
     else if (this.#released !== undefined) await this.#reopen();
-    if (this.#recoveredJobs !== undefined) await this.#setAside();
+    if (this.#damage.isPending) await this.#damage.setAside();
     this.#fileBytes = await this.#watchdog.replace(this.#compacted());
+    this.#isCompactionDue = false;
+    this.#unconfirmed.length = 0;
     this.#state = "current";
     if (this.#unsyncedBytes > 0 && this.error === undefined) this.#advance(this.appended - this.#pending.size);
     this.#unsyncedBytes = 0;
@@ -378,12 +419,9 @@ export class Journal {
    * Replaces the file with a copy of itself. Its last owner may only be stalled, and must not append to the file in
    * use. A copy is faster than a snapshot.
    */
-  async #copy(content: Buffer): Promise<void> {
-    this.#marker = markerOf(content);
-    async function* chunks(): AsyncIterable<Uint8Array> {
-      yield content;
-    }
-    await this.#watchdog.replace(chunks());
+  async #copy(content: FileBytes, marker: Uint8Array): Promise<void> {
+    this.#marker = marker;
+    await this.#watchdog.replace(content.chunks());
     this.#state = "current";
   }
 
@@ -393,24 +431,33 @@ export class Journal {
    */
   async *#compacted(): AsyncIterable<Uint8Array> {
     const { name, network, store } = this.#owner;
-    const { isCleared, history, vote } = store;
+    const { isCleared, history, vote, entries, snapshotBytes } = store;
     const snapshot = sourceOf(store.snapshot());
+    const clock: QueueRecord = { type: "clock", skewMs: this.skewMs };
+    // One bad sector must not resume a paused backlog, or end its schedules, so these also follow the jobs.
+    const repeated = sourceOf<QueueRecord>(
+      store.size === 0 ? [] : [clock, store.pause, ...entries.ofKind("setting"), ...entries.ofKind("schedule")],
+    );
+    let bytes = 0;
     const committed: Uint8Array[] = [];
     yield Buffer.concat([
       headOf(name, this.#marker),
       networkBlockOf(network, this.#marker),
-      blockOf([{ type: "clock", skewMs: this.skewMs }], this.#marker),
+      blockOf([clock], this.#marker),
     ]);
-    while (snapshot.first !== undefined) {
-      yield blockOf(takePage(snapshot, pageMaxBytes), this.#marker);
+    while (snapshot.first !== undefined || repeated.first !== undefined) {
+      const blocks = takeBlocks(snapshot.first === undefined ? repeated : snapshot, this.#marker);
+      bytes += blocks.length;
+      yield blocks;
       // A page may show part of a group, so the new file must not take the old one's place without the rest.
       const { appended } = this;
       while (this.#state === "current" && this.#pending.size > 0 && this.position < appended)
         committed.push(await this.#commit());
     }
     if (isCleared) yield blockOf([{ type: "clear" }], this.#marker);
-    yield blockOf([vote, { type: "history", spans: history }], this.#marker);
-    yield Buffer.concat([blockOf([], this.#marker), ...committed]);
+    yield takeBlocks(sourceOf<QueueRecord>([vote, { type: "history", spans: history }]), this.#marker);
+    this.#misjudgedBytes = Math.max(0, bytes - 2 * snapshotBytes);
+    yield Buffer.concat([stampOf(name, network, this.#marker), blockOf([], this.#marker), ...committed]);
   }
 
   /**
@@ -421,7 +468,8 @@ export class Journal {
     const error = this.#failure("write", cause);
     this.#writable.error = error;
     this.#state = "waiting";
-    this.#pending = new Backlog();
+    const unwritten = [...this.#unconfirmed.splice(0), this.#pending.take(Number.POSITIVE_INFINITY)];
+    this.#unsaved ??= new UnsavedResults(this.#owner.store, unwritten.flat());
     this.#writable.position = this.appended;
     const wasHeld = this.lock === "held";
     if (this.#locked?.isHeld() !== false) this.#writable.lock = "held";
@@ -441,7 +489,7 @@ export class Journal {
   }
 
   #recover(): void {
-    this.#writable.error = undefined;
+    this.#writable.error = this.#unsaved = undefined;
     this.#writable.lock = "held";
     this.#failures = 0;
     this.#writable.position = this.appended - this.#pending.size;

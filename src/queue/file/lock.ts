@@ -121,6 +121,8 @@ export class FileLock {
   /** All locks share one timer. A process may have a hundred files, and a timer for each would keep waking it. */
   static readonly #held = new Set<FileLock>();
   static #timer: NodeJS.Timeout | undefined;
+  /** Is called with each renewal, so that other checks of the file need no timer of their own. */
+  onRenewal: (() => void) | undefined;
   #isRenewing = false;
   readonly #path: string;
   /** The lock file stays open, so that no other file can get its inode. */
@@ -202,6 +204,7 @@ export class FileLock {
     futimes(this.#descriptor, new Date(), new Date(), () => {
       this.#isRenewing = false;
       if (!FileLock.#held.has(this)) close(this.#descriptor, () => {});
+      else this.onRenewal?.();
     });
   }
 }

@@ -1,12 +1,31 @@
 /** A file whose lock another process can take away. */
 import type { QueueStorage } from "../types.js";
+import type { FileBytes } from "./file-bytes.js";
+
+/** What the storages of this package may add to {@link QueueStorage}. */
+export interface OwnStorage extends QueueStorage {
+  /** Like `open`, without reading the file into memory. The caller closes the result. */
+  openInPieces?(): Promise<FileBytes>;
+  /** The paths that `setAside` has returned, in this process or an earlier one, and that still exist. */
+  damagedCopies?(): readonly string[];
+  /** Whether all writes are discarded. */
+  readonly isReadOnly?: boolean;
+}
+
+/** What a real file tells its journal. */
+export interface FileListener {
+  /** Is called every few seconds while the file is locked, unless the holder of a data directory checks it. */
+  check(): void;
+  /** `replace` has found another file at the path, and has kept it under this one. */
+  keptOther(path: string): void;
+}
 
 /** What a real file adds to {@link QueueStorage}. Its `open` may be called again after the lock was lost. */
-export interface LockedStorage extends QueueStorage {
+export interface LockedStorage extends OwnStorage {
   /** The path behind all links, which is equal for all paths that lead to the file. */
   readonly target?: string;
   /** Reads the file without taking its lock. @returns undefined if `open` would take the file from no other process */
-  peek(): Promise<Uint8Array | undefined>;
+  peek(): Promise<Uint8Array | FileBytes | undefined>;
   /** Whether this process has the lock. */
   isHeld(): boolean;
   /** Whether the process that took the lock has released it or died. A death may show only after repeated calls. */
@@ -16,8 +35,9 @@ export interface LockedStorage extends QueueStorage {
   sync?(): Promise<void>;
   /** Deletes the file. Only `close` may follow. */
   delete?(): void;
-  /** Whether the file has been deleted since its last write. */
-  isDeleted?(): boolean;
+  /** Whether the file has been moved, overwritten, deleted or replaced since its last write. */
+  isGone?(): boolean;
+  listen?(listener: FileListener): void;
   /** Whether `open` has found a file without any bytes, as opposed to no file. */
   readonly wasEmpty: boolean;
 }
@@ -26,7 +46,7 @@ export interface LockedStorage extends QueueStorage {
 export const lockLostMessage = "another process has taken it over, or its lock file was deleted";
 
 /** Why a write is refused after the path has stopped leading to the open file. */
-export const goneMessage = "it was deleted or replaced";
+export const goneMessage = "it was moved, overwritten, deleted or replaced";
 
 /** The path by which two storages can be compared: symbolic links are resolved if the file is a real one. */
 export function placeOf(storage: QueueStorage | undefined): string | undefined {

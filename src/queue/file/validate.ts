@@ -3,7 +3,11 @@ import type { Schedule } from "../../api/scheduling/schedule.js";
 import { contentBytes } from "../model/records.js";
 import { shellWord } from "../model/shell-word.js";
 import { largePartsOf, Store } from "../model/store.js";
-import { networkOf, readBlocks, whyForeign } from "./format.js";
+import type { FileBytes } from "./file-bytes.js";
+import { type FileIdentity, whyForeign } from "./format.js";
+import { recordsInPage } from "./load.js";
+import { readHead } from "./read-head.js";
+import { readPages } from "./read-pages.js";
 
 /** The replica that wants to use a file. */
 export interface FileOwner {
@@ -18,10 +22,10 @@ export interface FileOwner {
 /**
  * Refuses the file of another queue or network, which would bring its jobs, its pause and its horizon into this queue.
  */
-export function mustOwn(file: Buffer, { name, network, adoptFrom }: FileOwner): void {
+export function mustOwn(file: FileIdentity, { name, network, adoptFrom }: FileOwner): void {
   const why = whyForeign(file, name);
   if (why !== undefined) throw new Error(why);
-  const origin = networkOf(file);
+  const origin = file.network;
   if (origin === undefined || origin === network || origin === adoptFrom) return;
   const quoted = JSON.stringify(origin);
   throw new Error(
@@ -39,15 +43,16 @@ export function mustFit(store: Store, { jobMaxBytes }: FileOwner): void {
 }
 
 /** Checks a file like {@link mustOwn} and {@link mustFit}, without restoring its whole state. */
-export async function validate(file: Buffer, owner: FileOwner): Promise<void> {
-  mustOwn(file, owner);
+export async function validate(file: FileBytes, owner: FileOwner): Promise<void> {
+  const head = await readHead(file);
+  mustOwn(head, owner);
   const oversized = new Store();
-  for (const block of readBlocks(file)) {
-    for (const record of block) {
+  await readPages(file, head.marker, (page) => {
+    if (page.length <= owner.jobMaxBytes && oversized.size === 0) return;
+    for (const record of recordsInPage(page, head)) {
       if (record.type === "job" ? contentBytes(record) > owner.jobMaxBytes : oversized.size > 0)
         oversized.apply(record);
     }
-    await owner.schedule.slices.turnIfOver();
-  }
+  });
   mustFit(oversized, owner);
 }

@@ -30,6 +30,8 @@ export interface ReplicaTraits {
   /** Set if the replica has a file. Read it with `standingOf`. */
   readonly standing?: Standing | undefined;
   readonly isDraining: boolean;
+  /** See `ReplicaStatus.damagedFiles`. */
+  readonly damagedFiles?: readonly string[] | undefined;
   /** Whether its peer has `maxPauseMs`, and so stays a member while it stalls. */
   readonly mayPause?: boolean | undefined;
 }

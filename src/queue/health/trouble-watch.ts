@@ -17,6 +17,7 @@ import { disagreementOf, shortageOf, type Trouble, troublesOf } from "./troubles
 const samplePauseMs = 2_000;
 const graceMs = 8_000;
 const presenceKey = "troubles";
+const openingKey = "opening";
 
 /** Programs may switch over all values of `QueueTroubleCause`, so a later cause is a `detail` of an earlier one. */
 type Cause = QueueTroubleCause | "differing-copies";
@@ -32,22 +33,30 @@ const resolutions: Readonly<Record<Cause, string>> = {
 /** The queue for which each peer reports a full shared heap. Hundreds of others may have the same trouble. */
 const sharedReporters = new WeakMap<Peer, TroubleWatch>();
 
+/** What a {@link TroubleWatch} asks about the replica of its own process. */
+export interface WatchedReplica {
+  /** Undefined unless this process leads. */
+  status(): QueueStatus | undefined;
+  /** Whether the replica is reading its file, or waits for its turn to do so. */
+  isOpening(): boolean;
+}
+
 /** Samples the troubles of one queue in one process. It has a timer only after a change, or during a grace period. */
 export class TroubleWatch {
   readonly #peer: Peer;
   readonly #group: Group;
   readonly #presence: Presence;
-  readonly #ownStatus: () => QueueStatus | undefined;
+  readonly #own: WatchedReplica;
   readonly #lasting = new LastingTroubles<Cause>(graceMs);
-  #published = "[]";
+  /** By key, this process's entries in JSON. */
+  readonly #published = new Map<string, string | undefined>();
   #cancelSample: (() => void) | undefined;
 
-  /** @param ownStatus - undefined unless this process leads */
-  constructor(peer: Peer, group: Group, ownStatus: () => QueueStatus | undefined) {
+  constructor(peer: Peer, group: Group, own: WatchedReplica) {
     this.#peer = peer;
     this.#group = group;
     this.#presence = peer.presence(queuePrefix + group.queue);
-    this.#ownStatus = ownStatus;
+    this.#own = own;
   }
 
   /** Schedules a sample, because the members or the jobs may have changed. */
@@ -59,7 +68,7 @@ export class TroubleWatch {
   end(): void {
     this.#cancelSample?.();
     this.#stopReportingShared();
-    this.#publish([]);
+    this.#withdraw();
   }
 
   #sample(): void {
@@ -67,21 +76,35 @@ export class TroubleWatch {
     this.#cancelSample = undefined;
     // A drain reports what it waits for, and the rest of the application may be shutting down too.
     if (this.#peer.isDraining) {
-      this.#publish([]);
+      this.#withdraw();
       return;
     }
-    const status = this.#ownStatus();
+    const status = this.#own.status();
     const found = status && troublesOf(status, () => hooks.hasTopicWorker(queue));
-    this.#publish(found ?? []);
+    const isOpening = this.#own.isOpening();
+    this.#publish(presenceKey, found?.length ? found : undefined);
+    this.#publish(openingKey, isOpening || undefined);
     const disagreement = disagreementOf([...this.#group.replicas, ...this.#group.stalled]);
-    const troubles = [...(found ?? this.#heard()), ...(disagreement ? [disagreement] : [])];
+    const all = [...(found ?? this.#heard()), ...(disagreement ? [disagreement] : [])];
+    const troubles = all.filter(({ cause }) => cause !== "missing-copies" || !this.#areReplicasComing);
     for (const { cause, text, remedy } of this.#lasting.update(this.#withoutRepeated(troubles), schedule.now)) {
       const isResolved = !this.#lasting.isLasting(cause);
       const message = `the queue ${JSON.stringify(queue)} ${isResolved ? resolutions[cause] : `${text}: ${remedy}`}`;
       const kind = cause === "differing-copies" ? ({ cause: "missing-copies", detail: cause } as const) : { cause };
       hooks.emit({ type: "queue-trouble", queue, ...kind, isResolved, message });
     }
-    if (this.#lasting.isUndecided) this.changed();
+    if (this.#lasting.isUndecided || isOpening || troubles.length < all.length) this.changed();
+  }
+
+  /**
+   * Whether the missing replicas are only reading their files. With many files that takes longer than the grace period,
+   * and advice to start more processes would be wrong. A shortage that has been reported ends only when they have joined.
+   */
+  get #areReplicasComing(): boolean {
+    if (this.#lasting.isLasting("missing-copies")) return false;
+    const { leader, replicas } = this.#group;
+    const opening = this.#presence.list().filter(({ key }) => key === openingKey).length;
+    return opening > 0 && replicas.length + opening >= (leader?.replica.copies ?? 1);
   }
 
   /** Leaves out a shared trouble that another queue reports. One that was reported here stays, or it would seem resolved. */
@@ -108,13 +131,17 @@ export class TroubleWatch {
     return shortage === undefined ? published : [...published, shortage];
   }
 
-  #publish(troubles: readonly Trouble[]): void {
-    const text = JSON.stringify(troubles);
-    if (text === this.#published || this.#group.schedule.isEnded) return;
+  #withdraw(): void {
+    for (const key of this.#published.keys()) this.#publish(key, undefined);
+  }
+
+  #publish(key: string, value: readonly Trouble[] | true | undefined): void {
+    const text = JSON.stringify(value);
+    if (text === this.#published.get(key) || this.#group.schedule.isEnded) return;
     try {
-      if (troubles.length === 0) this.#presence.untrack(presenceKey);
-      else this.#presence.track(presenceKey, json(troubles));
-      this.#published = text;
+      if (value === undefined) this.#presence.untrack(key);
+      else this.#presence.track(key, json(value));
+      this.#published.set(key, text);
     } catch {
       // Full shared maps refuse the entry. This process still reports the trouble, and the next sample tries again.
     }

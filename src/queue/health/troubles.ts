@@ -55,6 +55,24 @@ export function troublesOf(status: QueueStatus, hasTopicWorker: () => boolean): 
   return troubles;
 }
 
+/** The trouble of a queue whose replicas have found their files damaged. */
+export function damageOf({ replicas }: QueueStatus): Trouble<"damaged-file"> | undefined {
+  return damageAt(
+    replicas.flatMap(({ address, damagedFiles = [] }) => damagedFiles.map((path) => `${path} at ${address}`)),
+  );
+}
+
+/** The same for the paths of the copies that were set aside. */
+export function damageAt(places: readonly string[]): Trouble<"damaged-file"> | undefined {
+  if (places.length === 0) return undefined;
+  return {
+    cause: "damaged-file",
+    text: `has had a damaged file (${places.join(", ")}), so jobs that no other replica had may be lost or repeated`,
+    remedy:
+      "check the disk, and add any missing jobs again. Then move or delete the .damaged copy, which ends this report",
+  };
+}
+
 /** The trouble of a queue with too few replicas, which any process can tell without a leader. */
 export function shortageOf(replicas: number, copies: number): Trouble | undefined {
   if (replicas >= copies) return undefined;

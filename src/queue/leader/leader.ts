@@ -222,10 +222,11 @@ export class Leader implements Term {
     const { evicted, ...totals } = this.totals;
     const replicas = this.group.replicas.map(({ name, id, address, replica }): ReplicaStatus => {
       const link = this.#replication.linkTo(name);
-      const { hasFile } = replica;
+      const { hasFile, damagedFiles } = replica;
       const isDraining = link === undefined ? this.replica.state !== "serving" : replica.isDraining;
       const role = link === undefined ? "leader" : link.isSynced || link.copyPlan === "hold" ? "follower" : "standby";
-      return { id, address, role, hasFile, isSynced: link?.isHealthy ?? journal?.error === undefined, isDraining };
+      const isSynced = link?.isHealthy ?? journal?.error === undefined;
+      return { id, address, role, hasFile, isSynced, isDraining, ...(damagedFiles && { damagedFiles }) };
     });
     return {
       name: this.group.queue,

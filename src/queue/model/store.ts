@@ -36,7 +36,7 @@ export const idleProducerHeapBytes = 320;
 /** All producers without stored jobs share this map, which stays empty. */
 const noJobs = new Map<number, StoredJob>();
 const indexedPerStep = 2_048;
-/** The list of the jobs that {@link Store.load} has yet to index. */
+/** The list of the jobs that {@link Store.finishLoad} has yet to index. */
 const unindexed = new Set<StoredJob>();
 const neverForgotten = -1;
 const neverPaused: PauseRecord = { type: "pause", version: 0, isPaused: false };
@@ -269,15 +269,15 @@ export class Store {
   }
 
   /**
-   * Applies the blocks of a file to an empty store. A file has several states for most jobs, so the jobs are indexed
-   * only at the end. Nothing may read the store until the iteration is over, which pauses after each step.
+   * Prepares an empty store for the records of a file. A file has several states for most jobs, so the jobs are indexed
+   * only at the end. Nothing may read the store until {@link finishLoad} is over.
    */
-  *load(blocks: Iterable<readonly QueueRecord[]>): Iterable<void> {
+  beginLoad(): void {
     this.#isLoading = true;
-    for (const block of blocks) {
-      for (const record of block) this.apply(record);
-      yield;
-    }
+  }
+
+  /** Indexes the loaded jobs, and pauses after each step. */
+  *finishLoad(): Iterable<void> {
     this.#isLoading = false;
     this.#writable.size = 0;
     for (const { jobs } of this.#producers.values())

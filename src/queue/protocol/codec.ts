@@ -58,8 +58,8 @@ class PageWriter {
   readonly bytes: Buffer;
   at: number;
 
-  constructor(capacity: number, start: number) {
-    this.bytes = Buffer.allocUnsafe(capacity);
+  constructor(bytes: Buffer, start: number) {
+    this.bytes = bytes;
     this.at = start;
   }
 
@@ -112,10 +112,13 @@ export function asBuffer(bytes: Uint8Array): Buffer {
 
 /** Encodes records behind `headBytes` bytes, all of which the caller must fill. */
 export function encodePage(records: readonly QueueRecord[], headBytes: number): Buffer {
-  const to = new PageWriter(
-    records.reduce((sum, record) => sum + recordBytes(record), headBytes),
-    headBytes,
-  );
+  const bytes = Buffer.allocUnsafe(records.reduce((sum, record) => sum + recordBytes(record), headBytes));
+  return bytes.subarray(0, encodeInto(records, bytes, headBytes));
+}
+
+/** Encodes a page at `start`, where there must be space for the `recordBytes` of its records. @returns its end */
+export function encodeInto(records: readonly QueueRecord[], bytes: Buffer, start: number): number {
+  const to = new PageWriter(bytes, start);
   let producer = "";
   for (const record of records) {
     if ("producer" in record && record.producer !== producer) {
@@ -136,7 +139,7 @@ export function encodePage(records: readonly QueueRecord[], headBytes: number): 
       writeExtension(writeFields(to.uint(codes.extendedState), record), record.extension);
     else writeFields(to.uint(codes[record.type]), record);
   }
-  return to.bytes.subarray(0, to.at);
+  return to.at;
 }
 
 function writeFields(to: PageWriter, record: QueueRecord): PageWriter {

@@ -10,6 +10,8 @@ export class Holding {
   member: ReplicaMember;
   /** Whether the other replica has confirmed that its file has these jobs. */
   isOnDisk = false;
+  /** Whether the other replica has said that it can't write its file. Only a leader learns either. */
+  hasFileError = false;
   /** The other replica has all jobs whose order of arrival is below this. */
   readonly below: number = 0;
   readonly #writable: Writable<Holding> = this;
@@ -39,6 +41,7 @@ export class Holdings {
   readonly #holdings = new Map<string, Holding>();
   /** Replicas that have drained have left the jobs below this order of arrival in their files. */
   #filedBelow = 0;
+  #leaderName: string | undefined;
 
   /** @param dispensable - the jobs that no replica needs to keep */
   constructor(store: Store, dispensable: () => ReadonlySet<StoredJob>) {
@@ -56,7 +59,20 @@ export class Holdings {
     return this.#holdings.get(member.name)!;
   }
 
-  membersChanged(replicas: readonly ReplicaMember[]): void {
+  /**
+   * Whether another replica keeps the changes so far. A draining one that can't write them counts only if it leads, as
+   * in {@link unsaved}.
+   */
+  hasKeeper(leader: ReplicaMember | undefined): boolean {
+    return this.#keepers(leader).length > 0;
+  }
+
+  /**
+   * @returns whether a replica has drained that has left the changes so far in its file, or that has led, and so has
+   * reported those that it could not save
+   */
+  membersChanged(replicas: readonly ReplicaMember[]): boolean {
+    let hasFiled = false;
     for (const [name, holding] of this.#holdings) {
       const member = replicas.find((one) => one.name === name);
       if (member !== undefined) holding.member = member;
@@ -65,8 +81,13 @@ export class Holdings {
         // The file of a replica that has crashed may be gone with its machine.
         if (holding.isOnDisk && holding.member.replica.isDraining)
           this.#filedBelow = Math.max(this.#filedBelow, holding.below);
+        const { isDraining, hasFile } = holding.member.replica;
+        hasFiled ||=
+          isDraining && hasFile && (holding.isOnDisk || (name === this.#leaderName && !holding.hasFileError));
       }
     }
+    this.#leaderName = replicas[0]?.name;
+    return hasFiled;
   }
 
   /**
@@ -74,9 +95,7 @@ export class Holdings {
    * draining replica's copy in memory counts only if it leads.
    */
   unsaved(leader: ReplicaMember | undefined): StoredJob[] {
-    const keepers = [...this.#holdings.values()].filter(
-      ({ member, isOnDisk }) => isOnDisk || !member.replica.isDraining || member.name === leader?.name,
-    );
+    const keepers = this.#keepers(leader);
     const dispensable = this.#dispensable();
     return this.#store
       .jobs()
@@ -85,5 +104,11 @@ export class Holdings {
         (job) =>
           job.state?.phase !== "completed" && job.order >= this.#filedBelow && !keepers.some((one) => one.has(job)),
       );
+  }
+
+  #keepers(leader: ReplicaMember | undefined): Holding[] {
+    return [...this.#holdings.values()].filter(
+      ({ member, isOnDisk }) => isOnDisk || !member.replica.isDraining || member.name === leader?.name,
+    );
   }
 }

@@ -33,7 +33,12 @@ export class LocalCopy {
    * @param progressed - is called when the journal has written something, or has failed
    * @param stepped - is called soon after the machine's clock was found to have jumped forward
    */
-  constructor(group: Group, { storage, adoptFrom }: ReplicaSettings, progressed: () => void, stepped: () => void) {
+  constructor(
+    group: Group,
+    { storage, adoptFrom, isAwaited }: ReplicaSettings,
+    progressed: () => void,
+    stepped: () => void,
+  ) {
     const { queue: name, network, schedule, hooks, ownJobMaxBytes: jobMaxBytes } = group;
     const report = (message: string): void => hooks.emit({ type: "storage", path: storage!.path, message });
     this.#group = group;
@@ -51,6 +56,7 @@ export class LocalCopy {
         name,
         network,
         adoptFrom,
+        isAwaited,
         jobMaxBytes,
         store: this.store,
         schedule,

@@ -442,6 +442,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
       this.#writable.grant = grant;
       this.#writable.fileError = reply.reason;
       this.#writable.allowance = reply.heap;
+      this.#holding.hasFileError = reply.reason !== undefined;
       this.#holding.isOnDisk = member.replica.hasFile && reply.reason === undefined;
     });
   }

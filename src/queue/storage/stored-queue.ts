@@ -45,6 +45,8 @@ export class StoredQueue {
     | undefined;
   #options: ReplicaOptions = {};
   #isAskedFor = false;
+  /** Set as soon as the application asks, because an earlier step may still wait for its turn to read the file. */
+  #isAwaited = false;
   #unopened: StoredFile | undefined;
   #steps: Promise<unknown> = Promise.resolve();
   #pendingSteps = 0;
@@ -110,6 +112,7 @@ export class StoredQueue {
    */
   start(options: ReplicaOptions, isAsked: boolean): Promise<void> {
     this.#options = options;
+    this.#isAwaited ||= isAsked;
     return this.#step(async () => {
       try {
         await this.#start(isAsked);
@@ -214,7 +217,9 @@ export class StoredQueue {
   #settings(file: StoredFile | undefined): ReplicaSettings {
     const settings = replicaSettingsOf({ ...this.#options, store: true, file }, () => file!)!;
     const limits = sharedLimitsOf(this.#options, HeapShare.of(this.#context.hooks.schedule).ownBytes);
-    return { ...settings, ...limits, standing: this.standing, needsHandover: this.#context.needsHandover };
+    const { requests, needsHandover } = this.#context;
+    const isAwaited = (): boolean => this.#isAwaited || (requests.byQueue.get(this.name) ?? []).some(({ use }) => use);
+    return { ...settings, ...limits, standing: this.standing, needsHandover, isAwaited };
   }
 
   #fail(error: Error, isAsked: boolean): void {

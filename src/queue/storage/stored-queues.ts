@@ -138,7 +138,7 @@ export class StoredQueues {
     if (queue.replica !== undefined) this.#kept.add(name);
   }
 
-  /** Checks whether files were deleted, which an idle replica would not notice. */
+  /** Checks whether files were deleted or replaced, which an idle replica would not notice. */
   checkFiles(): void {
     for (const { replica } of this.#queues.values()) replica?.copy.journal?.checkFile();
   }

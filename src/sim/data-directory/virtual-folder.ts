@@ -46,7 +46,7 @@ class VirtualQueueFile implements LockedStorage, StoredFile {
     return this.#volume.lock.holder === this.#self;
   }
 
-  isDeleted(): boolean {
+  isGone(): boolean {
     return this.#inode !== undefined && this.#inode !== this.#volume.files.get(this.#queue);
   }
 
@@ -70,7 +70,7 @@ class VirtualQueueFile implements LockedStorage, StoredFile {
     this.#checkSpace();
     await this.#user.systemCall(this.#volume.syncMs);
     this.#checkLock();
-    if (this.isDeleted()) throw new Error("it was deleted or replaced");
+    if (this.isGone()) throw new Error("it was deleted or replaced");
     this.#record("write");
   }
 

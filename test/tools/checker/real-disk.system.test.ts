@@ -26,6 +26,7 @@ test("a commit counts as synced and fails on a full disk, and a plain write is n
   await file.append(new Uint8Array(5));
   await plain.write(new Uint8Array(3));
   expect([disk.syncedBytes, disk.content.length]).toEqual([15, 18]);
+  await plain.truncate(15);
   isFull = true;
   await expect(file.append(new Uint8Array(5))).rejects.toMatchObject({ code: "ENOSPC" });
 });

@@ -1,11 +1,12 @@
 /** The data directory of the service that `hearsay doctor` examines. */
 import { counted } from "../../../observe/format.js";
 import { environment } from "../../../runtime/environment.js";
+import { isDataDirectory } from "../../../storage/data-directory/layout.js";
 import { failureOf } from "../../failure.js";
 import { readContacts } from "../../options/contacts.js";
 import { directoryContacts } from "../../options/directory-contacts.js";
+import { checkFiles } from "./files.js";
 import type { Findings } from "./findings.js";
-import { checkFiles } from "./gaps.js";
 import type { DoctorOptions } from "./service.js";
 
 /**
@@ -18,11 +19,15 @@ export async function checkDirectory(options: DoctorOptions, findings: Findings)
   if (path === undefined) return options;
   try {
     const { seeds, peers } = await readContacts(options);
+    // The folder of a single replica lists no processes, which is reported next, but its files can be checked.
+    const isShared = isDataDirectory(path);
+    if (!isShared) await checkFiles(path, { isRunning: false, isAlone: false }, findings);
     const { peer, ...access } = await directoryContacts(path, options);
     findings.ok("settings", `the data directory ${path} has ${counted(peer.length, "running peer")}`);
     const contacts = [...new Set([...peers, ...peer])];
-    if (seeds.length + contacts.length > 0) return { ...access, ...options, peer: contacts };
-    await checkFiles(path, findings);
+    const isAlone = seeds.length + contacts.length === 0;
+    if (isShared) await checkFiles(path, { isRunning: peer.length > 0, isAlone }, findings);
+    if (!isAlone) return { ...access, ...options, peer: contacts };
     findings.skipped("reach", "the network and the queues are checked while the service runs");
   } catch (error) {
     const remedy = "check the settings, and run this command as the service's user, after the service has started once";

@@ -1,13 +1,9 @@
 /** Finds queues that may lack jobs because their other replicas are out of reach. */
-import { readFile } from "node:fs/promises";
 import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
 import { withQueue } from "../../../observe/queue-survey.js";
 import { Transfer } from "../../../queue/client/transfer.js";
-import { DiskFolder } from "../../../queue/file/disk-folder.js";
-import { readBlocks, whyForeign } from "../../../queue/file/format.js";
-import { type Gap, gapOf } from "../../../queue/model/gap.js";
-import { Store } from "../../../queue/model/store.js";
+import type { Gap } from "../../../queue/model/gap.js";
 import { gapRemedy, gapText } from "../queue/gap-text.js";
 import type { Findings } from "./findings.js";
 
@@ -18,19 +14,6 @@ export async function gapAtLeader(peer: Peer, queue: string, timeoutMs: number):
   } catch (error) {
     if (!(error instanceof HearsayError) || error.code === "closed") throw error;
     return undefined;
-  }
-}
-
-/** Checks the files of a stopped service that has no seeds or peers. It only reads them, and takes no lock. */
-export async function checkFiles(directory: string, findings: Findings): Promise<void> {
-  const folder = new DiskFolder(directory, { report() {} });
-  for (const queue of folder.queues()) {
-    const file = await readFile(folder.pathOf(queue));
-    if (whyForeign(file, queue) !== undefined) continue;
-    const store = new Store();
-    for (const _ of store.load(readBlocks(file)));
-    const gap = gapOf(store, 1, 1);
-    if (gap !== undefined) reportGap(queue, gap, findings);
   }
 }
 

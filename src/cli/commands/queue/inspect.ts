@@ -59,6 +59,8 @@ export function runStatus(name: string, options: ObserverOptions): Promise<numbe
     const field = (label: string, value: number | string): void => output.line(`${label.padEnd(10)}${value}`);
     for (const [label, read] of Object.entries(columns)) field(label, read(status));
     for (const replica of status.replicas) field("", replicaText(replica));
+    for (const { address, damagedFiles = [] } of status.replicas)
+      for (const path of damagedFiles) field("damaged", printable(`${path} at ${address}`));
     if (status.completedJobs !== undefined) field("completed", status.completedJobs);
     if (status.doubtfulJobs) field("doubtful", status.doubtfulJobs);
     field("copies", `${status.copies} required, ${status.missingCopies} missing`);

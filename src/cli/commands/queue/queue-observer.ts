@@ -60,7 +60,7 @@ export async function withQueueObserver(
       !(await withProgress(run.output, `waiting for the process that uses ${dataDir}`, whenFree())));
   if (isRunning) return observe(await replicaContacts(dataDir, folder, options), run, work);
 
-  const network = networkFor(folder, options);
+  const network = await networkFor(folder, options);
   const names = name === undefined ? stored : access === "create" || stored.includes(name) ? [name] : [];
   if (hasAddresses(addresses)) {
     // Running replicas have newer jobs than the files of a stopped one.

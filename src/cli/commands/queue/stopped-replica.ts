@@ -1,9 +1,9 @@
 /** Serves the files of a stopped replica to one command. */
-import { readFile } from "node:fs/promises";
 import { type ExtensionHooks, extensionKey } from "../../../api/extension.js";
 import type { Peer } from "../../../api/peer.js";
 import type { DiskFolder } from "../../../queue/file/disk-folder.js";
-import type { QueueFolder, StoredFile } from "../../../queue/file/queue-folder.js";
+import type { QueueFolder } from "../../../queue/file/queue-folder.js";
+import { readOnlyFile } from "../../../queue/file/read-only-file.js";
 import { measureHeap } from "../../../queue/file-storage.js";
 import { Requests } from "../../../queue/storage/requests.js";
 import { type StoragePolicy, StoredQueues } from "../../../queue/storage/stored-queues.js";
@@ -32,18 +32,4 @@ export function storeFolder(peer: Peer, folder: QueueFolder): StoredQueues {
  */
 export function readOnly(folder: DiskFolder): QueueFolder {
   return { queues: () => folder.queues(), fileOf: (queue) => readOnlyFile(folder.pathOf(queue)) };
-}
-
-function readOnlyFile(path: string): StoredFile {
-  return {
-    path,
-    open: () => readFile(path),
-    async append() {},
-    async replace(chunks) {
-      for await (const _ of chunks);
-    },
-    setAside: async () => path,
-    async close() {},
-    deleteOnClose() {},
-  };
 }

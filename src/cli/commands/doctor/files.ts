@@ -1,0 +1,70 @@
+/** Checks the queues' files in a data directory. It only reads them, one at a time, and takes no lock. */
+import { DiskBytes } from "../../../queue/file/disk-bytes.js";
+import { DiskFolder } from "../../../queue/file/disk-folder.js";
+import type { FileBytes } from "../../../queue/file/file-bytes.js";
+import { whyForeign } from "../../../queue/file/format.js";
+import { recordsInPage } from "../../../queue/file/load.js";
+import { readHead } from "../../../queue/file/read-head.js";
+import { readPages } from "../../../queue/file/read-pages.js";
+import { damageAt } from "../../../queue/health/troubles.js";
+import { type Gap, gapOf } from "../../../queue/model/gap.js";
+import { Store } from "../../../queue/model/store.js";
+import { fileTrouble } from "../../../storage/file-trouble.js";
+import { damagedCopiesOf, siblingsOf, targetOf } from "../../../storage/whole-file.js";
+import type { Findings } from "./findings.js";
+import { reportGap } from "./gaps.js";
+
+/** The service that uses a directory. */
+export interface DirectoryUse {
+  readonly isRunning: boolean;
+  /** Whether it is stopped, and has no seeds or peers. */
+  readonly isAlone: boolean;
+}
+
+/** Reports damaged files, and for a service that is alone, queues that have left their jobs to other replicas. */
+export async function checkFiles(directory: string, use: DirectoryUse, findings: Findings): Promise<void> {
+  const folder = new DiskFolder(directory, { report() {} });
+  const remedy = use.isRunning
+    ? "check the disk, and run hearsay queue export before the next restart, while the jobs are still in memory"
+    : "check the disk. Restore a backup, or start the service, which keeps the readable jobs and sets the file aside";
+  for (const queue of folder.queues()) {
+    const path = targetOf(folder.pathOf(queue));
+    const report = (text: string, remedy: string): void =>
+      findings.problem("queues", { cause: "damaged-file", text: `the queue ${JSON.stringify(queue)} ${text}`, remedy });
+    // A running replica reports its copies itself.
+    const earlier = use.isRunning ? undefined : damageAt(damagedCopiesOf(path, await siblingsOf(path)));
+    if (earlier !== undefined) report(earlier.text, earlier.remedy);
+    try {
+      const file = await DiskBytes.open(path);
+      const { isDamaged, gap } = await examine(file, queue, use.isAlone).finally(() => file.close());
+      if (isDamaged) report(`has a damaged file (${path})`, remedy);
+      if (gap !== undefined) reportGap(queue, gap, findings);
+    } catch (error) {
+      // The holder deletes the file of an obliterated queue.
+      if ((error as NodeJS.ErrnoException).code === "ENOENT") continue;
+      report(
+        `has an unreadable file (${path}): ${fileTrouble(error as Error)}`,
+        "check the file's owner, and the disk",
+      );
+    }
+  }
+}
+
+/** This command may share a small container with the service, so it keeps only the records that decide about a gap. */
+async function examine(
+  file: FileBytes,
+  queue: string,
+  seeksGap: boolean,
+): Promise<{ readonly isDamaged: boolean; readonly gap?: Gap | undefined }> {
+  const head = await readHead(file);
+  if (whyForeign(head, queue) !== undefined) return { isDamaged: false };
+  const store = new Store();
+  const condition = await readPages(file, head.marker, (page) => {
+    for (const record of seeksGap ? recordsInPage(page, head) : []) {
+      const { type } = record;
+      if (type === "job" ? store.isCleared : type === "clear" || type === "horizon" || type === "replicaCount")
+        store.apply(record);
+    }
+  });
+  return { isDamaged: condition === "damaged", gap: gapOf(store, 1, 1) };
+}

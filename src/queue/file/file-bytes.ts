@@ -1,0 +1,38 @@
+/** Access to a file in pieces. A file can be twice as large as its jobs, and must not be in memory next to them. */
+import { asBuffer } from "../protocol/codec.js";
+
+/** How much is read at a time. The records of one piece take a few milliseconds to apply. */
+export const pieceBytes = 262_144;
+
+/** The content that a file had when it was opened. */
+export interface FileBytes {
+  readonly size: number;
+  /**
+   * Reads from `start` on: at least `minBytes` unless the file ends before, and often more. The next call may reuse the
+   * result's memory.
+   */
+  read(start: number, minBytes: number): Promise<Buffer>;
+  /** The whole content, for the `replace` of the storage that it came from. */
+  chunks(): AsyncIterable<Uint8Array>;
+  /** Never rejects. */
+  close(): Promise<void>;
+}
+
+/** Accepts the content of a custom storage, which is in memory already. */
+export function asFileBytes(content: Uint8Array | FileBytes): FileBytes {
+  if ("chunks" in content) return content;
+  const bytes = asBuffer(content);
+  return {
+    size: bytes.length,
+    read: async (start, minBytes) => bytes.subarray(start, start + Math.max(minBytes, pieceBytes)),
+    async *chunks() {
+      yield bytes;
+    },
+    async close() {},
+  };
+}
+
+/** Copies a whole file into memory, as `QueueStorage.open` must, and closes it. */
+export async function wholeOf(file: FileBytes): Promise<Uint8Array> {
+  return await file.read(0, file.size).finally(() => file.close());
+}

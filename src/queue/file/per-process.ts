@@ -1,0 +1,12 @@
+/** State that all queue files of a process share. */
+import type { Schedule } from "../../api/scheduling/schedule.js";
+
+/** Makes a getter for one value per process. Each virtual peer stands for a process of its own. */
+export function perProcess<Value>(create: () => Value): (schedule: Schedule) => Value {
+  const values = new WeakMap<object, Value>();
+  return ({ runner }) => {
+    const owner = runner.virtualLogs === undefined ? globalThis : runner;
+    if (!values.has(owner)) values.set(owner, create());
+    return values.get(owner)!;
+  };
+}

@@ -1,0 +1,45 @@
+/**
+ * Decides when files are compacted. A file may be twice as large as its state, so that compactions cost no more than the
+ * writes between them. What it has beyond that is its *slack*, which spares a busy but short queue constant compactions.
+ * A restart reads the slack of all files, so they also have a common limit.
+ */
+import type { Schedule } from "../../api/scheduling/schedule.js";
+import { perProcess } from "./per-process.js";
+
+/** Slack up to this size is not worth the syncs of a compaction. */
+export const slackMinBytes = 16_384;
+/** The limit for one file. */
+export const slackMaxBytes = 4_194_304;
+const processMaxBytes = 2 * slackMaxBytes;
+
+/** A file that can be told to drop its dead records. */
+export interface Compactable {
+  compact(): void;
+}
+
+/** The slack of all files of one process. */
+export class SharedSlack {
+  static readonly of: (schedule: Schedule) => SharedSlack = perProcess(() => new SharedSlack());
+  readonly #bytes = new Map<Compactable, number>();
+  #total = 0;
+
+  /** Notes a file's slack. Above the limit, the files with the most are compacted, even if they are idle. */
+  update(file: Compactable, slackBytes: number): void {
+    if (slackBytes <= slackMinBytes) {
+      this.remove(file);
+      return;
+    }
+    this.#total += slackBytes - (this.#bytes.get(file) ?? 0);
+    this.#bytes.set(file, slackBytes);
+    while (this.#total > processMaxBytes) {
+      const [largest] = [...this.#bytes].reduce((most, one) => (one[1] > most[1] ? one : most));
+      this.remove(largest);
+      largest.compact();
+    }
+  }
+
+  remove(file: Compactable): void {
+    this.#total -= this.#bytes.get(file) ?? 0;
+    this.#bytes.delete(file);
+  }
+}

@@ -1,0 +1,70 @@
+/** The files of one process share its memory and its disk. */
+import { expect, test } from "vitest";
+import { openQueue } from "../../src/queue/index.js";
+import { Requests } from "../../src/queue/storage/requests.js";
+import { StoredQueues } from "../../src/queue/storage/stored-queues.js";
+import { hooksOf, numbers, queueWorld, sleep, TestDisk } from "./world.js";
+
+/** A process that finds these files, each of which takes a while to read. */
+async function restart(names: string[], readMs: (name: string) => number) {
+  const { network } = await queueWorld();
+  const peer = network.addPeer();
+  const hooks = hooksOf(peer);
+  const seen = { reading: 0, mostReading: 0, read: [] as string[], warnings: [] as string[] };
+  for (const one of network.peers) one.on("queue-trouble", ({ queue }) => seen.warnings.push(queue));
+  const fileOf = (name: string) =>
+    Object.assign(new TestDisk(), {
+      deleteOnClose() {},
+      async open() {
+        seen.mostReading = Math.max(seen.mostReading, ++seen.reading);
+        await sleep(peer, readMs(name));
+        seen.reading--;
+        seen.read.push(name);
+        return Buffer.alloc(0);
+      },
+    });
+  const queues = new StoredQueues(
+    { peer, hooks, requests: Requests.of(peer, hooks), folder: { queues: () => names, fileOf }, isBullmq: false },
+    { interestIn: () => "none", optionsOf: () => ({ copies: 1 }), standingOfFile: () => "found" },
+  );
+  queues.start();
+  await network.advance(500);
+  return { network, queues, seen };
+}
+
+test("files are read four at a time, and no process warns of the replicas that wait their turn", async () => {
+  const { network, seen } = await restart([...numbers(70), "mail"], () => 900);
+  await network.advance(30_000);
+  expect([seen.read.length, seen.mostReading, seen.warnings]).toEqual([71, 4, []]);
+});
+
+test("a queue that the application asks for overtakes the others, and files that hang are still reported", async () => {
+  const hanging = numbers(4);
+  const { network, queues, seen } = await restart([...numbers(20), "mail"], (name) =>
+    hanging.includes(name) ? 1e9 : 100,
+  );
+  await network.until(queues.store("mail"));
+  expect(seen.read[0]).toBe("mail");
+  await network.advance(30_000);
+  expect([seen.read.length, seen.warnings.sort()]).toEqual([17, hanging]);
+});
+
+test("the dead records of idle queues have a common limit, and a restart drops them", async () => {
+  const { network } = await queueWorld();
+  const files = numbers(8).map(() => new TestDisk());
+  const totalBytes = () => files.reduce((sum, { content }) => sum + content.length, 0);
+  const [first, second] = [network.addPeer(), network.addPeer()];
+  for (const [index, file] of files.entries()) {
+    const queue = await network.until(openQueue(first, `tenant-${index}`, { copies: 1, file }));
+    await network.until(queue.add("kept"));
+    for (const _ of numbers(3)) await network.until(queue.add("x".repeat(800_000)).then((id) => queue.remove(id)));
+  }
+  await network.advance(100);
+  expect(totalBytes()).toBeLessThan(8 * 2 ** 20);
+  network.crash(first);
+  for (const [index, file] of files.entries()) {
+    const queue = await network.until(openQueue(second, `tenant-${index}`, { copies: 1, file }));
+    expect((await network.until(queue.counts())).waiting).toBe(1);
+  }
+  expect(totalBytes()).toBeLessThan(20_000);
+});

@@ -1,0 +1,115 @@
+/** What operators and failing disks do to a real file. */
+import { existsSync, readFileSync, realpathSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { open } from "node:fs/promises";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { createPeer } from "../../src/index.js";
+import { DiskFile } from "../../src/queue/file/disk-file.js";
+import { openQueue } from "../../src/queue/index.js";
+import { closedAtEnd, tempFolder } from "../support/cleanup.js";
+import { addBulk, readContent } from "./file-content.js";
+import { numbers } from "./world.js";
+
+const newFile = () => join(realpathSync(tempFolder()), "mail.queue");
+
+async function start(file: string, kind = "file") {
+  const peer = closedAtEnd(
+    await createPeer(kind === "file" ? { listen: "127.0.0.1:0" } : { dataDir: join(file, "..") }),
+  );
+  const messages: string[] = [];
+  peer.on("storage", ({ message }) => messages.push(message));
+  return { peer, messages, queue: await openQueue(peer, "mail", kind === "file" ? { copies: 1, file } : {}) };
+}
+
+const restores: Record<string, (file: string, backup: Buffer) => void> = {
+  overwritten: (file, backup) => writeFileSync(file, backup),
+  replaced(file, backup) {
+    renameSync(file, `${file}.old`);
+    writeFileSync(file, backup);
+  },
+  moved: (file) => renameSync(file, `${file}.old`),
+};
+
+test.each([
+  ...["file", "dataDir"].flatMap((kind) => Object.keys(restores).map((how) => [kind, how, "close"])),
+  ["file", "overwritten", "add"],
+  ["file", "replaced", "idle check"],
+])("with %s, a file that is %s is noticed by the next %s, and both versions stay", async (kind, how, next) => {
+  const file = newFile();
+  const { peer, queue, messages } = await start(file, kind);
+  await queue.add("a");
+  const backup = readFileSync(file);
+  await queue.add("b");
+  restores[how]!(file, backup);
+  if (next === "add") await queue.add("c");
+  if (next === "idle check") await expect.poll(() => messages).not.toEqual([]);
+  await peer.close();
+  expect(messages[0]).toContain("moved, overwritten");
+  expect([...new Set((await readContent(readFileSync(file))).payloads)].join("")).toBe(next === "add" ? "abc" : "ab");
+  if (how !== "moved") expect(readFileSync(`${file}.replaced`)).toEqual(backup);
+});
+
+async function* chunks(text: string, meanwhile = () => {}) {
+  yield Buffer.from(text);
+  meanwhile();
+}
+
+test("a backup that arrives during a compaction, or before the file is deleted, survives", async () => {
+  const path = newFile();
+  const file = new DiskFile(path);
+  await file.open();
+  await file.replace(chunks("old"));
+  await file.replace(chunks("new", () => writeFileSync(path, "backup")));
+  expect([readFileSync(path, "utf8"), readFileSync(`${path}.replaced`, "utf8")]).toEqual(["new", "backup"]);
+  writeFileSync(path, "two");
+  expect(() => file.delete()).toThrow("overwritten");
+  file.deleteOnClose();
+  await file.close();
+  expect(readFileSync(path, "utf8")).toBe("two");
+});
+
+test("touching a file is harmless, and the application may delete its own file before it closes", async () => {
+  const file = newFile();
+  const { peer, queue, messages } = await start(file);
+  utimesSync(file, 1, 1);
+  await queue.add("a");
+  rmSync(file);
+  await peer.close();
+  expect([messages, existsSync(file)]).toEqual([[], false]);
+});
+
+test("a file is read in pieces, an unreadable sector costs a few jobs, and the status says so until the copy is gone", async () => {
+  const file = newFile();
+  const first = await start(file);
+  await addBulk(
+    first.peer,
+    numbers(1_000).map((one) => one.padEnd(4_000)),
+  );
+  await first.peer.close();
+  const handle = await open(file);
+  await handle.close();
+  const { read } = handle;
+  let [largestBuffer, badAt] = [0, -1];
+  const spy = vi.spyOn(Object.getPrototypeOf(handle), "read").mockImplementation(async function (
+    this: unknown,
+    ...args
+  ) {
+    const [bytes, , length, position] = args as [Buffer, number, number, number];
+    largestBuffer = Math.max(largestBuffer, bytes.buffer.byteLength);
+    if (position <= badAt && badAt < position + length) throw Object.assign(new Error("i/o error"), { code: "EIO" });
+    return await Reflect.apply(read, this, args);
+  });
+  onTestFinished(() => spy.mockRestore());
+  await (await start(file)).peer.close();
+  badAt = 2_000_000;
+  await (await start(file)).peer.close();
+  badAt = -1;
+  expect(largestBuffer).toBeLessThanOrEqual(2 ** 20);
+
+  const { queue } = await start(file);
+  const damagedFiles = async () => (await queue.status()).replicas[0]!.damagedFiles;
+  expect((await queue.counts()).waiting).toBeGreaterThanOrEqual(996);
+  expect(await damagedFiles()).toEqual([`${file}.damaged`]);
+  rmSync(`${file}.damaged`);
+  await expect.poll(damagedFiles).toBeUndefined();
+});
