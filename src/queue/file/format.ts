@@ -26,6 +26,8 @@ export const sectorBytes = 4_096;
 export const sectionMaxBytes = 8_192;
 /** A block of this size, or with this many records, is worth a sector of padding. */
 const padded = { bytes: 65_536, records: 512 } as const;
+/** A reader decodes each note, so they are long. A whole number of them fills a sector. */
+const paddingNote = notesOf(" ".repeat(254));
 const stampTag = notesOf("\u0001stamp");
 
 const crcTable = Int32Array.from({ length: 256 }, (_, byte) => {
@@ -152,9 +154,8 @@ export function blockOf(records: readonly QueueRecord[], marker: Uint8Array): Bu
     putHex(bytes, start + inSection.checksum, crc32(bytes.subarray(start + inSection.length, end)));
   }
   sealed(bytes.subarray(0, end), marker);
-  // Two zeros are an empty note.
   if (end >= padded.bytes || records.length >= padded.records)
-    end += sealed(bytes.subarray(end, end + at.body + sectorBytes).fill(0), marker).length;
+    end += sealed(bytes.subarray(end, end + at.body + sectorBytes).fill(paddingNote, at.body), marker).length;
   end += sealed(bytes.subarray(end, end + at.body), marker).length;
   return bytes.subarray(0, end);
 }
