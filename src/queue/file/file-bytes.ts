@@ -36,3 +36,11 @@ export function asFileBytes(content: Uint8Array | FileBytes): FileBytes {
 export async function wholeOf(file: FileBytes): Promise<Uint8Array> {
   return await file.read(0, file.size).finally(() => file.close());
 }
+
+/** Joins small parts, so that they need few writes. Joining all would double their memory, and block the event loop. */
+export function* inPieces(parts: readonly Uint8Array[]): Iterable<Uint8Array> {
+  for (let start = 0, end = 0; start < parts.length; start = end) {
+    for (let bytes = 0; end < parts.length && bytes < pieceBytes; end++) bytes += parts[end]!.length;
+    yield Buffer.concat(parts.slice(start, end));
+  }
+}

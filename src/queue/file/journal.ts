@@ -10,7 +10,7 @@ import type { QueueRecord } from "../model/records.js";
 import { Store } from "../model/store.js";
 import type { QueueStorage } from "../types.js";
 import { Damage } from "./damage.js";
-import type { FileBytes } from "./file-bytes.js";
+import { type FileBytes, inPieces } from "./file-bytes.js";
 import { FileReading, type Restored } from "./file-reading.js";
 import { blockOf, headOf, needsStamp, networkBlockOf, newMarker, stampOf, takeBlocks } from "./format.js";
 import { asLocked, goneMessage, type LockedStorage, lockLostMessage } from "./locked-storage.js";
@@ -457,7 +457,7 @@ export class Journal implements Compactable {
     if (isCleared) yield blockOf([{ type: "clear" }], this.#marker);
     yield takeBlocks(sourceOf<QueueRecord>([vote, { type: "history", spans: history }]), this.#marker);
     this.#misjudgedBytes = Math.max(0, bytes - 2 * snapshotBytes);
-    yield Buffer.concat([stampOf(name, network, this.#marker), blockOf([], this.#marker), ...committed]);
+    yield* inPieces([stampOf(name, network, this.#marker), blockOf([], this.#marker), ...committed]);
   }
 
   /**
