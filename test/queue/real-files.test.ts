@@ -27,6 +27,10 @@ const restores: Record<string, (file: string, backup: Buffer) => void> = {
     renameSync(file, `${file}.old`);
     writeFileSync(file, backup);
   },
+  "restored without its lock"(file, backup) {
+    for (const path of [file, `${file}.lock`]) rmSync(path);
+    writeFileSync(file, backup);
+  },
   moved: (file) => renameSync(file, `${file}.old`),
 };
 

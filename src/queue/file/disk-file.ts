@@ -42,6 +42,8 @@ export class DiskFile implements LockedStorage, StoredFile {
   #unsynced: number | undefined;
   /** The file that this process has last read or written. Undefined if there was none. */
   #known: KnownFile | undefined;
+  /** Whether `open` has found another file than the known one. */
+  #hasOpenedOther = false;
   #reading: FileBytes | undefined;
   #damagedCopies: string[] = [];
   #listener: FileListener | undefined;
@@ -97,6 +99,10 @@ export class DiskFile implements LockedStorage, StoredFile {
     }
   }
 
+  keepIfOther(): void {
+    if (this.#hasOpenedOther) this.#known = undefined;
+  }
+
   listen(listener: FileListener): void {
     this.#listener = listener;
   }
@@ -141,8 +147,9 @@ export class DiskFile implements LockedStorage, StoredFile {
     if (this.#isSpareInUse) throw new Error(inUseMessage);
     this.#lock = new FileLock(target, this.#kind);
     if (this.#isHolder === undefined) this.#lock.onRenewal = () => this.#listener?.check();
-    this.#known = undefined;
     try {
+      this.#hasOpenedOther = this.#find() === "other";
+      this.#known = undefined;
       const siblings = await siblingsOf(target);
       this.#damagedCopies = damagedCopiesOf(target, siblings);
       await removeDrafts(target, siblings);

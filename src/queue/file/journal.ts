@@ -5,6 +5,7 @@ import { backoffMs } from "../../core/timing/backoff.js";
 import type { Writable } from "../../core/writable.js";
 import { fileTrouble } from "../../storage/file-trouble.js";
 import { Backlog, type Change } from "../model/backlog.js";
+import { compareHistories } from "../model/history.js";
 import { pageMaxBytes, sourceOf } from "../model/pages.js";
 import type { QueueRecord } from "../model/records.js";
 import { Store } from "../model/store.js";
@@ -316,6 +317,9 @@ export class Journal implements Compactable {
         throw error;
       }
     });
+    // Another process would have continued the file. One that is behind is a backup, restored with its whole folder, and
+    // the merge drops its jobs if they have been removed since.
+    if (state.size > 0 && compareHistories(state.history, this.#owner.store.history) < 0) this.#locked?.keepIfOther?.();
     this.#owner.absorb(state);
   }
 

@@ -37,6 +37,8 @@ export interface LockedStorage extends OwnStorage {
   delete?(): void;
   /** Whether the file has been moved, overwritten, deleted or replaced since its last write. */
   isGone?(): boolean;
+  /** Makes `replace` keep the file that `open` has just read, unless this process had left it there. */
+  keepIfOther?(): void;
   listen?(listener: FileListener): void;
   /** Whether `open` has found a file without any bytes, as opposed to no file. */
   readonly wasEmpty: boolean;
