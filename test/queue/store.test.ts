@@ -1,7 +1,10 @@
 import { expect, test } from "vitest";
 import { sample, seededRandom } from "../../src/core/random.js";
+import { JobRevisions, JobSet } from "../../src/queue/model/job-marks.js";
 import { RangeSet } from "../../src/queue/model/range-set.js";
 import { Store } from "../../src/queue/model/store.js";
+import { jobOf } from "../../src/queue/options.js";
+import { survivorsOf } from "../support/memory.js";
 import { seededRuns } from "../support/seeded.js";
 
 seededRuns("ranges that are added in any order merge into one", 10, (randomSeed) => {
@@ -26,4 +29,34 @@ test("completion records are kept for only the last 10,000 producers without job
   }
   expect([...store.snapshot()].filter(({ type }) => type === "done")).toHaveLength(10_000);
   expect([store.horizon, store.knows({ producer: "p2001", seq: 20 })]).toEqual([2_000, true]);
+});
+
+test("a snapshot has the jobs of its beginning that are still stored, and keeps no others in memory", async () => {
+  const store = new Store();
+  const add = (producer, seq) => store.apply({ ...jobOf(producer, "", {}, 100), seq });
+  for (const producer of "pq") for (const seq of [3, 1, 2]) add(producer, seq);
+  const snapshot = store.snapshot();
+  const deleted = new WeakRef(store.get({ producer: "q", seq: 1 }));
+  store.apply({ type: "done", producer: "q", seq: 1, last: 3, at: 1 });
+  expect(await survivorsOf([deleted])).toBe(0);
+  const seen = [];
+  for (const { type, producer, seq } of snapshot) {
+    if (type !== "job") continue;
+    seen.push(producer + seq);
+    store.apply({ type: "done", producer: "p", seq: 1, last: 1, at: 1 });
+    for (const name of "pqr") add(name, 10 + seen.length);
+  }
+  expect(seen).toEqual(["p3", "p2"]);
+});
+
+test.each([0, 2 ** 32 - 20])("notes on jobs tell neighbors apart, from the order of arrival %i", (first) => {
+  const jobs = Array.from({ length: 100 }, (_, index) => ({ order: first + index }));
+  const [set, revisions] = [new JobSet(), new JobRevisions()];
+  const noted = jobs.filter((_, index) => index % 3 === 0);
+  for (const job of noted) {
+    set.add(job);
+    revisions.set(job, job.order);
+  }
+  expect(jobs.filter((job) => set.has(job))).toEqual(noted);
+  expect(jobs.flatMap((job) => revisions.get(job) ?? [])).toEqual(noted.map(({ order }) => order));
 });

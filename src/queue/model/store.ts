@@ -100,6 +100,8 @@ export class Store {
   readonly isCleared: boolean = false;
   /** The order of arrival of the next job. */
   readonly arrivals: number = 0;
+  /** When the latest of the jobs that came from a file was added. */
+  readonly loadedUntil: number = Number.NEGATIVE_INFINITY;
   readonly #producers = new Map<string, ProducerJobs>();
   /** Producers without stored jobs, least recently active first. */
   readonly #idle = new Set<ProducerJobs>();
@@ -199,14 +201,24 @@ export class Store {
 
   /** The jobs that are stored now. */
   jobs(): StoredJob[] {
-    const all = this.jobsEvenRemoved();
-    return this.removed.size === 0 ? all : all.filter(({ list }) => list !== undefined);
+    return this.jobsWhere(({ list }) => list !== undefined);
   }
 
   jobsEvenRemoved(): StoredJob[] {
-    const all: StoredJob[] = [];
-    for (const { jobs } of this.#producers.values()) for (const job of jobs.values()) all.push(job);
-    return all;
+    return this.jobsWhere(() => true);
+  }
+
+  /** The jobs that pass a test, which also gets the removed ones. */
+  jobsWhere(passes: (job: StoredJob) => boolean): StoredJob[] {
+    const found: StoredJob[] = [];
+    this.visitJobs((job) => passes(job) && found.push(job));
+    return found;
+  }
+
+  /** Calls a function for each job, even a removed one. It must not change the store. */
+  visitJobs(visit: (job: StoredJob) => void): void {
+    // A loop that runs only once is not optimized at first, and its iterator then allocates a result for each job.
+    for (const { jobs } of this.#producers.values()) jobs.forEach(visit);
   }
 
   /** @returns false if the record is outdated */
@@ -284,6 +296,7 @@ export class Store {
       for (const job of jobs.values()) {
         if (job.list === undefined) continue;
         this.#enter(job);
+        if (job.record.addedAt > this.loadedUntil) this.#writable.loadedUntil = job.record.addedAt;
         if (this.size % indexedPerStep === 0) yield;
       }
   }
@@ -335,12 +348,16 @@ export class Store {
    */
   snapshot(describe: (job: StoredJob) => QueueRecord[] = recordsOf, withEvents = false): Iterable<QueueRecord> {
     const parts = [this.completions(), this.values(), withEvents ? [...this.events.after(0)] : []];
-    const { horizon } = this;
-    const jobs = this.jobsEvenRemoved();
-    const isHeld = (job: StoredJob): boolean => job.list !== undefined || this.removed.has(job);
+    const { horizon, arrivals } = this;
+    const producers = [...this.#producers.values()];
     function* records(): Iterable<QueueRecord> {
       for (const part of parts) yield* part;
-      for (const job of jobs) if (isHeld(job)) yield* describe(job);
+      // A list of all jobs would block the event loop. A map's iterator skips deleted jobs, and has later ones last.
+      for (const { jobs } of producers)
+        for (const job of jobs.values()) {
+          if (job.order >= arrivals) break;
+          yield* describe(job);
+        }
       // The horizon comes last, because it is true only for a replica that has all jobs.
       yield { type: "horizon", at: horizon };
     }
@@ -480,6 +497,7 @@ export class Store {
   #clear(): void {
     for (const producer of this.#producers.values()) {
       for (const job of producer.jobs.values()) job.list = undefined;
+      producer.jobs.clear();
       producer.jobs = noJobs;
       if (producer.done.size > 0) this.#idle.add(producer);
       else this.#producers.delete(producer.name);

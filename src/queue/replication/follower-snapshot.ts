@@ -1,6 +1,7 @@
 /** What a follower must get to have the leader's copy. */
 import { partialHistory } from "../model/history.js";
 import type { StoredJob } from "../model/job-index.js";
+import type { JobSet } from "../model/job-marks.js";
 import { type RecordSource, sourceOf } from "../model/pages.js";
 import type { QueueRecord } from "../model/records.js";
 import { changesOf, recordsOf, type Store } from "../model/store.js";
@@ -22,19 +23,20 @@ export interface FollowerSnapshot {
  */
 export function followerSnapshot(
   store: Store,
-  held: ReadonlySet<StoredJob>,
+  held: JobSet,
   merge: Merge | undefined,
   hasCopy: boolean,
 ): FollowerSnapshot {
   const lacking: StoredJob[] = [];
   const replacements: QueueRecord[] = [];
-  for (const job of store.jobsEvenRemoved()) {
+  store.visitJobs((job) => {
+    if (merge?.agreed.get(job) === job.revision) return;
     if (!held.has(job)) lacking.push(job);
-    else if (merge?.agreed.get(job) !== job.revision) {
+    else {
       replacements.push({ type: "reset", producer: job.record.producer, seq: job.record.seq });
       for (const record of changesOf(job)) replacements.push(record);
     }
-  }
+  });
   replacements.push({ type: "resetValues" });
   for (const record of store.values()) replacements.push(record);
   // The horizon comes last, because it is true only for a replica that has all jobs.

@@ -40,7 +40,7 @@ interface Session {
   /** What is left of the reply to `open` or `fetch`. */
   listing: RecordSource;
   /** The jobs that `open` has listed, and how many of the first of them the leader is known to have. */
-  listed: readonly StoredJob[];
+  listed: StoredJob[];
   merged: number;
   /** The beginning of a group. It is applied with the rest, or dropped with the session. */
   staged: QueueRecord[];
@@ -160,8 +160,11 @@ export class Follower {
     if (op === "open") {
       store.renewIfCleared(copy.now);
       session.state = "listing";
-      session.listing = sourceOf(store.snapshot(summaryOf, true));
-      session.listed = store.jobsEvenRemoved();
+      const list = (job: StoredJob): QueueRecord[] => {
+        session.listed.push(job);
+        return summaryOf(job);
+      };
+      session.listing = sourceOf(store.snapshot(list, true));
     }
     if (lacksFrom !== undefined) this.#noteMerged(session, lacksFrom);
     if (op === "fetch") {

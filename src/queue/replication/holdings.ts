@@ -3,6 +3,7 @@
 import type { Writable } from "../../core/writable.js";
 import type { ReplicaMember } from "../group/members.js";
 import type { StoredJob } from "../model/job-index.js";
+import { JobSet } from "../model/job-marks.js";
 import type { Store } from "../model/store.js";
 
 /** Which of this replica's jobs one other replica is known to have. */
@@ -16,7 +17,7 @@ export class Holding {
   readonly below: number = 0;
   readonly #writable: Writable<Holding> = this;
   /** The further jobs that the other replica has, during a merge or a snapshot. */
-  readonly some = new Set<StoredJob>();
+  readonly some = new JobSet();
 
   constructor(member: ReplicaMember) {
     this.member = member;
@@ -29,7 +30,7 @@ export class Holding {
   /** Notes that the other replica has exactly the jobs whose order of arrival is below `order`. */
   setBelow(order: number): void {
     this.#writable.below = order;
-    if (this.some.size > 0) this.some.clear();
+    this.some.clear();
   }
 }
 

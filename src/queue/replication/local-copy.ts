@@ -104,11 +104,7 @@ export class LocalCopy {
     const byMachine = this.#group.schedule.clockMs() + (this.journal?.skewMs ?? 0);
     // The machine's clock may be behind the stored jobs, and the queue's clock then starts at the latest of them. That
     // difference is not saved, since the machine's clock may be right at the next start.
-    this.clock.set(
-      this.store
-        .jobs()
-        .reduce((now, { record }) => Math.max(now, record.addedAt), Math.max(byMachine, this.store.horizon + 1)),
-    );
+    this.clock.set(Math.max(byMachine, this.store.horizon + 1, this.store.loadedUntil));
     this.#isOpen = true;
   }
 

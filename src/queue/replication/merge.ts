@@ -8,6 +8,7 @@
 import { Queue } from "../../core/collections/queue.js";
 import { type History, type Relation, relationOf, unionOf } from "../model/history.js";
 import type { StoredJob } from "../model/job-index.js";
+import { JobRevisions, type JobSet } from "../model/job-marks.js";
 import { stateOf } from "../model/job-life-cycle.js";
 import {
   type AttributeRecord,
@@ -44,14 +45,14 @@ export class Merge {
   /** The jobs that the leader lacks, in the order of the listing. */
   readonly wanted = new Queue<ListedJob>();
   /** The jobs on which the copies agree, each with the leader's revision at that time. */
-  readonly agreed = new Map<StoredJob, number>();
+  readonly agreed = new JobRevisions();
   /** The leader's events that the replica has too. */
   readonly sharedEvents = new Set<QueueRecord>();
   readonly #term: Term;
   readonly #log: Log;
   readonly #history: History;
   /** The jobs that the replica has. */
-  readonly #held: Set<StoredJob>;
+  readonly #held: JobSet;
   readonly #differing = new Map<StoredJob, JobSummary>();
   readonly #values: QueueRecord[] = [];
   /** The runs of schedules that only a superseded copy had. */
@@ -63,7 +64,7 @@ export class Merge {
   readonly #doubts = { outdated: 0, duplicates: 0 };
 
   /** @param held - gets the jobs that the replica has */
-  constructor(term: Term, log: Log, history: History, held: Set<StoredJob>) {
+  constructor(term: Term, log: Log, history: History, held: JobSet) {
     this.#term = term;
     this.#log = log;
     this.#history = history;
@@ -141,10 +142,13 @@ export class Merge {
     const { relation } = this;
     term.atomically(() => {
       for (const [job, listed] of this.#differing) this.#decide(job, listed, relation);
-      if (relation === "ahead") this.#resetLateJobs();
+      // Only a later copy or a horizon says anything about the jobs that the replica lacks.
+      const isTelling = relation === "ahead" || this.#horizon >= 0;
+      const unlisted = isTelling ? store.jobsWhere((job) => !this.#held.has(job)) : [];
+      if (relation === "ahead") this.#resetLateJobs(unlisted);
       this.#mergeValues(relation);
-      for (const job of store.jobs()) {
-        if (this.#held.has(job)) continue;
+      for (const job of unlisted) {
+        if (job.list === undefined) continue;
         if (job.record.addedAt <= this.#horizon) this.#quarantine(job);
         else if (relation === "ahead") this.#admitLate(job);
       }
@@ -177,10 +181,9 @@ export class Merge {
   }
 
   /** Undoes the unconfirmed changes of the jobs that only the leader has, when its own copy is the superseded one. */
-  #resetLateJobs(): void {
-    const { store } = this.#term.copy;
-    for (const job of store.jobsEvenRemoved()) {
-      const isLate = !this.#held.has(job) && job.record.addedAt > this.#horizon;
+  #resetLateJobs(unlisted: readonly StoredJob[]): void {
+    for (const job of unlisted) {
+      const isLate = job.record.addedAt > this.#horizon;
       if (isLate && scheduleOf(job.record) === undefined) this.#reset(job, lateJob(summaryOf(job)));
     }
   }
