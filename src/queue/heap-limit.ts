@@ -56,5 +56,7 @@ function oldGenerationBytes({ runtime, reportedBytes, givenBytes, containerBytes
 export function heapLimitOf(facts: MemoryFacts): { readonly heapBytes: number; readonly limitedBy: MemoryLimit } {
   const heapBytes = oldGenerationBytes(facts);
   const fittingBytes = containerShare * facts.containerBytes;
-  return heapBytes < fittingBytes ? { heapBytes, limitedBy: "heap" } : { heapBytes: fittingBytes, limitedBy: "container" };
+  return heapBytes < fittingBytes
+    ? { heapBytes, limitedBy: "heap" }
+    : { heapBytes: fittingBytes, limitedBy: "container" };
 }

@@ -15,12 +15,22 @@ test.each([
   ["bun", 278, 2_048, 256, 192, "container"],
   ["deno", 4_192, 0, none, 4_000, "heap"],
   ["deno", 4_192, 0, 512, 384, "container"],
-])("%s that reports %d MiB, with a flag of %d and a container of %d, may use %d", (runtime, reported, given, container, heap, limitedBy) => {
-  const [reportedBytes, givenBytes, containerBytes] = [reported, given, container].map((one) => one * mebibyte);
-  expect(heapLimitOf({ runtime, reportedBytes, givenBytes, containerBytes })).toEqual({ heapBytes: heap * mebibyte, limitedBy });
-});
+])(
+  "%s that reports %d MiB, with a flag of %d and a container of %d, may use %d",
+  (runtime, reported, given, container, heap, limitedBy) => {
+    const [reportedBytes, givenBytes, containerBytes] = [reported, given, container].map((one) => one * mebibyte);
+    expect(heapLimitOf({ runtime, reportedBytes, givenBytes, containerBytes })).toEqual({
+      heapBytes: heap * mebibyte,
+      limitedBy,
+    });
+  },
+);
 
-test.each([[0, none], [undefined, none], [mebibyte, mebibyte]])("a constrained memory of %s is a container of %d bytes", (reported, bytes) => {
+test.each([
+  [0, none],
+  [undefined, none],
+  [mebibyte, mebibyte],
+])("a constrained memory of %s is a container of %d bytes", (reported, bytes) => {
   const spy = vi.spyOn(process, "constrainedMemory").mockReturnValue(reported);
   onTestFinished(() => spy.mockRestore());
   expect(memoryFacts().containerBytes).toBe(bytes);

@@ -6,7 +6,10 @@ import dns from "node:dns";
 import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 
-type Permission = { readonly name: "net"; readonly host: string } | { readonly name: "read"; readonly path: string } | { readonly name: "sys"; readonly kind: string };
+type Permission =
+  | { readonly name: "net"; readonly host: string }
+  | { readonly name: "read"; readonly path: string }
+  | { readonly name: "sys"; readonly kind: string };
 type DenoPermissions = Record<"querySync" | "requestSync", (permission: Permission) => { readonly state: string }>;
 
 const deno = (globalThis as { Deno?: { readonly permissions: DenoPermissions } }).Deno?.permissions;

@@ -55,7 +55,9 @@ export class Capacity {
     return `${has}; ${heap}; ${limits}`;
   }
 
-  get status(): Required<Pick<QueueStatus, "maxJobs" | "maxBytes" | "sharesHeap" | "limitedBy" | "usage" | "ownUsage">> {
+  get status(): Required<
+    Pick<QueueStatus, "maxJobs" | "maxBytes" | "sharesHeap" | "limitedBy" | "usage" | "ownUsage">
+  > {
     const { copy, settings } = this.#writer.term;
     const { maxJobs, maxBytes, sharesHeap } = settings;
     const { jobs, bytes, heapBytes } = copy.store.footprint("pinned");
@@ -203,7 +205,8 @@ export class Capacity {
   get #smallest(): Allowance | undefined {
     let smallest = this.#writer.term.replica.allowance;
     if (smallest === undefined) return undefined;
-    for (const { allowance } of this.#followers()) if (allowance && allowance.share < smallest.share) smallest = allowance;
+    for (const { allowance } of this.#followers())
+      if (allowance && allowance.share < smallest.share) smallest = allowance;
     return smallest;
   }
 

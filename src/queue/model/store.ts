@@ -533,8 +533,7 @@ export class Store {
   }
 
   #producerOf(name: string): ProducerJobs {
-    if (!this.#producers.has(name))
-      this.#producers.set(name, { name, jobs: noJobs, done: new RangeSet(), doneAt: 0 });
+    if (!this.#producers.has(name)) this.#producers.set(name, { name, jobs: noJobs, done: new RangeSet(), doneAt: 0 });
     return this.#producers.get(name)!;
   }
 }

@@ -8,8 +8,8 @@
 import { Queue } from "../../core/collections/queue.js";
 import { type History, type Relation, relationOf, unionOf } from "../model/history.js";
 import type { StoredJob } from "../model/job-index.js";
-import { JobRevisions, type JobSet } from "../model/job-marks.js";
 import { stateOf } from "../model/job-life-cycle.js";
+import { JobRevisions, type JobSet } from "../model/job-marks.js";
 import {
   type AttributeRecord,
   type EventRecord,
