@@ -90,8 +90,8 @@ export class Endpoint implements GroupListener {
       () => this.#troubles.end(),
       () => registry.byName.delete(queue),
       () => {
-        // A leader ties its sessions to a member's name, and relies on one batch per lane being under way.
-        if (!this.group.hasAnnounced && this.client.isSettled) keepSender(peer, queue, sender);
+        // A leader ties its sessions to a member's name.
+        if (!this.group.hasAnnounced) keepSender(peer, queue, sender);
       },
       () => Requests.of(peer, hooks).set(queue, this, undefined),
       peer.onDrain(() => this.#drain()),

@@ -1,5 +1,8 @@
 /** Processes that have called a queue and gone must not fill its replicas. */
+
+import { Queue } from "bullmq";
 import { expect, test } from "vitest";
+import { createBackendFactory } from "../../src/bullmq/index.js";
 import { openQueue } from "../../src/queue/index.js";
 import { HeapShare } from "../../src/queue/model/heap-share.js";
 import { keyOf } from "../../src/queue/model/records.js";
@@ -22,6 +25,20 @@ test("a peer that opens a queue for each request is one producer, and each of it
   for (const payload of numbers(6)) producers.add(await network.until(request(payload)));
   expect(await network.until(listed(client, "waiting"))).toEqual(["0", "2", "4"]);
   expect(producers.size).toBe(1);
+});
+
+test("a peer that closes each time with a change under way reuses its names once that is answered", async () => {
+  const { network } = await queueWorld();
+  const peer = network.addPeer();
+  const factory = createBackendFactory(peer);
+  await network.until(openQueue(network.addPeer(), "bull:mail", { store: true, copies: 1 }));
+  const ids = [];
+  for (const _ of numbers(20)) {
+    const queue = new Queue("mail", { connection: {} }, factory);
+    ids.push((await network.until(queue.add("job", 0).finally(() => queue.close()))).id);
+  }
+  expect(new Set(ids).size).toBe(20);
+  expect(new Set(ids.map((id) => keyOf(id).producer)).size).toBeLessThanOrEqual(2);
 });
 
 test.each(["was a worker", "has an unanswered call"])(

@@ -82,6 +82,9 @@ export class Client {
     const lane = (name: LaneName): Lane =>
       new Lane(group, name, {
         nextNumber: () => ++sender.commandNumbers[name],
+        countUnanswered(change) {
+          if (name !== "status" && name !== "read") sender.unanswered += change;
+        },
         onReason,
         ...(name === "add" && { reaches }),
       });
@@ -94,12 +97,6 @@ export class Client {
     };
     this.#producer = new Producer(group, this.lanes, sender.jobNumbers);
     this.#notifySoon = group.schedule.once(() => group.changes.notify());
-  }
-
-  /** Whether no request that changes the queue can still reach a leader. */
-  get isSettled(): boolean {
-    const { add, change, work } = this.lanes;
-    return add.isSettled && change.isSettled && work.isSettled;
   }
 
   /** Whether a handle has open calls. Default: any handle. */

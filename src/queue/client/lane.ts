@@ -25,6 +25,8 @@ export interface Caller {
 export interface LaneOwner {
   /** Numbers a command. */
   nextNumber(): number;
+  /** A request was sent, or has been answered. */
+  countUnanswered(change: 1 | -1): void;
   /** The leader has refused a request for this reason, or has answered it. */
   onReason(reason: string | undefined): void;
   /** If the owner has this, its process may be the second copy of a change. See `Follower.reaches`. */
@@ -49,18 +51,12 @@ export class Lane {
   readonly #name: LaneName;
   readonly #owner: LaneOwner;
   readonly #pending = new Set<Pending>();
-  #unanswered = 0;
   #isSending = false;
 
   constructor(group: Group, name: LaneName, owner: LaneOwner) {
     this.#group = group;
     this.#name = name;
     this.#owner = owner;
-  }
-
-  /** Whether each request so far was answered, so that none of them can still reach a leader. */
-  get isSettled(): boolean {
-    return this.#unanswered === 0;
   }
 
   /** @returns a function that gives the command up */
@@ -101,7 +97,7 @@ export class Lane {
       const [commands, records] = pack(batch.map(({ command }) => command));
       // After a failure, any follower may confirm the change.
       const mayConfirm = (failures === 0 && this.#owner.reaches !== undefined) || undefined;
-      this.#unanswered++;
+      this.#owner.countUnanswered(1);
       let reply: Reply<"commands"> | undefined = await group.call(leader, {
         op: "commands",
         lane: this.#name,
@@ -110,7 +106,7 @@ export class Lane {
         records,
         mayConfirm,
       });
-      if (reply !== undefined) this.#unanswered--;
+      if (reply !== undefined) this.#owner.countUnanswered(-1);
       if (reply?.ok && reply.awaits !== undefined && !(await this.#owner.reaches!(reply.awaits))) reply = undefined;
       this.#owner.onReason(reply?.ok ? undefined : reply?.reason);
       if (reply?.ok) this.#take(batch, reply);

@@ -12,6 +12,8 @@ import { JobNumbers } from "./job-numbers.js";
 
 /** A peer remembers the senders of this many closed queues. */
 const closedMax = 1_000;
+/** BullMQ closes a queue while its metadata is still under way, so the next opening may need another sender. */
+const sendersPerQueueMax = 4;
 
 /** What must continue together with a name, or new calls would be taken for resends. */
 export interface Sender {
@@ -19,21 +21,24 @@ export interface Sender {
   readonly jobNumbers: JobNumbers;
   /** The number of each lane's last command. */
   readonly commandNumbers: Record<LaneName, number>;
+  /** The changes that may still reach a leader. It relies on one batch per lane, so the name is not reused before. */
+  unanswered: number;
 }
 
 /** By queue, least recently closed first. */
-const closedByPeer = new WeakMap<Peer, Map<string, Sender>>();
+const closedByPeer = new WeakMap<Peer, Map<string, Sender[]>>();
 
 /** The sender that {@link keepSender} has kept for a queue, or else a new one. */
 export function takeSender(peer: Peer, queue: string, newName: () => string): Sender {
-  const closed = closedByPeer.get(peer);
-  const kept = closed?.get(queue);
-  closed?.delete(queue);
+  const closed = closedByPeer.get(peer)?.get(queue) ?? [];
+  const index = closed.findLastIndex(({ unanswered }) => unanswered === 0);
+  const kept = index < 0 ? undefined : closed.splice(index, 1)[0];
   return (
     kept ?? {
       name: newName(),
       jobNumbers: new JobNumbers(),
       commandNumbers: { status: 0, read: 0, add: 0, change: 0, work: 0 },
+      unanswered: 0,
     }
   );
 }
@@ -41,5 +46,6 @@ export function takeSender(peer: Peer, queue: string, newName: () => string): Se
 /** Keeps the sender of a queue that this peer has closed. */
 export function keepSender(peer: Peer, queue: string, sender: Sender): void {
   if (!closedByPeer.has(peer)) closedByPeer.set(peer, new Map());
-  lruSet(closedByPeer.get(peer)!, queue, sender, closedMax);
+  const closed = closedByPeer.get(peer)!;
+  lruSet(closed, queue, [...(closed.get(queue) ?? []), sender].slice(-sendersPerQueueMax), closedMax);
 }
