@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { openQueue } from "../../src/queue/index.js";
 import { Requests } from "../../src/queue/storage/requests.js";
 import { StoredQueues } from "../../src/queue/storage/stored-queues.js";
-import { hooksOf, numbers, queueWorld, sleep, TestDisk } from "./world.js";
+import { hooksOf, listed, numbers, queueWorld, sleep, TestDisk } from "./world.js";
 
 /** A process that finds these files, each of which takes a while to read. */
 async function restart(names: string[], readMs: (name: string) => number) {
@@ -67,4 +67,16 @@ test("the dead records of idle queues have a common limit, and a restart drops t
     expect((await network.until(queue.counts())).waiting).toBe(1);
   }
   expect(totalBytes()).toBeLessThan(20_000);
+});
+
+test("jobs that were promoted together keep their order when a restart compacts the file", async () => {
+  const { network } = await queueWorld();
+  const file = new TestDisk();
+  const open = () => network.until(openQueue(network.addPeer(), "mail", { copies: 1, file }));
+  let queue = await open();
+  const ids = await network.until(Promise.all(numbers(5).map((payload) => queue.add(payload))));
+  await network.until(Promise.all([3, 0, 4, 1].map((index) => queue.promote(ids[index]))));
+  await network.until(queue.add("x".repeat(100_000)).then((id) => queue.remove(id)));
+  for (const _ of numbers(2)) queue = await network.until(queue.close()).then(open);
+  expect(await network.until(listed(queue, "waiting"))).toEqual(["1", "4", "0", "3", "2"]);
 });

@@ -2,6 +2,7 @@
 import { existsSync, readFileSync, realpathSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createPeer } from "../../src/index.js";
 import { DiskFile } from "../../src/queue/file/disk-file.js";
@@ -72,14 +73,22 @@ test("a backup that arrives during a compaction, or before the file is deleted, 
   expect(readFileSync(path, "utf8")).toBe("two");
 });
 
-test("touching a file is harmless, and the application may delete its own file before it closes", async () => {
+test("touching a file is harmless", async () => {
   const file = newFile();
   const { peer, queue, messages } = await start(file);
   utimesSync(file, 1, 1);
   await queue.add("a");
-  rmSync(file);
   await peer.close();
-  expect([messages, existsSync(file)]).toEqual([[], false]);
+  expect(messages).toEqual([]);
+});
+
+// Without a peer, whose close may have a last record to write. Any write notices the deletion.
+test("the check between writes lets an application delete its own file", async () => {
+  const file = closedAtEnd(new DiskFile(newFile()));
+  await file.open();
+  await file.replace(Readable.from([Buffer.from("jobs")]));
+  rmSync(file.path);
+  expect(file.isGone()).toBe(false);
 });
 
 test("a file is read in pieces, an unreadable sector costs a few jobs, and the status says so until the copy is gone", async () => {
@@ -116,4 +125,15 @@ test("a file is read in pieces, an unreadable sector costs a few jobs, and the s
   expect(await damagedFiles()).toEqual([`${file}.damaged`]);
   rmSync(`${file}.damaged`);
   await expect.poll(damagedFiles).toBeUndefined();
+});
+
+test("a file that lacks only the write that lost its lock is not taken for a backup", async () => {
+  const file = newFile();
+  const { queue } = await start(file);
+  await queue.add("written");
+  writeFileSync(`${file}.copy`, readFileSync(file));
+  rmSync(`${file}.lock`);
+  renameSync(`${file}.copy`, file);
+  await queue.add("unwritten");
+  expect([(await queue.counts()).waiting, existsSync(`${file}.replaced`)]).toEqual([2, false]);
 });

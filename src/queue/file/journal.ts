@@ -5,7 +5,7 @@ import { backoffMs } from "../../core/timing/backoff.js";
 import type { Writable } from "../../core/writable.js";
 import { fileTrouble } from "../../storage/file-trouble.js";
 import { Backlog, type Change } from "../model/backlog.js";
-import { compareHistories } from "../model/history.js";
+import { compareHistories, type History } from "../model/history.js";
 import { pageMaxBytes, sourceOf } from "../model/pages.js";
 import type { QueueRecord } from "../model/records.js";
 import { Store } from "../model/store.js";
@@ -15,6 +15,7 @@ import { type FileBytes, inPieces } from "./file-bytes.js";
 import { FileReading, type Restored } from "./file-reading.js";
 import { blockOf, headOf, needsStamp, networkBlockOf, newMarker, stampOf, takeBlocks } from "./format.js";
 import { asLocked, goneMessage, type LockedStorage, lockLostMessage } from "./locked-storage.js";
+import { orderedSnapshot } from "./ordered-snapshot.js";
 import type { Reader } from "./read-turns.js";
 import { type Compactable, SharedSlack, slackMaxBytes, slackMinBytes } from "./slack.js";
 import { UnsavedResults } from "./unsaved-results.js";
@@ -67,6 +68,8 @@ export class Journal implements Compactable {
   /** Set while there is an {@link error}. */
   #unsaved: UnsavedResults | undefined;
   #fileBytes = 0;
+  /** A history that the file is known to have reached. That of the store may include changes that were never written. */
+  #writtenHistory: History = [];
   /** By how much the last snapshot exceeded twice its estimate. No compaction could free those bytes. */
   #misjudgedBytes = 0;
   #isCompactionDue = false;
@@ -131,6 +134,7 @@ export class Journal implements Compactable {
         });
       });
       this.#damage.refresh();
+      this.#writtenHistory = this.#owner.store.history;
       this.#wasRead = true;
     } catch (error) {
       if (isTaken) await this.close();
@@ -319,7 +323,7 @@ export class Journal implements Compactable {
     });
     // Another process would have continued the file. One that is behind is a backup, restored with its whole folder, and
     // the merge drops its jobs if they have been removed since.
-    if (state.size > 0 && compareHistories(state.history, this.#owner.store.history) < 0) this.#locked?.keepIfOther?.();
+    if (state.size > 0 && compareHistories(state.history, this.#writtenHistory) < 0) this.#locked?.keepIfOther?.();
     this.#owner.absorb(state);
   }
 
@@ -367,6 +371,7 @@ export class Journal implements Compactable {
     if (this.#pending.size === 0) return;
     const block = this.#takeBlocks();
     this.#locked!.write!(block);
+    if (this.#pending.size === 0) this.#writtenHistory = this.#owner.store.history;
     this.#fileBytes += block.length;
     this.#unsyncedBytes += block.length;
   }
@@ -398,9 +403,11 @@ export class Journal implements Compactable {
   async #commit(): Promise<Uint8Array> {
     const bytes = this.#takeBlocks();
     const position = this.appended - this.#pending.size;
+    const history = this.#pending.size === 0 ? this.#owner.store.history : this.#writtenHistory;
     // An `append` need not sync more than its own bytes.
     if (this.#unsyncedBytes > 0) await this.#sync();
     await this.#watchdog.append(bytes);
+    this.#writtenHistory = history;
     this.#unconfirmed.length = 0;
     this.#fileBytes += bytes.length;
     this.#advance(position);
@@ -436,7 +443,7 @@ export class Journal implements Compactable {
   async *#compacted(): AsyncIterable<Uint8Array> {
     const { name, network, store } = this.#owner;
     const { isCleared, history, vote, entries, snapshotBytes } = store;
-    const snapshot = sourceOf(store.snapshot());
+    const snapshot = sourceOf(orderedSnapshot(store));
     const clock: QueueRecord = { type: "clock", skewMs: this.skewMs };
     // One bad sector must not resume a paused backlog, or end its schedules, so these also follow the jobs.
     const repeated = sourceOf<QueueRecord>(
