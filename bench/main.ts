@@ -1,6 +1,8 @@
 /** `npm run -s bench -- <name>`: measures what the project claims. The exit code is 1 if a benchmark's check fails. */
 import { tmpdir } from "node:os";
 import { Command, Option } from "commander";
+import { agingTable } from "./aging/rows.js";
+import { type AgingOptions, agingLayouts, benchAging, periodMinDays } from "./aging.js";
 import { benchCalls, type CallsOptions, callLoads, callsListing, callsTable } from "./calls.js";
 import { benchDashboard, dashboardTable } from "./dashboard.js";
 import { benchDirectory } from "./directory.js";
@@ -92,6 +94,10 @@ interface RecoveryFlags extends Omit<RecoveryOptions, "progress"> {
 }
 
 interface RestartFlags extends Omit<RestartOptions, "progress"> {
+  readonly json?: boolean;
+}
+
+interface AgingFlags extends Omit<AgingOptions, "progress"> {
   readonly json?: boolean;
 }
 
@@ -297,6 +303,20 @@ program
   .option("--json", "print one JSON object for each figure")
   .action(async ({ json, ...plan }: RestartFlags) => {
     report(await benchRestart({ ...plan, progress }), restartTable, json);
+  });
+
+program
+  .command("aging")
+  .description("a year of a BullMQ application in minutes; fails if a resource keeps growing or a job is lost (Linux)")
+  .option("--days <n>", "days with a deployment each", integer(periodMinDays, 3_650), 365)
+  .option("--layouts <list>", "the numbers of machines", someOf("Layouts", agingLayouts), [...agingLayouts])
+  .option("--random-seed <n>", "chooses the jobs, crashes, scripts and tenants", integer(0, 2 ** 31), 1)
+  .addOption(
+    new Option("--build <dir>", "the built checkout that runs").argParser(buildFolder).default(ownBuild, "this one"),
+  )
+  .option("--json", "print one JSON object for each figure, with its samples")
+  .action(async ({ json, ...plan }: AgingFlags) => {
+    report(await benchAging({ ...plan, progress }), agingTable, json);
   });
 
 program

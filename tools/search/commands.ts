@@ -1,4 +1,4 @@
-/** Runs Vitest and the explorer, and reads what they have found. */
+/** Runs Vitest, the explorer and the aging benchmark, and reads what they have found. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { type Exit, runChild } from "./child.js";
@@ -46,6 +46,13 @@ export class Commands {
     const program = ["--import", "tsx", "tools/checker/explore/main.ts"];
     const exit = await runChild([...program, ...words, "--out", folder], { log: logIn(folder), signal });
     return conclude(folder, exit, `npm run explore -- ${words.join(" ")}`, savedFailures(folder));
+  }
+
+  async age(randomSeed: number, signal: AbortSignal): Promise<Outcome> {
+    const folder = mkdtempSync(join(this.#out, "aging-"));
+    const words = ["aging", "--random-seed", `${randomSeed}`];
+    const exit = await runChild(["--import", "tsx", "bench/main.ts", ...words], { log: logIn(folder), signal });
+    return conclude(folder, exit, `npm run -s bench -- ${words.join(" ")}`, []);
   }
 }
 

@@ -9,7 +9,7 @@ import { countValue, durationValue } from "../../src/cli/options/values.js";
 import { sample, seededRandom } from "../../src/core/random.js";
 import { Commands } from "./commands.js";
 import { runSchedule } from "./schedule.js";
-import { exploring, freshRanges, wholeFiles } from "./sources.js";
+import { aging, exploring, freshRanges, wholeFiles } from "./sources.js";
 import { Summary } from "./summary.js";
 import { randomizedFiles, testFiles } from "./test-files.js";
 
@@ -26,7 +26,9 @@ const randomSeedMax = 2 ** 31;
 const shutdownMs = 2_000;
 
 const command = new Command("npm run search --")
-  .description("Searches for bugs with the explorer, fresh seeds for the randomized tests, and test/search/.")
+  .description(
+    "Searches for bugs with the explorer, fresh seeds for the randomized tests, test/search/ and bench aging.",
+  )
   .argument("<time>", "time limit, such as 30m", durationValue(1_000, weekMs))
   .option(
     "--random-seed <number>",
@@ -59,6 +61,7 @@ const sources = [
   exploring(commands, endAt, random.below(randomSeedMax)),
   freshRanges(commands, randomizedFiles(testFiles("test")), random.below(randomSeedMax)),
   wholeFiles(commands, testFiles("test/search"), random.below(randomSeedMax)),
+  aging(commands, endAt, random.below(randomSeedMax)),
 ];
 
 const end = new AbortController();

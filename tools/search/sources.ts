@@ -1,4 +1,4 @@
-/** The three kinds of work in a search. Each draws its order and its seeds from one random seed. */
+/** The kinds of work in a search. Each draws its order and its seeds from one random seed. */
 import { type Random, sample, seededRandom } from "../../src/core/random.js";
 import type { Commands } from "./commands.js";
 import type { Source } from "./job.js";
@@ -55,6 +55,23 @@ export function freshRanges(commands: Commands, files: readonly RandomizedFile[]
           return outcome;
         },
       };
+    },
+  };
+}
+
+/** The benchmark takes all cores for about half of this time, and has no result if it is cut off. */
+const agingMinMs = 20 * 60_000;
+
+/** Runs `bench aging` once, if there is enough time before `endAt`, on the clock of `performance.now()`. */
+export function aging(commands: Commands, endAt: number, randomSeed: number): Source {
+  const name = `bench aging with seed ${randomSeed}`;
+  let isReached = false;
+  return {
+    notReached: () => (isReached ? [] : [name]),
+    next() {
+      if (isReached || endAt - performance.now() < agingMinMs) return undefined;
+      isReached = true;
+      return { name, runsAlone: true, run: (signal) => commands.age(randomSeed, signal) };
     },
   };
 }

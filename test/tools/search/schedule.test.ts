@@ -1,7 +1,7 @@
 /** The search in virtual time, with commands that only wait. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { runSchedule } from "../../../tools/search/schedule.js";
-import { exploring, freshRanges, wholeFiles } from "../../../tools/search/sources.js";
+import { aging, exploring, freshRanges, wholeFiles } from "../../../tools/search/sources.js";
 import { Summary } from "../../../tools/search/summary.js";
 
 beforeEach(() => void vi.useFakeTimers());
@@ -96,6 +96,12 @@ test("a file's next range follows its last one and fills a minute, unless the fi
   const [one, two] = runs.filter(({ path }) => path === "good");
   expect(two).toMatchObject({ first: one.first + one.count, count: 60 });
   expect(runs.filter(({ path }) => path === "bad")).toHaveLength(1);
+});
+
+test("the aging benchmark runs once and alone, and only if it can finish", () => {
+  const [short, long] = [10, 30].map((minutes) => aging({}, performance.now() + minutes * minuteMs, 7));
+  expect([short.next(), short.notReached()]).toEqual([undefined, ["bench aging with seed 7"]]);
+  expect([long.next()?.runsAlone, long.next(), long.notReached()]).toEqual([true, undefined, []]);
 });
 
 test("an explorer that keeps failing is not started again", async () => {

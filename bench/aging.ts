@@ -1,0 +1,118 @@
+/** Ages a BullMQ application by a year, on real files and sockets, and checks that nothing keeps growing. */
+import { join, resolve } from "node:path";
+import { pathToFileURL } from "node:url";
+import { seededRandom } from "../src/core/random.js";
+import { Days, type Deployment } from "./aging/days.js";
+import { type AgingRow, deploymentRows, emptiedRows, usageRows } from "./aging/rows.js";
+import { Site, type Usage } from "./aging/site.js";
+import { machinesIn } from "./harness/application.js";
+import { BenchError, inWorkspace } from "./harness/workspace.js";
+
+/** Two servers that share a directory, or three with a directory each. */
+export const agingLayouts = ["one", "three"] as const;
+/** In a shorter period, a quarter would not span a cycle of compaction. */
+export const periodMinDays = 28;
+
+type Layout = (typeof agingLayouts)[number];
+
+/** Options of the benchmark. */
+export interface AgingOptions {
+  readonly days: number;
+  readonly layouts: readonly Layout[];
+  readonly randomSeed: number;
+  /** The folder of a built checkout. */
+  readonly build: string;
+  readonly progress: (line: string) => void;
+}
+
+const titles: Readonly<Record<Layout, string>> = { one: "one machine", three: "three machines" };
+const warmUpDays = 7;
+const crashEveryDays = 28;
+/** A sample collects the garbage of all processes, which costs as much as the rest of a day. */
+const samplesPerPeriod = 28;
+/** Only ends a hang. */
+const dayTimeoutMs = 300_000;
+
+/** Runs the layouts side by side. @throws BenchError if a process fails or hangs */
+export function benchAging(options: AgingOptions): Promise<AgingRow[]> {
+  const library = pathToFileURL(`${resolve(options.build, "lib")}/`).href;
+  return inWorkspace(async (workspace, signal) => {
+    const sites: Site[] = [];
+    try {
+      for (const layout of options.layouts) {
+        const folder = join(workspace, layout);
+        const peers = layout === "one" ? [{ dataDir: folder }, { dataDir: folder }] : await machinesIn(folder, 3);
+        sites.push(new Site({ folder, library, peers, signal }));
+      }
+      return (await Promise.all(options.layouts.map((layout, index) => age(sites[index]!, layout, options)))).flat();
+    } finally {
+      await Promise.all(sites.map((site) => site.end()));
+    }
+  });
+}
+
+async function age(site: Site, layout: Layout, options: AgingOptions): Promise<AgingRow[]> {
+  const title = titles[layout];
+  const servers = site.servers.length;
+  const random = seededRandom(options.randomSeed);
+  const days = new Days(site, random);
+  // Three machines take turns, so each day brings a handover, a new leader and a snapshot.
+  const deploy = (day: number): Promise<Deployment> => days.deploy(layout === "one" ? [0, 1] : [day % servers]);
+
+  async function period(scene: string, length: number, evening?: (day: number) => Promise<void>): Promise<AgingRow[]> {
+    const usages: Usage[] = [];
+    for (let day = 1; day <= length; day++) {
+      await step(`${scene}, day ${day}`, async () => {
+        await days.work();
+        if (usages.length < Math.floor((day * samplesPerPeriod) / length)) usages.push(await site.usage());
+        await evening?.(day);
+      });
+      if (day % 14 === 0) options.progress(`${scene}: day ${day} of ${length}`);
+    }
+    return usageRows(scene, length, servers, usages);
+  }
+
+  // These deployments load the code for later ones. They come before the first job, so they can't leak one.
+  await step(`${title}, first start`, async () => {
+    await site.nextDay();
+    await Promise.all(site.servers.map((_, server) => site.start(server)));
+    await site.script(0, []);
+    for (let day = 1; day <= servers; day++) await deploy(day);
+  });
+  for (let day = 1; day <= warmUpDays; day++) await step(`${title}, warm-up`, () => days.work());
+  const emptied = (): Promise<Usage> => step(`${title}, emptying`, () => days.empty().then(() => site.usage(true)));
+  const young = await emptied();
+
+  const daily = `${title}, daily deployments`;
+  const deployments: Deployment[] = [];
+  const crashDay = random.below(crashEveryDays);
+  const dailyRows = await period(daily, options.days, async (day) => {
+    if (day % crashEveryDays === crashDay) await days.crash();
+    deployments.push(await deploy(day));
+  });
+  const frozenRows = await period(`${title}, then no restart`, Math.max(periodMinDays, Math.round(options.days / 6)));
+  const old = await emptied();
+  const lost = days.missingJobs;
+  return [
+    ...dailyRows,
+    ...deploymentRows(daily, deployments),
+    ...frozenRows,
+    ...emptiedRows(`${title}, emptied`, servers, young, old),
+    { scene: title, figure: "jobs", values: { ran: site.jobsThatRan.size, lost }, met: lost === 0 },
+  ];
+}
+
+/** Runs work, and says in its error when it has failed or hung. */
+async function step<Result>(when: string, work: () => Promise<Result>): Promise<Result> {
+  let timer: NodeJS.Timeout | undefined;
+  const hang = new Promise<never>((_, reject) => {
+    timer = setTimeout(() => reject(new BenchError(`no result after ${dayTimeoutMs / 1_000} s`)), dayTimeoutMs);
+  });
+  try {
+    return await Promise.race([work(), hang]);
+  } catch (error) {
+    throw error instanceof BenchError ? new BenchError(`${when}: ${error.message}`) : error;
+  } finally {
+    clearTimeout(timer);
+  }
+}
