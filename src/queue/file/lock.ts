@@ -129,17 +129,30 @@ export class FileLock {
   readonly #descriptor: number;
   readonly #inode: bigint;
 
+  /** Takes a lock only if it is free or abandoned. @returns undefined otherwise. @throws the errors of Node.js */
+  static exclusive(file: string): FileLock | undefined {
+    const renewedAt = statSync(`${file}.lock`, { throwIfNoEntry: false })?.mtimeMs;
+    if (renewedAt !== undefined && Date.now() - renewedAt > renewalMs && !isLocked(file))
+      rmSync(`${file}.lock`, { force: true });
+    try {
+      return new FileLock(file, undefined, false);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "EEXIST") return undefined;
+      throw error;
+    }
+  }
+
   /** @throws Error if a running process has the file; the errors of Node.js */
-  constructor(file: string, kind?: LockKind) {
+  constructor(file: string, kind?: LockKind, takesOver = true) {
     this.#path = `${file}.lock`;
     const before = lockKindOf(file);
     const owner =
       before === "spare" || (before === "shared" && kind === "shared") ? undefined : runningOwnerOf(this.#path);
-    if (owner !== undefined)
+    if (takesOver && owner !== undefined)
       throw new Error(
         `process ${owner} already uses it, according to ${this.#path}; give each replica of each queue its own file`,
       );
-    rmSync(this.#path, { force: true });
+    if (takesOver) rmSync(this.#path, { force: true });
     this.#descriptor = openSync(this.#path, "wx", 0o600);
     this.#inode = fstatSync(this.#descriptor, { bigint: true }).ino;
     this.setKind(kind);

@@ -1,21 +1,19 @@
 /** Decides how a command reaches queues: through a data directory, through the network, or in a stopped replica's files. */
-import { setTimeout as sleep } from "node:timers/promises";
+
 import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
-import { now } from "../../../net/platform/clock.js";
 import { knownQueues } from "../../../observe/queue-survey.js";
 import { DiskFolder } from "../../../queue/file/disk-folder.js";
 import { isLocked } from "../../../queue/file/lock.js";
 import { storeDirectory } from "../../../queue/file-storage.js";
 import { directoryError, isDataDirectory, mustOwn } from "../../../storage/data-directory/layout.js";
 import { type ObserverOptions, observe } from "../../observer.js";
-import { hasAddresses, readAddresses, readSomeContacts } from "../../options/contacts.js";
+import { hasAddresses, readSomeContacts } from "../../options/contacts.js";
 import { networkFor, replicaContacts } from "../../options/visitor-contacts.js";
 import { type Output, withProgress } from "../../terminal/output.js";
 import { takeTerminal } from "../../terminal/shutdown-signal.js";
+import { isTurnTaken, takeTurn } from "./folder-turn.js";
 import { readOnly, storeFolder } from "./stopped-replica.js";
-
-const pollIntervalMs = 100;
 
 /** What a command does to queues. */
 export interface QueueUse {
@@ -48,16 +46,8 @@ export async function withQueueObserver(
     });
   }
   const isInUse = (): boolean => stored.some((queue) => isLocked(folder.pathOf(queue)));
-  const deadline = now() + options.timeout;
-  /** Another command has the files only for a moment. @returns false if they stay in use */
-  const whenFree = async (): Promise<boolean> => {
-    for (; isInUse(); await sleep(pollIntervalMs)) if (now() >= deadline || run.shutdown.isRequested) return false;
-    return true;
-  };
-  const isRunning =
-    isInUse() &&
-    (hasAddresses(await readAddresses(options)) ||
-      !(await withProgress(run.output, `waiting for the process that uses ${dataDir}`, whenFree())));
+  // A command may release both locks between the first two checks.
+  const isRunning = isInUse() && !isTurnTaken(dataDir) && isInUse();
   if (isRunning) return observe(await replicaContacts(dataDir, folder, options), run, work);
 
   const network = await networkFor(folder, options);
@@ -72,15 +62,15 @@ export async function withQueueObserver(
     if (exitCode !== undefined) return exitCode;
   }
   if (access !== "read") mustOwnFiles(dataDir, folder);
+  const turn =
+    access === "read" || names.length === 0
+      ? undefined
+      : await withProgress(run.output, "waiting for another command", takeTurn(dataDir, run));
   return observe({ seeds: [], peers: [], network }, alone, async (peer, output) => {
     const queues = storeFolder(peer, access === "read" ? readOnly(folder) : folder);
-    const open = (queue: string): Promise<void> =>
-      queues
-        .store(queue)
-        .catch(async (error) => (isInUse() && (await whenFree()) ? open(queue) : Promise.reject(error)));
     for (const queue of names) {
       try {
-        await open(queue);
+        await queues.store(queue);
       } catch (error) {
         // One unusable file must not hide the others from a listing.
         if (name !== undefined || !(error instanceof HearsayError) || error.code !== "storage") throw error;
@@ -88,7 +78,7 @@ export async function withQueueObserver(
       }
     }
     return work(peer, output);
-  });
+  }).finally(() => turn?.release());
 }
 
 function mustOwnFiles(path: string, folder: DiskFolder): void {
