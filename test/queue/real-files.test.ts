@@ -38,6 +38,7 @@ const restores: Record<string, (file: string, backup: Buffer) => void> = {
 test.each([
   ...["file", "dataDir"].flatMap((kind) => Object.keys(restores).map((how) => [kind, how, "close"])),
   ["file", "overwritten", "add"],
+  ["file", "restored without its lock", "add"],
   ["file", "replaced", "idle check"],
 ])("with %s, a file that is %s is noticed by the next %s, and both versions stay", async (kind, how, next) => {
   const file = newFile();
@@ -49,7 +50,9 @@ test.each([
   if (next === "add") await queue.add("c");
   if (next === "idle check") await expect.poll(() => messages).not.toEqual([]);
   await peer.close();
-  expect(messages[0]).toContain("moved, overwritten");
+  // A write notices the missing lock first, and a close may have a last record to write.
+  const cause = how.includes("lock") ? /moved, overwritten|its lock file was deleted/ : /moved, overwritten/;
+  expect(messages[0]).toMatch(cause);
   expect([...new Set((await readContent(readFileSync(file))).payloads)].join("")).toBe(next === "add" ? "abc" : "ab");
   if (how !== "moved") expect(readFileSync(`${file}.replaced`)).toEqual(backup);
 });
