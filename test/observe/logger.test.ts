@@ -115,6 +115,8 @@ test("a failed attempt is one warning with its job and stack, and the last one i
   });
   const jobId = await queue.add("zoe", { backoff: { initialMs: 0 } });
   await until(() => of("attempt-failed").length === 2, "both attempts are logged");
+  // The logger gets an event at once, but the application's listeners get it in a later time slice.
+  await until(() => handlerErrors.length > 0, "the listener gets the handler's error");
   expect(of("attempt-failed")).toMatchObject([
     {
       level: 40,
