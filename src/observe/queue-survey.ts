@@ -7,8 +7,8 @@ import type { Peer } from "../api/peer.js";
 import { openOnDisk } from "../queue/file-storage.js";
 import { memberOf, queuePrefix, replicasOf } from "../queue/group/members.js";
 import { damageOf, disagreementOf, shortageOf, type Trouble, troublesOf } from "../queue/health/troubles.js";
+import { DirectoryStorage } from "../queue/host/directory-storage.js";
 import { listQueues, type Queue, type QueueListing, type QueueStatus } from "../queue/index.js";
-import { DirectoryStorage } from "../queue/storage/directory-storage.js";
 
 export { usageOf } from "../queue/health/troubles.js";
 

@@ -3,8 +3,8 @@
  * by itself, and sends nothing.
  */
 import type { Group } from "./group/group.js";
+import { isBullmqName } from "./host/requests.js";
 import type { EventLog } from "./model/event-log.js";
-import { isBullmqName } from "./storage/requests.js";
 
 /** Well above the ten minutes for which a leader logs events for a listener that was taken for dead. */
 const unheardMs = 1_800_000;

@@ -8,10 +8,10 @@ import { DiskFile } from "./file/disk-file.js";
 import { DiskFolder, type FolderOptions } from "./file/disk-folder.js";
 import { foreignMarksIn } from "./file/foreign-marks.js";
 import { heapLimitOf, memoryFacts } from "./heap-limit.js";
+import { DirectoryStorage } from "./host/directory-storage.js";
+import type { FactoryFiles } from "./host/factory-storage.js";
 import { HeapShare } from "./model/heap-share.js";
 import { type OpenOptions, openQueue } from "./open-queue.js";
-import { DirectoryStorage } from "./storage/directory-storage.js";
-import type { FactoryFiles } from "./storage/factory-storage.js";
 import type { Queue, QueueOptions } from "./types.js";
 
 /** `openQueue` with real files. */

@@ -1,7 +1,7 @@
 /** The queues of a data directory: who holds their files, and which directories store them. */
 import { describe, expect, test } from "vitest";
+import { DirectoryStorage } from "../../src/queue/host/directory-storage.js";
 import { listQueues } from "../../src/queue/open-queue.js";
-import { DirectoryStorage } from "../../src/queue/storage/directory-storage.js";
 import { type DirectoryProcess, DirectoryWorld } from "./directory-world.js";
 import { listed } from "./world.js";
 

@@ -1,8 +1,8 @@
 /** The files of one process share its memory and its disk. */
 import { expect, test } from "vitest";
+import { Requests } from "../../src/queue/host/requests.js";
+import { StoredQueues } from "../../src/queue/host/stored-queues.js";
 import { openQueue } from "../../src/queue/index.js";
-import { Requests } from "../../src/queue/storage/requests.js";
-import { StoredQueues } from "../../src/queue/storage/stored-queues.js";
 import { hooksOf, listed, numbers, queueWorld, sleep, TestDisk } from "./world.js";
 
 /** A process that finds these files, each of which takes a while to read. */

@@ -3,7 +3,7 @@ import type { Guarantee } from "../../src/sim/checker/checks/violation.js";
 import type { Plan } from "../../src/sim/checker/plan.js";
 import type { Edit } from "./edits.js";
 
-const holder = "src/queue/storage/holder.ts";
+const holder = "src/queue/host/holder.ts";
 const journal = "src/queue/file/journal.ts";
 
 function directoryBug(violates: Guarantee, foundBy: number, ...edits: Edit[]) {

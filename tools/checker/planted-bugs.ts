@@ -241,7 +241,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     "this.wanted.push(this.#open);",
     'this.#term.write({ ...this.#open, type: "done", last: this.#open.seq, at: 0 });',
   ),
-  "impatient-last-replica": queueBug("drain reports losses", 43, "replication/handover", "!group.mayBeJoined", "true"),
+  "impatient-last-replica": queueBug("drain reports losses", 43, "placement/handover", "!group.mayBeJoined", "true"),
   "forgetful-survivor": queueBug(
     "no job lost",
     8,
@@ -269,7 +269,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     workload: "queues",
     // An empty replica takes the lead, and fetches the backlog from all others at once.
     edits: [
-      { file: "src/queue/replication/handover.ts", from: "link.isStaying && !link.isSynced", to: "false" },
+      { file: "src/queue/placement/handover.ts", from: "link.isStaying && !link.isSynced", to: "false" },
       { file: "src/queue/replication/replication.ts", from: "link.isStaying && link.isNewcomer", to: "false" },
       { file: "src/queue/replication/replication.ts", from: "other.isAwaited", to: "false" },
     ],

@@ -10,7 +10,6 @@
  */
 
 import type { Group } from "../group/group.js";
-import { type Plan, planAfterRun, planForClock, planForNewRun } from "../model/cron-plan.js";
 import { footprintOf, footprintOfText } from "../model/footprint.js";
 import { dueAtOf, type StoredJob } from "../model/job-index.js";
 import { stateOf } from "../model/job-life-cycle.js";
@@ -25,10 +24,11 @@ import {
   settingsOf,
 } from "../model/records.js";
 import { type CronSchedule, isCronSchedule, type ScheduleEntry, templateOf } from "../model/schedule-entry.js";
-import { isAsPlanned, isMissedRun, isRetimedAhead, isUnused, retimed } from "../model/schedule-runs.js";
 import { nextDueAt, type Timing } from "../model/timing.js";
 import { versionOf } from "../model/transitions.js";
 import type { ArgsOf, ResultOf } from "../protocol/commands.js";
+import { type Plan, planAfterRun, planForClock, planForNewRun } from "../schedules/cron-plan.js";
+import { isAsPlanned, isMissedRun, isRetimedAhead, isUnused, retimed } from "../schedules/schedule-runs.js";
 import type { Capacity } from "./capacity.js";
 import { ClockWatch } from "./clock-watch.js";
 import type { JobWriter } from "./job-writer.js";

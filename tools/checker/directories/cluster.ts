@@ -3,7 +3,7 @@ import { processName } from "../../../src/api/data-directory.js";
 import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
 import type { Peer } from "../../../src/api/peer.js";
 import { type Address, joinAddress, splitAddress } from "../../../src/core/model/address.js";
-import { DirectoryStorage } from "../../../src/queue/storage/directory-storage.js";
+import { DirectoryStorage } from "../../../src/queue/host/directory-storage.js";
 import { ownLibrary } from "../../../src/sim/checker/library.js";
 import type { Outage } from "../../../src/sim/checker/plan.js";
 import { type StartApp, VirtualCluster } from "../../../src/sim/checker/virtual-cluster.js";

@@ -5,8 +5,8 @@ import type { DiskFolder } from "../../../queue/file/disk-folder.js";
 import type { QueueFolder } from "../../../queue/file/queue-folder.js";
 import { readOnlyFile } from "../../../queue/file/read-only-file.js";
 import { measureHeap } from "../../../queue/file-storage.js";
-import { Requests } from "../../../queue/storage/requests.js";
-import { type StoragePolicy, StoredQueues } from "../../../queue/storage/stored-queues.js";
+import { Requests } from "../../../queue/host/requests.js";
+import { type StoragePolicy, StoredQueues } from "../../../queue/host/stored-queues.js";
 
 const onlyWhenAsked: StoragePolicy = {
   interestIn: () => "none",

@@ -1,7 +1,8 @@
 /** Decides when the leader runs a batch of commands, and when it replies. That depends on the batch's lane. */
+
+import type { Handover } from "../../placement/handover.js";
 import type { ArgsOf, BulkPage } from "../../protocol/commands.js";
 import { type Answer, type Refusal, type Reply, type Request, refusal } from "../../protocol/messages.js";
-import type { Handover } from "../../replication/handover.js";
 import { leaseMs } from "../../replication/lease.js";
 import type { Replication } from "../../replication/replication.js";
 import { holdMs, type Term } from "../../replication/term.js";

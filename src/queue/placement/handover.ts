@@ -8,10 +8,10 @@
  *   does not keep it: see `LocalCopy.dispensableRuns`.
  */
 import { type Reply, refusal } from "../protocol/messages.js";
-import type { Durability } from "./durability.js";
-import type { ReplicaLink } from "./replica-link.js";
-import type { Replication } from "./replication.js";
-import { holdMs, type Term, type Work } from "./term.js";
+import type { Durability } from "../replication/durability.js";
+import type { ReplicaLink } from "../replication/replica-link.js";
+import type { Replication } from "../replication/replication.js";
+import { holdMs, type Term, type Work } from "../replication/term.js";
 
 /** How long the last step of a handover may take, which a slow link or disk must be able to finish. */
 const handoverHoldMs = 20_000;

@@ -1,10 +1,11 @@
 /** Tells from the job of a schedule's run whether it has started or been moved. `now` is on the machine's clock. */
+
+import { dueAtOf, type StoredJob } from "../model/job-index.js";
+import type { StateRecord } from "../model/records.js";
+import { isCronSchedule, type ScheduleEntry, templateOf } from "../model/schedule-entry.js";
+import { cronTimesOf } from "../model/timing.js";
+import { next, versionOf } from "../model/transitions.js";
 import { hasRunFor, mayHaveRunFor } from "./cron-plan.js";
-import { dueAtOf, type StoredJob } from "./job-index.js";
-import type { StateRecord } from "./records.js";
-import { isCronSchedule, type ScheduleEntry, templateOf } from "./schedule-entry.js";
-import { cronTimesOf } from "./timing.js";
-import { next, versionOf } from "./transitions.js";
 
 /** The time in a run's key. */
 function timeOf({ record: { key = "" } }: StoredJob): number {

@@ -2,10 +2,10 @@
  * A schedule always has a next run, so a drain that waited for that run would never end. Losing the run is harmless:
  * the application sets the schedule again when it starts, which creates the run again.
  */
-import { dueAtOf, type StoredJob } from "./job-index.js";
-import { idOf, scheduleOf } from "./records.js";
-import type { ScheduleEntry } from "./schedule-entry.js";
-import type { Store } from "./store.js";
+import { dueAtOf, type StoredJob } from "../model/job-index.js";
+import { idOf, scheduleOf } from "../model/records.js";
+import type { ScheduleEntry } from "../model/schedule-entry.js";
+import type { Store } from "../model/store.js";
 
 /** The next runs of schedules that have never started, and are due after a time on the queue's clock. */
 export function nextRunsAfter({ index, entries }: Store, at: number): Set<StoredJob> {

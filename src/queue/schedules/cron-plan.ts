@@ -5,8 +5,8 @@
  * back. Or the clock was ahead when the run was planned, and the schedule must not wait for it. The time of planning
  * tells them apart: the times from then up to the run are taken, and earlier ones are free unless the history has them.
  */
-import type { CronSchedule, ScheduleEntry, Span } from "./schedule-entry.js";
-import { type CronTimes, cronTimesOf } from "./timing.js";
+import type { CronSchedule, ScheduleEntry, Span } from "../model/schedule-entry.js";
+import { type CronTimes, cronTimesOf } from "../model/timing.js";
 
 /** The fields of an entry that say which run is next. */
 export type Plan = Pick<ScheduleEntry, "nextAt" | "history">;
