@@ -140,15 +140,24 @@ describe("hearsay sim", () => {
     expect(run.events().at(-1)).toMatchObject({ event: "swarm", runs: 1, failed: 0 });
   });
 
-  test("every eighth run of --swarm makes requests and jobs, and its trace can be replayed", async () => {
-    const run = workshop.run(["sim", "--swarm", "1", "--random-seed", "8", "--trace", "calls.ndjson", "--json"]);
+  test("--swarm keeps the flags and fields that scripts for release 0.7 use", async () => {
+    const run = workshop.run(["sim", "--swarm", "1", "--random-seed", "8", "--without", "calls", "--json"]);
     expect(await run.exit()).toBe(0);
     expect(run.events()).toMatchObject([
-      { event: "run", name: "calls 8", violations: [], outcomes: { resolved: expect.any(Number) } },
-      { event: "swarm", runs: 1, failed: 0, withCalls: 1 },
+      { event: "run", violations: [] },
+      { event: "swarm", runs: 1, failed: 0, withCalls: 0 },
     ]);
     const fieldsOfEveryRun = ["peers", "events", "flooded", "delivered", "duplicates", "coverage", "hash", "lastedMs"];
     expect(Object.keys(run.events()[0]!)).toEqual(expect.arrayContaining(fieldsOfEveryRun));
+  });
+
+  test("a history of the checker, as the swarm of release 0.7 saved it, can be replayed", async () => {
+    writeFileSync(
+      join(workshop.folder, "calls.ndjson"),
+      `{"at":0,"peer":1,"event":"spawned","slot":2,"volume":2,"index":0}
+{"at":6616,"peer":4,"event":"settled","call":"4.1","code":"resolved","runs":["7/1"],"index":327}
+`,
+    );
     const replay = workshop.run(["sim", "replay", "calls.ndjson", "--json"]);
     expect(await replay.exit()).toBe(0);
     expect(replay.events().map(({ event }) => event)).toContain("settled");

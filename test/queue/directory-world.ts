@@ -4,7 +4,7 @@ import { Endpoint } from "../../src/queue/endpoint.js";
 import { localQueues } from "../../src/queue/local-queues.js";
 import { openQueue } from "../../src/queue/open-queue.js";
 import type { Queue, QueueOptions } from "../../src/queue/types.js";
-import type { Outage } from "../../src/sim/checker/plan.js";
+import type { Outage } from "../../tools/checker/common/plan.js";
 import { DirectoryCluster } from "../../tools/checker/directories/cluster.js";
 import { tenuresOf } from "../../tools/checker/directories/conditions.js";
 import { hooksOf } from "./world.js";

@@ -16,7 +16,6 @@ const longFiles = [
   "net/security/rollout.",
   "data-directory/kills.",
   "sim/scenario/swarm",
-  "sim/checker/",
   "tools/checker/",
   "tools/lab/",
   "classic/bridge.",

@@ -1,5 +1,5 @@
 /** The planted bugs of the workload `bullmq`: in the leader's claims, and in BullMQ's job schedulers. */
-import type { Guarantee } from "../../src/sim/checker/checks/violation.js";
+import type { Guarantee } from "./common/checks/violation.js";
 import type { Edit } from "./edits.js";
 
 const claims = "src/queue/leader/commands/leader-claims.ts";

@@ -1,5 +1,5 @@
 /** `npm run checker` without `--compare`: checks each run against the guarantees. */
-import type { Plan } from "../../src/sim/checker/plan.js";
+import type { Plan } from "./common/plan.js";
 import { type Options, plansOf } from "./options.js";
 import { plantedBugs } from "./planted-bugs.js";
 import {

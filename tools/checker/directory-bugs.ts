@@ -1,6 +1,6 @@
 /** The planted bugs of the workload `directories`: in who holds a directory's files, and in what a takeover does. */
-import type { Guarantee } from "../../src/sim/checker/checks/violation.js";
-import type { Plan } from "../../src/sim/checker/plan.js";
+import type { Guarantee } from "./common/checks/violation.js";
+import type { Plan } from "./common/plan.js";
 import type { Edit } from "./edits.js";
 
 const holder = "src/queue/host/holder.ts";

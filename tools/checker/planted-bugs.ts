@@ -1,7 +1,8 @@
 /** Bugs that the checker must find from random seeds. Each one reverts a fix, or drops a rule of durable queues. */
-import type { Guarantee } from "../../src/sim/checker/checks/violation.js";
-import type { Call, Plan } from "../../src/sim/checker/plan.js";
+
 import { bullmqBugs } from "./bullmq-bugs.js";
+import type { Guarantee } from "./common/checks/violation.js";
+import type { Call, Plan } from "./common/plan.js";
 import { directoryBugs } from "./directory-bugs.js";
 import type { Edit } from "./edits.js";
 import { queueRuleBugs } from "./queue-rule-bugs.js";

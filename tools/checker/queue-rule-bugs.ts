@@ -1,5 +1,5 @@
 /** One planted bug for each of the three rules by which a queue behaves like a single server. */
-import type { Plan } from "../../src/sim/checker/plan.js";
+import type { Plan } from "./common/plan.js";
 
 function hasCompetingCalls({ steps }: Plan): boolean {
   return steps.some((step) => step.do === "calls" && step.stages.flat().some(({ kind }) => kind === "update"));

@@ -1,9 +1,9 @@
 /** The output that `npm run checker` and `npm run soak` share. */
 import { writeFileSync } from "node:fs";
-import type { Violation } from "../../src/sim/checker/checks/violation.js";
-import type { History } from "../../src/sim/checker/history.js";
-import type { Plan } from "../../src/sim/checker/plan.js";
-import type { PeerTally } from "../../src/sim/checker/run.js";
+import type { Violation } from "./common/checks/violation.js";
+import type { History } from "./common/history.js";
+import type { Plan } from "./common/plan.js";
+import type { PeerTally } from "./common/run.js";
 import type { Harm } from "./compare/harm.js";
 import type { JobTally } from "./queues/durability.js";
 import type { Coverage } from "./queues/model/single-server.js";

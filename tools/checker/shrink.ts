@@ -1,5 +1,5 @@
 /** Reduces a failing plan to one that a person can read, by delta debugging (Zeller and Hildebrandt, 2002). */
-import type { Call, Plan, Stages, Step } from "../../src/sim/checker/plan.js";
+import type { Call, Plan, Stages, Step } from "./common/plan.js";
 
 /** The fields that are never removed, because a call or a slot would be invalid or endless without them. */
 const requiredFields: readonly string[] = [

@@ -1,6 +1,6 @@
 /** Runs the plans that every release since 0.5 can run, so that two commits can be compared. */
-import type { Plan } from "../../src/sim/checker/plan.js";
-import { type SimulatedReport, simulatePeers } from "../../src/sim/checker/virtual-cluster.js";
+import type { Plan } from "./common/plan.js";
+import { type SimulatedReport, simulatePeers } from "./common/virtual-cluster.js";
 import { type LibraryWithQueues, simulateQueue } from "./queues/simulate.js";
 import type { Tally } from "./report.js";
 

@@ -1,8 +1,8 @@
 /** Simulates plans in a worker thread, so that an endless loop or an uncaught error is a violation like any other. */
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
-import type { Plan } from "../../src/sim/checker/plan.js";
 import type { Scenario } from "../../src/sim/scenario/scenario.js";
+import type { Plan } from "./common/plan.js";
 import type { Outcome } from "./report.js";
 
 /** The library of another commit, to run instead of the one in the thread's bundle. */

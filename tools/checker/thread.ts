@@ -1,9 +1,9 @@
 /** The worker thread that simulates plans for `simulator.ts`. */
 import { parentPort, workerData } from "node:worker_threads";
-import type { Plan } from "../../src/sim/checker/plan.js";
-import type { SimulatedReport } from "../../src/sim/checker/virtual-cluster.js";
 import { isBullPlan } from "./bullmq/plan.js";
 import { simulateBullmq } from "./bullmq/simulate.js";
+import type { Plan } from "./common/plan.js";
+import type { SimulatedReport } from "./common/virtual-cluster.js";
 import { harmOf } from "./compare/harm.js";
 import { isDirectoryPlan } from "./directories/plan.js";
 import { simulateDirectories } from "./directories/simulate.js";

@@ -1,8 +1,8 @@
 /** The choice of plans that `npm run checker` and `npm run soak` share. */
 import { Option } from "commander";
-import { drawPlan } from "../../src/sim/checker/draw-plan.js";
-import type { Plan } from "../../src/sim/checker/plan.js";
 import { drawBullPlan } from "./bullmq/draw-plan.js";
+import { drawPlan } from "./common/draw-plan.js";
+import type { Plan } from "./common/plan.js";
 import { drawDirectoryPlan } from "./directories/draw-plan.js";
 import { drawQueuePlan } from "./queues/draw-plan.js";
 import { drawStallPlan } from "./queues/draw-stalls.js";

@@ -1,7 +1,7 @@
 /** Turns a simulated run into a sequence of records. Two builds behave alike if their records are equal. */
 
 type Sources = typeof import("../../src/sim/index.js") &
-  typeof import("../../src/sim/checker/draw-plan.js") &
+  typeof import("../checker/common/draw-plan.js") &
   typeof import("../checker/queues/draw-plan.js") &
   typeof import("../checker/simulate.js") &
   typeof import("../../src/wire/native.js") &

@@ -121,7 +121,7 @@ export function simCommand(): Command {
     .option("--swarm-time <time>", "with --swarm: start no further scenario after this time", durationValue(1_000, day))
     .option(
       "--without <name>",
-      "with --swarm: leave out a kind of fault, such as restart, or the runs of calls; can be repeated",
+      "with --swarm: leave out a kind of fault, such as restart; can be repeated",
       withoutValue,
     )
     .option(

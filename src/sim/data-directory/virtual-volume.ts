@@ -1,7 +1,15 @@
 /** What a data directory contains in the simulator. It outlives the processes that use it. */
 import type { DirectoryLock } from "../../api/data-directory.js";
 import type { Contact } from "../../core/model/identity.js";
-import type { DiskEvent } from "../checker/lines.js";
+
+/** What the processes of a data directory have done on its disk. */
+export type DiskEvent =
+  /** A process has listed itself under this name. */
+  | { readonly did: "enter"; readonly name: string }
+  /** The lock has passed to the process of this name, or was released. */
+  | { readonly did: "pass"; readonly from: string | undefined; readonly to: string | undefined }
+  /** `open` takes a file's lock and reads it, `write` is an acknowledged write, and `delete` removes one file. */
+  | { readonly did: "open" | "write" | "close" | "delete"; readonly queue: string };
 
 /** The event loop of one process. */
 export interface VolumeUser {

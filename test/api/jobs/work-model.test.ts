@@ -3,7 +3,7 @@ import { expect } from "vitest";
 import type { Job } from "../../../src/api/calls/inbound-call.js";
 import { AnswerError } from "../../../src/api/errors.js";
 import { type Random, seededRandom } from "../../../src/core/random.js";
-import { modelOf } from "../../../src/sim/checker/plan.js";
+import { modelOf } from "../../../tools/checker/common/plan.js";
 import { seededRuns } from "../../support/seeded.js";
 import { codeOf, pause, peersOf } from "../calls/scene.js";
 

@@ -1,8 +1,8 @@
 /** A checker that could not fail would prove nothing. */
 import { join } from "node:path";
 import { assert, expect, test, vi } from "vitest";
-import type { Plan } from "../../../src/sim/checker/plan.js";
 import { bundle } from "../../../tools/checker/bundle.js";
+import type { Plan } from "../../../tools/checker/common/plan.js";
 import { type PlantedBug, plantedBugs } from "../../../tools/checker/planted-bugs.js";
 import { Simulator } from "../../../tools/checker/simulator.js";
 import { SimulatorPool } from "../../../tools/checker/simulator-pool.js";

@@ -27,6 +27,6 @@ describe("in a scenario that the swarm has found,", () => {
 
 seededRuns("random scenarios violate no guarantee", 4, (randomSeed) => {
   const { violations } = runScenario(swarmScenario(randomSeed));
-  const again = `hearsay sim --swarm 1 --random-seed ${randomSeed} --without calls`;
+  const again = `hearsay sim --swarm 1 --random-seed ${randomSeed}`;
   expect(violations, `the same in a terminal, with what contradicts it: ${again}`).toEqual([]);
 });

@@ -2,8 +2,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import type { Plan } from "../../../src/sim/checker/plan.js";
 import { hasRelease, releases } from "../../../tools/build/release.js";
+import type { Plan } from "../../../tools/checker/common/plan.js";
 import { tempFolder } from "../../support/cleanup.js";
 import { eventsOfChecker, runChecker } from "./run-checker.js";
 

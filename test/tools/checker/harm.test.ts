@@ -1,7 +1,7 @@
 /** What a comparison of two commits counts in a history. */
 import { expect, test } from "vitest";
 import { harmOf } from "../../../tools/checker/compare/harm.js";
-import { Story } from "../../sim/checker/histories.js";
+import { Story } from "./peers/histories.js";
 
 const three = [{}, {}, {}];
 const resolved = { at: 5_010, code: "resolved" };

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { noMixedCalls, sidesRemember } from "../../../tools/checker/queues/model/merges.js";
 import { singleServerPeriods } from "../../../tools/checker/queues/model/periods.js";
 import { coverageOf, likeASingleServer } from "../../../tools/checker/queues/model/single-server.js";
-import { Story } from "../../sim/checker/histories.js";
+import { Story } from "./peers/histories.js";
 
 const [memory, file] = [{ store: "memory" }, { store: "file" }];
 const hourMs = 3_600_000;

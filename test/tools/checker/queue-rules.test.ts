@@ -7,7 +7,7 @@ import { fileHasOneOwner, finishedStaysFinished } from "../../../tools/checker/q
 import { gracefulStopRepeatsNothing, interruptionIsFree } from "../../../tools/checker/queues/graceful-stops.js";
 import { eachJobIsSentOnce, reportNamesOnlyLosses } from "../../../tools/checker/queues/handover.js";
 import { dueJobsStart } from "../../../tools/checker/queues/stalls.js";
-import { Story } from "../../sim/checker/histories.js";
+import { Story } from "./peers/histories.js";
 
 const [memory, file] = [{ store: "memory" }, { store: "file" }];
 const hourMs = 3_600_000;

@@ -2,7 +2,7 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { QueueHandle } from "../../../src/queue/handle.js";
 import { Admission } from "../../../src/queue/leader/admission.js";
-import type { Plan } from "../../../src/sim/checker/plan.js";
+import type { Plan } from "../../../tools/checker/common/plan.js";
 import { drawQueuePlan } from "../../../tools/checker/queues/draw-plan.js";
 import { simulateQueue } from "../../../tools/checker/queues/simulate.js";
 import { seededRuns } from "../../support/seeded.js";

@@ -1,7 +1,7 @@
 /** The verdict of `npm run checker -- --compare` must pass noise, and fail a regression. */
 import { expect, test, vi } from "vitest";
-import { Dice } from "../../../src/sim/checker/dice.js";
-import type { Plan } from "../../../src/sim/checker/plan.js";
+import { Dice } from "../../../tools/checker/common/dice.js";
+import type { Plan } from "../../../tools/checker/common/plan.js";
 import { chanceOf, judge, type Pair } from "../../../tools/checker/compare/verdict.js";
 
 const none = { failedCalls: 0, gaps: 0, lostMessages: 0, falseDeaths: 0, repeatedJobs: 0, lostJobs: 0 };

@@ -4,8 +4,8 @@ import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js
 import type { Peer } from "../../../src/api/peer.js";
 import { createBackendFactory } from "../../../src/bullmq/index.js";
 import { localQueues, openQueue, type QueueStorage } from "../../../src/queue/index.js";
-import { type Application, type Command, type Host, nameOf, rejectionOf } from "../../../src/sim/checker/host.js";
-import type { Stages } from "../../../src/sim/checker/plan.js";
+import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.js";
+import type { Stages } from "../common/plan.js";
 import type { BullCall, BullPlan, BullSlot } from "./plan.js";
 import { Recorder } from "./recorder.js";
 import { loadBullmq, type VirtualBullmq } from "./virtual-bullmq.js";

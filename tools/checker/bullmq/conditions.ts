@@ -1,6 +1,6 @@
 /** When the guarantees of this workload apply. */
-import { hadOutage, listedSince } from "../../../src/sim/checker/checks/conditions.js";
-import { type History, isBefore, type LineOf, type ProcessRecord } from "../../../src/sim/checker/history.js";
+import { hadOutage, listedSince } from "../common/checks/conditions.js";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
 import { replicasOf } from "../queues/conditions.js";
 import { type Confirmed, isConfirmed, type Operation } from "./operations.js";
 

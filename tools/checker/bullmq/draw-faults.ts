@@ -1,6 +1,6 @@
 /** Generates the faults of the workload `bullmq`. None of them may cost a job. */
-import type { Dice } from "../../../src/sim/checker/dice.js";
-import type { Slot, Step } from "../../../src/sim/checker/plan.js";
+import type { Dice } from "../common/dice.js";
+import type { Slot, Step } from "../common/plan.js";
 import { repairMs } from "../queues/conditions.js";
 
 /** Numbers of slots. A plan can't know the leader, so a pattern that aims at it takes any replica. */

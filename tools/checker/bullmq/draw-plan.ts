@@ -1,6 +1,6 @@
 /** Generates a plan of the workload `bullmq` from a random seed. */
-import { Dice } from "../../../src/sim/checker/dice.js";
-import type { Step } from "../../../src/sim/checker/plan.js";
+import { Dice } from "../common/dice.js";
+import type { Step } from "../common/plan.js";
 import { drawFaults, endOf } from "./draw-faults.js";
 import { type BullCall, type BullPlan, type BullSlot, inTurn } from "./plan.js";
 

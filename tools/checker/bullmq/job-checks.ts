@@ -1,7 +1,7 @@
 /** Checks of BullMQ's jobs. */
-import { hadEnding, hadOutage } from "../../../src/sim/checker/checks/conditions.js";
-import { type Guarantee, type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
-import { type History, isBefore, type LineOf } from "../../../src/sim/checker/history.js";
+import { hadEnding, hadOutage } from "../common/checks/conditions.js";
+import { type Guarantee, type Violation, violation } from "../common/checks/violation.js";
+import { type History, isBefore, type LineOf } from "../common/history.js";
 import { asGuaranteed, isSingleServer } from "./conditions.js";
 import { JobModel, type Rule } from "./job-model.js";
 import { firstUnexplained } from "./linearize.js";

@@ -2,9 +2,9 @@
  * What a single server does with one job ID. A history does not show when a job stalled, or when a claim has ended its
  * delay, so those steps may happen before any call, once their time can have come.
  */
-import { hadOutage } from "../../../src/sim/checker/checks/conditions.js";
-import type { History } from "../../../src/sim/checker/history.js";
-import type { Step } from "../../../src/sim/checker/plan.js";
+import { hadOutage } from "../common/checks/conditions.js";
+import type { History } from "../common/history.js";
+import type { Step } from "../common/plan.js";
 import type { Model } from "./linearize.js";
 import { type JobView, type Operation, operationsOf, type Run } from "./operations.js";
 import type { BullPlan } from "./plan.js";

@@ -1,15 +1,9 @@
 /** What the checker does with BullMQ's queue after the last fault. */
-import { callsSettle } from "../../../src/sim/checker/checks/calls.js";
-import {
-  type Check,
-  type Eventually,
-  type Phase,
-  type Violation,
-  violation,
-} from "../../../src/sim/checker/checks/violation.js";
-import type { Cluster } from "../../../src/sim/checker/cluster.js";
-import type { History } from "../../../src/sim/checker/history.js";
-import type { WorkloadChecks } from "../../../src/sim/checker/run.js";
+import { callsSettle } from "../common/checks/calls.js";
+import { type Check, type Eventually, type Phase, type Violation, violation } from "../common/checks/violation.js";
+import type { Cluster } from "../common/cluster.js";
+import type { History } from "../common/history.js";
+import type { WorkloadChecks } from "../common/run.js";
 import { errorsHaveCauses, jobsFollowTheModel, noJobLost } from "./job-checks.js";
 import { byKey, workerKinds } from "./operations.js";
 import { type BullCall, inTurn } from "./plan.js";

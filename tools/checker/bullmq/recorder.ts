@@ -3,8 +3,8 @@
  * BullMQ swallows the errors of its own calls.
  */
 import type { IQueueBackend, JobJson } from "bullmq";
-import { type Host, rejectionOf } from "../../../src/sim/checker/host.js";
-import type { Entry } from "../../../src/sim/checker/lines.js";
+import { type Host, rejectionOf } from "../common/host.js";
+import type { Entry } from "../common/lines.js";
 import type { Answer, JobView, Request, Run } from "./operations.js";
 
 /** The codes with which BullMQ says that a job is missing, unlocked, in another state, or locked by another token. */

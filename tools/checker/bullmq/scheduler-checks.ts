@@ -1,6 +1,6 @@
 /** Checks of BullMQ's job schedulers. A plan never changes the interval of one. */
-import { type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
-import { type History, isBefore, type LineOf } from "../../../src/sim/checker/history.js";
+import { type Violation, violation } from "../common/checks/violation.js";
+import { type History, isBefore, type LineOf } from "../common/history.js";
 import { asGuaranteed, isSingleServer } from "./conditions.js";
 import { firstUnexplained, type Model } from "./linearize.js";
 import { byKey, type Confirmed, isConfirmed, type Operation, operationsOf } from "./operations.js";

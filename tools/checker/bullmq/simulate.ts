@@ -1,7 +1,7 @@
 /** Runs the plans of the workload `bullmq`. */
 import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
-import { ownLibrary } from "../../../src/sim/checker/library.js";
-import { runCluster, type SimulatedReport } from "../../../src/sim/checker/virtual-cluster.js";
+import { ownLibrary } from "../common/library.js";
+import { runCluster, type SimulatedReport } from "../common/virtual-cluster.js";
 import { QueueCluster } from "../queues/cluster.js";
 import { BullApp } from "./app.js";
 import { bullChecks } from "./phases.js";

@@ -2,10 +2,10 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import type { Plan } from "../../../src/sim/checker/plan.js";
-import { isAtLeast } from "../../../src/sim/checker/release.js";
 import { bundleCommit } from "../../fingerprint/build.js";
 import { resolveCommit } from "../../fingerprint/commits.js";
+import type { Plan } from "../common/plan.js";
+import { isAtLeast } from "../common/release.js";
 import type { LibraryWithQueues } from "../queues/simulate.js";
 import type { OtherLibrary } from "../simulator.js";
 

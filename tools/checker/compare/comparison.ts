@@ -1,6 +1,6 @@
 /** Runs the same plans with another commit and with the working tree. */
 
-import type { Plan } from "../../../src/sim/checker/plan.js";
+import type { Plan } from "../common/plan.js";
 import type { Outcome } from "../report.js";
 import type { SimulatorPool } from "../simulator-pool.js";
 import { type Base, canRun } from "./base.js";

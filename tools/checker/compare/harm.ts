@@ -1,12 +1,6 @@
 /** Counts what an application has suffered in a run, whether or not a fault excuses it. */
-import {
-  type CallRecord,
-  type History,
-  isBefore,
-  type LineOf,
-  type ProcessRecord,
-} from "../../../src/sim/checker/history.js";
-import { isKind, isSubscribed, messageKinds, modelOf } from "../../../src/sim/checker/plan.js";
+import { type CallRecord, type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
+import { isKind, isSubscribed, messageKinds, modelOf } from "../common/plan.js";
 import { lostJobsOf } from "../queues/durability.js";
 import { isSuccess, jobsOf } from "../queues/jobs.js";
 

@@ -6,7 +6,7 @@
  * either is as likely to be the worse one. The verdict therefore counts only directions: it is a sign test.
  */
 
-import type { Plan } from "../../../src/sim/checker/plan.js";
+import type { Plan } from "../common/plan.js";
 import type { Harm, Measure } from "./harm.js";
 
 /** A result is taken for a regression if noise would produce it at most this often. */

@@ -3,9 +3,9 @@ import type { Peer } from "../../../src/api/peer.js";
 import { localQueues } from "../../../src/queue/local-queues.js";
 import { openQueue } from "../../../src/queue/open-queue.js";
 import type { Job, Queue } from "../../../src/queue/types.js";
-import { type Application, type Command, type Host, nameOf, rejectionOf } from "../../../src/sim/checker/host.js";
-import type { Result } from "../../../src/sim/checker/lines.js";
-import type { Call, Stages } from "../../../src/sim/checker/plan.js";
+import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.js";
+import type { Result } from "../common/lines.js";
+import type { Call, Stages } from "../common/plan.js";
 import type { DirectorySlot } from "./plan.js";
 
 /** A job with a key stays for the whole run, so that the key acts as a register. */

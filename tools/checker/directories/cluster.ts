@@ -4,16 +4,16 @@ import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js
 import type { Peer } from "../../../src/api/peer.js";
 import { type Address, joinAddress, splitAddress } from "../../../src/core/model/address.js";
 import { DirectoryStorage } from "../../../src/queue/host/directory-storage.js";
-import { ownLibrary } from "../../../src/sim/checker/library.js";
-import type { Outage } from "../../../src/sim/checker/plan.js";
-import { type StartApp, VirtualCluster } from "../../../src/sim/checker/virtual-cluster.js";
-import { VirtualHost, type VirtualHostOptions } from "../../../src/sim/checker/virtual-host.js";
 import {
   defaultMaxPauseMs,
   VirtualDirectory,
   type VirtualDirectoryUser,
 } from "../../../src/sim/data-directory/virtual-directory.js";
 import { VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.js";
+import { ownLibrary } from "../common/library.js";
+import type { Outage } from "../common/plan.js";
+import { type StartApp, VirtualCluster } from "../common/virtual-cluster.js";
+import { VirtualHost, type VirtualHostOptions } from "../common/virtual-host.js";
 import { type DirectoryPlan, directoryOf } from "./plan.js";
 
 /** Before a deployment grows, its processes are given no port, and listen on one above this. */

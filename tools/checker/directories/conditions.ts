@@ -2,8 +2,9 @@
  * What the faults of a history explain. It follows from the faults and the disks alone, because a queue with a bug may
  * also report its own state wrongly.
  */
-import { type History, isBefore, type LineOf, type ProcessRecord } from "../../../src/sim/checker/history.js";
+
 import { defaultMaxPauseMs } from "../../../src/sim/data-directory/virtual-directory.js";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
 import { type DirectoryPlan, directoryOf } from "./plan.js";
 
 /** From one time to another, in milliseconds since the start. */

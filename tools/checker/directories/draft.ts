@@ -1,6 +1,6 @@
 /** A plan of the workload `directories` while it is being drawn, with the calls that its parts share. */
-import type { Dice } from "../../../src/sim/checker/dice.js";
-import type { Call, Step } from "../../../src/sim/checker/plan.js";
+import type { Dice } from "../common/dice.js";
+import type { Call, Step } from "../common/plan.js";
 import { type DirectorySlot, directoryOf } from "./plan.js";
 
 /** Collects the slots and steps of one plan. */

@@ -1,5 +1,5 @@
 /** Draws the plans of the workload `directories`. */
-import { Dice } from "../../../src/sim/checker/dice.js";
+import { Dice } from "../common/dice.js";
 import { Draft } from "./draft.js";
 import { type Episode, localEpisodes, networkEpisodes } from "./draw-episodes.js";
 import type { DirectoryPlan } from "./plan.js";

@@ -1,6 +1,6 @@
 /** Checks of which process holds a directory's files, based on what the processes have done on its disk. */
-import { type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
-import { type History, isBefore, type LineOf, type ProcessRecord } from "../../../src/sim/checker/history.js";
+import { type Violation, violation } from "../common/checks/violation.js";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
 import { queueOf } from "./app.js";
 import {
   allTenures,

@@ -1,12 +1,6 @@
 /** Checks of the jobs and calls in the workload `directories`. */
-import { type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
-import {
-  type CallRecord,
-  type HandlerRun,
-  type History,
-  isBefore,
-  type ProcessRecord,
-} from "../../../src/sim/checker/history.js";
+import { type Violation, violation } from "../common/checks/violation.js";
+import { type CallRecord, type HandlerRun, type History, isBefore, type ProcessRecord } from "../common/history.js";
 import { contradictionIn, type Operation } from "../queues/model/linearize.js";
 import { queueOf } from "./app.js";
 import {

@@ -1,10 +1,10 @@
 /** Runs the plans of the workload `directories`, and says what is checked after the last fault. */
-import { callsSettle } from "../../../src/sim/checker/checks/calls.js";
-import type { Eventually, Phase } from "../../../src/sim/checker/checks/violation.js";
-import type { Cluster } from "../../../src/sim/checker/cluster.js";
-import type { Call } from "../../../src/sim/checker/plan.js";
-import type { WorkloadChecks } from "../../../src/sim/checker/run.js";
-import { runCluster, type SimulatedReport } from "../../../src/sim/checker/virtual-cluster.js";
+import { callsSettle } from "../common/checks/calls.js";
+import type { Eventually, Phase } from "../common/checks/violation.js";
+import type { Cluster } from "../common/cluster.js";
+import type { Call } from "../common/plan.js";
+import type { WorkloadChecks } from "../common/run.js";
+import { runCluster, type SimulatedReport } from "../common/virtual-cluster.js";
 import { DirectoryApp, queueOf } from "./app.js";
 import { DirectoryCluster } from "./cluster.js";
 import {

@@ -1,8 +1,9 @@
 /** What `npm run explore` can run: the checker's workloads and the swarm, behind one interface. */
-import type { Plan } from "../../../src/sim/checker/plan.js";
+
 import type { Scenario } from "../../../src/sim/scenario/scenario.js";
 import { shrinkScenario } from "../../../src/sim/scenario/shrink.js";
 import { swarmScenario } from "../../../src/sim/scenario/swarm.js";
+import type { Plan } from "../common/plan.js";
 import { formatPlan } from "../report.js";
 import { shrinkPlan } from "../shrink.js";
 import { workloads } from "../workloads.js";

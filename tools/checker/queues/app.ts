@@ -2,9 +2,9 @@
 import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
 import type { Peer } from "../../../src/api/peer.js";
 import type { LocalQueue, Queue, QueueOptions } from "../../../src/queue/types.js";
-import { type Application, type Command, type Host, nameOf, rejectionOf } from "../../../src/sim/checker/host.js";
-import type { Snapshot } from "../../../src/sim/checker/lines.js";
-import type { Plan, Slot } from "../../../src/sim/checker/plan.js";
+import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.js";
+import type { Snapshot } from "../common/lines.js";
+import type { Plan, Slot } from "../common/plan.js";
 import { type Attempt, ClaimingWorker } from "./claiming-worker.js";
 import { QueueClient } from "./client.js";
 import { jobLabelOf } from "./labels.js";

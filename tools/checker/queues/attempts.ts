@@ -1,7 +1,7 @@
 /** Checks of when a job runs, and how often. */
 
-import { detectionMs, endedAbruptly, hadEnding } from "../../../src/sim/checker/checks/conditions.js";
-import { type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
+import { detectionMs, endedAbruptly, hadEnding } from "../common/checks/conditions.js";
+import { type Violation, violation } from "../common/checks/violation.js";
 import {
   type CallRecord,
   type HandlerRun,
@@ -9,7 +9,7 @@ import {
   isBefore,
   type LineOf,
   type ProcessRecord,
-} from "../../../src/sim/checker/history.js";
+} from "../common/history.js";
 import { stalledError, stallsMax } from "./claiming-worker.js";
 import { isLastAttempt, retriesOf } from "./client.js";
 import { earlinessMs } from "./clocks.js";

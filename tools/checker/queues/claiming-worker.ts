@@ -11,8 +11,8 @@ import type { JobView } from "../../../src/queue/model/views.js";
 import type { Destination } from "../../../src/queue/protocol/commands.js";
 import type { Job, QueueSettings } from "../../../src/queue/types.js";
 import type { Grant } from "../../../src/queue/worker/claims.js";
-import { type Host, rejectionOf } from "../../../src/sim/checker/host.js";
-import type { Labelled } from "../../../src/sim/checker/payloads.js";
+import { type Host, rejectionOf } from "../common/host.js";
+import type { Labelled } from "../common/payloads.js";
 
 /** A job fails when it has lost more claims than this. */
 export const stallsMax = 2;

@@ -2,12 +2,12 @@
 
 import { doubtfulError } from "../../../src/queue/model/records.js";
 import type { JobInfo, Queue, QueueSettings, ScheduleInfo } from "../../../src/queue/types.js";
-import type { HandlerRun } from "../../../src/sim/checker/history.js";
-import { type Host, rejectionOf } from "../../../src/sim/checker/host.js";
-import type { FailedEntry, Result, Sighting } from "../../../src/sim/checker/lines.js";
-import { encode } from "../../../src/sim/checker/payloads.js";
-import type { Call, Stages } from "../../../src/sim/checker/plan.js";
-import { isAtLeast } from "../../../src/sim/checker/release.js";
+import type { HandlerRun } from "../common/history.js";
+import { type Host, rejectionOf } from "../common/host.js";
+import type { FailedEntry, Result, Sighting } from "../common/lines.js";
+import { encode } from "../common/payloads.js";
+import type { Call, Stages } from "../common/plan.js";
+import { isAtLeast } from "../common/release.js";
 import { encodeUpdatable, jobLabelOf, payloadOf } from "./labels.js";
 
 /** A delay or interval of at least this length outlasts every run. */

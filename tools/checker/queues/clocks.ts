@@ -1,6 +1,6 @@
 /** How early the wrong clocks of a plan's machines can make a job start. */
-import { areCurrent } from "../../../src/sim/checker/checks/conditions.js";
-import type { History, LineOf } from "../../../src/sim/checker/history.js";
+import { areCurrent } from "../common/checks/conditions.js";
+import type { History, LineOf } from "../common/history.js";
 import { steadyReplicas, transitMs } from "./conditions.js";
 
 const roundingMs = 2;

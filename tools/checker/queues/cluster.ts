@@ -1,11 +1,11 @@
 /** The simulator's back end for processes that store a queue in a file. */
 import type { Peer } from "../../../src/api/peer.js";
-import type { DiskFaults } from "../../../src/sim/checker/cluster.js";
-import type { Application } from "../../../src/sim/checker/host.js";
-import type { Library } from "../../../src/sim/checker/library.js";
-import type { Outage, Plan, Slot } from "../../../src/sim/checker/plan.js";
-import { VirtualCluster } from "../../../src/sim/checker/virtual-cluster.js";
-import type { VirtualHost, VirtualHostOptions } from "../../../src/sim/checker/virtual-host.js";
+import type { DiskFaults } from "../common/cluster.js";
+import type { Application } from "../common/host.js";
+import type { Library } from "../common/library.js";
+import type { Outage, Plan, Slot } from "../common/plan.js";
+import { VirtualCluster } from "../common/virtual-cluster.js";
+import type { VirtualHost, VirtualHostOptions } from "../common/virtual-host.js";
 import { diskFaultsOf } from "./disk.js";
 import { VirtualDisk } from "./virtual-disk.js";
 

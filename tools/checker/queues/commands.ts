@@ -1,14 +1,8 @@
 /** Checks of `retry`, `remove`, `pause` and deduplication, and of the errors of all calls. */
 
-import { computedMs, detectionMs } from "../../../src/sim/checker/checks/conditions.js";
-import { type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
-import {
-  type CallRecord,
-  type HandlerRun,
-  type History,
-  isBefore,
-  type LineOf,
-} from "../../../src/sim/checker/history.js";
+import { computedMs, detectionMs } from "../common/checks/conditions.js";
+import { type Violation, violation } from "../common/checks/violation.js";
+import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../common/history.js";
 import {
   copiesOf,
   maxJobsOf,

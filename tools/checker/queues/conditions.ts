@@ -10,8 +10,8 @@ import {
   gossipMs,
   hadEnding,
   listedSince,
-} from "../../../src/sim/checker/checks/conditions.js";
-import { type History, isBefore, type LineOf, type ProcessRecord } from "../../../src/sim/checker/history.js";
+} from "../common/checks/conditions.js";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
 import { hadOutage, withoutOutages } from "./outages.js";
 import { isDamaged, isDeletedWith, volumeOf, volumesAt } from "./volumes.js";
 

@@ -1,7 +1,7 @@
 /** Which replicas have held a job, and what became of each copy. */
 
-import { areCurrent, computedMs } from "../../../src/sim/checker/checks/conditions.js";
-import { type History, isBefore, type LineOf, type ProcessRecord } from "../../../src/sim/checker/history.js";
+import { areCurrent, computedMs } from "../common/checks/conditions.js";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
 import { copiesOf, replicasOf, transitMs } from "./conditions.js";
 import { hadOutage } from "./outages.js";
 import { isDamaged, sharersOf } from "./volumes.js";

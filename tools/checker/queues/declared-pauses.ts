@@ -1,8 +1,8 @@
 /** Checks that a replica that stalls within its `maxPauseMs` neither stops the queue nor loses its running jobs. */
-import { areCurrent, computedMs, gossipMs, hadEnding } from "../../../src/sim/checker/checks/conditions.js";
-import { isDeclaredPause } from "../../../src/sim/checker/checks/outages.js";
-import { type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
-import type { History, LineOf } from "../../../src/sim/checker/history.js";
+import { areCurrent, computedMs, gossipMs, hadEnding } from "../common/checks/conditions.js";
+import { isDeclaredPause } from "../common/checks/outages.js";
+import { type Violation, violation } from "../common/checks/violation.js";
+import type { History, LineOf } from "../common/history.js";
 import { noJobRepeated } from "./attempts.js";
 import { copiesOf, replicasOf, steadyReplicas, transitMs, wasDisturbed } from "./conditions.js";
 import { callsOf } from "./jobs.js";

@@ -1,7 +1,7 @@
 /** Faults of a queue's file, which are the same on both back ends. */
-import type { DiskFaults } from "../../../src/sim/checker/cluster.js";
-import { Dice } from "../../../src/sim/checker/dice.js";
-import type { DiskFault } from "../../../src/sim/checker/plan.js";
+import type { DiskFaults } from "../common/cluster.js";
+import { Dice } from "../common/dice.js";
+import type { DiskFault } from "../common/plan.js";
 
 /** The file of one slot, as the checker sees it. */
 export interface Disk {

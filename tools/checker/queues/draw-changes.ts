@@ -2,8 +2,8 @@
  * Generates the calls that compete for a few keys, the settings and the schedules. Each call writes unique values, so a
  * read shows which call it has seen.
  */
-import type { Dice } from "../../../src/sim/checker/dice.js";
-import type { Call } from "../../../src/sim/checker/plan.js";
+import type { Dice } from "../common/dice.js";
+import type { Call } from "../common/plan.js";
 import { farMs } from "./client.js";
 import { ampleAttempts } from "./model/job-subjects.js";
 

@@ -1,6 +1,6 @@
 /** Generates plans in which several processes change the same keys and settings while leaders fail and return. */
-import { Dice } from "../../../src/sim/checker/dice.js";
-import { type Call, isKind, type Plan, type Slot, type Step } from "../../../src/sim/checker/plan.js";
+import { Dice } from "../common/dice.js";
+import { type Call, isKind, type Plan, type Slot, type Step } from "../common/plan.js";
 import { farMs } from "./client.js";
 import { Changes } from "./draw-changes.js";
 import { type Cast, evenSplit, failovers, freeze, stall } from "./draw-failovers.js";

@@ -1,6 +1,6 @@
 /** Generates the faults that replace a leader, often without its knowledge. */
-import type { Dice } from "../../../src/sim/checker/dice.js";
-import type { Step } from "../../../src/sim/checker/plan.js";
+import type { Dice } from "../common/dice.js";
+import type { Step } from "../common/plan.js";
 
 /** The slots of a plan at one moment. */
 export interface Cast {

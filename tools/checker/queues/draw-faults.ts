@@ -1,7 +1,7 @@
 /** Generates the faults of a plan with a queue. Most stay within what `copies` tolerates, so they excuse no loss. */
-import type { Dice } from "../../../src/sim/checker/dice.js";
-import { outagePatterns } from "../../../src/sim/checker/draw-faults.js";
-import type { Slot, Step } from "../../../src/sim/checker/plan.js";
+import type { Dice } from "../common/dice.js";
+import { outagePatterns } from "../common/draw-faults.js";
+import type { Slot, Step } from "../common/plan.js";
 import { repairMs } from "./conditions.js";
 
 /** The slots that a fault may strike, by their numbers. */

@@ -1,7 +1,7 @@
 /** Adds keys, retention, schedules, limits and claiming workers to a plan. Its faults and other calls stay as they are. */
 import type { QueueSettings } from "../../../src/queue/types.js";
-import { Dice } from "../../../src/sim/checker/dice.js";
-import type { Call, Plan, Step } from "../../../src/sim/checker/plan.js";
+import { Dice } from "../common/dice.js";
+import type { Call, Plan, Step } from "../common/plan.js";
 import { callersAt, callTimesOf } from "./draw-calls.js";
 
 /** Under a limit, a larger burst would take many minutes. */

@@ -1,6 +1,6 @@
 /** Generates plans in which operators change a deployment, or in which one member is in trouble. */
-import type { Dice } from "../../../src/sim/checker/dice.js";
-import type { Call, Plan, Slot, Step } from "../../../src/sim/checker/plan.js";
+import type { Dice } from "../common/dice.js";
+import type { Call, Plan, Slot, Step } from "../common/plan.js";
 import { repairMs } from "./conditions.js";
 import { drawCalls } from "./draw-calls.js";
 import { drawQueueFaults } from "./draw-faults.js";

@@ -1,7 +1,7 @@
 /** Generates a plan with a durable queue from a random seed. */
 
-import { Dice } from "../../../src/sim/checker/dice.js";
-import type { Plan, Slot } from "../../../src/sim/checker/plan.js";
+import { Dice } from "../common/dice.js";
+import type { Plan, Slot } from "../common/plan.js";
 import { drawCalls } from "./draw-calls.js";
 import { drawContentionPlan } from "./draw-contention.js";
 import { drawQueueFaults } from "./draw-faults.js";

@@ -1,6 +1,6 @@
 /** Generates the plans of the workload `stalls`, in which the replicas of a queue have `maxPauseMs`. */
-import { Dice } from "../../../src/sim/checker/dice.js";
-import type { Plan, Slot, Step } from "../../../src/sim/checker/plan.js";
+import { Dice } from "../common/dice.js";
+import type { Plan, Slot, Step } from "../common/plan.js";
 import { drawCalls } from "./draw-calls.js";
 import { drawContentionPlan } from "./draw-contention.js";
 import { drawQueuePlan } from "./draw-plan.js";

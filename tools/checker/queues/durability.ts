@@ -1,8 +1,8 @@
 /** Checks that accepted jobs are not lost. */
 
-import { detectionMs, hadEnding } from "../../../src/sim/checker/checks/conditions.js";
-import { type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
-import { type History, isBefore, type LineOf, type ProcessRecord } from "../../../src/sim/checker/history.js";
+import { detectionMs, hadEnding } from "../common/checks/conditions.js";
+import { type Violation, violation } from "../common/checks/violation.js";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
 import { drainMsOf, handoverTargetsOf, mayHaveLostAllCopies, replicasOf, transitMs } from "./conditions.js";
 import { unexplainedCopy } from "./copies.js";
 import { auditOf, callsOf, isSuccess, type JobRecord, jobsOf } from "./jobs.js";

@@ -1,7 +1,7 @@
 /** Checks of files that are stale, shared, or from another network. */
-import { areCurrent, computedMs, detectionMs } from "../../../src/sim/checker/checks/conditions.js";
-import { type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
-import { type History, isBefore } from "../../../src/sim/checker/history.js";
+import { areCurrent, computedMs, detectionMs } from "../common/checks/conditions.js";
+import { type Violation, violation } from "../common/checks/violation.js";
+import { type History, isBefore } from "../common/history.js";
 import { mayHaveForgotten, transitMs, wasDisturbed } from "./conditions.js";
 import { auditOf, isSuccess, jobsOf } from "./jobs.js";
 import { takeoversOf } from "./volumes.js";

@@ -1,7 +1,7 @@
 /** Checks that a graceful stop costs a job nothing. */
-import { areCurrent, endedAbruptly, hadEnding } from "../../../src/sim/checker/checks/conditions.js";
-import { type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
-import { type HandlerRun, type History, isBefore, type ProcessRecord } from "../../../src/sim/checker/history.js";
+import { areCurrent, endedAbruptly, hadEnding } from "../common/checks/conditions.js";
+import { type Violation, violation } from "../common/checks/violation.js";
+import { type HandlerRun, type History, isBefore, type ProcessRecord } from "../common/history.js";
 import { copiesOf, drainMsOf, mayHaveDiverged, replicasOf, steadyReplicas, transitMs } from "./conditions.js";
 import { isSuccess, jobsOf } from "./jobs.js";
 import { hadOutage } from "./outages.js";

@@ -1,7 +1,7 @@
 /** Checks of what a replica receives when it joins, and of what it reports when it leaves. */
-import { areCurrent } from "../../../src/sim/checker/checks/conditions.js";
-import { type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
-import { type CallRecord, type History, isBefore, type ProcessRecord } from "../../../src/sim/checker/history.js";
+import { areCurrent } from "../common/checks/conditions.js";
+import { type Violation, violation } from "../common/checks/violation.js";
+import { type CallRecord, type History, isBefore, type ProcessRecord } from "../common/history.js";
 import { replicasOf, transitMs, wasDisturbed } from "./conditions.js";
 import { copiesOfJob } from "./copies.js";
 import { callsOf } from "./jobs.js";

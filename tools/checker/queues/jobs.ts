@@ -1,14 +1,8 @@
 /** A history, indexed by the ids of its queue's jobs. */
 
-import {
-  type CallRecord,
-  type HandlerRun,
-  type History,
-  isBefore,
-  type LineOf,
-} from "../../../src/sim/checker/history.js";
-import type { FailedEntry } from "../../../src/sim/checker/lines.js";
-import { type Call, isKind, type QueueKind } from "../../../src/sim/checker/plan.js";
+import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../common/history.js";
+import type { FailedEntry } from "../common/lines.js";
+import { type Call, isKind, type QueueKind } from "../common/plan.js";
 import { mayHaveForgotten } from "./conditions.js";
 
 /** All that applications have seen of one job. */

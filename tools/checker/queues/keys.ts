@@ -1,6 +1,6 @@
 /** Checks that a key names one job. */
-import { type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
-import { type History, isBefore, type LineOf } from "../../../src/sim/checker/history.js";
+import { type Violation, violation } from "../common/checks/violation.js";
+import { type History, isBefore, type LineOf } from "../common/history.js";
 import { defies } from "./commands.js";
 import { isMergedAt, mayHaveForgotten, repairMs } from "./conditions.js";
 import { callsOf, type JobRecord, jobsOf } from "./jobs.js";

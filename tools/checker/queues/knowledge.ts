@@ -2,7 +2,7 @@
  * When a leader must know a setting or a schedule. Both last for a whole run, so one early fault must not excuse every
  * later violation.
  */
-import { type CallRecord, type History, isBefore, type LineOf } from "../../../src/sim/checker/history.js";
+import { type CallRecord, type History, isBefore, type LineOf } from "../common/history.js";
 import {
   copiesOf,
   handoverTargetsOf,

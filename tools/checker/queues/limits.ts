@@ -1,6 +1,6 @@
 /** Checks of the limits that apply to all workers together. */
-import { type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
-import { type HandlerRun, type History, isBefore, type LineOf } from "../../../src/sim/checker/history.js";
+import { type Violation, violation } from "../common/checks/violation.js";
+import { type HandlerRun, type History, isBefore, type LineOf } from "../common/history.js";
 import { earlinessMs } from "./clocks.js";
 import { lagBeforeMs, mayHaveDiverged, mayHaveForgotten, transitMs } from "./conditions.js";
 import { jobsOf } from "./jobs.js";

@@ -1,6 +1,6 @@
 /** The outages that matter to a queue. */
-import { detectionMs, hadOutage as hadPlannedOutage } from "../../../src/sim/checker/checks/conditions.js";
-import type { History, LineOf } from "../../../src/sim/checker/history.js";
+import { detectionMs, hadOutage as hadPlannedOutage } from "../common/checks/conditions.js";
+import type { History, LineOf } from "../common/history.js";
 import { takeoversOf } from "./volumes.js";
 
 /** Whether an outage may have had an effect between two times. A file that two processes share counts as one. */

@@ -1,21 +1,15 @@
 /** What the checker does with a queue after the last fault. */
 
 import type { QueueStatus } from "../../../src/queue/types.js";
-import { callsSettle } from "../../../src/sim/checker/checks/calls.js";
-import { areCurrent } from "../../../src/sim/checker/checks/conditions.js";
-import { boundedConcurrency } from "../../../src/sim/checker/checks/jobs.js";
-import { membersConverge } from "../../../src/sim/checker/checks/members.js";
-import {
-  type Check,
-  type Eventually,
-  type Phase,
-  type Violation,
-  violation,
-} from "../../../src/sim/checker/checks/violation.js";
-import type { Cluster } from "../../../src/sim/checker/cluster.js";
-import { type History, isBefore, type ProcessRecord } from "../../../src/sim/checker/history.js";
-import type { Call } from "../../../src/sim/checker/plan.js";
-import type { WorkloadChecks } from "../../../src/sim/checker/run.js";
+import { callsSettle } from "../common/checks/calls.js";
+import { areCurrent } from "../common/checks/conditions.js";
+import { boundedConcurrency } from "../common/checks/jobs.js";
+import { membersConverge } from "../common/checks/members.js";
+import { type Check, type Eventually, type Phase, type Violation, violation } from "../common/checks/violation.js";
+import type { Cluster } from "../common/cluster.js";
+import { type History, isBefore, type ProcessRecord } from "../common/history.js";
+import type { Call } from "../common/plan.js";
+import type { WorkloadChecks } from "../common/run.js";
 import { attemptsCount, failedListIsTrue, noEarlyStart, noJobRepeated } from "./attempts.js";
 import { farMs } from "./client.js";
 import { deduplication, errorsHaveCauses, pauseHolds, resumeHolds, retryAndRemove } from "./commands.js";

@@ -1,7 +1,7 @@
 /** Checks that finished jobs are kept as the settings say: no more of them, and no fewer. */
-import { detectionMs, hadEnding } from "../../../src/sim/checker/checks/conditions.js";
-import { type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
-import type { History, LineOf } from "../../../src/sim/checker/history.js";
+import { detectionMs, hadEnding } from "../common/checks/conditions.js";
+import { type Violation, violation } from "../common/checks/violation.js";
+import type { History, LineOf } from "../common/history.js";
 import { isLastAttempt } from "./client.js";
 import { earlinessMs } from "./clocks.js";
 import { lagBeforeMs, maxJobsOf, wasDisturbed } from "./conditions.js";

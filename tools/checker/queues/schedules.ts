@@ -1,13 +1,7 @@
 /** Checks that a schedule has one run for each of its times. */
-import { hadEnding } from "../../../src/sim/checker/checks/conditions.js";
-import { type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
-import {
-  type CallRecord,
-  type HandlerRun,
-  type History,
-  isBefore,
-  type LineOf,
-} from "../../../src/sim/checker/history.js";
+import { hadEnding } from "../common/checks/conditions.js";
+import { type Violation, violation } from "../common/checks/violation.js";
+import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../common/history.js";
 import { farMs } from "./client.js";
 import { dueTimesOf } from "./clocks.js";
 import { mayHaveForgotten } from "./conditions.js";

@@ -1,9 +1,9 @@
 /** Runs the plans of the workloads `queues` and `stalls`. */
 import { localQueues } from "../../../src/queue/local-queues.js";
 import { openQueue } from "../../../src/queue/open-queue.js";
-import { type Library, ownLibrary } from "../../../src/sim/checker/library.js";
-import type { Plan } from "../../../src/sim/checker/plan.js";
-import { runCluster, type SimulatedReport } from "../../../src/sim/checker/virtual-cluster.js";
+import { type Library, ownLibrary } from "../common/library.js";
+import type { Plan } from "../common/plan.js";
+import { runCluster, type SimulatedReport } from "../common/virtual-cluster.js";
 import { QueueApp } from "./app.js";
 import { QueueCluster } from "./cluster.js";
 import { type QueueTally, queueChecks } from "./phases.js";

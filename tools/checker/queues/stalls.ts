@@ -1,9 +1,9 @@
 /** Checks that one member in trouble does not keep jobs from the other workers. */
 
-import { areCurrent, computedMs, detectionMs } from "../../../src/sim/checker/checks/conditions.js";
-import { isDeclaredPause } from "../../../src/sim/checker/checks/outages.js";
-import { type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
-import { type History, isBefore, type LineOf, type ProcessRecord } from "../../../src/sim/checker/history.js";
+import { areCurrent, computedMs, detectionMs } from "../common/checks/conditions.js";
+import { isDeclaredPause } from "../common/checks/outages.js";
+import { type Violation, violation } from "../common/checks/violation.js";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
 import { dueTimesOf, skewMs } from "./clocks.js";
 import { copiesOf, replicasOf, transitMs, wasDisturbed } from "./conditions.js";
 import { copiesOfJob } from "./copies.js";

@@ -1,6 +1,6 @@
 /** A queue's file in the simulator. It holds the real format, behind a page cache that takes time to sync. */
 import { type LockedStorage, lockLostMessage } from "../../../src/queue/file/locked-storage.js";
-import type { VirtualHost } from "../../../src/sim/checker/virtual-host.js";
+import type { VirtualHost } from "../common/virtual-host.js";
 import type { Disk } from "./disk.js";
 
 /** The file of one slot. It outlives that slot's processes. */

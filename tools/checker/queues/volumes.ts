@@ -1,5 +1,5 @@
 /** Which processes have used which file. */
-import { type History, isBefore, type ProcessRecord } from "../../../src/sim/checker/history.js";
+import { type History, isBefore, type ProcessRecord } from "../common/history.js";
 
 /** The number of the volume that a process has mounted. */
 export function volumeOf({ spawned }: ProcessRecord): number {

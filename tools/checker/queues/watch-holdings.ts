@@ -4,8 +4,8 @@ import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js
 import type { Peer } from "../../../src/api/peer.js";
 import type { Endpoint } from "../../../src/queue/endpoint.js";
 import { registryOf } from "../../../src/queue/local-queues.js";
-import type { Host } from "../../../src/sim/checker/host.js";
-import { isAtLeast } from "../../../src/sim/checker/release.js";
+import type { Host } from "../common/host.js";
+import { isAtLeast } from "../common/release.js";
 
 /** How often a replica records its jobs. */
 export const pollMs = 100;

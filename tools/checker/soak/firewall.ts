@@ -6,7 +6,7 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, Socket } from "node:net";
 import type { PeerOptions } from "../../../src/index.js";
-import type { Outage, Slot } from "../../../src/sim/checker/plan.js";
+import type { Outage, Slot } from "../common/plan.js";
 
 /** Where the proxy of a slot listens. */
 export const publicIpOf = (slot: number): string => `127.0.1.${slot + 1}`;

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Command, Option } from "commander";
 import { countValue, durationValue } from "../../../src/cli/options/values.js";
-import type { Plan } from "../../../src/sim/checker/plan.js";
 import { installPacked } from "../../../test/support/pack.js";
 import { buildRelease, compatibleReleases, releases } from "../../build/release.js";
 import { bundle } from "../bundle.js";
+import type { Plan } from "../common/plan.js";
 import { drawBasicQueuePlan } from "../queues/draw-plan.js";
 import {
   addCoverage,

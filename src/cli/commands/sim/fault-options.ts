@@ -153,10 +153,10 @@ function corruptValue(text: string, before: readonly Step[] = []): readonly Step
   return [...before, at(atMs, corrupt(who, misdeed))];
 }
 
-/** Parses `--without`: the name of a fault that random scenarios use, or `calls`. */
+/** Parses `--without`: the name of a fault that random scenarios use. The deprecated `calls` has no effect. */
 export function withoutValue(text: string, others: readonly string[] = []): readonly string[] {
-  const names = [...swarmNames, "calls"];
-  if (!names.includes(text)) throw new InvalidArgumentError(`Expected one of ${names.join(", ")}.`);
+  if (![...swarmNames, "calls"].includes(text))
+    throw new InvalidArgumentError(`Expected one of ${swarmNames.join(", ")}.`);
   return [...others, text];
 }
 

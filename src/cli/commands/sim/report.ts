@@ -1,6 +1,4 @@
 /** Prints the result of a simulated run. */
-import { isKind } from "../../../sim/checker/plan.js";
-import type { SimulatedReport } from "../../../sim/checker/virtual-cluster.js";
 import { scenarioFragment } from "../../../sim/scenario/fragment.js";
 import type { ScenarioReport } from "../../../sim/scenario/run.js";
 import type { Output } from "../../terminal/output.js";
@@ -28,29 +26,6 @@ export function reportFields(report: ScenarioReport): object {
     work: report.work,
     violations: violations.map(({ promise, message, lines }) => ({ promise, message, lines })),
   };
-}
-
-/**
- * The JSON fields of a run of the API checker. Scripts expect a scenario's fields in every run, so it has those too.
- */
-export function checkerFields({ history, counts, ...report }: SimulatedReport): object {
-  const { plan, calls, processes } = history;
-  const published = [...calls.values()].filter((call) => isKind(call.plan, "publish", "enqueue"));
-  const spread = published.map(({ called: { at, peer }, runs }) => {
-    const present = processes.filter(({ started, exited }) => started && started.at <= at && at <= (exited?.at ?? at));
-    const reached = runs.filter(({ began, process }) => began.reader === "subscriber" && present.includes(process));
-    // The public API does not show hops.
-    return {
-      publishedAt: at,
-      by: peer,
-      peers: present.length,
-      reachedMs: reached.map(({ began }) => began.at - at),
-      lastHop: 0,
-    };
-  });
-  const { curve: _curve, ...coverage } = summaryOf(spread, 1);
-  const { randomSeed, slots } = plan;
-  return { name: `calls ${randomSeed}`, randomSeed, peers: slots.length, ...counts, flooded: 0, coverage, ...report };
 }
 
 /** Prints the whole result. `command` repeats the run. */
@@ -109,11 +84,7 @@ export function printReport(report: ScenarioReport, output: Output, command: str
 }
 
 /** Prints each violated guarantee with the two trace lines that show it, and the command that repeats the run. */
-export function printViolations(
-  { violations }: ScenarioReport | SimulatedReport,
-  output: Output,
-  command: string,
-): void {
+export function printViolations({ violations }: ScenarioReport, output: Output, command: string): void {
   for (const { promise, message, lines } of violations.slice(0, 3)) {
     output.line(`BROKEN  ${promise}: ${message}`);
     for (const line of lines) output.line(`        ${JSON.stringify(line)}`);

@@ -3,8 +3,6 @@
 import { closeSync, openSync, writeFileSync } from "node:fs";
 import { createLogUpdate } from "log-update";
 import type { PeerTuning } from "../../../core/config.js";
-import { drawPlan, isCheckerRun } from "../../../sim/checker/draw-plan.js";
-import { type SimulatedReport, simulatePeers } from "../../../sim/checker/virtual-cluster.js";
 import type { ProcessorModel } from "../../../sim/processors/model.js";
 import { randomSeedMax } from "../../../sim/scenario/checks.js";
 import { type ScenarioReport, ScenarioRun } from "../../../sim/scenario/run.js";
@@ -21,7 +19,7 @@ import { type Output, type OutputOptions, writeWhole } from "../../terminal/outp
 import { takeTerminal } from "../../terminal/shutdown-signal.js";
 import { type FaultOptions, faultValues } from "./fault-options.js";
 import { checkMemory } from "./memory.js";
-import { checkerFields, printReport, printViolations, reportFields } from "./report.js";
+import { printReport, printViolations, reportFields } from "./report.js";
 import { rangeChecked, readScenario } from "./scenario-file.js";
 
 /** The options of `hearsay sim`. Times are virtual milliseconds. */
@@ -103,7 +101,6 @@ async function runSwarm(options: SimCommandOptions, output: Output, isStopped: (
   let failed = 0;
   let runs = 0;
   let overloaded = 0;
-  let withCalls = 0;
   const { without = [], swarmTime = Number.POSITIVE_INFINITY, randomSeed = 1 } = options;
   const end = randomSeed + options.swarm!;
   if (end - 1 > randomSeedMax)
@@ -112,54 +109,25 @@ async function runSwarm(options: SimCommandOptions, output: Output, isStopped: (
   const left = without.map((name) => ` --without ${name}`).join("");
   for (let number = randomSeed; number < end; number++) {
     if (performance.now() >= endAt) break;
-    const report = isCheckerRun(number, without)
-      ? await runOneOfCalls(number, options, isStopped)
-      : await runOne(
-          swarmScenario(number, { without }),
-          options,
-          output,
-          isStopped,
-          `run ${runs + 1}/${options.swarm}`,
-        );
+    const name = `run ${runs + 1}/${options.swarm}`;
+    const report = await runOne(swarmScenario(number, { without }), options, output, isStopped, name);
     if (report === undefined) break;
     runs++;
-    const isScenario = "scenario" in report;
-    if (!isScenario) withCalls++;
-    else if (report.work !== undefined) overloaded++;
+    if (report.work !== undefined) overloaded++;
     const { violations, hash } = report;
-    const fields = isScenario ? reportFields(report) : checkerFields(report);
-    output.event("run", { number, ...fields });
+    output.event("run", { number, ...reportFields(report) });
     if (violations.length === 0) continue;
     failed++;
     output.line(`number ${number} (hash ${hash}):`);
     printViolations(report, output, `hearsay sim --swarm 1 --random-seed ${number}${left}`);
-    if (options.shrink !== true) continue;
-    if (!isScenario)
-      output.note(`to shrink this run, use a clone: npm run checker -- --runs 1 --random-seed ${number} --shrink`);
-    else if (!(await shrink(report, output, isStopped))) break;
+    if (options.shrink === true && !(await shrink(report, output, isStopped))) break;
   }
   if (overloaded > 0) output.line(`in ${overloaded} of ${runs} runs, work took CPU time`);
-  if (withCalls > 0) output.line(`in ${withCalls} of ${runs} runs, peers made requests and jobs`);
   output.line(`${runs - failed} runs met all guarantees, ${failed} did not`);
-  output.event("swarm", { runs, failed, overloaded, withCalls });
+  // Scripts for earlier releases read `withCalls`, the number of runs that were not scenarios.
+  output.event("swarm", { runs, failed, overloaded, withCalls: 0 });
   if (isStopped()) return exitInterrupted;
   return failed > 0 ? exitFailed : exitFine;
-}
-
-/** Runs the API checker with this random seed. Returns undefined if the user has stopped the swarm. */
-async function runOneOfCalls(
-  number: number,
-  options: SimCommandOptions,
-  isStopped: () => boolean,
-): Promise<SimulatedReport | undefined> {
-  const trace = options.trace === undefined ? undefined : new TraceFile(options.trace);
-  try {
-    const report = await simulatePeers(drawPlan(number, options.without));
-    for (const line of report.history.lines) trace?.write({ ...line });
-    return isStopped() ? undefined : report;
-  } finally {
-    trace?.close();
-  }
 }
 
 /** Runs one scenario to its end, and shows its progress. Returns undefined if the user has stopped it. */

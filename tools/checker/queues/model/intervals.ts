@@ -1,13 +1,7 @@
 /** Between which lines a call or the start of a job has taken effect. */
-import { detectionMs } from "../../../../src/sim/checker/checks/conditions.js";
-import {
-  type CallRecord,
-  type HandlerRun,
-  type History,
-  isBefore,
-  type LineOf,
-} from "../../../../src/sim/checker/history.js";
-import { isKind } from "../../../../src/sim/checker/plan.js";
+import { detectionMs } from "../../common/checks/conditions.js";
+import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../../common/history.js";
+import { isKind } from "../../common/plan.js";
 import { farMs } from "../client.js";
 import { earlinessMs } from "../clocks.js";
 import { copiesOf, lagBeforeMs, steadyReplicas, transitMs } from "../conditions.js";

@@ -5,9 +5,9 @@
  * waiting, delayed or running, whichever fits, while one that can't be due yet is exactly what its calls have made it.
  */
 import type { JobListState } from "../../../../src/queue/types.js";
-import type { CallRecord, HandlerRun } from "../../../../src/sim/checker/history.js";
-import type { Result, Sighting } from "../../../../src/sim/checker/lines.js";
-import type { Call } from "../../../../src/sim/checker/plan.js";
+import type { CallRecord, HandlerRun } from "../../common/history.js";
+import type { Result, Sighting } from "../../common/lines.js";
+import type { Call } from "../../common/plan.js";
 import { farMs, isLastAttempt } from "../client.js";
 import { isSuccess } from "../jobs.js";
 import type { Model } from "./linearize.js";

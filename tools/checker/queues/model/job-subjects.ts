@@ -1,6 +1,6 @@
 /** Sorts the calls and runs of a history by the key or job that they are about. */
-import { type CallRecord, type History, isBefore } from "../../../../src/sim/checker/history.js";
-import { isKind } from "../../../../src/sim/checker/plan.js";
+import { type CallRecord, type History, isBefore } from "../../common/history.js";
+import { isKind } from "../../common/plan.js";
 import { farMs } from "../client.js";
 import { earlinessMs } from "../clocks.js";
 import { transitMs, wasDisturbed } from "../conditions.js";

@@ -1,8 +1,8 @@
 /** Checks what a queue still guarantees when both sides of a partition can confirm calls. */
-import { gossipMs } from "../../../../src/sim/checker/checks/conditions.js";
-import { type Violation, violation } from "../../../../src/sim/checker/checks/violation.js";
-import { type CallRecord, type History, isBefore, type LineOf } from "../../../../src/sim/checker/history.js";
-import { isKind } from "../../../../src/sim/checker/plan.js";
+import { gossipMs } from "../../common/checks/conditions.js";
+import { type Violation, violation } from "../../common/checks/violation.js";
+import { type CallRecord, type History, isBefore, type LineOf } from "../../common/history.js";
+import { isKind } from "../../common/plan.js";
 import { farMs } from "../client.js";
 import { replicasOf, steadyReplicas, wasDisturbed } from "../conditions.js";
 import { callsOf, mayActBetween } from "../jobs.js";

@@ -1,7 +1,7 @@
 /** The periods in which a queue must behave like a single server. They follow from the faults alone. */
-import { areAtLeast, detectionMs, endedAbruptly } from "../../../../src/sim/checker/checks/conditions.js";
-import { type History, isBefore, type LineOf, type ProcessRecord } from "../../../../src/sim/checker/history.js";
-import { isKind } from "../../../../src/sim/checker/plan.js";
+import { areAtLeast, detectionMs, endedAbruptly } from "../../common/checks/conditions.js";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../../common/history.js";
+import { isKind } from "../../common/plan.js";
 import {
   copiesOf,
   isMergedAt,

@@ -1,7 +1,7 @@
 /** The pause, the settings and each schedule, as registers: a read returns what the last write has stored. */
 import type { QueueSettings } from "../../../../src/queue/types.js";
-import type { CallRecord, History, LineOf } from "../../../../src/sim/checker/history.js";
-import type { Result } from "../../../../src/sim/checker/lines.js";
+import type { CallRecord, History, LineOf } from "../../common/history.js";
+import type { Result } from "../../common/lines.js";
 import { callsOf } from "../jobs.js";
 import { mayActIn, resultIn, sentFrom } from "./intervals.js";
 import type { Operation } from "./linearize.js";

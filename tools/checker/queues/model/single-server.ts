@@ -1,6 +1,6 @@
 /** Checks that a queue behaves like a single server wherever it guarantees that. */
-import type { Violation } from "../../../../src/sim/checker/checks/violation.js";
-import type { CallRecord, History } from "../../../../src/sim/checker/history.js";
+import type { Violation } from "../../common/checks/violation.js";
+import type { CallRecord, History } from "../../common/history.js";
 import { resultIn } from "./intervals.js";
 import { backlogSubjects, jobSubjects } from "./job-subjects.js";
 import { type Period, singleServerPeriods } from "./periods.js";

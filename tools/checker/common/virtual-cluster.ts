@@ -1,14 +1,13 @@
 /** The simulator as a back end of the checker. The plan determines the whole run. */
-// biome-ignore lint/style/noRestrictedImports: only a macrotask proves that all microtasks have run. It reads no time.
 import { setImmediate as microtasksDone } from "node:timers/promises";
-import type { Peer } from "../../api/peer.js";
-import { type Address, joinAddress } from "../../core/model/address.js";
-import type { PeerId } from "../../core/model/identity.js";
-import { type Random, seededRandom } from "../../core/random.js";
-import type { SeedCore, SeedEvent } from "../../seed/seed-core.js";
-import { VirtualNetwork } from "../network.js";
-import { peerIdOf } from "../test-network.js";
-import type { AnyMessage } from "../virtual-peer.js";
+import type { Peer } from "../../../src/api/peer.js";
+import { type Address, joinAddress } from "../../../src/core/model/address.js";
+import type { PeerId } from "../../../src/core/model/identity.js";
+import { type Random, seededRandom } from "../../../src/core/random.js";
+import type { SeedCore, SeedEvent } from "../../../src/seed/seed-core.js";
+import { VirtualNetwork } from "../../../src/sim/network.js";
+import { peerIdOf } from "../../../src/sim/test-network.js";
+import type { AnyMessage } from "../../../src/sim/virtual-peer.js";
 import { App } from "./app.js";
 import { clockAheadMsOf } from "./clocks.js";
 import type { Cluster } from "./cluster.js";
@@ -27,11 +26,9 @@ const port = 5_000;
 export interface SimulatedReport extends CheckReport {
   /** A hash of all inputs of all cores. Equal hashes mean equal runs. */
   readonly hash: string;
-  /** The counts that the report of a scenario has too. */
-  readonly counts: { readonly events: number; readonly delivered: number; readonly duplicates: number };
 }
 
-/** Runs a plan of the workload `peers` in the simulator. The other workloads are in `tools/checker/`. */
+/** Runs a plan of the workload `peers` in the simulator. */
 export function simulatePeers(plan: Plan, library: Library = ownLibrary): Promise<SimulatedReport & PeerTally> {
   return runCluster(new VirtualCluster(plan, library, (peer, own, slot) => new App(peer, own, slot)), peerChecks);
 }
@@ -39,17 +36,13 @@ export function simulatePeers(plan: Plan, library: Library = ownLibrary): Promis
 /** Starts the application of one process, once its peer has joined. */
 export type StartApp = (peer: Peer, host: VirtualHost, slot: Slot) => Application;
 
-/** Runs the plan of a cluster, and adds the simulator's hash and counts to the report. */
+/** Runs the plan of a cluster, and adds the simulator's hash to the report. */
 export async function runCluster<Tally extends object>(
   cluster: VirtualCluster,
   checks: WorkloadChecks<Tally>,
 ): Promise<SimulatedReport & Tally> {
   const report = await runPlan(cluster, checks);
-  const { traceHash, counters } = cluster.network;
-  const total = (name: "delivered" | "duplicates"): number =>
-    cluster.hosts.reduce((sum, { virtual }) => sum + virtual.process.core.counters[name], 0);
-  const counts = { events: counters.events, delivered: total("delivered"), duplicates: total("duplicates") };
-  return { ...report, hash: traceHash.toString(16).padStart(8, "0"), counts };
+  return { ...report, hash: cluster.network.traceHash.toString(16).padStart(8, "0") };
 }
 
 /** The processes of one plan, on a virtual network. */

@@ -1,22 +1,22 @@
 /** The checker itself: its plans, and for each guarantee a bug that it must report. */
 
 import { afterEach, expect, test, vi } from "vitest";
-import { Request } from "../../../src/api/calls/requester.js";
-import { CoreEventSink } from "../../../src/api/core-event-sink.js";
-import { DispatchedJob } from "../../../src/api/jobs/dispatched-job.js";
-import { Isolation } from "../../../src/api/jobs/isolation.js";
-import { WorkerSlots } from "../../../src/api/jobs/worker-slots.js";
-import { Presence } from "../../../src/api/maps/views.js";
-import { Peer } from "../../../src/api/peer.js";
-import { Absence } from "../../../src/core/history/absence.js";
-import { FinalSync } from "../../../src/core/history/final-sync.js";
-import { broadcastLimits } from "../../../src/core/session/lane.js";
-import { drawPlan, isCheckerRun } from "../../../src/sim/checker/draw-plan.js";
-import { type Call, isSubscribed, type Plan } from "../../../src/sim/checker/plan.js";
-import { simulatePeers } from "../../../src/sim/checker/virtual-cluster.js";
-import { VirtualHost } from "../../../src/sim/checker/virtual-host.js";
-import { shrinkPlan } from "../../../tools/checker/shrink.js";
-import { seededRuns } from "../../support/seeded.js";
+import { Request } from "../../../../src/api/calls/requester.js";
+import { CoreEventSink } from "../../../../src/api/core-event-sink.js";
+import { DispatchedJob } from "../../../../src/api/jobs/dispatched-job.js";
+import { Isolation } from "../../../../src/api/jobs/isolation.js";
+import { WorkerSlots } from "../../../../src/api/jobs/worker-slots.js";
+import { Presence } from "../../../../src/api/maps/views.js";
+import { Peer } from "../../../../src/api/peer.js";
+import { Absence } from "../../../../src/core/history/absence.js";
+import { FinalSync } from "../../../../src/core/history/final-sync.js";
+import { broadcastLimits } from "../../../../src/core/session/lane.js";
+import { drawPlan } from "../../../../tools/checker/common/draw-plan.js";
+import { type Call, isSubscribed, type Plan } from "../../../../tools/checker/common/plan.js";
+import { simulatePeers } from "../../../../tools/checker/common/virtual-cluster.js";
+import { VirtualHost } from "../../../../tools/checker/common/virtual-host.js";
+import { shrinkPlan } from "../../../../tools/checker/shrink.js";
+import { seededRuns } from "../../../support/seeded.js";
 
 afterEach(() => void vi.restoreAllMocks());
 
@@ -94,7 +94,7 @@ test("after a stall, a process reads only as much of a burst as its receive buff
   expect(read).toBeLessThan(16);
 });
 
-test("one swarm run in eight is a checker run, and its plans omit the faults that --without names", () => {
+test("plans have every kind of fault, unless it is excluded", () => {
   const kinds = (without: string[]) => {
     const plans = numbers.map((number) => drawPlan(number, without));
     const names = plans.flatMap((plan) => [
@@ -103,7 +103,6 @@ test("one swarm run in eight is a checker run, and its plans omit the faults tha
     ]);
     return [...new Set(names)].sort().join(" ");
   };
-  expect([numbers.filter((number) => isCheckerRun(number)).length, isCheckerRun(8, ["calls"])]).toEqual([25, false]);
   expect(kinds([])).toBe("bandwidth calls close crash cut drain freeze loss partition poison reset suspend");
   expect(kinds(["crash", "leave", "freeze"])).toBe("bandwidth calls cut loss partition reset suspend");
 });

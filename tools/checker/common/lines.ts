@@ -1,5 +1,6 @@
 /** The lines of a history: what applications have called and seen, and what was done to them. */
-import type { JobListState, LocalQueue, QueueSettings } from "../../queue/types.js";
+import type { JobListState, LocalQueue, QueueSettings } from "../../../src/queue/types.js";
+import type { DiskEvent } from "../../../src/sim/data-directory/virtual-volume.js";
 import type { Call, DiskFault, Ending, Outage } from "./plan.js";
 
 /** A process as others see it: its id and its epoch. */
@@ -71,15 +72,6 @@ export interface Result {
   /** The interval of each of the `schedules`, by its name. */
   readonly intervalsMs?: Readonly<Record<string, number>>;
 }
-
-/** What the processes of a data directory have done on its disk. */
-export type DiskEvent =
-  /** A process has listed itself under this name. */
-  | { readonly did: "enter"; readonly name: string }
-  /** The lock has passed to the process of this name, or was released. */
-  | { readonly did: "pass"; readonly from: string | undefined; readonly to: string | undefined }
-  /** `open` takes a file's lock and reads it, `write` is an acknowledged write, and `delete` removes one file. */
-  | { readonly did: "open" | "write" | "close" | "delete"; readonly queue: string };
 
 /** The content of a line, without its time and process. `call` and `run` are ids that are unique in a history. */
 export type Entry =

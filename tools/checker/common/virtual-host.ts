@@ -1,9 +1,9 @@
 /** An application's process in virtual time, with an event loop that its handlers can block. */
-import type { AnswerError } from "../../api/errors.js";
-import type { Peer } from "../../api/peer.js";
-import type { Address } from "../../core/model/address.js";
-import type { VirtualNetwork } from "../network.js";
-import type { AnyMessage, VirtualPeer, VirtualPeerOptions } from "../virtual-peer.js";
+import type { AnswerError } from "../../../src/api/errors.js";
+import type { Peer } from "../../../src/api/peer.js";
+import type { Address } from "../../../src/core/model/address.js";
+import type { VirtualNetwork } from "../../../src/sim/network.js";
+import type { AnyMessage, VirtualPeer, VirtualPeerOptions } from "../../../src/sim/virtual-peer.js";
 import type { Application, Command, Host } from "./host.js";
 import type { Library } from "./library.js";
 import type { Entry } from "./lines.js";

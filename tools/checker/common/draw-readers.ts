@@ -1,5 +1,5 @@
 /** Adds subscribers that read only one of a publisher's topics. */
-import { smallNetworkMax } from "../../core/model/members.js";
+import { smallNetworkMax } from "../../../src/core/model/members.js";
 import { Dice } from "./dice.js";
 import { anySlot, fastBytesPerS, startOf } from "./draw-stress.js";
 import { type Call, isKind, messageKinds, type Plan, type Slot, type Step, topicOf } from "./plan.js";

@@ -6,11 +6,6 @@ import { withStress } from "./draw-stress.js";
 import { competingBacklogs, drawWorkload, parallelDownloads, poisonAfterLargeResults } from "./draw-workload.js";
 import type { Plan, Slot, Step } from "./plan.js";
 
-/** Whether `hearsay sim --swarm` gives this random seed to the checker. */
-export function isCheckerRun(randomSeed: number, without: readonly string[] = []): boolean {
-  return randomSeed % 8 === 0 && !without.includes("calls");
-}
-
 /**
  * Draws a plan of the workload `peers`.
  *

@@ -1,13 +1,13 @@
 /** For each rule of the checker, a history that violates it, and a similar one that does not. */
 import { describe, expect, test } from "vitest";
-import { isExcused, resultOrStatedError } from "../../../src/sim/checker/checks/calls.js";
-import { failuresAreNoticed } from "../../../src/sim/checker/checks/detection.js";
-import { noFalseGap } from "../../../src/sim/checker/checks/gaps.js";
-import { noIdleWorker } from "../../../src/sim/checker/checks/jobs.js";
-import { dropsAreReported, noIdleDrop } from "../../../src/sim/checker/checks/loops.js";
-import { aliveMeansAlive } from "../../../src/sim/checker/checks/members.js";
-import { callsArrive, handlersKeepUp } from "../../../src/sim/checker/checks/progress.js";
-import type { Call, Loop, Outage } from "../../../src/sim/checker/plan.js";
+import { isExcused, resultOrStatedError } from "../../../../tools/checker/common/checks/calls.js";
+import { failuresAreNoticed } from "../../../../tools/checker/common/checks/detection.js";
+import { noFalseGap } from "../../../../tools/checker/common/checks/gaps.js";
+import { noIdleWorker } from "../../../../tools/checker/common/checks/jobs.js";
+import { dropsAreReported, noIdleDrop } from "../../../../tools/checker/common/checks/loops.js";
+import { aliveMeansAlive } from "../../../../tools/checker/common/checks/members.js";
+import { callsArrive, handlersKeepUp } from "../../../../tools/checker/common/checks/progress.js";
+import type { Call, Loop, Outage } from "../../../../tools/checker/common/plan.js";
 import { Story } from "./histories.js";
 
 const freeze = (slot: number, forMs = 8_000): Outage => ({ do: "freeze", slot, forMs });

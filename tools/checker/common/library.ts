@@ -1,12 +1,12 @@
 /** The code under test. Plans, the application, the network and the checks are the same for every version of it. */
-import { AnswerError } from "../../api/errors.js";
-import { ownTags } from "../../api/membership/peer-filter.js";
-import { peerConfig } from "../../core/config.js";
-import { SeedCore, seedDefaults } from "../../seed/seed-core.js";
-import { virtualClassicSide } from "../classic-side.js";
-import { messageBytes } from "../message-bytes.js";
-import { trustingSignatures } from "../trusting-signatures.js";
-import { VirtualPeer } from "../virtual-peer.js";
+import { AnswerError } from "../../../src/api/errors.js";
+import { ownTags } from "../../../src/api/membership/peer-filter.js";
+import { peerConfig } from "../../../src/core/config.js";
+import { SeedCore, seedDefaults } from "../../../src/seed/seed-core.js";
+import { virtualClassicSide } from "../../../src/sim/classic-side.js";
+import { messageBytes } from "../../../src/sim/message-bytes.js";
+import { trustingSignatures } from "../../../src/sim/trusting-signatures.js";
+import { VirtualPeer } from "../../../src/sim/virtual-peer.js";
 
 /** What a simulated run takes from the version that it checks. `--compare` finds the same names in another commit. */
 export interface Library {

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { simulatePeers } from "../../../src/sim/checker/virtual-cluster.js";
+import { simulatePeers } from "../../../../tools/checker/common/virtual-cluster.js";
 
 const plan = JSON.parse(readFileSync(new URL("limits/a-busy-relay.json", import.meta.url), "utf8"));
 
