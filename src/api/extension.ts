@@ -7,8 +7,8 @@ import type { DataDirectory } from "./data-directory.js";
 import type { AttemptFailedEvent } from "./events/attempt-failed-event.js";
 import type { HandlerErrorEvent } from "./events/call-events.js";
 import type { QueueTroubleEvent } from "./events/queue-trouble-event.js";
+import type { CodedStorageEvent } from "./events/storage-event.js";
 import type { Interceptors } from "./interceptors.js";
-import type { StorageEvent } from "./maps/shared-maps.js";
 import type { Bytes } from "./messages/payload.js";
 import type { PeerServices } from "./peer-services.js";
 import type { Schedule } from "./scheduling/schedule.js";
@@ -84,7 +84,7 @@ export class ExtensionHooks {
   }
 
   /** Emits an event of the peer. Without a listener, `storage` and a new `queue-trouble` become warnings. */
-  emit(event: StorageEvent | AttemptFailedEvent | QueueTroubleEvent | HandlerErrorEvent): void {
+  emit(event: CodedStorageEvent | AttemptFailedEvent | QueueTroubleEvent | HandlerErrorEvent): void {
     if (event.type === "storage") this.#services.emitLoss(event);
     else if (event.type === "queue-trouble") this.#services.emitLoss(event, !event.isResolved);
     else this.#services.events.emit(event.type, event, undefined);

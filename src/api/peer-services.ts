@@ -10,8 +10,9 @@ import type { HandlerErrorEvent, NoWorkerEvent } from "./events/call-events.js";
 import { Emitter } from "./events/emitter.js";
 import { type ApplicationEvent, type PeerEventMap, senderOf } from "./events/peer-events.js";
 import type { QueueTroubleEvent } from "./events/queue-trouble-event.js";
+import type { CodedStorageEvent } from "./events/storage-event.js";
 import { Interceptors } from "./interceptors.js";
-import { SharedMaps, type StorageEvent } from "./maps/shared-maps.js";
+import { SharedMaps } from "./maps/shared-maps.js";
 import { MultipartAssembler } from "./outbound/multipart.js";
 import { Publications } from "./outbound/publications.js";
 import { QueueNameHints } from "./outbound/queue-name-hints.js";
@@ -159,7 +160,7 @@ export class PeerServices {
   /**
    * Emits an event. If it reports lost data or a stuck queue and has no listener, prints a warning too.
    */
-  emitLoss(event: StorageEvent | UnsentEvent | QueueTroubleEvent, isLoss = true): void {
+  emitLoss(event: CodedStorageEvent | UnsentEvent | QueueTroubleEvent, isLoss = true): void {
     if (isLoss && !this.events.has(event.type)) this.warn(event.message);
     this.emit(event);
   }

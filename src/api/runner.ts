@@ -4,6 +4,7 @@ import type { Core } from "../core/effects.js";
 import type { Address } from "../core/model/address.js";
 import type { Entry } from "../core/model/message.js";
 import type { PeerCore } from "../core/peer-core.js";
+import type { StorageReport } from "./events/storage-event.js";
 
 /** The core's methods that the API may call. Startup, socket and timer inputs are reserved for the driver. */
 export type PeerRequests = Omit<PeerCore, keyof Core<never> | "start" | "connect" | "work">;
@@ -17,7 +18,7 @@ export interface SavedMap {
   /** Adds entries of the file, unless the map has newer ones. */
   restore(entries: readonly Entry[]): void;
   /** Tells the application that the file can't be used, or can be used again. */
-  report(message: string): void;
+  readonly report: StorageReport;
 }
 
 /** A file that keeps the entries of a shared map while no peer runs. */

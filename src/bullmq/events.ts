@@ -66,7 +66,7 @@ function addEntries(entries: Entry[], event: EventRecord, after: number): void {
   const all = fieldsOf(event);
   let left = all.length;
   for (const fields of all) {
-    // One event can become two entries, and the first takes the ID before the event's. A leader of release 0.6 does not
+    // One event can become two entries, and the first takes the ID before the event's. A file of release 0.6 does not
     // leave that ID free, so both entries may then have the same one.
     const id = Math.max(event.id - --left, event.previousId + 1);
     const strings: string[] = [];

@@ -5,7 +5,6 @@ import type { Peer } from "../api/peer.js";
 import type { PeerTuning } from "../core/config.js";
 import { now } from "../net/platform/clock.js";
 import { journalOf } from "../observe/peer-journal.js";
-import { isDamageReport } from "../queue/file/damage.js";
 import type { StartedPeer } from "../runtime/create-peer.js";
 import { exitAlone, exitInterrupted } from "./exit-codes.js";
 import { Failure } from "./failure.js";
@@ -58,7 +57,7 @@ export async function observe<Result>(
   const observer = await Observer.start(contacts, options);
   // While the application is stopped, the command reads the queues' files itself, and its output may then lack jobs.
   observer.peer.on("storage", (event) => {
-    if (isDamageReport(event)) output.warning(event.message);
+    if (event.code === "file-damaged") output.warning(event.message);
   });
   try {
     return await Promise.race([

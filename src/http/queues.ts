@@ -63,7 +63,7 @@ export class Queues {
   }
 
   /**
-   * The recent past of a queue. While its leader does not respond, or runs release 0.6, it has what is already known.
+   * The recent past of a queue. While its leader does not respond, it has what is already known.
    *
    * @throws HearsayError as a rejection: `no-responder` if neither the queue nor its past is known
    */

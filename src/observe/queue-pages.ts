@@ -2,7 +2,7 @@
 
 import { HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
-import { readLog, readNames, readRange, type Send, sweep } from "../queue/client/paging.js";
+import { readLog, readRange, type Send, sweep } from "../queue/client/paging.js";
 import type { Endpoint } from "../queue/endpoint.js";
 import type {
   AddOptions,
@@ -17,11 +17,7 @@ import { registryOf } from "../queue/local-queues.js";
 import type { Activity } from "../queue/model/activity.js";
 import { type JobView, viewsOf } from "../queue/model/views.js";
 import { checkedKey, jobOf } from "../queue/options.js";
-import type { Range } from "../queue/protocol/commands.js";
 import { JobSnapshot } from "../queue/worker/jobs.js";
-
-/** Jobs that are read at a time. Each comes with its whole payload. */
-const readsMax = 50;
 
 function endpointOf(peer: Peer, { name }: Queue): Endpoint {
   return registryOf<Endpoint>(peer).byName.get(name)!;
@@ -74,41 +70,17 @@ export async function* listRange(
 ): AsyncIterable<JobInfo> {
   const send = senderOf(peer, queue, call);
   const wanted = { start: offset, end: offset + limit - 1, isReversed };
-  let isOlder = false;
   const { items } = await readRange(wanted, async (range) => {
     const { value, records } = await send("list", { state, range });
     const { skewMs, starts, page } = value!;
-    isOlder = page === undefined;
     const snapshotOf = (view: JobView, i: number): JobInfo =>
       new JobSnapshot(view, state, skewMs, starts?.[i] ?? undefined);
-    return [page ?? { total: 0, rest: undefined }, viewsOf(records).map(snapshotOf)];
+    return [page!, viewsOf(records).map(snapshotOf)];
   });
-  yield* isOlder ? olderRange(send, queue, state, wanted, call) : items;
+  yield* items;
 }
 
-/** A leader of release 0.6 lists whole jobs only from the front. Elsewhere, those that move on meanwhile are left out. */
-async function* olderRange(
-  send: Send,
-  queue: Queue,
-  state: JobListState,
-  range: Range,
-  call: QueueCallOptions,
-): AsyncIterable<JobInfo> {
-  if (range.isReversed) {
-    for (const names = await readNames(send, { state }, range); names.length > 0; ) {
-      const jobs = await Promise.all(names.splice(0, readsMax).map((name) => queue.get(name, call)));
-      for (const job of jobs) if (job?.state === state) yield job;
-    }
-    return;
-  }
-  let index = 0;
-  for await (const job of queue.list(state, call)) {
-    if (index >= range.start) yield job;
-    if (index++ >= range.end) return;
-  }
-}
-
-/** What the leader has seen in its term. @throws HearsayError as a rejection: `failed` if it runs release 0.6 */
+/** What the leader has seen in its term. */
 export async function activityAtLeader(peer: Peer, queue: Queue, options: QueueCallOptions): Promise<Activity> {
   return (await senderOf(peer, queue, options)("activity", {})).value!;
 }

@@ -43,7 +43,7 @@ export function folderAt(peer: Peer, path: string, options: Omit<FolderOptions, 
   const hooks: ExtensionHooks = Reflect.get(peer, extensionKey);
   return new DiskFolder(path, {
     ...options,
-    report: (path, message) => hooks.emit({ type: "storage", path, message }),
+    report: (path, message) => hooks.emit({ type: "storage", code: "file-duplicate", path, message }),
   });
 }
 
@@ -52,7 +52,9 @@ export function factoryFilesAt(peer: Peer, dataDir: string): FactoryFiles {
   const hooks: ExtensionHooks = Reflect.get(peer, extensionKey);
   return {
     folder: folderAt(peer, dataDir, { prefersOlderNames: true }),
-    marks: foreignMarksIn(dataDir, (path, message) => hooks.emit({ type: "storage", path, message })),
+    marks: foreignMarksIn(dataDir, (path, message) =>
+      hooks.emit({ type: "storage", code: "file-unusable", path, message }),
+    ),
   };
 }
 

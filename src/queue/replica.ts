@@ -5,6 +5,7 @@ import type { Writable } from "../core/writable.js";
 import { EventExpiry } from "./event-expiry.js";
 import type { StoredFile } from "./file/queue-folder.js";
 import type { Group } from "./group/group.js";
+import { isRetired } from "./group/retired-members.js";
 import { Leader } from "./leader/leader.js";
 import { type Allowance, HeapShare, type Tenant } from "./model/heap-share.js";
 import type { StoredJob } from "./model/job-index.js";
@@ -219,7 +220,7 @@ export class Replica implements OwnReplica, Tenant {
     if (count === 0) return;
     this.#warnedAt = schedule.now;
     const message = `${jobsIn(count, this.#group.queue)} will be lost if this process ends now: no other replica has a copy, and ${this.#whyNoFile}`;
-    hooks.emit({ type: "storage", path: this.settings.storage?.path ?? "", message });
+    hooks.emit({ type: "storage", code: "jobs-at-risk", path: this.settings.storage?.path ?? "", message });
   }
 
   /** Stops serving, and closes the file. @throws HearsayError `storage` if jobs or results end with this replica */
@@ -256,7 +257,8 @@ export class Replica implements OwnReplica, Tenant {
     const [results, they] = jobIds.length === 1 ? ["result", "it"] : ["results", "they"];
     const message = `the ${results} of ${jobsIn(jobIds.length, queue)} could not be saved, so ${they} may run again: ${this.#whyNoFile}`;
     const { path } = this.settings.storage!;
-    if (message !== this.#repeats) hooks.emit({ type: "storage", path, message, unsaved: { queue, jobIds } });
+    if (message !== this.#repeats)
+      hooks.emit({ type: "storage", code: "results-unsaved", path, message, unsaved: { queue, jobIds } });
     this.#repeats = message;
     return message;
   }
@@ -275,7 +277,8 @@ export class Replica implements OwnReplica, Tenant {
     if (unsaved.length === 0) return undefined;
     const message = `${jobsIn(unsaved.length, queue)} could not be saved: no other replica has taken over, and ${this.#whyNoFile}`;
     const lost = { map: queue, keys: unsaved.map(({ record }) => idOf(record)) };
-    if (message !== this.#loss) hooks.emit({ type: "storage", path: this.settings.storage?.path ?? "", message, lost });
+    if (message !== this.#loss)
+      hooks.emit({ type: "storage", code: "jobs-lost", path: this.settings.storage?.path ?? "", message, lost });
     this.#loss = message;
     return message;
   }
@@ -374,7 +377,7 @@ export class Replica implements OwnReplica, Tenant {
    */
   #soleJobs(): StoredJob[] {
     const { replicas, self, leader } = this.#group;
-    const hasOthers = replicas.some(({ name }) => name !== self);
+    const hasOthers = replicas.some((one) => one.name !== self && !isRetired(one));
     const release = this.#release?.added === this.#totals.added ? this.#release : undefined;
     const isHandedOver = release !== undefined && (hasOthers || release.isOnDisk);
     return isHandedOver || (hasOthers && this.#halfTimeAt === undefined) ? [] : this.copy.holdings.unsaved(leader);

@@ -122,7 +122,7 @@ export interface JobInfo<Value = unknown> extends WithPayload<Value> {
   readonly addedAt: number;
   /** Undefined once the job has finished. */
   readonly dueAt: number | undefined;
-  /** When the running attempt has started. It can be undefined while a process runs release 0.6. */
+  /** When the running attempt has started. */
   readonly startedAt?: number | undefined;
   /** The id of the peer that runs the job, while it is running. */
   readonly worker?: string | undefined;
@@ -271,13 +271,13 @@ export interface QueueStatus {
   readonly name: string;
   /** Id of the leader's peer. */
   readonly leader: string;
-  /** The format that all its replicas know: 3, or 2 while one runs release 0.6. */
+  /** The newest format that all its replicas know. */
   readonly format?: number | undefined;
   readonly isPaused: boolean;
   readonly counts: QueueCounts;
-  /** Jobs from an outdated file that may already have run. `counts` omits them. Undefined if the leader runs 0.5. */
+  /** Jobs from an outdated file that may already have run. `counts` omits them. */
   readonly doubtfulJobs?: number | undefined;
-  /** Retained completed jobs, and their part of `bytes`. `counts` omits them. Undefined if the leader runs 0.5. */
+  /** Retained completed jobs, and their part of `bytes`. `counts` omits them. */
   readonly completedJobs?: number | undefined;
   readonly completedBytes?: number | undefined;
   /** How long the oldest waiting job has been due, in milliseconds. 0 if none is waiting. */
@@ -337,7 +337,7 @@ export interface LocalQueue {
   readonly status: QueueStatus | undefined;
 }
 
-/** These calls reject with `failed` if the leader runs release 0.5. */
+/** The calls that a test double written for release 0.5 lacks. */
 type QueueAdditions<Value> = Added<{
   /** Resolves with undefined if there is no such job. */
   get?(job: JobName, options?: QueueCallOptions): Promise<JobInfo<Value> | undefined>;

@@ -198,7 +198,7 @@ export async function startPeer(given: PeerOptions = {}, watching: WatchOptions 
       core: driver.core,
       security,
       call: (input) => driver.call(input),
-      report: (message) => services.emitLoss({ type: "storage", path: open.path, message }),
+      report: (code, message) => services.emitLoss({ type: "storage", code, path: open.path, message }),
     });
   const dataDirectory = directoryPeers?.directory;
   if (dataDirectory !== undefined) onStall = (forMs) => dataDirectory.newcomers.noteStall(forMs);

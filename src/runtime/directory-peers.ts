@@ -2,6 +2,7 @@
 import { readlinkSync } from "node:fs";
 import { processName } from "../api/data-directory.js";
 import { HearsayError } from "../api/errors.js";
+import type { StorageReport } from "../api/events/storage-event.js";
 import { isLoopback, splitAddress } from "../core/model/address.js";
 import type { Contact } from "../core/model/identity.js";
 import type { PeerCore } from "../core/peer-core.js";
@@ -18,7 +19,7 @@ export interface DirectoryPeer {
   readonly core: PeerCore;
   readonly security: Security | undefined;
   call(input: (core: PeerCore, now: number) => void): void;
-  report(message: string): void;
+  readonly report: StorageReport;
 }
 
 /** The other processes of a peer's directory. */
@@ -61,7 +62,7 @@ export class DirectoryPeers {
       if (obstacle === undefined) continue;
       // A rolling restart that adds a secret or peers has old and new processes side by side for a while.
       if (obstacle.code === "bad-option" || mustReachThem) throw obstacle;
-      this.#peer.report(obstacle.message);
+      this.#peer.report("process-unreachable", obstacle.message);
       this.#strangers.set(other.name, reportAtCheck);
       this.directory.unreachable.push(other.name);
     }
@@ -94,7 +95,10 @@ export class DirectoryPeers {
       this.#connect(other);
       if (this.#strangers.get(other.name) !== reportAtCheck) continue;
       const advice = `does not answer at ${other.address}. Unless it is stalled, check HEARSAY_LISTEN and HEARSAY_ADVERTISE`;
-      this.#peer.report(this.#obstacleTo(other)?.message ?? `${this.#subjectOf(other)} ${advice}`);
+      this.#peer.report(
+        "process-unreachable",
+        this.#obstacleTo(other)?.message ?? `${this.#subjectOf(other)} ${advice}`,
+      );
     }
   }
 

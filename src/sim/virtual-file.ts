@@ -14,7 +14,7 @@ export function virtualFile(files: VirtualFiles, path: string, map: SavedMap): S
   return {
     place: path,
     async open() {
-      if (isForeign) return map.report(trouble);
+      if (isForeign) return map.report("file-unusable", trouble);
       files.set(path, file);
       map.restore([...file.entries.values()]);
       for (const entry of map.all()) file.entries.set(entry.key, entry);

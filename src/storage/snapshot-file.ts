@@ -110,7 +110,11 @@ export class SnapshotFile implements Snapshot {
   #saved(failure: HearsayError | undefined): HearsayError | undefined {
     // System error messages contain the temporary file's random name, so a repeated failure is recognized by its code.
     const trouble = (failure?.cause as NodeJS.ErrnoException | undefined)?.code ?? failure?.message;
-    if (trouble !== this.#trouble) this.#map.report(failure?.message ?? `${this.#path} can be written again`);
+    if (trouble !== this.#trouble)
+      this.#map.report(
+        failure ? "file-unusable" : "file-recovered",
+        failure?.message ?? `${this.#path} can be written again`,
+      );
     this.#trouble = trouble;
     this.#saving = undefined;
     this.#pausedUntil = performance.now() + (failure === undefined ? pauseMs : troublePauseMs);
@@ -183,7 +187,10 @@ export class SnapshotFile implements Snapshot {
   async #setAside(): Promise<void> {
     const aside = damagedPathOf(this.place);
     await whenUnlocked(() => rename(this.place, aside));
-    this.#map.report(`${this.#path} is damaged, or not a snapshot: it was renamed to ${aside}, and not used`);
+    this.#map.report(
+      "file-damaged",
+      `${this.#path} is damaged, or not a snapshot: it was renamed to ${aside}, and not used`,
+    );
   }
 
   async #append(file: FileHandle, before: Written, keys: Iterable<string>): Promise<Written> {

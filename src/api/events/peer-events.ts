@@ -2,12 +2,12 @@
 
 import { listenedEvents, type PeerEvent } from "../../core/peer-events.js";
 import { HearsayError } from "../errors.js";
-import type { StorageEvent } from "../maps/shared-maps.js";
 import type { UnsentEvent } from "../outbound/sender.js";
 import type { UnicastEvent } from "../outbound/unicast.js";
 import type { AttemptFailedEvent } from "./attempt-failed-event.js";
 import type { HandlerErrorEvent, NoWorkerEvent } from "./call-events.js";
 import type { QueueTroubleEvent } from "./queue-trouble-event.js";
+import type { StorageEvent } from "./storage-event.js";
 
 /** A subscription lost messages because its buffer was full. One event for each turn of the event loop. */
 export interface OverflowEvent {

@@ -8,6 +8,7 @@ import { keysMax, valuesMaxBytes } from "../../core/maps/store.js";
 import { type Entry, valueMaxBytes } from "../../core/model/message.js";
 import type { PeerState } from "../../core/model/record.js";
 import { closedError, HearsayError } from "../errors.js";
+import type { CodedStorageEvent } from "../events/storage-event.js";
 import { PayloadCopies } from "../messages/payload.js";
 import type { PeerRequests, SavedMap, Snapshot } from "../runner.js";
 import type { Schedule } from "../scheduling/schedule.js";
@@ -31,19 +32,6 @@ export interface LatestOptions {
    * why, and the map works without it.
    */
   readonly file?: string | undefined;
-}
-
-/** The file of a shared map can't be used, or can be used again; or a closing peer has lost writes. */
-export interface StorageEvent {
-  readonly type: "storage";
-  /** Empty for a map without a file. */
-  readonly path: string;
-  /** A human-readable description of what is wrong. */
-  readonly message: string;
-  /** Only from `close`: the keys whose last write is neither at another peer nor on disk. */
-  readonly lost?: { readonly map: string; readonly keys: readonly string[] };
-  /** Only from a queue's worker that shuts down: the jobs whose results no replica has taken, so they may run again. */
-  readonly unsaved?: { readonly queue: string; readonly jobIds: readonly string[] };
 }
 
 /** A map that is kept on disk. */
@@ -78,12 +66,12 @@ export class SharedMaps implements MapSource, MapsWatcher {
   /** One for each pending `ready()`. It resolves the promise if its map has been synced and loaded. */
   readonly #readyChecks = new Set<() => void>();
   readonly #schedule: Schedule;
-  readonly #report: (event: StorageEvent) => void;
+  readonly #report: (event: CodedStorageEvent) => void;
   /** The core's maps, for direct reads only. Writes must go through `PeerRunner.call`. */
   #state!: PeerRequests["maps"];
   #refusesWrites = false;
 
-  constructor(schedule: Schedule, report: (event: StorageEvent) => void) {
+  constructor(schedule: Schedule, report: (event: CodedStorageEvent) => void) {
     this.#schedule = schedule;
     this.#report = report;
   }
@@ -238,7 +226,13 @@ export class SharedMaps implements MapSource, MapsWatcher {
       if (lost.length === 0 || (persisted === undefined && !isUnsent)) continue;
       const why = failures.get(map)?.message ?? "no other peer has confirmed them";
       const message = `the last writes to ${lost.length} of the keys of the map ${JSON.stringify(map)} are lost: ${why}`;
-      this.#report({ type: "storage", path: persisted?.file ?? "", message, lost: { map, keys: lost } });
+      this.#report({
+        type: "storage",
+        code: "writes-lost",
+        path: persisted?.file ?? "",
+        message,
+        lost: { map, keys: lost },
+      });
     }
   }
 
@@ -304,7 +298,7 @@ export class SharedMaps implements MapSource, MapsWatcher {
         if (!this.#schedule.isEnded)
           this.#schedule.runner.call((core, now) => core.restoreEntries(now, entries, isOlder));
       },
-      report: (message) => this.#report({ type: "storage", path, message }),
+      report: (code, message) => this.#report({ type: "storage", code, path, message }),
     };
   }
 }

@@ -22,11 +22,11 @@ const perS = z.number().min(0).nullable();
 /** A queue as its leader sees it. */
 export const queueStatusSchema = z
   .object({
-    format: count.optional().describe("the format that all replicas know: 3, or 2 while one runs release 0.6"),
+    format: count.optional().describe("the newest format that all replicas know"),
     isPaused: z.boolean(),
     counts: z.object({ waiting: count, delayed: count, running: count, failed: count }),
-    completedJobs: count.nullable().describe("retained completed jobs; null if the leader runs release 0.5"),
-    doubtfulJobs: count.nullable().describe("jobs that may already have run; null if the leader runs release 0.5"),
+    completedJobs: count.nullable().describe("retained completed jobs"),
+    doubtfulJobs: count.nullable().describe("jobs that may already have run"),
     oldestWaitingMs: milliseconds.describe("how long the oldest waiting job has been due; 0 if none is waiting"),
     addedPerS: perS.describe("since the previous round; null after a minute without one, or a change of leader"),
     completedPerS: perS,

@@ -1,10 +1,9 @@
 /** The sender's side of a bulk, whose jobs are added all together or not at all. */
 
 import type { Group } from "../group/group.js";
-import { formatOf } from "../group/members.js";
 import { addTo, type Footprint, footprintOf, noFootprint } from "../model/footprint.js";
 import { sourceOf, takePage } from "../model/pages.js";
-import { type JobRecord, latestFormat, nameOf } from "../model/records.js";
+import { type JobRecord, nameOf } from "../model/records.js";
 import type { ArgsOf, BulkVerdicts, CommandName, ResultOf } from "../protocol/commands.js";
 import { lanes } from "../protocol/commands.js";
 import { errorOf } from "./errors.js";
@@ -21,14 +20,6 @@ export interface BulkParts {
   readonly numbers: JobNumbers;
   /** Is called for each page that the leader has taken. */
   progressed(): void;
-}
-
-/** The key or ID of each job, or of its duplicate. `unsupported`: nothing was added, because the leader knows no bulks. */
-export type BulkResult = string[] | "unsupported";
-
-/** Whether the leader runs a release that knows no bulks. */
-export function hasOlderLeader({ leader }: Group): boolean {
-  return leader !== undefined && formatOf(leader) < latestFormat;
 }
 
 function leastOf(jobs: readonly JobRecord[]): Footprint {
@@ -60,21 +51,14 @@ export class Bulk {
   /**
    * Sends the bulk. The first command is queued before this returns.
    *
-   * @returns undefined after {@link end}
+   * @returns the key or ID of each job, or of its duplicate. Undefined after {@link end}
    * @throws HearsayError as a rejection: `busy`, `failed`
    */
-  async send(): Promise<BulkResult | undefined> {
-    const { group, numbers } = this.#parts;
+  async send(): Promise<string[] | undefined> {
+    const { numbers } = this.#parts;
     for (const job of this.#jobs) Object.assign(job, { seq: numbers.next() });
     try {
-      while (!(await this.#addWhole())) {
-        if (!hasOlderLeader(group)) continue;
-        if (!this.#isInDoubt) return "unsupported";
-        throw errorOf(group.queue, {
-          refusal: "failed",
-          reason: "a leader of release 0.6 can't tell whether the bulk was added",
-        });
-      }
+      for (let isAdded = false; !isAdded; ) isAdded = await this.#addWhole();
       return this.#jobs.map((job) => this.#kept.get(job.seq) ?? nameOf(job));
     } catch (error) {
       if (!this.#isInDoubt) for (const { seq } of this.#jobs.toReversed()) numbers.giveBack(seq);

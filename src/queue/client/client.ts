@@ -10,7 +10,6 @@ import type { OfJob } from "../protocol/commands.js";
 import { type ArgsOf, type CommandName, type LaneName, lanes, type ResultOf } from "../protocol/commands.js";
 import type { StreamPosition } from "../protocol/messages.js";
 import type { QueueCallOptions } from "../types.js";
-import { type BulkResult, hasOlderLeader } from "./bulk.js";
 import { errorOf, queueClosedError } from "./errors.js";
 import { Lane } from "./lane.js";
 import { PendingNotes } from "./pending-notes.js";
@@ -29,11 +28,6 @@ const callNames: { readonly [Name in CommandName]?: string } = {
   names: "list",
   erase: "obliterate",
 };
-
-/**
- * The jobs of a bulk that are added at a time under an older leader, because the number of pending calls is limited.
- */
-const partJobs = 5_000;
 
 /** A call's timeout and signal, and how its command is sent. */
 export interface CommandOptions extends QueueCallOptions {
@@ -126,29 +120,15 @@ export class Client {
    * @throws HearsayError as a rejection: like {@link add}
    */
   async addBulk(owner: object, jobs: readonly JobRecord[], progressed: () => void): Promise<string[]> {
-    if (jobs.length === 0 || hasOlderLeader(this.#group)) return this.#addInParts(owner, jobs);
+    if (jobs.length === 0) return [];
     const bytes = jobs.reduce((sum, job) => sum + recordBytes(job), 0);
     this.#producer.mustFit(bytes);
-    const result = await this.wait<BulkResult>(owner, "addBulk", {}, (wait, restart) =>
+    return this.wait<string[]>(owner, "addBulk", {}, (wait, restart) =>
       this.#producer.pushBulk(jobs, bytes, wait, () => {
         restart();
         progressed();
       }),
     );
-    return result === "unsupported" ? this.#addInParts(owner, jobs) : result;
-  }
-
-  /** Adds a bulk as single jobs, for a leader of release 0.6. After a refusal, the jobs that were added stay. */
-  async #addInParts(owner: object, jobs: readonly JobRecord[]): Promise<string[]> {
-    const names: string[] = [];
-    for (let start = 0; start < jobs.length; start += partJobs) {
-      const adds = jobs
-        .slice(start, start + partJobs)
-        .map(async (job) => this.add(owner, { ...job, seq: 0 }, {}, "name"));
-      await Promise.allSettled(adds);
-      names.push(...(await Promise.all(adds)));
-    }
-    return names;
   }
 
   /** Why calls do not succeed at present, for an error message. */

@@ -47,6 +47,7 @@ export class DeclaredSchedules {
             else
               hooks.emit({
                 type: "storage",
+                code: "schedule-not-stored",
                 path: "",
                 message: `the schedule ${JSON.stringify(name)} was not stored, because ${error.message}`,
               });

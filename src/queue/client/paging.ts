@@ -75,11 +75,7 @@ export async function readSchedules(send: Send): Promise<NamedSchedule[]> {
 export function readScheduleRange(send: Send, wanted: Range): Promise<{ items: NamedSchedule[]; total: number }> {
   return readRange(wanted, async (range) => {
     const result = await send("schedules", { byTime: range });
-    if (result.value!.page !== undefined) return [result.value!.page, schedulesIn(result)];
-    // A leader of release 0.6 can only list all of them.
-    const all = (await readSchedules(send)).sort((one, other) => one.nextAt - other.nextAt);
-    const items = (range.isReversed ? all.reverse() : all).slice(range.start, range.end + 1 || undefined);
-    return [{ total: all.length, rest: undefined, hasShifted: range !== wanted }, items];
+    return [result.value!.page!, schedulesIn(result)];
   });
 }
 

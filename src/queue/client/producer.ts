@@ -5,7 +5,7 @@ import type { Wait } from "../../api/scheduling/waiting.js";
 import type { Group } from "../group/group.js";
 import { idOf, type JobRecord, nameOf } from "../model/records.js";
 import type { AddVerdicts } from "../protocol/commands.js";
-import { Bulk, type BulkResult } from "./bulk.js";
+import { Bulk } from "./bulk.js";
 import { errorOf } from "./errors.js";
 import { heapBudget } from "./heap-budget.js";
 import type { JobNumbers } from "./job-numbers.js";
@@ -29,7 +29,7 @@ interface PendingJob {
 interface PendingBulk {
   readonly bulk: Bulk;
   readonly bytes: number;
-  readonly wait: Wait<BulkResult>;
+  readonly wait: Wait<string[]>;
 }
 
 function sendBulk({ bulk, wait }: PendingBulk): Promise<void> {
@@ -68,7 +68,7 @@ export class Producer {
   }
 
   /** @param progressed - is called for each page that the leader has taken. @returns a function that ends the call */
-  pushBulk(jobs: readonly JobRecord[], bytes: number, wait: Wait<BulkResult>, progressed: () => void): () => void {
+  pushBulk(jobs: readonly JobRecord[], bytes: number, wait: Wait<string[]>, progressed: () => void): () => void {
     const bulk = new Bulk({ group: this.#group, lanes: this.#lanes, numbers: this.#numbers, progressed }, jobs);
     const stop = this.push({ bulk, bytes, wait });
     return () => {

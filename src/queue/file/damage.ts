@@ -2,6 +2,8 @@
  * Remembers that a replica's file was damaged. The file itself is repaired at once, and one line in a log is easily
  * missed. So the copy that was set aside is the record: it is reported until an operator has moved or deleted it.
  */
+
+import type { StorageReport } from "../../api/events/storage-event.js";
 import type { Writable } from "../../core/writable.js";
 import type { OwnStorage } from "./locked-storage.js";
 import type { FileHead } from "./read-head.js";
@@ -9,24 +11,19 @@ import type { FileHead } from "./read-head.js";
 /** The paths are announced to all members, and a failing disk may add one at each start. */
 const listedMax = 4;
 
-/** Whether a `storage` event says that a file was found damaged. */
-export function isDamageReport({ path, message }: { readonly path: string; readonly message: string }): boolean {
-  return message.startsWith(`${path} is damaged`);
-}
-
 /** The damage of one file. */
 export class Damage {
   readonly #writable: Writable<Damage> = this;
   /** The copies that were set aside, and the file itself while it is still damaged. Undefined if there are none. */
   readonly paths: readonly string[] | undefined;
   readonly #storage: OwnStorage;
-  readonly #report: (message: string) => void;
+  readonly #report: StorageReport;
   /** What was recovered. Set until the file is set aside, which a full disk can delay. */
   #outcome: string | undefined;
   /** A custom storage can't list its copies, so only those that this replica has made are known. */
   readonly #ownCopies = new Set<string>();
 
-  constructor(storage: OwnStorage, report: (message: string) => void) {
+  constructor(storage: OwnStorage, report: StorageReport) {
     this.#storage = storage;
     this.#report = report;
   }
@@ -46,7 +43,7 @@ export class Damage {
     const { path, isReadOnly } = this.#storage;
     const aside = await this.#storage.setAside();
     const action = isReadOnly ? "was left as it is" : `was set aside as ${aside}`;
-    this.#report(`${path} is damaged, and ${action}. ${this.#outcome}`);
+    this.#report("file-damaged", `${path} is damaged, and ${action}. ${this.#outcome}`);
     this.#outcome = undefined;
     if (isReadOnly || this.#storage.damagedCopies === undefined) this.#ownCopies.add(aside);
   }

@@ -122,12 +122,6 @@ export class DiskFile implements LockedStorage, StoredFile {
     this.#lock?.setKind(this.#kind);
   }
 
-  delete(): void {
-    this.#lock!.check();
-    if (this.#find() === "other") throw new Error(goneMessage);
-    rmSync(this.target);
-  }
-
   get #isSpareInUse(): boolean {
     return this.#kind === "spare" && !this.#watch.isFree() && !hasOwnerEnded(this.target);
   }

@@ -1,6 +1,7 @@
 /** Keeps a replica's state in an append-only log, with group commit and compaction. */
 
 import { HearsayError } from "../../api/errors.js";
+import type { StorageReport } from "../../api/events/storage-event.js";
 import { backoffMs } from "../../core/timing/backoff.js";
 import type { Writable } from "../../core/writable.js";
 import { fileTrouble } from "../../storage/file-trouble.js";
@@ -34,7 +35,7 @@ export interface JournalOwner extends FileOwner, Reader {
   readonly store: Store;
   /** `position`, `error` or `damagedFiles` has changed. */
   progressed(): void;
-  report(message: string): void;
+  readonly report: StorageReport;
   /** Merges the state that another process has left in the file into the replica's store. */
   absorb(state: Store): void;
 }
@@ -84,15 +85,12 @@ export class Journal implements Compactable {
   #writesUnsynced = false;
   /** Whether an `append` or a rewrite is under way, which no other write may overtake. */
   #isOccupied = false;
-  /** Set from the deletion of the file until it is opened again. */
-  #released: Promise<void> | undefined;
   /**
    * - `current`: changes are appended to the file.
    * - `stale`: the file must be rewritten.
    * - `waiting`: a write has failed, and the file is rewritten after a backoff.
-   * - `deleted`: the next change creates the file again.
    */
-  #state: "current" | "stale" | "waiting" | "deleted" | "closed" = "stale";
+  #state: "current" | "stale" | "waiting" | "closed" = "stale";
   #writing: Promise<void> | undefined;
   #wasRead = false;
   #failures = 0;
@@ -112,6 +110,7 @@ export class Journal implements Compactable {
         // A plain copy may have read some of the other file's bytes.
         this.#isCompactionDue = true;
         owner.report(
+          "file-replaced",
           `${storage.path} was replaced while it was in use. The queue keeps its jobs, and the other file is now ${path}. To restore a backup, stop all processes first`,
         );
       },
@@ -169,10 +168,7 @@ export class Journal implements Compactable {
   /** Queues a change that the store has applied. A group shares one block, whose checksum makes it atomic. */
   append(change: Change, bytes?: number): void {
     if (!("type" in change) && change.length === 0) return;
-    const isClock = "type" in change && change.type === "clock";
-    if (isClock) this.#writable.skewMs = change.skewMs;
-    if (isClock && this.#state === "deleted") return;
-    if (this.#state === "deleted") this.#state = "stale";
+    if ("type" in change && change.type === "clock") this.#writable.skewMs = change.skewMs;
     this.#writable.appended += "type" in change ? 1 : change.length;
     if (this.#state !== "waiting") this.#pending.push(change, bytes);
     if (this.error !== undefined) this.#writable.position = this.appended;
@@ -208,7 +204,6 @@ export class Journal implements Compactable {
    */
   checkLock(): void {
     if (this.#locked === undefined || this.lock !== "held" || this.#writing !== undefined) return;
-    if (this.#released !== undefined) return;
     const { now } = this.#owner.schedule;
     if (now - this.#lockCheckedAt < lockTrustMs) return;
     this.#lockCheckedAt = now;
@@ -240,22 +235,6 @@ export class Journal implements Compactable {
     await this.#writing;
   }
 
-  /**
-   * Deletes and closes the file of a queue that has nothing to keep. It does nothing while changes are being written.
-   */
-  deleteFile(): void {
-    if (this.#state !== "current" || this.#writing !== undefined || this.position < this.appended) return;
-    try {
-      if (this.#locked?.delete === undefined) return;
-      this.#locked.delete();
-      this.#state = "deleted";
-      this.#slack.remove(this);
-      this.#released = this.#storage.close().catch((error) => this.#reportUnclosed(error));
-    } catch {
-      // Windows can't delete an open file, and a write reports any other cause.
-    }
-  }
-
   /** Writes the whole state, because the store has changed without `append`. A failure sets {@link error}. */
   async rewrite(): Promise<void> {
     if (this.#state === "current") this.#retry();
@@ -282,7 +261,7 @@ export class Journal implements Compactable {
   }
 
   #reportUnclosed(error: Error): void {
-    this.#owner.report(this.#failure("close", error).message);
+    this.#owner.report("file-unusable", this.#failure("close", error).message);
   }
 
   get #hasWork(): boolean {
@@ -310,8 +289,6 @@ export class Journal implements Compactable {
   }
 
   async #reopen(): Promise<void> {
-    await this.#released;
-    this.#released = undefined;
     const state = new Store();
     await this.#reading.take(async (content) => {
       try {
@@ -333,8 +310,9 @@ export class Journal implements Compactable {
     const restored = await this.#reading.restore(file, store);
     const { condition, head, skewMs = this.skewMs } = restored;
     this.#writable.skewMs = skewMs;
-    if (this.#locked?.wasEmpty) report(`${path} had no bytes, so any jobs that it held must come from other replicas`);
-    if (condition === "torn") report(`${path} ends with an incomplete write, which was discarded`);
+    if (this.#locked?.wasEmpty)
+      report("file-empty", `${path} had no bytes, so any jobs that it held must come from other replicas`);
+    if (condition === "torn") report("file-torn", `${path} ends with an incomplete write, which was discarded`);
     if (condition === "damaged") this.#damage.found(store.size, head);
     return restored;
   }
@@ -416,7 +394,6 @@ export class Journal implements Compactable {
 
   async #rewrite(): Promise<void> {
     if (this.lock !== "held") await this.#retake();
-    else if (this.#released !== undefined) await this.#reopen();
     if (this.#damage.isPending) await this.#damage.setAside();
     this.#fileBytes = await this.#watchdog.replace(this.#compacted());
     this.#isCompactionDue = false;
@@ -486,7 +463,7 @@ export class Journal implements Compactable {
     if (this.#locked?.isHeld() !== false) this.#writable.lock = "held";
     else if (wasHeld) this.#writable.lock = "lost";
     if (this.#owner.schedule.isEnded) return;
-    if (this.#failures++ === 0 || (wasHeld && this.lock !== "held")) this.#owner.report(error.message);
+    if (this.#failures++ === 0 || (wasHeld && this.lock !== "held")) this.#owner.report("file-unusable", error.message);
     const pauseMs = this.lock === "held" ? backoffMs(this.#failures - 1, retryFirstMs, retryMaxMs) : retryFirstMs;
     this.#cancelRetry?.();
     this.#cancelRetry = this.#owner.schedule.after(pauseMs, () => this.#retry());
@@ -504,7 +481,7 @@ export class Journal implements Compactable {
     this.#writable.lock = "held";
     this.#failures = 0;
     this.#writable.position = this.appended - this.#pending.size;
-    this.#owner.report(`${this.#storage.path} can be written again`);
+    this.#owner.report("file-recovered", `${this.#storage.path} can be written again`);
     this.#owner.progressed();
   }
 

@@ -2,9 +2,9 @@
 import { latestFormat, type QueueRecord } from "../model/records.js";
 import type { Store } from "../model/store.js";
 import { decodePage } from "../protocol/codec.js";
-import { fromOlder } from "../protocol/older-records.js";
 import type { FileBytes } from "./file-bytes.js";
 import { sectionMaxBytes, sectionsOf } from "./format.js";
+import { fromOlder } from "./older-records.js";
 import type { FileHead } from "./read-head.js";
 import { type FileCondition, readPages } from "./read-pages.js";
 

@@ -33,8 +33,6 @@ export interface LockedStorage extends OwnStorage {
   /** Appends bytes that survive the end of the process, but a power failure only after {@link sync}. No `append` may be under way. */
   write?(bytes: Uint8Array): void;
   sync?(): Promise<void>;
-  /** Deletes the file. Only `close` may follow. */
-  delete?(): void;
   /** Whether the file has been moved, overwritten, deleted or replaced since its last write. */
   isGone?(): boolean;
   /** Makes `replace` keep the file that `open` has just read, unless this process had left it there. */

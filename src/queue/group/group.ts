@@ -10,7 +10,7 @@ import { latestFormat, processOf } from "../model/records.js";
 import {
   decodeMessage,
   encodeMessage,
-  isOlderMessage,
+  isRetiredMessage,
   isStallRequest,
   type Op,
   type Reply,
@@ -18,12 +18,9 @@ import {
   refusal,
   type StallRequest,
 } from "../protocol/messages.js";
-import { askOlder } from "../protocol/older-receivers.js";
-import { answerOlder } from "../protocol/older-senders.js";
 import { Condition, repeatDelayMs } from "./condition.js";
 import {
   type Announcement,
-  formatOf,
   type Member,
   memberOf,
   queuePrefix,
@@ -32,6 +29,7 @@ import {
   replicasOf,
   reservedBytes,
 } from "./members.js";
+import { isRetired, RetiredMembers, whyRetired } from "./retired-members.js";
 import { StallDetector } from "./stall-detector.js";
 import { isReportedStalled, stalledReplicasOf } from "./stalled-replicas.js";
 
@@ -39,7 +37,7 @@ import { isReportedStalled, stalledReplicasOf } from "./stalled-replicas.js";
 const callTimeoutMs = 30_000;
 const presenceKey = "member";
 
-const encodeReply = (reply: Reply): Uint8Array => encodeMessage(reply, latestFormat);
+const encodeReply = (reply: Reply): Uint8Array => encodeMessage(reply);
 
 /** Gets the requests and the membership changes of a group, for the roles that this process has in it. */
 export interface GroupListener {
@@ -77,6 +75,7 @@ export class Group {
   readonly #listener: GroupListener;
   readonly #stop: () => void;
   readonly #stallDetector: StallDetector;
+  readonly #retired: RetiredMembers;
   /** The open calls to leaders that may pause. */
   readonly #leaderCalls = new Set<{ readonly leader: string; giveUp(): void }>();
   #announcement: Announcement | undefined;
@@ -100,6 +99,7 @@ export class Group {
     this.#presence = peer.presence(this.#topic);
     this.#peer = peer;
     this.#listener = listener;
+    this.#retired = new RetiredMembers(names.queue, hooks);
     this.#stallDetector = new StallDetector(peer, {
       self: names.self,
       hooks,
@@ -107,7 +107,7 @@ export class Group {
       onReport: () => this.#refresh(),
     });
     const stopAnswering = hooks.answer(this.#topic, ({ payload, origin }) => {
-      if (isOlderMessage(payload)) return answerOlder(payload, (request) => listener.respond(request, origin));
+      if (isRetiredMessage(payload)) return this.#retired.refuse(origin);
       const request = decodeMessage<Request | StallRequest>(payload);
       const reply = request === undefined ? refusal : this.#respond(request, origin);
       return reply instanceof Promise ? reply.then(encodeReply) : encodeReply(reply);
@@ -219,11 +219,8 @@ export class Group {
       await this.schedule.slices.turnIfOver();
       return this.changes.isEnded ? refusal : (this.#listener.respond(request, to.id) as Reply<Name>);
     }
-    const format = formatOf(to);
-    if (to.replica?.mayPause) return this.#askUnlessStalled(to, request);
-    if (format >= latestFormat) return this.#ask(to, request);
-    const reply = await askOlder(request, { format, address: to.address, ask: (older) => this.#ask(to, older) });
-    return reply as Reply<Name> | undefined;
+    if (isRetired(to)) return { ok: false, reason: whyRetired(to) };
+    return to.replica?.mayPause ? this.#askUnlessStalled(to, request) : this.#ask(to, request);
   }
 
   /** Waits before the next try after a call to this leader has failed, or until there is another leader. */
@@ -252,6 +249,8 @@ export class Group {
       return `no process has opened its file in ${directory}. Check the storage events, and that store is not false`;
     if (this.leader === undefined)
       return "it has no replica, so all copies are missing. Start the service that stores it. Otherwise open it in two processes with store: true, or give the peer a dataDir";
+    const retired = this.replicas.find(isRetired);
+    if (retired !== undefined) return whyRetired(retired);
     const { copies } = this.leader.replica;
     const missing = copies - this.replicas.length;
     if (missing <= 0) return reason ?? "its replicas have not answered";
@@ -269,7 +268,7 @@ export class Group {
   }
 
   async #ask<Message extends object>(to: Member, request: object): Promise<Message | undefined> {
-    const answer = await this.hooks.ask(to.id, this.#topic, encodeMessage(request, formatOf(to)), callTimeoutMs);
+    const answer = await this.hooks.ask(to.id, this.#topic, encodeMessage(request), callTimeoutMs);
     return answer === undefined ? undefined : decodeMessage<Message>(answer);
   }
 
@@ -335,7 +334,7 @@ export class Group {
     } catch (error) {
       if (this.schedule.isEnded) return;
       const message = `cannot join the queue ${JSON.stringify(this.queue)} yet: ${(error as Error).message}`;
-      if (earlierFailures === 0) this.hooks.emit({ type: "storage", path: "", message });
+      if (earlierFailures === 0) this.hooks.emit({ type: "storage", code: "queue-not-joined", path: "", message });
       this.schedule.after(repeatDelayMs(earlierFailures), () => {
         if (!this.changes.isEnded && announcement === this.#announcement) this.#track(earlierFailures + 1);
       });
@@ -357,6 +356,7 @@ export class Group {
     if (this.members.some(({ name, listens }) => listens && this.isDead(name)))
       this.#writable.listenerLostAt = this.schedule.now;
     this.#writable.members = members;
+    this.#retired.membersChanged(members);
     this.#writable.stalled = stalledReplicasOf(members);
     this.#writable.replicas = replicasOf(members).filter((one) => !this.isStalled(one.name));
     for (const { leader, giveUp } of this.#leaderCalls) if (this.isStalled(leader)) giveUp();

@@ -100,12 +100,6 @@ export function formatOf({ format = 1 }: Member): number {
   return format;
 }
 
-/** The error message for a replica whose release is too old to share the queue. Undefined for any other. */
-export function whyOutdated(member: Member): string | undefined {
-  if (formatOf(member) > 1) return undefined;
-  return `the replica at ${member.address} runs release 0.5: upgrade all replicas to 0.6 first, and then to this release`;
-}
-
 /** The replicas in order of succession. The first one leads, unless it is stalled. */
 export function replicasOf(members: readonly Member[]): ReplicaMember[] {
   return members

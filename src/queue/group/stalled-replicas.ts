@@ -9,8 +9,8 @@
  * All of this follows from the presence list. So a process that joins later agrees with the others, and the stalled one
  * learns of the reports when it resumes.
  */
-import { latestFormat } from "../model/records.js";
-import { formatOf, type Member, type ReplicaMember, replicasOf } from "./members.js";
+import { type Member, type ReplicaMember, replicasOf } from "./members.js";
+import { isRetired } from "./retired-members.js";
 
 /** Whether a replica has been reported as stalled, and has not taken a new rank since. */
 export function isReportedStalled(
@@ -32,7 +32,7 @@ export function canContinueWithout(absent: readonly ReplicaMember[], members: re
   const staying = replicas.filter((one) => !one.replica.isDraining && !absent.includes(one));
   return (
     replicas.every(({ replica: { copies } }) => absent.length < copies && staying.length >= copies) &&
-    members.every((member) => formatOf(member) >= latestFormat)
+    !members.some(isRetired)
   );
 }
 

@@ -5,14 +5,15 @@
  * belong to an unrelated service, which stops, moves or is deleted without regard to the queue. So it may add to the
  * copies, but the queue's own files must never depend on it.
  */
-import { formatOf, type ReplicaMember, type Standing } from "./members.js";
+import type { ReplicaMember, Standing } from "./members.js";
+import { isRetired } from "./retired-members.js";
 
 /**
- * Why a replica has its file. Before format 3 a replica existed only where the queue was opened. Undefined without a
+ * Why a replica has its file. A retired release has a replica only where the queue was opened. Undefined without a
  * file, and for release 0.7, which does not say.
  */
 export function standingOf(member: ReplicaMember): Standing | undefined {
-  return member.replica.hasFile && formatOf(member) < 3 ? "opened" : member.replica.standing;
+  return member.replica.hasFile && isRetired(member) ? "opened" : member.replica.standing;
 }
 
 /** Whether the copy of `heir` is a reason to empty the file of `leaver`. */

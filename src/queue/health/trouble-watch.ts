@@ -9,6 +9,7 @@ import { json } from "../../api/messages/payload.js";
 import { queuePrefix } from "../../api/outbound/queue-name-hints.js";
 import type { Peer } from "../../api/peer.js";
 import type { Group } from "../group/group.js";
+import { isRetired, upgradePath } from "../group/retired-members.js";
 import type { QueueStatus } from "../types.js";
 import { LastingTroubles } from "./lasting-troubles.js";
 import { disagreementOf, shortageOf, type Trouble, troublesOf } from "./troubles.js";
@@ -21,6 +22,9 @@ const openingKey = "opening";
 
 /** Programs may switch over all values of `QueueTroubleCause`, so a later cause is a `detail` of an earlier one. */
 type Cause = QueueTroubleCause | "differing-copies";
+
+/** `isNotice`: it is meant for older releases. This one emits `storage` instead. */
+type PublishedTrouble = Trouble & { readonly isNotice?: boolean };
 
 const resolutions: Readonly<Record<Cause, string>> = {
   "differing-copies": "no longer has replicas that disagree about copies",
@@ -82,7 +86,8 @@ export class TroubleWatch {
     const status = this.#own.status();
     const found = status && troublesOf(status, () => hooks.hasTopicWorker(queue));
     const isOpening = this.#own.isOpening();
-    this.#publish(presenceKey, found?.length ? found : undefined);
+    const published = found && [...found, ...this.#noticeToRetired()];
+    this.#publish(presenceKey, published?.length ? published : undefined);
     this.#publish(openingKey, isOpening || undefined);
     const disagreement = disagreementOf([...this.#group.replicas, ...this.#group.stalled]);
     const all = [...(found ?? this.#heard()), ...(disagreement ? [disagreement] : [])];
@@ -94,6 +99,17 @@ export class TroubleWatch {
       hooks.emit({ type: "queue-trouble", queue, ...kind, isResolved, message });
     }
     if (this.#lasting.isUndecided || isOpening || troubles.length < all.length) this.changed();
+  }
+
+  /**
+   * An idle worker or replica of release 0.6 makes no call whose error could tell it that it is refused. But it logs the
+   * troubles that its leader publishes, if it knows their cause.
+   */
+  #noticeToRetired(): PublishedTrouble[] {
+    const retired = this.#group.members.find(isRetired);
+    if (retired === undefined) return [];
+    const text = `has a leader that refuses releases before 0.7, such as that of the process at ${retired.address}`;
+    return [{ cause: retired.replica ? "missing-copies" : "no-worker", text, remedy: upgradePath, isNotice: true }];
   }
 
   /**
@@ -121,7 +137,7 @@ export class TroubleWatch {
 
   /**
    * The troubles that the leader has published. A shortage of replicas is computed here, so it is also found without a
-   * leader, or with one of release 0.5.
+   * leader.
    */
   #heard(): Trouble[] {
     const { leader, replicas } = this.#group;
@@ -151,7 +167,9 @@ export class TroubleWatch {
 /** Parses published troubles, and drops those that a later release has written with another cause or format. */
 function knownTroubles(payload: Buffer): Trouble[] {
   try {
-    return (JSON.parse(payload.toString()) as Trouble[]).filter(({ cause }) => Object.hasOwn(resolutions, cause));
+    return (JSON.parse(payload.toString()) as PublishedTrouble[]).filter(
+      ({ cause, isNotice }) => !isNotice && Object.hasOwn(resolutions, cause),
+    );
   } catch {
     return [];
   }

@@ -236,7 +236,7 @@ export class DirectoryStorage implements StoragePolicy {
         continue;
       this.#reported.set(queue, error);
       const message = `the queue ${JSON.stringify(queue)} is not stored: ${error}`;
-      this.#hooks.emit({ type: "storage", path: this.#directory.path, message });
+      this.#hooks.emit({ type: "storage", code: "queue-not-stored", path: this.#directory.path, message });
     }
   }
 }

@@ -116,7 +116,8 @@ export class Holder {
         else if (repeats > 0) await this.#pause(repeatDelayMs(repeats - 1));
       } catch (error) {
         const message = `cannot use the data directory ${directory.path}: ${fileTrouble(error as Error)}`;
-        if (message !== this.failure) hooks.emit({ type: "storage", path: directory.path, message });
+        if (message !== this.failure)
+          hooks.emit({ type: "storage", code: "directory-unusable", path: directory.path, message });
         this.#enter("failing", message);
         await this.#pause(repeatDelayMs(++repeats));
       }

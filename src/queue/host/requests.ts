@@ -9,13 +9,11 @@ import type { Change } from "../../api/maps/changes.js";
 import type { Presence, Present } from "../../api/maps/shared-maps.js";
 import { json } from "../../api/messages/payload.js";
 import type { Peer } from "../../api/peer.js";
-import { lruSet } from "../../core/collections/lru.js";
 import type { Writable } from "../../core/writable.js";
 import { repeatDelayMs } from "../group/condition.js";
 import type { QueueOptions } from "../types.js";
 
 const listName = "\u0001hearsay/storage";
-const publishersMax = 1_000;
 const processKey = "process";
 const queueKeyPrefix = "queue/";
 /** The symbol is global, because a process may load several copies of this module. */
@@ -94,8 +92,6 @@ export class Requests {
   readonly #unpublished = new Set<string>();
   /** The queues whose requests have changed since the listeners were called. A process may have thousands of others. */
   #changed = new Set<string>();
-  /** The peers that have had an entry, most recent last. */
-  readonly #publishers = new Map<string, true>();
   readonly #listeners: ((queues: ReadonlySet<string>) => void)[] = [];
   readonly #refreshSoon: () => void;
   #traits: ProcessTraits | undefined;
@@ -162,11 +158,6 @@ export class Requests {
     };
   }
 
-  /** Whether a peer is known to publish its requests. */
-  hasPublished(id: string): boolean {
-    return this.#publishers.has(id);
-  }
-
   /** Whether this peer has any queue open. */
   get hasOpenQueues(): boolean {
     for (const parts of this.#own.values()) for (const { use } of parts.values()) if (use !== undefined) return true;
@@ -187,7 +178,6 @@ export class Requests {
   #take({ key, peer }: Present, value: object | undefined): void {
     const process = processName(peer);
     if (process === this.#self.process) return;
-    lruSet(this.#publishers, peer.id!, true, publishersMax);
     this.#apply(key, { id: peer.id!, process }, value);
     this.#refreshSoon();
   }

@@ -235,6 +235,7 @@ export class StoredQueue {
     if (message === before?.message || peer.isDraining || message.endsWith(inUseMessage)) return;
     hooks.emit({
       type: "storage",
+      code: "queue-not-stored",
       path: "",
       message: `the queue ${JSON.stringify(this.name)} is not stored: ${message}`,
     });

@@ -238,23 +238,8 @@ export class StoredQueues {
     this.#leaving.add(queue.name);
     if (others > 0) await this.#pause();
     const isUnused = (): boolean => queue.isErased && !requests.byQueue.get(queue.name)?.some(({ use }) => use);
-    if (this.#isRunning && isUnused() && queue.isAskedFor && this.#mayHaveSilentClients)
-      queue.replica!.copy.journal?.deleteFile();
-    else if (this.#isRunning && isUnused()) await this.#drop(queue, isUnused);
+    if (this.#isRunning && isUnused()) await this.#drop(queue, isUnused);
     this.#leaving.delete(queue.name);
-  }
-
-  /**
-   * Peers of release 0.6 publish no requests, and still need a factory's replica. Any peer without a request may be one
-   * of them, and a peer that has just ended may be restarting.
-   */
-  get #mayHaveSilentClients(): boolean {
-    const { peer, requests } = this.#context;
-    const others = peer.peers({ where: { dialect: "native" } });
-    return others.some(
-      ({ id, isSelf, isObserver, status }) =>
-        !isSelf && !(isObserver && status === "left") && !requests.hasPublished(id!),
-    );
   }
 
   /** @param returns - whether a file that still has jobs is opened again once the policy allows it */

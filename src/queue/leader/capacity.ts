@@ -224,7 +224,7 @@ export class Capacity {
     if (this.#warned.has(tier)) return true;
     this.#warned.add(tier);
     const message = `the queue ${JSON.stringify(group.queue)} is full, so its oldest ${tier} jobs are deleted: ${remedies[tier]}, or ${raise}`;
-    group.schedule.soon(() => group.hooks.emit({ type: "storage", path: "", message }));
+    group.schedule.soon(() => group.hooks.emit({ type: "storage", code: "jobs-evicted", path: "", message }));
     return true;
   }
 }

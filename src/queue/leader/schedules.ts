@@ -304,7 +304,7 @@ export class Schedules {
       if (isSame(warned.get(name), timing)) return undefined;
       warnings.set(group, warned.set(name, timing));
       const message = `the schedule ${JSON.stringify(name)} of the queue ${JSON.stringify(group.queue)} gets no further runs while this replica leads, because ${whyNotComputable(timing, error)}`;
-      group.schedule.soon(() => group.hooks.emit({ type: "storage", path: "", message }));
+      group.schedule.soon(() => group.hooks.emit({ type: "storage", code: "schedule-stopped", path: "", message }));
       return undefined;
     }
   }

@@ -25,7 +25,7 @@ const stallMs = 1_000;
 /** Applies a result. `isExpected`: it is about the attempt that has occupied a slot of the worker. */
 export type ResultListener = (result: ResultRecord, worker: string, isExpected: boolean) => void;
 
-/** An attempt that occupies a slot. `startedAt` is unknown for a claim, and if a worker of release 0.6 has reported it. */
+/** An attempt that occupies a slot. `startedAt` is unknown for a claim. */
 export type HeldAttempt = JobKey & Pick<StateRecord, "version" | "attempts"> & { readonly startedAt?: number };
 
 /** The leader's sessions with one worker, and the attempts that occupy the worker's slots. */

@@ -1,6 +1,6 @@
 /**
  * Encodes pages of records. Files contain these bytes, so the codes and fields must never change. A page of an older
- * format uses some of the codes, with the meanings that `older-records.ts` translates.
+ * format uses some of the codes, with the meanings that `file/older-records.ts` translates.
  */
 import { ByteReader } from "../../wire/native/byte-reader.js";
 import { putVarint } from "../../wire/native/byte-writer.js";
@@ -230,8 +230,7 @@ function readOutcome(from: PageReader): Outcome {
   if (outcome === "completed") return { outcome, value: text };
   if (outcome === "error" || outcome === "fatal") return { outcome, error: text };
   if (outcome === "running" && text !== "") return { outcome, startedAt: Number(text) };
-  // This is how format 2 encodes a postponement.
-  return outcome === "returned" && text !== "" ? { outcome: "postponed", delayMs: Number(text) } : { outcome };
+  return { outcome };
 }
 
 /** Decodes a page. The records share no memory with it. @throws Error if the page is malformed */

@@ -176,9 +176,8 @@ interface Signatures {
    */
   withdraw: [{ seqs: readonly number[] }, never];
 
-  /** `now`: the queue's clock. `gap` is sent only if `withGap` asks for it, and never by release 0.6. */
+  /** `now`: the queue's clock. `gap` is sent only if `withGap` asks for it. */
   status: [{ withGap?: boolean }, { status: QueueStatus; now: number; gap?: Gap | undefined }];
-  /** Release 0.6 does not know this command. */
   activity: [object, Activity];
   /** Replies with a page of jobs and their states. */
   failed: [{ cursor: FailedCursor | undefined; doubtful: boolean }, { cursor: FailedCursor | undefined; now: number }];
@@ -189,7 +188,7 @@ interface Signatures {
     OfJob & { isBrief?: boolean },
     { state: JobListState; priority: number; skewMs: number; startedAt?: number | undefined },
   ];
-  /** Replies with a page of views. `starts`: when each running job has started, if the leader knows it. Release 0.6 ignores `range`. */
+  /** Replies with a page of views. `starts`: when each running job has started, if the leader knows it. */
   list: [
     { state: JobListState; cursor?: Cursor | undefined; range?: Range },
     { cursor?: Cursor | undefined; skewMs: number; starts?: (number | null)[] | undefined; page?: RangePage },
@@ -210,10 +209,7 @@ interface Signatures {
   ];
   /** Replies with the schedule's entry. */
   schedule: [Named, { isPending: boolean; runKey: string | undefined }];
-  /**
-   * Replies with entries. `byTime`: a range in the order of their next runs. Release 0.6 ignores `byTime`, and sends no
-   * `page`.
-   */
+  /** Replies with entries. `byTime`: a range in the order of their next runs, which `page` then describes. */
   schedules: [{ after?: string | undefined; byTime?: Range }, { hasMore: boolean; skewMs: number; page?: RangePage }];
   dedupeHolder: [{ dedupeKey: string }, string];
   /** `minutes` begins with the latest full minute. */
@@ -223,11 +219,7 @@ interface Signatures {
 
   /** Carries a page of an export. With `whyFull`, the remaining jobs did not fit. */
   import: [object, { imported: ImportCounts; whyFull: string | undefined }];
-  /**
-   * `unlessRetriedSince`: the version of the job that an older release has seen. The leader can't recognize such a
-   * sender's resends, so this keeps them from retrying twice.
-   */
-  retry: [OfJob & { unlessRetriedSince?: number }, boolean];
+  retry: [OfJob, boolean];
   remove: [OfJob, boolean];
   pause: [object, never];
   resume: [object, never];

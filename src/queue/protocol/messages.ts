@@ -1,14 +1,13 @@
 /** The requests between the processes of a queue, and their replies. Each is a JSON head and a page of records. */
 import type { Allowance } from "../model/heap-share.js";
 import type { History } from "../model/history.js";
-import { type JobKey, latestFormat, type QueueRecord } from "../model/records.js";
+import type { JobKey, QueueRecord } from "../model/records.js";
 import type { Packed } from "./batch.js";
 import { decodePage, encodePage } from "./codec.js";
 import type { Command, CommandResult, LaneName } from "./commands.js";
-import { fromOlder, toOlder } from "./older-records.js";
 
-/** The first byte of a message. Formats 1 and 2 share theirs. */
-const versions = { older: 1, latest: 2 } as const;
+/** The first byte of a message. Releases 0.5 and 0.6 send `retired`. */
+const versions = { retired: 1, latest: 2 } as const;
 /** The version, and the length of the JSON. */
 const prefixBytes = 5;
 
@@ -78,8 +77,7 @@ interface ToLeader {
 /** From the leader to a replica. `vote` begins a session, and ends the one before. */
 interface ToReplica {
   vote: [InSession & { term: number }, Vote];
-  /** `skipsVote`: this request begins the session, because the leader runs an older release without elections. */
-  open: [Lacking & { skipsVote?: boolean }, Page];
+  open: [Lacking, Page];
   list: [Lacking, Page];
   fetch: [Lacking, Page];
   /**
@@ -148,31 +146,35 @@ export type Reply<Name extends Op = Op> = Answer<Name> | Refusal;
 /** The reply to a request that has had no effect. */
 export const refusal: Refusal = { ok: false };
 
-/** The payload of a request or reply, for a process that knows this format. */
-export function encodeMessage({ records = [], ...head }: WithRecords & object, format: number): Uint8Array {
-  const isOlder = format < latestFormat;
+/** The payload of a request or reply. */
+export function encodeMessage({ records = [], ...head }: WithRecords & object): Uint8Array {
   const json = JSON.stringify(head);
   const length = Buffer.byteLength(json);
-  const bytes = encodePage(isOlder ? toOlder(records, format) : records, prefixBytes + length);
-  bytes[0] = isOlder ? versions.older : versions.latest;
+  const bytes = encodePage(records, prefixBytes + length);
+  bytes[0] = versions.latest;
   bytes.writeUInt32BE(length, 1);
   bytes.write(json, prefixBytes, length);
   return bytes;
 }
 
-/** Whether a message is in the format of an older release. */
-export function isOlderMessage(bytes: Uint8Array): boolean {
-  return bytes[0] === versions.older;
+/** Whether a message comes from release 0.5 or 0.6. */
+export function isRetiredMessage(bytes: Uint8Array): boolean {
+  return bytes[0] === versions.retired;
+}
+
+/** The payload of a refusal that those releases can read. */
+export function encodeRetiredRefusal(reason: string): Uint8Array {
+  const reply: Refusal & WithRecords = { ok: false, reason };
+  return encodeMessage(reply).fill(versions.retired, 0, 1);
 }
 
 /** @returns undefined if it is malformed, or of an unknown version */
 export function decodeMessage<Message extends object>(bytes: Buffer): Message | undefined {
-  if (bytes[0] !== versions.latest && !isOlderMessage(bytes)) return undefined;
+  if (bytes[0] !== versions.latest) return undefined;
   try {
     const end = prefixBytes + bytes.readUInt32BE(1);
     const message = JSON.parse(bytes.toString("utf8", prefixBytes, end));
-    const records = decodePage(bytes.subarray(end));
-    message.records = isOlderMessage(bytes) ? records.map(fromOlder) : records;
+    message.records = decodePage(bytes.subarray(end));
     return message;
   } catch {
     return undefined;

@@ -7,5 +7,5 @@ export function reportDoubts({ queue, hooks }: Group, count: number, why: string
   if (count === 0) return;
   const [jobs, theyAre, them] = count === 1 ? ["job", "it is", "it"] : ["jobs", "they are", "them"];
   const message = `${count} ${jobs} of the queue ${JSON.stringify(queue)} ${why}, so ${theyAre} set aside as doubtful. List ${them} with hearsay queue failed ${shellWord(queue)} --doubtful, and retry or remove ${them}`;
-  hooks.emit({ type: "storage", path: "", message });
+  hooks.emit({ type: "storage", code: "jobs-doubtful", path: "", message });
 }

@@ -42,8 +42,7 @@ export function followerSnapshot(
   // The horizon comes last, because it is true only for a replica that has all jobs.
   if (!store.isCleared) replacements.push({ type: "horizon", at: store.horizon });
   // The follower of an emptied leader would pass for a copy, and silence the warning that jobs are missing. So the
-  // follower is emptied too. The `clear` record can't come first, because release 0.6 would then take itself for a
-  // standby.
+  // follower is emptied too.
   const first: QueueRecord[] = store.isCleared ? [store.pause, { type: "clear" }] : [];
   if (!hasCopy && store.history.length > 0 && !merge?.hadHistory)
     first.push({ type: "history", spans: partialHistory });

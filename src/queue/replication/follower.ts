@@ -1,7 +1,7 @@
 /** A replica's side of its sessions with the leader: it votes, lists its copy, and then takes the leader's changes. */
 
 import type { Group } from "../group/group.js";
-import { fits, isSentTo, whyOutdated, whyTooLarge } from "../group/members.js";
+import { fits, isSentTo, whyTooLarge } from "../group/members.js";
 import type { Allowance } from "../model/heap-share.js";
 import type { StoredJob } from "../model/job-index.js";
 import { type RecordSource, sourceOf, takeBulkPage } from "../model/pages.js";
@@ -102,10 +102,7 @@ export class Follower {
 
   /** Answers the replica that this process takes for the leader. */
   respond(request: Request<ReplicaOp>): Reply<ReplicaOp> | Promise<Reply<ReplicaOp>> {
-    const outdated = whyOutdated(this.#group.leader!);
-    if (outdated !== undefined) return this.#refuseLeader(outdated);
     if (request.op === "vote") return this.#vote(request);
-    if (request.op === "open" && request.skipsVote) this.#begin(request.session);
     const session = this.#session;
     if (session?.name !== request.session || !takes[session.state].some((op) => op === request.op)) return refusal;
     return request.op === "append" ? this.#append(session, request) : this.#list(session, request);
@@ -226,7 +223,7 @@ export class Follower {
     if (this.#reportedLeader !== leader!.name) {
       this.#reportedLeader = leader!.name;
       const message = `the leader of the queue ${JSON.stringify(queue)} cannot take over, because ${reason}`;
-      hooks.emit({ type: "storage", path: "", message });
+      hooks.emit({ type: "storage", code: "record-too-large", path: "", message });
     }
     return refusal;
   }

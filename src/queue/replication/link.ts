@@ -3,6 +3,7 @@
 import type { Writable } from "../../core/writable.js";
 import { repeatDelayMs } from "../group/condition.js";
 import type { Member } from "../group/members.js";
+import { isRetired } from "../group/retired-members.js";
 import type { Answer, Body, InSession, LeaderOp, Op, Refusal, Request } from "../protocol/messages.js";
 import type { Term } from "./term.js";
 
@@ -107,7 +108,13 @@ export abstract class Link<Remote extends Member = Member> {
     this.term.merged();
   }
 
+  /** Takes the place of all sessions if the member's release is too old. */
+  protected refuse(): void {
+    this.stopAwaiting();
+  }
+
   async #run(): Promise<void> {
+    if (isRetired(this.member)) return this.refuse();
     for (let failures = 0; !this.#isClosed; failures++) {
       this.#writable.session = this.term.group.newSession();
       await this.serve().catch((error) => {

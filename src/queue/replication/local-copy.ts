@@ -1,5 +1,6 @@
 /** What a replica holds, whether it leads or follows: the state, its file, and the queue's clock. */
 
+import type { StorageReport } from "../../api/events/storage-event.js";
 import { Journal } from "../file/journal.js";
 import type { Group } from "../group/group.js";
 import { type Change, recordsIn } from "../model/backlog.js";
@@ -40,7 +41,8 @@ export class LocalCopy {
     stepped: () => void,
   ) {
     const { queue: name, network, schedule, hooks, ownJobMaxBytes: jobMaxBytes } = group;
-    const report = (message: string): void => hooks.emit({ type: "storage", path: storage!.path, message });
+    const report: StorageReport = (code, message) =>
+      hooks.emit({ type: "storage", code, path: storage!.path, message });
     this.#group = group;
     this.clock = new QueueClock(
       schedule,

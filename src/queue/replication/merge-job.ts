@@ -23,7 +23,7 @@ export function summaryOf({ state, attributes, removal }: StoredJob): JobSummary
 }
 
 /**
- * Whether two copies agree on a job. Equal versions are not enough: two leaders of release 0.6 can give different
+ * Whether two copies agree on a job. Equal versions are not enough: two files of release 0.6 can give different
  * states one version.
  */
 export function areSame(one: JobSummary, other: JobSummary): boolean {

@@ -2,7 +2,8 @@
 
 import { broken } from "../../core/invariant.js";
 import type { Writable } from "../../core/writable.js";
-import { fits, isSentTo, type ReplicaMember, whyOutdated, whyTooLarge } from "../group/members.js";
+import { fits, isSentTo, type ReplicaMember, whyTooLarge } from "../group/members.js";
+import { whyRetired } from "../group/retired-members.js";
 import { Backlog, type Change, recordsIn } from "../model/backlog.js";
 import { isForStandbys } from "../model/entries.js";
 import type { Allowance } from "../model/heap-share.js";
@@ -81,7 +82,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
   readonly grant: Grant = { sentAt: Number.NEGATIVE_INFINITY, round: 0 };
   /** Why the replica can't write its file. */
   readonly fileError: string | undefined;
-  /** What the replica's heap allowed at its last reply. Undefined if it has limits of its own, or runs release 0.6. */
+  /** What the replica's heap allowed at its last reply. Undefined if it has limits of its own. */
   readonly allowance: Allowance | undefined;
   /** Why the replica is `unfit`, while it is. */
   readonly unfitError: string | undefined;
@@ -161,12 +162,13 @@ export class ReplicaLink extends Link<ReplicaMember> {
     this.#writable.vote = this.#backlog = undefined;
   }
 
+  protected override refuse(): void {
+    this.#writable.state = "unfit";
+    this.#writable.unfitError = whyRetired(this.member);
+    super.refuse();
+  }
+
   protected async serve(): Promise<never> {
-    const outdated = whyOutdated(this.member);
-    if (outdated !== undefined) {
-      this.stopAwaiting();
-      await this.#waitOut(outdated, () => false);
-    }
     for (let merge: Merge | undefined = await this.#merge(await this.#askForVote()); ; merge = undefined) {
       if (this.hasCopy || this.copyPlan === "hold") await this.#stream(merge);
       await this.#standBy();
@@ -407,7 +409,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
     this.#writable.state = "unfit";
     this.#writable.unfitError = reason;
     const message = `the queue ${JSON.stringify(group.queue)} cannot be replicated, because ${reason}`;
-    group.hooks.emit({ type: "storage", path: "", message });
+    group.hooks.emit({ type: "storage", code: "record-too-large", path: "", message });
     this.term.changed();
     await this.until(isGone);
     this.#writable.unfitError = undefined;

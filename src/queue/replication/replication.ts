@@ -378,7 +378,8 @@ export class Replication implements Followers, LinkOwner {
     await changes.until(() => false, holdersAwaitedMs);
     if (changes.isEnded || this.#hasMergedCopy) return;
     const message = `no running replica of the queue ${JSON.stringify(group.queue)} has its earlier jobs. This one had left them to other replicas, so start those with their files`;
-    if (copy.journal !== undefined) group.hooks.emit({ type: "storage", path: settings.storage!.path, message });
+    if (copy.journal !== undefined)
+      group.hooks.emit({ type: "storage", code: "jobs-missing", path: settings.storage!.path, message });
   }
 
   /** Whether fewer than `copies` of the replicas ahead of this one may replace it, because the others are only lent. */

@@ -2,12 +2,9 @@
 import { HearsayError } from "../../api/errors.js";
 import { readJson } from "../../api/messages/payload.js";
 import type { Client } from "../client/client.js";
-import { errorOf } from "../client/errors.js";
 import type { Group } from "../group/group.js";
-import { formatOf } from "../group/members.js";
 import { attributeRecords } from "../model/attributes.js";
 import { badOption, delayOf } from "../options.js";
-import { whyTooOldForCall } from "../protocol/older-messages.js";
 import type { JobActions } from "./jobs.js";
 
 /**
@@ -57,12 +54,6 @@ export function jobActions(group: Group, client: Client, postpone: JobActions["p
         if (typeof line !== "string") throw badOption("a line of the log", "a string", line);
         return client.command(job, "log", { job: job.id, by: "id" }, { records: attributeRecords({ line }) });
       }),
-    postpone(job, delayMs) {
-      const { leader, queue } = group;
-      // A leader of release 0.5 would ignore the delay, and start the job again at once.
-      if (leader !== undefined && formatOf(leader) === 1)
-        throw errorOf(queue, { refusal: "failed", reason: whyTooOldForCall(leader.address) });
-      postpone(job, delayOf({ delayMs }));
-    },
+    postpone: (job, delayMs) => postpone(job, delayOf({ delayMs })),
   };
 }

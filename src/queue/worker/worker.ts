@@ -184,7 +184,7 @@ export class Worker {
     const names = jobIds.slice(0, namedJobsMax).join(", ") + (jobIds.length > namedJobsMax ? " and others" : "");
     const what = jobIds.length === 1 ? "the result of 1 job" : `the results of ${jobIds.length} jobs`;
     const message = `${what} of the queue ${JSON.stringify(queue)} could not be saved, because no replica answered, so ${names} may run again. Stop workers before the last replica`;
-    hooks.emit({ type: "storage", path: "", message, unsaved: { queue, jobIds } });
+    hooks.emit({ type: "storage", code: "results-unsaved", path: "", message, unsaved: { queue, jobIds } });
     throw new HearsayError("storage", message);
   }
 

@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { DataDirectory, DirectoryLock, ProcessListener } from "../../api/data-directory.js";
+import type { StorageReport } from "../../api/events/storage-event.js";
 import { createOnce, directoryError, layoutOf, prepareDirectory } from "./layout.js";
 import { passLock, readLock } from "./lock.js";
 import { Newcomers } from "./newcomers.js";
@@ -25,7 +26,7 @@ export interface DirectoryUser {
   /** Gets the running processes that the peer does not know, after each check. */
   meet(strangers: readonly ProcessEntry[]): void;
   connect(process: ProcessEntry): void;
-  report(message: string): void;
+  readonly report: StorageReport;
 }
 
 /** See {@link DataDirectory}. */
@@ -194,7 +195,7 @@ export class DiskDirectory implements DataDirectory {
       if (!this.#isClosed) user.meet(strangers);
     } catch (error) {
       const { message } = directoryError(this.path, error);
-      if (message !== this.#failure && !this.#isClosed) user.report(message);
+      if (message !== this.#failure && !this.#isClosed) user.report("directory-unusable", message);
       this.#failure = message;
     }
   }
@@ -228,6 +229,9 @@ export class DiskDirectory implements DataDirectory {
     await this.listen();
     this.#writeEntry();
     this.restores++;
-    report(`the data directory ${this.path} was deleted while in use, or a part of it. It has been created again`);
+    report(
+      "directory-deleted",
+      `the data directory ${this.path} was deleted while in use, or a part of it. It has been created again`,
+    );
   }
 }

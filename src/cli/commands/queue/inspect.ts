@@ -53,15 +53,13 @@ export function runList(options: ObserverOptions): Promise<number> {
 export function runStatus(name: string, options: ObserverOptions): Promise<number> {
   return readObserverQueue(name, options, async (queue, output, peer) => {
     const status = await queue.status({ waitMs: options.timeout });
-    // A leader of release 0.5 has neither completed jobs nor settings.
-    const settings =
-      status.completedJobs === undefined ? {} : await settingsAtLeader(peer, queue, { waitMs: options.timeout });
+    const settings = await settingsAtLeader(peer, queue, { waitMs: options.timeout });
     const field = (label: string, value: number | string): void => output.line(`${label.padEnd(10)}${value}`);
     for (const [label, read] of Object.entries(columns)) field(label, read(status));
     for (const replica of status.replicas) field("", replicaText(replica));
     for (const { address, damagedFiles = [] } of status.replicas)
       for (const path of damagedFiles) field("damaged", printable(`${path} at ${address}`));
-    if (status.completedJobs !== undefined) field("completed", status.completedJobs);
+    field("completed", status.completedJobs!);
     if (status.doubtfulJobs) field("doubtful", status.doubtfulJobs);
     field("copies", `${status.copies} required, ${status.missingCopies} missing`);
     field("format", status.format!);

@@ -44,7 +44,7 @@ export class Executor {
   #run({ lane, member, commands, records: page }: Request<"commands">): BatchResults {
     const { copy, group } = this.#term;
     const sender = `${lane} ${member}`;
-    const known = member === "" ? undefined : copy.store.calls.get(sender);
+    const known = copy.store.calls.get(sender);
     let earlier: StoredResults | undefined;
     const kept: StoredResults = {};
     const answered: CommandResult[] = [];
@@ -78,7 +78,7 @@ export class Executor {
       last = number;
       if (hasContent) kept[number] = result;
     }
-    if (last > 0 && member !== "") this.#term.write({ type: "calls", sender, last, results: JSON.stringify(kept) });
+    if (last > 0) this.#term.write({ type: "calls", sender, last, results: JSON.stringify(kept) });
     const [results, records] = pack(answered);
     return { results, records, hasStartedJob };
   }

@@ -12,7 +12,7 @@ import {
   type QueueRecord,
   settingsOf,
 } from "../../model/records.js";
-import { amended, done, extensionOf, isRetriedSince, requeued, retried } from "../../model/transitions.js";
+import { amended, done, extensionOf, requeued, retried } from "../../model/transitions.js";
 import { whyViewTooLarge } from "../../model/views.js";
 import type { ArgsOf, CommandResult, Handlers } from "../../protocol/commands.js";
 import { failureDeletions, forgetFailure } from "../last-failure.js";
@@ -126,10 +126,9 @@ export function jobChanges({
       return {};
     },
 
-    retry({ job: name, by, unlessRetriedSince = Number.POSITIVE_INFINITY }) {
+    retry({ job: name, by }) {
       const job = store.find(name, by);
-      if (job === undefined || failureOf(job.state) === undefined || isRetriedSince(job, unlessRetriedSince))
-        return { value: false };
+      if (job === undefined || failureOf(job.state) === undefined) return { value: false };
       writer.requeue(job, retried(job, copy.now));
       forgetFailure(writer, job);
       return { value: true };

@@ -6,7 +6,6 @@
  */
 
 import { lruSet } from "../../../core/collections/lru.js";
-import { formatOf } from "../../group/members.js";
 import { noFootprint } from "../../model/footprint.js";
 import type { StoredJob } from "../../model/job-index.js";
 import { stateOf } from "../../model/job-life-cycle.js";
@@ -15,7 +14,6 @@ import {
   errorCharactersMax,
   idOf,
   keyOf,
-  latestFormat,
   type StateExtension,
   type StateRecord,
   scheduleOf,
@@ -111,7 +109,7 @@ export class LeaderClaims {
     const { claims, isStalled } = extensionOf(job);
     const isOverCrashLimit = isStalled && job.state!.crashes > maxCrashes && !this.#isScheduled(job);
     if (!isOverCrashLimit) this.#limits.countStart(now, rateLimit);
-    // A leader of release 0.6 may have left a delay in the state. It is reset, so that the job does not count as
+    // A file of release 0.6 may have a delay in the state. It is reset, so that the job does not count as
     // delayed if it is handed back.
     const claim = { token, claimer, leaseMs, claimedAt: at, claims: claims + 1, delayMs: 0 };
     this.#writer.start(job, started(job, member, claim));
@@ -144,12 +142,10 @@ export class LeaderClaims {
       // But a completion record deletes it, so it can't stand for a job that is to be retained.
       const isDeleted = claim !== undefined && destination.to === "completed" && destination.keep.count === 0;
       const isNews = isDeleted && !store.knows(keyOf(name)) && term.write(done(keyOf(name), now));
-      // A leader of release 0.6 hands over without its results, so there the first try has most likely deleted the job.
-      const mayBeOwn = isDeleted && isResent && term.group.replicas.some((one) => formatOf(one) < latestFormat);
-      return isNews || mayBeOwn ? {} : { refusal: "missing" };
+      return isNews ? {} : { refusal: "missing" };
     }
     const { endedVersion, isStalled } = extensionOf(job);
-    // An attempt's outcome outlives the result of its command if its leader is superseded, or runs release 0.6. If a
+    // An attempt's outcome outlives the result of its command if its leader is superseded. If a
     // later attempt has ended, this one was fenced.
     if (isResent && claim?.version === endedVersion && !isStalled) return {};
     // The worker was taken for dead, but nobody else has started the job since.

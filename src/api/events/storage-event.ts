@@ -1,0 +1,75 @@
+/** The event that reports trouble with files, with a data directory, or with the data of a queue or a map. */
+import type { Added } from "../added.js";
+
+/** What a `storage` event is about. Later releases may add codes. */
+export type StorageCode =
+  /** A file can't be read, written or closed. */
+  | "file-unusable"
+  /** A file can be written again. */
+  | "file-recovered"
+  /** A file has unreadable parts. */
+  | "file-damaged"
+  /** A queue's file had no bytes. */
+  | "file-empty"
+  /** A queue's file ended with an incomplete write, as it may after a crash. */
+  | "file-torn"
+  /** A queue's file was replaced while it was in use. */
+  | "file-replaced"
+  /** A queue has two files in one folder, and uses only one. */
+  | "file-duplicate"
+  /** The data directory can't be read or written. */
+  | "directory-unusable"
+  /** The data directory was deleted while in use, and has been created again. */
+  | "directory-deleted"
+  /** Another process of the data directory can't be reached. */
+  | "process-unreachable"
+  /** A data directory or a factory of BullMQ can't start the replica of a queue. */
+  | "queue-not-stored"
+  /** This process can't announce itself to a queue, because the shared maps are full. */
+  | "queue-not-joined"
+  /** A process of the queue runs a release before 0.7. */
+  | "release-too-old"
+  /** A job, schedule or setting exceeds the `maxPayloadBytes` of a replica. */
+  | "record-too-large"
+  /** Jobs are only in the memory of a process that may be about to end. */
+  | "jobs-at-risk"
+  /** Jobs have ended with their only replica. `lost` lists them. */
+  | "jobs-lost"
+  /** No running replica has the queue's earlier jobs. */
+  | "jobs-missing"
+  /** Jobs were set aside, because they may already have run. */
+  | "jobs-doubtful"
+  /** A full queue deletes its oldest completed or failed jobs. */
+  | "jobs-evicted"
+  /** Finished jobs may run again. `unsaved` lists them. */
+  | "results-unsaved"
+  /** A schedule that was passed to `openQueue` was refused. */
+  | "schedule-not-stored"
+  /** The leader can't compute the next run of a schedule. */
+  | "schedule-stopped"
+  /** A closing peer has lost writes to a shared map. `lost` lists the keys. */
+  | "writes-lost";
+
+type WithCode = Added<{
+  /** What the event is about. Match this, because the wording of `message` may change. */
+  readonly code?: StorageCode;
+}>;
+
+/** Stored data needs attention, or a file can be used again. */
+export interface StorageEvent extends WithCode {
+  readonly type: "storage";
+  /** Empty if the event is not about a file or a directory. */
+  readonly path: string;
+  /** A human-readable description of what is wrong. */
+  readonly message: string;
+  /** The keys of a map, or the IDs of a queue's jobs, that are neither at another peer nor on disk. */
+  readonly lost?: { readonly map: string; readonly keys: readonly string[] };
+  /** The jobs whose results no replica has saved, so they may run again. */
+  readonly unsaved?: { readonly queue: string; readonly jobIds: readonly string[] };
+}
+
+/** A {@link StorageEvent} as Hearsay emits it. Only test doubles may leave out the code. */
+export type CodedStorageEvent = StorageEvent & { readonly code: StorageCode };
+
+/** Emits `storage` for a path that the receiver knows. */
+export type StorageReport = (code: StorageCode, message: string) => void;

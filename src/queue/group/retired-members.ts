@@ -1,0 +1,68 @@
+/**
+ * Refuses the processes of releases 0.5 and 0.6, whose queue protocol this release does not speak.
+ *
+ * They can't be made to ignore our announcements. If we ignored theirs, each side would choose its own leader, and the
+ * queue would split. So they stay members and keep their place in the order of succession, but no request passes in
+ * either direction. Such a replica never counts as a copy, and is never told that another one has its jobs.
+ */
+import type { ExtensionHooks } from "../../api/extension.js";
+import { lruSet } from "../../core/collections/lru.js";
+import { encodeRetiredRefusal } from "../protocol/messages.js";
+import { formatOf, type Member } from "./members.js";
+
+/** The oldest format whose members can share a queue with this release. It is that of release 0.7. */
+const oldestFormat = 3;
+const reportedMax = 1_000;
+
+/** What the operator must do about a retired member. */
+export const upgradePath =
+  "upgrade all of the queue's processes to 0.7 first, or stop them all and start the new release on the same files";
+
+/** Whether a member's release is too old to share a queue with this one. */
+export function isRetired(member: Member): boolean {
+  return formatOf(member) < oldestFormat;
+}
+
+function explain(subject: string, release: string): string {
+  return `${subject} runs release ${release}, which cannot share a queue with 0.8 or later: ${upgradePath}`;
+}
+
+/** The error message for a retired member, with the remedy. */
+export function whyRetired(member: Member): string {
+  const role = member.replica ? "replica" : member.worker ? "worker" : "process";
+  return explain(`the ${role} at ${member.address}`, formatOf(member) === 1 ? "0.5" : "0.6");
+}
+
+/** Emits `storage` once for each retired process of a queue. */
+export class RetiredMembers {
+  readonly #queue: string;
+  readonly #hooks: ExtensionHooks;
+  /** By the ID of the peer. */
+  readonly #reported = new Map<string, true>();
+
+  constructor(queue: string, hooks: ExtensionHooks) {
+    this.#queue = queue;
+    this.#hooks = hooks;
+  }
+
+  membersChanged(members: readonly Member[]): void {
+    for (const member of members) if (isRetired(member)) this.#report(member.id, whyRetired(member));
+  }
+
+  /**
+   * Answers a request in a retired format. A process that only adds jobs announces nothing, so this is the first sign
+   * of it. It shows the reason in the error of its call.
+   */
+  refuse(peerId: string): Uint8Array {
+    const reason = explain(`the process at ${this.#hooks.peer(peerId)?.address ?? peerId}`, "0.5 or 0.6");
+    this.#report(peerId, reason);
+    return encodeRetiredRefusal(reason);
+  }
+
+  #report(peerId: string, reason: string): void {
+    if (this.#reported.has(peerId)) return;
+    lruSet(this.#reported, peerId, true, reportedMax);
+    const message = `in the queue ${JSON.stringify(this.#queue)}, ${reason}`;
+    this.#hooks.schedule.soon(() => this.#hooks.emit({ type: "storage", code: "release-too-old", path: "", message }));
+  }
+}
