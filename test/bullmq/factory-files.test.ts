@@ -47,19 +47,14 @@ test("a queue that one factory of a peer has stored moves, with its file, to the
   expect([filesIn(first), filesIn(second)]).toEqual([[], ["bull%3amail.queue"]]);
 });
 
-test("the file of an obliterated queue is deleted, and written again for a client that the factory can't see", async () => {
+test("the file of an obliterated queue is deleted, and written again for a later client", async () => {
   const dataDir = tempFolder();
   const peer = await startPeer();
   const mail = bullOf(peer, { dataDir, copies: 1 }).queue();
   await mail.add("job", 1);
-  // A peer that has not opened a queue looks like one of release 0.6, which may be using the queue unseen.
-  const before = await startPeer({ peers: [peer.address] });
-  await until(() => peer.peers().some(({ id }) => id === before.id), "the peers have met");
-  await before.close();
   await mail.obliterate();
   await mail.close();
   await until(() => filesIn(dataDir).length === 0, "the file is deleted");
-  expect(stores(peer)).toBe(true);
   await (await openQueue(await startPeer({ peers: [peer.address] }), "bull:mail")).add("2");
   await peer.close();
   expect(
@@ -86,7 +81,7 @@ test("a failure to close the deleted file of an obliterated queue is reported", 
   expect(reports).toEqual([expect.stringMatching(/cannot close .*the disk has failed/)]);
 });
 
-test("nothing remains of an obliterated queue that no peer can be using, and its name can be used again", async () => {
+test("nothing remains of an obliterated queue, and its name can be used again", async () => {
   const dataDir = tempFolder();
   const peer = await startPeer();
   const { queue } = bullOf(peer, { dataDir, copies: 1 });

@@ -151,3 +151,10 @@ test("docs/cli has each flag of a command in that command's reference, or among 
     expect(missing, command.name()).toEqual([]);
   }
 });
+
+test("the troubleshooting page has one row for each code of the storage event", () => {
+  const codes = namesIn("src/api/events/storage-event.ts", /^ {2}\| "(.+)"/gm);
+  const rows = [...section("operate/troubleshooting", "Storage events").matchAll(/^\| `(.+?)` \|/gm)];
+  expect(codes).toContain("file-damaged");
+  expect(rows.map(([, code]) => code).sort()).toEqual(codes.sort());
+});

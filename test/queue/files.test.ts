@@ -115,7 +115,9 @@ test("a damaged file is set aside, reported, and refilled", async () => {
   const third = await replica({ file });
   await add(["fourth"]);
   expect(file.aside).toBe(content);
-  expect(events).toMatchObject([{ message: expect.stringMatching(/damaged.* 2 jobs were recovered/) }]);
+  expect(events).toMatchObject([
+    { code: "file-damaged", message: expect.stringMatching(/damaged.* 2 jobs were recovered/) },
+  ]);
   for (const { peer } of [second, third]) network.crash(peer);
   await replica({ copies: 1, file });
   expect(await counts()).toEqual({ ...empty, waiting: 4 });
@@ -306,7 +308,7 @@ test.each(["leads", "follows"])(
     const early = [];
     for (const file of role === "leads" ? pair : pair.reverse()) early.push(await replica({ file }, laterMs));
     await network.advance(15_000);
-    expect(events.filter(({ message }) => message.includes("earlier jobs"))).toHaveLength(role === "leads" ? 1 : 0);
+    expect(events.filter(({ code }) => code === "jobs-missing")).toHaveLength(role === "leads" ? 1 : 0);
     await network.until(early[0]!.queue.add("new"));
     await replica({ file: files[2] }, laterMs);
     expect([await doubtful(), await counts()]).toEqual([[], { ...empty, waiting: 1, delayed: 1 }]);

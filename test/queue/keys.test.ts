@@ -38,6 +38,7 @@ test.each([
     await network.advance(90_000);
     expect((await network.until(client.get("k")))?.text()).toBe(winner);
     expect(await doubtful()).toEqual([loser]);
+    expect(events.map(({ code }) => code)).toContain("jobs-doubtful");
     expect(events.map(({ message }) => message).join()).toMatch(
       /1 job of the queue "mail" got the key of another job.* List it with hearsay queue failed mail --doubtful,/,
     );

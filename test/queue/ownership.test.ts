@@ -93,7 +93,7 @@ test.each(["its own", "a separate"])("a replica that loses its file gives %s wor
   await network.advance(20_000);
   await network.until(old.peer.drain());
   expect(runs).toEqual([]);
-  expect(events).toMatchObject([{ message: expect.stringContaining("taken it over") }]);
+  expect(events).toMatchObject([{ code: "file-unusable", message: expect.stringContaining("taken it over") }]);
 });
 
 test("a replica retakes a free lock, and keeps what the other process has added and finished", async () => {

@@ -28,6 +28,7 @@ test("completed jobs are evicted for new ones with one warning, and never fail a
   expect(await network.until(listed(client, "completed"))).toEqual(["3", "4", "5"]);
   await network.until(peer.drain());
   expect(events.map(({ message }) => message)).toEqual([expect.stringContaining("oldest completed jobs are deleted")]);
+  expect(events[0].code).toBe("jobs-evicted");
 });
 
 test("a result that can't be stored is reported, and its job does not run again", async () => {

@@ -216,6 +216,7 @@ test("a time zone that the leader does not know stops one schedule with one warn
   await reach(3);
   expect(minutes()).toEqual([1, 2]);
   expect(events.map(({ message }) => message)).toEqual([expect.stringMatching(/"tokyo".*Asia\/Tokyo.*same versions/)]);
+  expect(events[0].code).toBe("schedule-stopped");
   network.crash(ignorant);
   ignorant = undefined;
   await reach(5);

@@ -33,7 +33,7 @@ test("a replica reports full shared maps, and joins when they have capacity", as
   });
   await openQueue(peer, "mail", { store: true, copies: 1 });
   await network.advance(3_000);
-  expect(events).toMatchObject([{ message: expect.stringContaining("too many keys") }]);
+  expect(events).toMatchObject([{ code: "queue-not-joined", message: expect.stringContaining("too many keys") }]);
   track.mockRestore();
   expect(await counts()).toEqual(empty);
 });
@@ -90,7 +90,11 @@ test("a handover to a replica whose limit is too low for a stored job fails, and
   const keys = await add(["x".repeat(40_000)]);
   await joinWithLowLimit(network, { store: true, copies: 1 });
   await expect(network.until(peer.drain({ timeoutMs: 3_000 }))).rejects.toMatchObject({ code: "storage" });
-  expect(events).toMatchObject([{ message: advice }, { message: advice }, { lost: { keys } }]);
+  expect(events).toMatchObject([
+    { code: "record-too-large", message: advice },
+    { code: "record-too-large", message: advice },
+    { code: "jobs-lost", lost: { keys } },
+  ]);
 });
 
 test("a file with a job above a lowered payload limit is refused, and stays as it is", async () => {
@@ -140,6 +144,7 @@ test("a disk that hangs in an append and then in the rewrite is used again, and 
   file.stall = () => stalls-- > 0 && sleep(peer, 12_000);
   await add(["during"], { waitMs: 60_000 });
   expect(events.map(({ message }) => message).join()).toMatch(/not responding.*written again/);
+  expect(events.map(({ code }) => code)).toEqual(["file-unusable", "file-recovered"]);
   network.crash(peer);
   await replica({ copies: 1, file });
   expect(await counts()).toEqual({ ...empty, waiting: 2 });

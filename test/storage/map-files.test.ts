@@ -104,6 +104,7 @@ test.each([
   await expect(save("ours")).rejects.toMatchObject({ code: "storage", message: expect.stringContaining(why) });
   await peer.close();
   expect(told.map(({ lost }) => lost)).toEqual([undefined, { map: "settings", keys: ["ours"] }]);
+  expect(told.map(({ code }) => code)).toEqual(["file-unusable", "writes-lost"]);
   expect([fs.readFileSync(file), fs.readdirSync(folder)]).toEqual([bytes, ["map"]]);
 });
 

@@ -43,7 +43,7 @@ export type StorageCode =
   | "jobs-evicted"
   /** Finished jobs may run again. `unsaved` lists them. */
   | "results-unsaved"
-  /** A schedule that was passed to `openQueue` was refused. */
+  /** A `schedule` call kept trying after its timeout, and was then refused. */
   | "schedule-not-stored"
   /** The leader can't compute the next run of a schedule. */
   | "schedule-stopped"

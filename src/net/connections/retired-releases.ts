@@ -23,7 +23,7 @@ export const toolAddress: Address = joinAddress("0.0.0.0", 1)!;
 export const dialTestCapabilities: number = straightCapability | relayCapability;
 
 /** What to do about a peer of a retired release. */
-export const upgradePath = "upgrade through 0.6 (see docs/operate/upgrades.md#from-03-and-earlier)";
+export const upgradePath = "upgrade through 0.6 (see docs/internals/older-releases.md#from-03-and-earlier)";
 
 /** What the answer to a retired peer needs from a core. A seed has no members, and a classic peer says no hello. */
 export interface Greeter {

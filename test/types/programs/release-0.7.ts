@@ -1,5 +1,5 @@
 // Calls and test doubles that compiled with release 0.7.
-import { createPeer } from "hearsay";
+import { createPeer, type StorageEvent } from "hearsay";
 import { type EvictedJobs, type JobInfo, type JobName, openQueue, type Queue } from "hearsay/queue";
 
 const queue = await openQueue(await createPeer({ dataDir: "data" }), "mail");
@@ -25,3 +25,5 @@ export const declared: Partial<Queue> = {
   get: async (id: string) => jobs.get(id),
   remove: async (id: string) => jobs.delete(id),
 };
+
+export const storageEvent: StorageEvent = { type: "storage", path: "", message: "the disk is full" };

@@ -20,7 +20,7 @@ export function drawQueuePlan(randomSeed: number): Plan {
 }
 
 /** A plan that release 0.5 can take part in. Like `drawPlan`, it leaves features out at random. */
-export function drawBasicQueuePlan(randomSeed: number): Plan {
+function drawBasicQueuePlan(randomSeed: number): Plan {
   const dice = new Dice(randomSeed * 541 + 29);
   // The last two of every five seeds take the next operations in turn, so a short range of seeds covers them all.
   const place = (randomSeed % 5) - 3;

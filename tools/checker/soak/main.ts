@@ -9,7 +9,6 @@ import { installPacked } from "../../../test/support/pack.js";
 import { buildRelease, compatibleReleases, releases } from "../../build/release.js";
 import { bundle } from "../bundle.js";
 import type { Plan } from "../common/plan.js";
-import { drawBasicQueuePlan } from "../queues/draw-plan.js";
 import {
   addCoverage,
   excusedShare,
@@ -22,7 +21,7 @@ import {
   writeHistory,
 } from "../report.js";
 import { type Workload, workloadOption, workloads } from "../workloads.js";
-import { hasQueues, type Programs, runInProcesses } from "./real-cluster.js";
+import { type Programs, runInProcesses, sharesQueues } from "./real-cluster.js";
 
 interface Options {
   readonly workload: Workload;
@@ -51,7 +50,7 @@ const options = new Command("npm run soak --")
   .addOption(
     new Option(
       "--release <version...>",
-      "every second process runs one of these releases, but one without queues is only their bystander",
+      "every second process runs one of these releases, but one before 0.7 is only a bystander of queues",
     ).choices(versions),
   )
   .option("--plan <file>", "repeat this plan instead of random ones")
@@ -81,13 +80,12 @@ let nextSeed = options.randomSeed;
 let allJobs: Outcome["jobs"];
 
 async function work(): Promise<void> {
-  const hasBasicReplicas = options.workload === "queues" && options.release?.includes("0.5");
-  const draw = hasBasicReplicas ? drawBasicQueuePlan : workloads[options.workload];
+  const draw = workloads[options.workload];
   while (performance.now() < endAt) {
     const plan: Plan = options.plan === undefined ? draw(nextSeed++) : JSON.parse(readFileSync(options.plan, "utf8"));
     if (options.plan === undefined && plan.slots.length > slotsMax) continue;
     const hasBystander = plan.slots.some(({ isBystander }) => isBystander);
-    const lacksOlderPeer = plan.queue && !hasBystander && options.release?.some(hasQueues) === false;
+    const lacksOlderPeer = plan.queue && !hasBystander && options.release?.some(sharesQueues) === false;
     if (options.plan === undefined && lacksOlderPeer) continue;
     const { randomSeed } = plan;
     const { violations, history, lastedMs, jobs, coverage, excusedCalls = 0 } = await runInProcesses(plan, programs);

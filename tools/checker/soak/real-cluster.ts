@@ -35,9 +35,9 @@ export interface Programs {
   readonly releases: readonly { readonly version: string; readonly library: string }[];
 }
 
-/** Whether an earlier release can open a queue. */
-export function hasQueues(version: string): boolean {
-  return isAtLeast("0.5", version);
+/** Whether an earlier release can share a queue with today's. */
+export function sharesQueues(version: string): boolean {
+  return isAtLeast("0.7", version);
 }
 
 /** Runs a plan in real processes, with a secret. Without a queue, a machine that is cut off is frozen instead. */
@@ -198,14 +198,14 @@ class RealCluster implements Cluster {
     }
     const { isBystander, store } = plan.slots[slot]!;
     // Earlier releases refuse a file that today's has opened. So a file is only ever upgraded, and a shared one never.
-    if (plan.slots.some((one) => one.volume === volume)) return plan.randomSeed % 2 === 0 ? since("0.6") : [];
+    if (plan.slots.some((one) => one.volume === volume)) return plan.randomSeed % 2 === 0 ? since("0.7") : [];
     if (isBystander) return releases;
     const isUpgraded = processes.some(
       ({ slot, spawned }) => slot.store === "file" && spawned.volume === volume && spawned.release === undefined,
     );
     if ((number + plan.randomSeed) % 2 !== 0 || (store === "file" && isUpgraded)) return [];
-    // Today's replicas refuse those of release 0.5.
-    return since(store === undefined ? "0.5" : "0.6");
+    // Today's queues refuse the processes of earlier releases.
+    return since("0.7");
   }
 
   #diskOf(volume: number): RealDisk {
