@@ -80,16 +80,14 @@ export class Days {
       await this.#site.servers[0]!.run("add", { jobs: [this.#job(smallMaxBytes)] });
       await this.#site.servers[0]!.run("clean");
     }
+    await this.#site.untilTenantsAreDeleted();
   }
 
   async #serveTenant(leaves: boolean): Promise<void> {
     const jobs = Array.from({ length: 5 }, () => this.#job(smallMaxBytes));
     const name = `tenant-${this.#tenant}`;
     await this.#anyServer().run("serveTenant", { name, jobs, leaves });
-    if (!leaves) return;
-    this.#tenant++;
-    // Replicas take a second to agree on the deletion. That is a day here, and each deployment would interrupt them.
-    await this.#site.untilDeleted(name);
+    if (leaves) this.#tenant++;
   }
 
   #mail(count: number): Job[] {

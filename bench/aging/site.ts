@@ -35,8 +35,6 @@ const program = new URL("application.mjs", import.meta.url);
 const flags = ["--expose-gc", "--no-warnings"];
 const mebibyte = 1_048_576;
 const deletionMaxMs = 10_000;
-/** Within this time, the other processes learn that a queue is no longer stored. */
-const presenceMs = 200;
 const dayMs = 86_400_000;
 /** The kernel's clock can't be moved. With ours ahead of it, each new lock and socket would look abandoned. */
 const firstDayAgo = 5_000;
@@ -92,11 +90,10 @@ export class Site {
     return sum(await Promise.all(this.servers.map((server) => server.run<number>("cpuMs"))));
   }
 
-  /** Waits until no directory has a file for a queue. One that stays is left for {@link usage} to count. */
-  async untilDeleted(queue: string): Promise<void> {
+  /** Waits until no directory has a file for a tenant. One that stays is left for {@link usage} to count. */
+  async untilTenantsAreDeleted(): Promise<void> {
     const endAt = performance.now() + deletionMaxMs;
-    while (performance.now() < endAt && this.#files().some((name) => name.endsWith(`${queue}.queue`))) await sleep(50);
-    await sleep(presenceMs);
+    while (performance.now() < endAt && this.#files().some((name) => name.includes("tenant-"))) await sleep(50);
   }
 
   /**

@@ -147,3 +147,20 @@ test.each([1, 2])(
     expect(await until(queue.count())).toBe(2);
   },
 );
+
+test("a factory without files forgets that an obliterated queue had files", async () => {
+  const { service, start, until, network } = await serviceWorld();
+  const owner = await service("a", "tenant", one);
+  const memory = await start({ store: true });
+  await until(memory.queue("own").waitUntilReady());
+  const queue = owner.queue("tenant");
+  await until(queue.add("job", 0));
+  await network.advance(3_000);
+  await until(queue.obliterate());
+  await until(queue.close());
+  await network.advance(3_000);
+  await owner.drain();
+  // The second copy can only be that of the first factory in memory.
+  const reused = (await start({ store: true })).queue("tenant");
+  expect(await until(outcomeOf(reused.add("job", 0)))).toBe("stored");
+});

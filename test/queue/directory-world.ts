@@ -78,6 +78,12 @@ export class DirectoryWorld {
     };
   }
 
+  /** Starts a process at the address of one that has ended. */
+  restart({ slot }: DirectoryProcess): Promise<DirectoryProcess> {
+    this.#unusedSlots.unshift(slot);
+    return this.start(slot % this.#cluster.volumes.length);
+  }
+
   async advance(forMs: number): Promise<void> {
     await this.#cluster.advance(forMs);
     const [failure] = this.#cluster.history.failures;

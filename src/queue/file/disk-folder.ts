@@ -6,7 +6,8 @@ import { DiskBytes } from "./disk-bytes.js";
 import { DiskFile } from "./disk-file.js";
 import { fileNameOf, olderFileNameOf, queueOfFile } from "./file-names.js";
 import { headBytes, queueNameOf } from "./format.js";
-import type { QueueFolder, StoredFile } from "./queue-folder.js";
+import { nameListAt } from "./name-list.js";
+import type { NameList, QueueFolder, StoredFile } from "./queue-folder.js";
 import { readHead } from "./read-head.js";
 
 /** Says whether a folder is a data directory, how it names its files, and where it reports conflicts. */
@@ -20,12 +21,14 @@ export interface FolderOptions {
 
 /** Maps the names of queues to the files in one directory. */
 export class DiskFolder implements QueueFolder {
+  readonly obliterated: NameList;
   readonly #path: string;
   readonly #options: FolderOptions;
 
   constructor(path: string, options: FolderOptions) {
     this.#path = resolve(path);
     this.#options = options;
+    this.obliterated = nameListAt(join(this.#path, "obliterated.json"), options.report);
   }
 
   queues(): string[] {

@@ -21,6 +21,14 @@ export interface QueueFolder {
   queues(): string[];
   /** The file of a queue. Nothing is read or written before its `open` is called. */
   fileOf(queue: string): StoredFile;
+  /** The obliterated queues whose files were deleted. A read-only folder has none. */
+  readonly obliterated?: NameList;
+}
+
+/** Names of queues that outlast the process. Neither method throws. */
+export interface NameList {
+  read(): readonly string[];
+  write(names: readonly string[]): void;
 }
 
 /** The names of the queues that a factory knows to belong to other services. They outlast its process. */

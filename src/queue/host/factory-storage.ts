@@ -75,6 +75,10 @@ class FactoryPolicy implements StoragePolicy {
     const { id, isDraining } = this.#peer;
     if (isDraining || !isBullmqName(name)) return "none";
     if (standing !== "volunteer") return requests.some(needsReplicas) ? "wanted" : "none";
+    if (requests.some((one) => one.isDeleted || one.stored === "erased") && !requests.some(needsReplicas)) {
+      this.#forget(name);
+      return "none";
+    }
     const replicas = this.#replicasOf(name);
     const isVolunteer = (other: ReplicaMember): boolean =>
       requests.some((one) => one.id === other.id && one.isVolunteer);
@@ -158,6 +162,7 @@ class FactoryPolicy implements StoragePolicy {
 
   #forget(queue: string): void {
     this.#foreign.delete(queue);
+    this.#onDisk.delete(queue);
     this.#ownerless.delete(queue);
     this.#files?.marks.delete(queue);
   }

@@ -32,6 +32,8 @@ export interface QueueRequest extends ReplicaOptions {
   readonly isBullmq?: boolean | undefined;
   /** Set if the process stores the queue by itself. `erased`: the queue has been obliterated, and is still empty. */
   readonly stored?: "serving" | "erased" | undefined;
+  /** Whether the process, or an earlier one on its folder, has deleted its copy of the obliterated queue. */
+  readonly isDeleted?: boolean | undefined;
   /** Whether a factory stores the queue only because other processes use it. */
   readonly isVolunteer?: boolean | undefined;
   /** Whether the process's factory is about to store the queue for its application. */
@@ -151,6 +153,7 @@ export class Requests {
       use,
       isBullmq: first("isBullmq"),
       stored: first("stored"),
+      isDeleted: first("stored") ? undefined : first("isDeleted"),
       isVolunteer: first("isVolunteer"),
       isOpening: first("isOpening"),
       wasSelfSufficient: first("wasSelfSufficient"),

@@ -40,6 +40,7 @@ export class StoredQueue {
   /** Takes effect with the next {@link start}. */
   standing: Standing = "volunteer";
   readonly #context: StorageContext;
+  readonly #wasObliterated: () => boolean;
   #running:
     | { readonly endpoint: Endpoint; readonly replica: Replica; readonly file: StoredFile | undefined }
     | undefined;
@@ -52,9 +53,11 @@ export class StoredQueue {
   #pendingSteps = 0;
   #failure: { readonly message: string; readonly count: number; readonly retryAt: number } | undefined;
 
-  constructor(name: string, context: StorageContext) {
+  /** @param wasObliterated - whether the folder has deleted an earlier file of the queue */
+  constructor(name: string, context: StorageContext, wasObliterated: () => boolean) {
     this.name = name;
     this.#context = context;
+    this.#wasObliterated = wasObliterated;
   }
 
   get replica(): Replica | undefined {
@@ -89,13 +92,28 @@ export class StoredQueue {
 
   /** Whether the queue was obliterated, and has got no job, setting or schedule since. */
   get isErased(): boolean {
+    if (!this.#isEmpty) return false;
+    if (this.replica!.copy.store.entries.record("label", erasedLabel) !== undefined) return true;
+    // A file that was created again lacks the tombstone.
+    return this.isPristine && this.#wasObliterated() && !this.isOpen;
+  }
+
+  /** Whether the replica has never known a job, and has no setting or schedule. */
+  get isPristine(): boolean {
+    const store = this.replica?.copy.store;
+    return store !== undefined && this.#isEmpty && store.isBlank && !store.isCleared && store.horizon < 0;
+  }
+
+  /** Whether any process has the queue open. */
+  get isOpen(): boolean {
+    const { requests } = this.#context;
+    return [requests.own(this.name), ...(requests.byQueue.get(this.name) ?? [])].some(({ use }) => use);
+  }
+
+  get #isEmpty(): boolean {
     const store = this.replica?.copy.store;
     if (store === undefined || store.size > 0 || store.pause.isPaused) return false;
-    const kinds = ["label", "setting", "schedule"] as const;
-    return (
-      store.entries.record("label", erasedLabel) !== undefined &&
-      kinds.every((kind) => store.entries.values(kind).length === 0)
-    );
+    return (["label", "setting", "schedule"] as const).every((kind) => store.entries.values(kind).length === 0);
   }
 
   /** The other replicas of the queue. */

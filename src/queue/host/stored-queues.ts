@@ -1,7 +1,9 @@
 /** Keeps the replicas of a data directory, or of a factory of BullMQ, in line with what the network asks for. */
 
+import { lruSet } from "../../core/collections/lru.js";
 import type { Standing } from "../group/members.js";
 import type { Replica } from "../replica.js";
+import { Obliterations } from "./obliterations.js";
 import type { Published, QueueRequest, ReplicaOptions } from "./requests.js";
 import { type StorageContext, StoredQueue } from "./stored-queue.js";
 
@@ -9,6 +11,7 @@ import { type StorageContext, StoredQueue } from "./stored-queue.js";
 const settleMs = 1_000;
 /** The same as the default timeout of a drain. */
 const handoverTimeoutMs = 25_000;
+const formerlyOpenedMax = 1_000;
 
 /** What a policy knows of one queue. */
 export interface QueueFacts {
@@ -61,6 +64,9 @@ export class StoredQueues {
   readonly #leaving = new Set<string>();
   /** By queue. Default: `volunteer`. */
   readonly #standings = new Map<string, Standing>();
+  /** The obliterated queues that a factory's application had opened. It is still their owner if a client returns. */
+  readonly #formerlyOpened = new Map<string, Standing>();
+  #obliterations = new Obliterations();
   #isRunning = false;
   #cancelReview: (() => void) | undefined;
 
@@ -94,6 +100,7 @@ export class StoredQueues {
   /** Opens all files, and the queues that are asked for. */
   start(): void {
     this.#isRunning = true;
+    this.#obliterations = new Obliterations(this.#context.folder?.obliterated);
     for (const name of this.#context.folder?.queues() ?? []) {
       const standing = this.#policy.standingOfFile(name);
       if (standing === undefined) continue;
@@ -152,6 +159,7 @@ export class StoredQueues {
   async stop(): Promise<void> {
     this.#isRunning = false;
     this.#kept.clear();
+    for (const name of this.#names()) this.#context.requests.set(name, this, undefined);
     await Promise.all([...this.#queues.values()].map((queue) => queue.stop()));
   }
 
@@ -168,12 +176,13 @@ export class StoredQueues {
 
   #factsOf(name: string): QueueFacts {
     const requests = this.#context.requests.byQueue.get(name) ?? [];
-    const standing = this.#standings.get(name) ?? "volunteer";
+    const standing = this.#standings.get(name) ?? this.#formerlyOpened.get(name) ?? "volunteer";
     return { name, requests, standing, options: this.#queues.get(name)?.options ?? {} };
   }
 
   #queueOf(name: string): StoredQueue {
-    if (!this.#queues.has(name)) this.#queues.set(name, new StoredQueue(name, this.#context));
+    if (!this.#queues.has(name))
+      this.#queues.set(name, new StoredQueue(name, this.#context, () => this.#obliterations.has(name)));
     return this.#queues.get(name)!;
   }
 
@@ -201,6 +210,7 @@ export class StoredQueues {
       }
       const facts = this.#factsOf(name);
       const interest = this.#policy.interestIn(facts);
+      this.#reviewObliteration(facts, interest);
       if (known?.replica !== undefined) this.#reviewRunning(known, facts, interest);
       else if (interest === "wanted" || (this.#kept.has(name) && interest !== "suspended")) {
         const queue = this.#queueOf(name);
@@ -209,8 +219,27 @@ export class StoredQueues {
         if (!isDue) this.#reviewLater();
         else void this.#start(queue, options).then(() => queue.retryAt !== undefined && this.#reviewLater());
       } else if (known?.retryAt !== undefined) void known.stop();
-      else this.#queues.delete(name);
+      else this.#forget(facts);
     }
+  }
+
+  #forget({ name, standing }: QueueFacts): void {
+    this.#queues.delete(name);
+    if (this.#kept.has(name) || !this.#standings.delete(name)) return;
+    if (this.#context.isBullmq && standing === "opened")
+      lruSet(this.#formerlyOpened, name, standing, formerlyOpenedMax);
+  }
+
+  /** Answers a replica that still waits for this one to learn of an obliteration, unless the name is in use again. */
+  #reviewObliteration({ name, requests }: QueueFacts, interest: Interest): void {
+    const queue = this.#queues.get(name);
+    const isAbsent = queue?.replica === undefined && !this.#kept.has(name) && interest !== "wanted";
+    const isReused = isAbsent
+      ? requests.some(({ stored }) => stored === "serving")
+      : queue?.replica !== undefined && !queue.isErased && !queue.isPristine;
+    if (isReused) this.#obliterations.delete(name);
+    const isDeleted = isAbsent && this.#obliterations.has(name) && requests.some(({ stored }) => stored === "erased");
+    this.#context.requests.set(name, this, isDeleted ? { isDeleted } : undefined);
   }
 
   #reviewRunning(queue: StoredQueue, facts: QueueFacts, interest: Interest): void {
@@ -220,7 +249,7 @@ export class StoredQueues {
     this.#kept.add(queue.name);
     queue.publish();
     if (queue.hasYielded) void this.#drop(queue, () => false);
-    else if (queue.isErased && !asked.some(({ use }) => use !== undefined)) void this.#dropErased(queue, asked);
+    else if (queue.isErased && !queue.isOpen) void this.#dropErased(queue, asked);
     else if (interest === "declined" && (queue.otherReplicas >= settings.copies || copy.store.isBlank))
       void this.#leave(queue);
     else if (interest === "suspended") void this.#leave(queue, true);
@@ -231,15 +260,30 @@ export class StoredQueues {
    * Deletes the file of an obliterated queue. The file records that the jobs are gone, and a replica that has missed
    * that would bring them back. So the files stay until all replicas have published that they know.
    */
-  async #dropErased(queue: StoredQueue, asked: readonly QueueRequest[]): Promise<void> {
-    const { requests } = this.#context;
+  async #dropErased(queue: StoredQueue, asked: QueueFacts["requests"]): Promise<void> {
     const others = Math.max(queue.otherReplicas, queue.replica!.copy.store.replicaCount - 1);
-    if (others > 0 && asked.filter(({ stored }) => stored === "erased").length <= others) return;
+    if (others > 0 && asked.filter(({ stored, isDeleted }) => stored === "erased" || isDeleted).length <= others)
+      return;
+    // The request of another process would start the replica again at once.
+    if (asked.some((one) => needsReplicas(one) && one.id !== this.#context.peer.id)) return;
     this.#leaving.add(queue.name);
     if (others > 0) await this.#pause();
-    const isUnused = (): boolean => queue.isErased && !requests.byQueue.get(queue.name)?.some(({ use }) => use);
-    if (this.#isRunning && isUnused()) await this.#drop(queue, isUnused);
+    const isUnused = (): boolean => queue.isErased && !queue.isOpen;
+    if (this.#isRunning && isUnused()) {
+      // A factory that is the only replica has nobody to answer, and no successor that sees its requests.
+      if (others > 0 || !this.#context.isBullmq) this.#obliterations.add(queue.name);
+      this.#announceDeletion(queue.name);
+      await this.#drop(queue, isUnused);
+    }
     this.#leaving.delete(queue.name);
+  }
+
+  /** A lone replica ends before its `erased` is published, and factories would remember its queue for ever. */
+  #announceDeletion(name: string): void {
+    const { requests, hooks } = this.#context;
+    const owner = {};
+    requests.set(name, owner, { isDeleted: true });
+    hooks.schedule.after(settleMs, () => requests.set(name, owner, undefined));
   }
 
   /** @param returns - whether a file that still has jobs is opened again once the policy allows it */

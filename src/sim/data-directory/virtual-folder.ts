@@ -10,7 +10,16 @@ const lockLostMessage = "another process has taken it over";
 
 /** The folder as the process of this name sees it. */
 export function virtualFolder(volume: VirtualVolume, self: string, user: VolumeUser): QueueFolder {
-  return { queues: () => [...volume.files.keys()], fileOf: (queue) => new VirtualQueueFile(volume, self, user, queue) };
+  return {
+    queues: () => [...volume.files.keys()],
+    fileOf: (queue) => new VirtualQueueFile(volume, self, user, queue),
+    obliterated: {
+      read: () => volume.obliterated,
+      write(names) {
+        volume.obliterated = names;
+      },
+    },
+  };
 }
 
 /** Each system call yields, so a kill or a freeze can come between any two. */

@@ -56,6 +56,8 @@ export class VirtualVolume {
   readonly files = new Map<string, Inode>();
   /** By queue, the handle that has created the lock file. The lock file stays when its process is killed. */
   readonly fileLocks = new Map<string, object>();
+  /** See `QueueFolder.obliterated`. */
+  obliterated: readonly string[] = [];
   #lock: DirectoryLock = { generation: "1", holder: undefined };
 
   constructor(path: string, syncMs: number) {
@@ -77,6 +79,7 @@ export class VirtualVolume {
   /** Like `rm -r`. Open connections and open files stay, but can no longer be found. */
   delete(): void {
     for (const part of [this.processes, this.sockets, this.files, this.fileLocks]) part.clear();
+    this.obliterated = [];
     this.#lock = { generation: `${Number(this.#lock.generation) + 1}`, holder: undefined };
   }
 }

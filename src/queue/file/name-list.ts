@@ -1,0 +1,27 @@
+/** A list of queue names in a JSON file. It holds no jobs, so it is not synced, and its errors stop nothing. */
+import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { fileTrouble } from "../../storage/file-trouble.js";
+import type { NameList } from "./queue-folder.js";
+
+/** The list at a path. A missing or unreadable file is an empty list. @param report - gets the errors of writing */
+export function nameListAt(path: string, report: (path: string, message: string) => void): NameList {
+  const draft = `${path}.new`;
+  return {
+    read() {
+      try {
+        return JSON.parse(readFileSync(path, "utf8")).filter((name: unknown) => typeof name === "string");
+      } catch {
+        return [];
+      }
+    },
+    write(names) {
+      try {
+        if (names.length === 0) return rmSync(path, { force: true });
+        writeFileSync(draft, JSON.stringify(names), { mode: 0o600 });
+        renameSync(draft, path);
+      } catch (error) {
+        report(path, `cannot write ${path}: ${fileTrouble(error as Error)}`);
+      }
+    },
+  };
+}

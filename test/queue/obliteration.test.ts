@@ -1,0 +1,99 @@
+/** An obliterated queue leaves nothing behind, whenever its replicas restart. */
+import { readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test, vi } from "vitest";
+import { DiskFolder } from "../../src/queue/file/disk-folder.js";
+import { Obliterations } from "../../src/queue/host/obliterations.js";
+import { tempFolder } from "../support/cleanup.js";
+import { type DirectoryProcess, DirectoryWorld } from "./directory-world.js";
+import { listed } from "./world.js";
+
+const ends = {
+  kill: async (process: DirectoryProcess) => process.kill(),
+  drain: (process: DirectoryProcess) => process.peer.drain(),
+};
+const endsAfter = (...delaysMs: number[]) =>
+  (["kill", "drain"] as const).flatMap((end) => delaysMs.map((delayMs) => [end, delayMs] as const));
+
+async function threeReplicas(machines = 3) {
+  const world = new DirectoryWorld(machines);
+  const processes = [await world.start(0), await world.start(1), await world.start(2)] as const;
+  await world.advance(3_000);
+  const mail = await processes[0].open();
+  await world.until(mail.add("a"));
+  await world.advance(1_000);
+  const obliterate = () => world.obliterate(processes[0], mail);
+  return { world, processes, obliterate, files: () => [0, 1, 2].flatMap((directory) => world.files(directory)) };
+}
+
+test.each(endsAfter(0, 10))("a successor keeps no file after a %s of the holder %i ms later", async (end, delayMs) => {
+  for (const user of [0, 1] as const) {
+    const world = new DirectoryWorld();
+    const processes = [await world.start(), await world.start()] as const;
+    for (const process of processes) await process.open("other");
+    const mail = await processes[user].open();
+    await world.until(mail.add("a"));
+    await world.obliterate(processes[user], mail);
+    await world.advance(delayMs);
+    await world.until(ends[end](processes[0]));
+    await world.advance(10_000);
+    expect([world.files(), processes[1].stored()]).toEqual([["other"], ["other"]]);
+  }
+});
+
+test.each(endsAfter(0, 500))(
+  "a replica deletes its file after a %s %i ms later, even if the others have restarted since",
+  async (end, delayMs) => {
+    const { world, processes, obliterate, files } = await threeReplicas();
+    await obliterate();
+    await world.advance(delayMs);
+    for (const directory of [1, 0, 2] as const) {
+      await world.until(ends[end](processes[directory]));
+      await world.advance(2_000);
+    }
+    for (const directory of [0, 2, 1] as const) await world.restart(processes[directory]);
+    await world.advance(15_000);
+    expect(files()).toEqual([]);
+  },
+);
+
+test("a new directory does not stand in for a replica that has missed the obliteration", async () => {
+  const { world, processes, obliterate } = await threeReplicas(4);
+  processes[1].kill();
+  await obliterate();
+  await world.advance(10_000);
+  await world.start(3);
+  await world.advance(10_000);
+  expect(world.files(0)).toEqual(["mail"]);
+});
+
+test("a name that is used again keeps its jobs, and its file when they are gone", async () => {
+  const { world, processes, obliterate, files } = await threeReplicas();
+  await obliterate();
+  await world.advance(3_000);
+  let mail = await processes[1].open();
+  await world.until(mail.add("b"));
+  await world.until(mail.close());
+  await world.advance(5_000);
+  mail = await processes[2].open();
+  expect(await world.until(listed(mail, "waiting"))).toEqual(["b"]);
+  mail.work(() => {});
+  await world.advance(1_000);
+  await world.until(mail.close());
+  await world.advance(5_000);
+  expect(files()).toEqual(["mail", "mail", "mail"]);
+});
+
+test("a folder remembers the last 1,000 names, and starts again if their file is damaged", () => {
+  const path = tempFolder();
+  const report = vi.fn();
+  const { obliterated } = new DiskFolder(path, { report });
+  const names = Array.from({ length: 1_000 }, (_, index) => `tenant${index}`);
+  obliterated.write(names);
+  new Obliterations(obliterated).add("last");
+  expect(obliterated.read()).toEqual([...names.slice(1), "last"]);
+  writeFileSync(join(path, "obliterated.json"), "{}");
+  new Obliterations(obliterated).add("only");
+  new Obliterations(obliterated).delete("only");
+  expect([readdirSync(path), report.mock.calls]).toEqual([[], []]);
+});
