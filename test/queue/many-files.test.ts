@@ -1,8 +1,12 @@
 /** The files of one process share its memory and its disk. */
 import { expect, test } from "vitest";
+import { asFileBytes } from "../../src/queue/file/file-bytes.js";
+import { inTurn } from "../../src/queue/file/read-turns.js";
+import { SharedSlack } from "../../src/queue/file/slack.js";
 import { Requests } from "../../src/queue/host/requests.js";
 import { StoredQueues } from "../../src/queue/host/stored-queues.js";
 import { openQueue } from "../../src/queue/index.js";
+import { HeapShare } from "../../src/queue/model/heap-share.js";
 import { hooksOf, listed, numbers, queueWorld, sleep, TestDisk } from "./world.js";
 
 /** A process that finds these files, each of which takes a while to read. */
@@ -15,12 +19,12 @@ async function restart(names: string[], readMs: (name: string) => number) {
   const fileOf = (name: string) =>
     Object.assign(new TestDisk(), {
       deleteOnClose() {},
-      async open() {
+      async openInPieces() {
         seen.mostReading = Math.max(seen.mostReading, ++seen.reading);
         await sleep(peer, readMs(name));
         seen.reading--;
         seen.read.push(name);
-        return Buffer.alloc(0);
+        return asFileBytes(Buffer.alloc(0));
       },
     });
   const queues = new StoredQueues(
@@ -49,11 +53,51 @@ test("a queue that the application asks for overtakes the others, and files that
   expect([seen.read.length, seen.warnings.sort()]).toEqual([17, hanging]);
 });
 
+test.each([
+  [1_000, 20],
+  [2 * 2 ** 20, 8],
+  [100 * 2 ** 20, 4],
+])("of twenty slow custom storages with %i bytes, %i are read at a time", async (bytes, expected) => {
+  const { network } = await queueWorld();
+  const peer = network.addPeer();
+  let [reading, mostReading] = [0, 0];
+  async function read(opened) {
+    mostReading = Math.max(mostReading, ++reading);
+    await sleep(peer, 100);
+    opened(bytes);
+    await sleep(peer, 100);
+    reading--;
+  }
+  await network.until(Promise.all(numbers(20).map(() => inTurn(hooksOf(peer), true, read))));
+  expect(mostReading).toBe(expected);
+});
+
+test("forty queues on slow custom storages open in about the time of two", async () => {
+  const { network } = await queueWorld();
+  const peer = network.addPeer();
+  const slowDisk = () => Object.assign(new TestDisk(), { open: () => sleep(peer, 200).then(() => Buffer.alloc(0)) });
+  const begunAt = network.now;
+  await network.until(Promise.all(numbers(40).map((name) => openQueue(peer, name, { copies: 1, file: slowDisk() }))));
+  expect(network.now - begunAt).toBeLessThan(600);
+});
+
+test.each([
+  [256, 92],
+  [4_096, 36],
+])("with a heap of %i MiB, %i of a hundred files with 1 MiB of dead records are compacted", async (heapMiB, count) => {
+  const { schedule } = hooksOf((await queueWorld()).network.addPeer());
+  HeapShare.of(schedule).heapBytes = heapMiB * 2 ** 20;
+  let compactions = 0;
+  for (const _ of numbers(100)) SharedSlack.of(schedule).update({ compact: () => compactions++ }, 2 ** 20);
+  expect(compactions).toBe(count);
+});
+
 test("the dead records of idle queues have a common limit, and a restart drops them", async () => {
   const { network } = await queueWorld();
   const files = numbers(8).map(() => new TestDisk());
   const totalBytes = () => files.reduce((sum, { content }) => sum + content.length, 0);
   const [first, second] = [network.addPeer(), network.addPeer()];
+  HeapShare.of(hooksOf(first).schedule).heapBytes = 256 * 2 ** 20;
   for (const [index, file] of files.entries()) {
     const queue = await network.until(openQueue(first, `tenant-${index}`, { copies: 1, file }));
     await network.until(queue.add("kept"));

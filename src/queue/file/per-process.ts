@@ -2,11 +2,12 @@
 import type { Schedule } from "../../api/scheduling/schedule.js";
 
 /** Makes a getter for one value per process. Each virtual peer stands for a process of its own. */
-export function perProcess<Value>(create: () => Value): (schedule: Schedule) => Value {
+export function perProcess<Value>(create: (schedule: Schedule) => Value): (schedule: Schedule) => Value {
   const values = new WeakMap<object, Value>();
-  return ({ runner }) => {
+  return (schedule) => {
+    const { runner } = schedule;
     const owner = runner.virtualLogs === undefined ? globalThis : runner;
-    if (!values.has(owner)) values.set(owner, create());
+    if (!values.has(owner)) values.set(owner, create(schedule));
     return values.get(owner)!;
   };
 }

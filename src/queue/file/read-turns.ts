@@ -1,12 +1,17 @@
 /**
  * Lets a process read only a few files at a time. Each needs a buffer, and briefly holds jobs that later records remove,
  * so hundreds at once would take more memory than the running process did.
+ *
+ * A custom storage returns its whole content, and may spend most of its turn waiting for a server. So more of those are
+ * read at a time, if the first ones have been small.
  */
 import type { Schedule } from "../../api/scheduling/schedule.js";
 import { perProcess } from "./per-process.js";
 
 /** As many as Node.js has threads for files. */
 const readersMax = 4;
+/** What the contents of more than {@link readersMax} custom storages are expected to take together. */
+const wholeMaxBytes = 16_777_216;
 /** A file that is large or hangs keeps the others waiting only for this long. It then continues next to them. */
 const turnMaxMs = 1_000;
 
@@ -17,7 +22,11 @@ export interface Reader {
   readonly isAwaited?: (() => boolean) | undefined;
 }
 
+/** Reads a file. @param opened - must be told the size of a content that is in memory as a whole */
+type Read = (opened: (wholeBytes: number) => void) => Promise<void>;
+
 interface Turn {
+  readonly isWhole: boolean;
   readonly reader: Reader;
   begin?: () => void;
   cancelTimeout?: () => void;
@@ -26,9 +35,11 @@ interface Turn {
 class ReadTurns {
   readonly #reading = new Set<Turn>();
   readonly #waiting = new Set<Turn>();
+  /** The largest whole content since the process last had nothing to read. */
+  #largestBytes: number | undefined;
 
-  async run(reader: Reader, read: () => Promise<void>): Promise<void> {
-    const turn: Turn = { reader };
+  async run(reader: Reader, isWhole: boolean, read: Read): Promise<void> {
+    const turn: Turn = { reader, isWhole };
     const begun = new Promise<void>((resolve) => {
       turn.begin = reader.schedule.resuming(resolve);
     });
@@ -38,7 +49,10 @@ class ReadTurns {
       this.#admit();
       if (!this.#reading.has(turn)) await begun;
       if (reader.schedule.isEnded) throw new Error("its peer has closed");
-      await read();
+      await read((bytes) => {
+        this.#largestBytes = Math.max(this.#largestBytes ?? 0, bytes);
+        this.#admit();
+      });
     } finally {
       stopWatching();
       this.#end(turn);
@@ -49,12 +63,18 @@ class ReadTurns {
     turn.cancelTimeout?.();
     if (this.#waiting.delete(turn)) turn.begin!();
     if (this.#reading.delete(turn)) this.#admit();
+    if (this.#reading.size === 0) this.#largestBytes = undefined;
+  }
+
+  #next(): Turn | undefined {
+    const { size } = this.#reading;
+    if (size >= readersMax && (size + 1) * (this.#largestBytes ?? wholeMaxBytes) > wholeMaxBytes) return undefined;
+    const fitting = [...this.#waiting].filter(({ isWhole }) => isWhole || size < readersMax);
+    return fitting.find(({ reader }) => reader.isAwaited?.() ?? true) ?? fitting[0];
   }
 
   #admit(): void {
-    while (this.#reading.size < readersMax && this.#waiting.size > 0) {
-      const waiting = [...this.#waiting];
-      const turn = waiting.find(({ reader }) => reader.isAwaited?.() ?? true) ?? waiting[0]!;
+    for (let turn = this.#next(); turn !== undefined; turn = this.#next()) {
       this.#waiting.delete(turn);
       this.#reading.add(turn);
       turn.begin!();
@@ -69,7 +89,12 @@ class ReadTurns {
 
 const turnsOf = perProcess(() => new ReadTurns());
 
-/** Calls `read` when it is this reader's turn. @throws Error if its peer ends first; the errors of `read` */
-export function inTurn(reader: Reader, read: () => Promise<void>): Promise<void> {
-  return turnsOf(reader.schedule).run(reader, read);
+/**
+ * Calls `read` when it is this reader's turn.
+ *
+ * @param isWhole - whether the storage returns its whole content at once
+ * @throws Error if its peer ends first; the errors of `read`
+ */
+export function inTurn(reader: Reader, isWhole: boolean, read: Read): Promise<void> {
+  return turnsOf(reader.schedule).run(reader, isWhole, read);
 }
