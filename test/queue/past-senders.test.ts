@@ -4,8 +4,9 @@ import { Queue } from "bullmq";
 import { expect, test } from "vitest";
 import { createBackendFactory } from "../../src/bullmq/index.js";
 import { openQueue } from "../../src/queue/index.js";
+import { CallResults } from "../../src/queue/model/call-results.js";
 import { HeapShare } from "../../src/queue/model/heap-share.js";
-import { keyOf } from "../../src/queue/model/records.js";
+import { idOf, keyOf } from "../../src/queue/model/records.js";
 import { cluster } from "./cluster.js";
 import { watchStores } from "./stores.js";
 import { listed, numbers, queueWorld, scheduleOf } from "./world.js";
@@ -102,6 +103,37 @@ test("producers and results are bounded across queues, but stay for as long as t
   await scripts(1);
   expect(sumOf(stores, (store) => store.idleProducers) / 3).toBeLessThanOrEqual(78);
   expect(sumOf(stores, (store) => store.calls.bytes) / 3).toBeLessThan(32_000);
+});
+
+test.each([
+  ["are rejected if their sender was forgotten", 130, "timeout"],
+  ["succeed if it is remembered", 1, "done"],
+])("calls that are resent after a long partition take effect once, and %s", async (_, scriptCount, outcome) => {
+  const { network, until, stores, peers, scripts } = await tenantWorld();
+  const others = [...network.peers];
+  const peer = network.addPeer();
+  const [queue, observer] = await until(Promise.all([peer, peers[0]].map((one) => openQueue(one, "one"))));
+  await until(queue.counts());
+  const patient = { waitMs: 60 * minuteMs };
+  const calls = Promise.allSettled([queue.add("job", patient), queue.pause(patient)]);
+  while (stores[0].size === 0 || !stores[0].pause.isPaused) await network.advance(1);
+  network.partition([peer], others);
+  await until(observer.remove(idOf(stores[0].jobs()[0].record)));
+  await until(observer.resume());
+  await scripts(scriptCount);
+  for (const minutes of [2, 11]) await network.advance(minutes * minuteMs).then(() => scripts(1));
+  network.heal();
+  const outcomes = (await until(calls)).map((one) => (one.status === "rejected" ? one.reason.code : "done"));
+  expect(await until(queue.status())).toMatchObject({ isPaused: false, counts: { waiting: 0 } });
+  expect(outcomes).toEqual([outcome, outcome]);
+});
+
+test("a copy of the results knows until when senders were forgotten", () => {
+  const [results, copy] = [new CallResults(), new CallResults()];
+  results.apply({ type: "calls", sender: "change a", last: 1, results: "{}" });
+  for (const minutes of [1, 11]) results.shrink(0, minutes * minuteMs);
+  for (const record of results.records()) copy.apply(record);
+  expect([copy.get("change a"), copy.forgottenUntil]).toEqual([undefined, minuteMs]);
 });
 
 test("producers are not forgotten early while a replica is absent, so its old jobs do not become doubtful", async () => {

@@ -12,11 +12,7 @@ export function queueClosedError(name: string): HearsayError {
  */
 export function errorOf(queue: string, { refusal, reason }: CommandResult): HearsayError | undefined {
   const code = refusal && errorRefusals.find((one) => one === refusal);
-  return (
-    code &&
-    new HearsayError(
-      code,
-      `the queue ${JSON.stringify(queue)} ${code === "busy" ? "is full" : "has refused the call"}: ${reason}`,
-    )
-  );
+  const verdict =
+    code === "busy" ? "is full" : code === "timeout" ? "has not confirmed the call" : "has refused the call";
+  return code && new HearsayError(code, `the queue ${JSON.stringify(queue)} ${verdict}: ${reason}`);
 }

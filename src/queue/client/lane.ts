@@ -37,6 +37,8 @@ interface Pending {
   command: Command;
   readonly bytes: number;
   readonly caller: Caller;
+  /** When the first try with an unknown outcome was sent, by `schedule.now`. */
+  inDoubtSince?: number;
 }
 
 /**
@@ -97,6 +99,8 @@ export class Lane {
       const [commands, records] = pack(batch.map(({ command }) => command));
       // After a failure, any follower may confirm the change.
       const mayConfirm = (failures === 0 && this.#owner.reaches !== undefined) || undefined;
+      const sentAt = group.schedule.now;
+      const { inDoubtSince } = batch[0]!;
       this.#owner.countUnanswered(1);
       let reply: Reply<"commands"> | undefined = await group.call(leader, {
         op: "commands",
@@ -105,12 +109,13 @@ export class Lane {
         commands,
         records,
         mayConfirm,
+        resentForMs: inDoubtSince === undefined ? undefined : Math.ceil(sentAt - inDoubtSince),
       });
       if (reply !== undefined) this.#owner.countUnanswered(-1);
       if (reply?.ok && reply.awaits !== undefined && !(await this.#owner.reaches!(reply.awaits))) reply = undefined;
       this.#owner.onReason(reply?.ok ? undefined : reply?.reason);
       if (reply?.ok) this.#take(batch, reply);
-      else this.#fail(batch, reply === undefined || reply.isApplied === true);
+      else this.#fail(batch, reply === undefined || reply.isApplied === true, sentAt);
       if (reply?.ok) failures = 0;
       // During the next turn, the callers that have just been resumed fill the next batch.
       await (reply?.ok ? group.schedule.runner.nextTurn() : group.backOff(leader, failures++ - tried!.afterFailures));
@@ -139,8 +144,12 @@ export class Lane {
     }
   }
 
-  #fail(batch: readonly Pending[], isInDoubt: boolean): void {
-    if (isInDoubt) for (const pending of batch) pending.command = { ...pending.command, isResent: true };
+  #fail(batch: readonly Pending[], isInDoubt: boolean, sentAt: number): void {
+    if (isInDoubt)
+      for (const pending of batch) {
+        pending.command = { ...pending.command, isResent: true };
+        pending.inDoubtSince ??= sentAt;
+      }
     for (const pending of [...this.#pending]) {
       if (pending.caller.onFailure === undefined) continue;
       this.#pending.delete(pending);

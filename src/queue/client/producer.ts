@@ -138,8 +138,10 @@ export class Producer {
         batch.map(({ job }) => job),
         {
           onEnd: resolve,
-          onResult: ({ value }, isResent) => {
-            this.#settle(batch, value as AddVerdicts | undefined, isResent);
+          onResult: (result, isResent) => {
+            const error = errorOf(this.#group.queue, result);
+            if (error === undefined) this.#settle(batch, result.value as AddVerdicts | undefined, isResent);
+            else for (const { wait } of batch) wait.reject(error);
             resolve();
           },
           // A job must not be added long after its call has timed out.

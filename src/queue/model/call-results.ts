@@ -8,8 +8,10 @@ import { type CallsRecord, recordBytes } from "./records.js";
 const sendersMax = 4_096;
 const bytesMax = 4_194_304;
 
-/** A sender may still be resending for this long, so it is not forgotten sooner to make space for other queues. */
+/** A sender is remembered for this long, even if other queues need the space. See `late-resends.ts` for later ones. */
 export const resendMaxMs = 600_000;
+/** No lane has this sender. Its record carries {@link CallResults.forgottenUntil} into snapshots and files. */
+const forgottenSenders = "forgotten";
 
 /** The last `calls` record of each sender, at one replica. */
 export class CallResults {
@@ -18,6 +20,12 @@ export class CallResults {
   /** Since when each record has exceeded the size given to {@link shrink}. */
   readonly #excessSince = new WeakMap<CallsRecord, number>();
   #bytes = 0;
+  #forgottenUntil: number | undefined;
+
+  /** Results from up to this time, by the machine's clock, may have been dropped by {@link shrink}. */
+  get forgottenUntil(): number | undefined {
+    return this.#forgottenUntil;
+  }
 
   get bytes(): number {
     return this.#bytes;
@@ -28,11 +36,15 @@ export class CallResults {
   }
 
   records(): CallsRecord[] {
-    return [...this.#bySender.values()];
+    const records = [...this.#bySender.values()];
+    const last = this.#forgottenUntil;
+    if (last !== undefined) records.push({ type: "calls", sender: forgottenSenders, last, results: "{}" });
+    return records;
   }
 
   /** @returns false if the record is outdated */
   apply(record: CallsRecord): boolean {
+    if (record.sender === forgottenSenders) return this.#noteForgotten(record.last);
     const old = this.get(record.sender);
     if (old !== undefined && old.last >= record.last) return false;
     if (old !== undefined) this.#delete(old);
@@ -54,8 +66,17 @@ export class CallResults {
       bytes -= recordBytes(record);
       const since = this.#excessSince.get(record);
       if (since === undefined) this.#excessSince.set(record, now);
-      else if (now - since >= resendMaxMs) this.#delete(record);
+      else if (now - since >= resendMaxMs) {
+        this.#delete(record);
+        this.#noteForgotten(Math.ceil(since));
+      }
     }
+  }
+
+  #noteForgotten(until: number): boolean {
+    if (until <= (this.#forgottenUntil ?? -1)) return false;
+    this.#forgottenUntil = until;
+    return true;
   }
 
   #delete(record: CallsRecord): void {

@@ -303,7 +303,7 @@ export type CommandName = keyof Signatures;
 export type ArgsOf<Name extends CommandName> = Readonly<Signatures[Name][0]>;
 
 /** Refusals that become a `HearsayError` with this code. */
-export const errorRefusals = ["busy", "too-large", "bad-option", "failed"] as const;
+export const errorRefusals = ["busy", "too-large", "bad-option", "failed", "timeout"] as const;
 
 /**
  * Why a command has had no effect. `unattached`: the leader has no session with this worker yet. `deferred`: its result

@@ -65,7 +65,14 @@ interface ToLeader {
    * copy. The reply may then have `awaits`, and is valid only once that replica has reached this position.
    */
   commands: [
-    { lane: LaneName; member: string; commands: readonly Packed<Command>[]; mayConfirm?: boolean | undefined },
+    {
+      lane: LaneName;
+      member: string;
+      commands: readonly Packed<Command>[];
+      mayConfirm?: boolean | undefined;
+      /** The time since a leader may first have run one of the commands. Release 0.7 ignores it. */
+      resentForMs?: number | undefined;
+    },
     { results: readonly Packed<CommandResult>[]; awaits?: StreamPosition | undefined },
   ];
   hello: [{ member: string }, Nothing];

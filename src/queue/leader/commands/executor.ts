@@ -8,6 +8,7 @@ import { type Command, type CommandName, type CommandResult, type Handlers, lane
 import type { Answer, Request } from "../../protocol/messages.js";
 import type { Log } from "../../replication/log.js";
 import type { Term } from "../../replication/term.js";
+import { mayBeForgotten, tooLate } from "./late-resends.js";
 
 /** The results of a batch's first commands. */
 export interface BatchResults extends Pick<Answer<"commands">, "results" | "records"> {
@@ -41,7 +42,7 @@ export class Executor {
     return this.#term.atomically(() => this.#run(batch));
   }
 
-  #run({ lane, member, commands, records: page }: Request<"commands">): BatchResults {
+  #run({ lane, member, commands, records: page, resentForMs = 0 }: Request<"commands">): BatchResults {
     const { copy, group } = this.#term;
     const sender = `${lane} ${member}`;
     const known = copy.store.calls.get(sender);
@@ -63,6 +64,7 @@ export class Executor {
         // An `add` without a stored result runs again, because it recognizes its jobs by their IDs.
         result = earlier[number] ?? (name === "add" ? undefined : {});
       }
+      if (remembers && mayBeForgotten(this.#term, command, resentForMs, known !== undefined)) result ??= tooLate;
       const freeBytes = answered.length === 0 ? Number.POSITIVE_INFINITY : group.jobMaxBytes - bytes;
       result ??= this.#runOne(command, member, freeBytes);
       const resultBytes = itemBytes(result.reason ?? result.value, result.records);

@@ -1,0 +1,42 @@
+/**
+ * Replicas forget old senders to save memory, and can't tell one that has ended from one behind a long partition. The
+ * resend of such a sender would look like a new call, and take effect twice. So a sender says how long it has been
+ * trying, and the leader does not run the command if it has forgotten anything from that time.
+ */
+import { resendMaxMs } from "../../model/call-results.js";
+import type { Command, CommandName, CommandResult } from "../../protocol/commands.js";
+import type { Term } from "../../replication/term.js";
+
+/** Allows for the time that the request has taken, and for differences between the replicas' clocks. */
+const marginMs = resendMaxMs / 2;
+/** No caller may be waiting for an error of these. They are tied to one attempt, or declare a state. */
+const alwaysRun: ReadonlySet<CommandName> = new Set(["finish", "reclaim", "withdraw", "setSchedule"]);
+
+/** As after any other timeout, the caller does not learn whether its call has taken effect. */
+export const tooLate: CommandResult = {
+  refusal: "timeout",
+  reason: "it was out of reach for too long, and no longer knows whether the call has taken effect",
+};
+
+/**
+ * Whether a command may have run without leaving a trace.
+ *
+ * @param resentForMs - the time since the first try whose outcome is unknown
+ * @param isSenderKnown - whether the store has results of the command's sender and lane
+ */
+export function mayBeForgotten(
+  { copy, group }: Term,
+  { name, isResent, records = [] }: Command,
+  resentForMs: number,
+  isSenderKnown: boolean,
+): boolean {
+  if (!isResent || resentForMs < marginMs || alwaysRun.has(name)) return false;
+  const { store } = copy;
+  const ageMs = resentForMs + marginMs;
+  if (name === "add")
+    return (
+      store.horizon >= Math.max(0, copy.now - ageMs) && records.some((one) => one.type === "job" && !store.knows(one))
+    );
+  const { forgottenUntil } = store.calls;
+  return !isSenderKnown && forgottenUntil !== undefined && forgottenUntil >= group.schedule.clockMs() - ageMs;
+}
