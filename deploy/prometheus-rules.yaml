@@ -83,11 +83,14 @@ groups:
         annotations:
           summary: "A job in {{ $labels.queue }} has waited {{ $value | humanizeDuration }} for a worker"
       - alert: HearsayQueueAlmostFull
-        expr: max by (job, queue) (hearsay_queue_usage_ratio) > 0.8
+        # Queues that are only full together cause one alert, without the label `queue`.
+        expr: >-
+          max by (job, queue) (hearsay_queue_usage_ratio unless hearsay_queue_own_usage_ratio <= 0.8) > 0.8
+          or max by (job) (hearsay_queue_usage_ratio and hearsay_queue_own_usage_ratio <= 0.8) > 0.8
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "The queue {{ $labels.queue }} is {{ $value | humanizePercentage }} full"
+          summary: "The {{ with $labels.queue }}queue {{ . }}{{ else }}heap that the queues share{{ end }} is {{ $value | humanizePercentage }} full"
       - alert: HearsayQueueJobsFailed
         expr: max by (job, queue) (hearsay_queue_jobs{state="failed"}) > 0
         labels: { severity: warning }

@@ -20,6 +20,11 @@ const leaderGauges: readonly (readonly [name: string, help: string, read: (statu
     (status) => status.oldestWaitingMs / 1_000,
   ],
   ["usage_ratio", "The share of the capacity that no eviction can free.", usageOf],
+  [
+    "own_usage_ratio",
+    "The share of the capacity that this queue alone takes.",
+    (status) => status.ownUsage ?? usageOf(status),
+  ],
   // As a state of `jobs`, they would count as backlog in existing sums.
   ["completed_jobs", "Completed jobs that are retained.", ({ completedJobs = 0 }) => completedJobs],
   ["paused", "1 if the queue is paused, else 0.", ({ isPaused }) => Number(isPaused)],

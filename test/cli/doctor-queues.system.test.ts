@@ -1,6 +1,8 @@
 /** What `hearsay doctor` says about durable queues. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { openQueue } from "../../src/queue/index.js";
+import { HeapShare } from "../../src/queue/model/heap-share.js";
+import { numbers, scheduleOf } from "../queue/world.js";
 import { startTestPeer } from "../support/api/loopback.js";
 import { Workshop } from "./running.js";
 
@@ -21,5 +23,20 @@ test("doctor names each queue in trouble with its remedy, and counts the healthy
     { status: "warning", cause: "paused", remedy: expect.stringContaining("hearsay queue resume 'on hold'") },
     { status: "problem", cause: "no-worker", remedy: expect.stringContaining("instead of peer.work()") },
     { status: "ok", text: "1 of 5 queues can accept and run jobs" },
+  ]);
+});
+
+test("doctor reports a heap once if several queues fill it together", async () => {
+  const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });
+  const queues = await Promise.all(numbers(3).map((name) => openQueue(peer, name, { store: true, copies: 1 })));
+  const heap = HeapShare.of(scheduleOf(peer));
+  const { heapBytes } = heap;
+  onTestFinished(() => void Object.assign(heap, { heapBytes }));
+  heap.heapBytes = 5_000_000;
+  for (const queue of queues) await queue.add("x".repeat(0.3 * heap.ownBytes), { delayMs: 3_600_000 });
+  const doctor = new Workshop().run(["doctor", "--json", "--timeout", "30s", "--peer", peer.address]);
+  await doctor.exit();
+  expect(doctor.events().filter(({ check }) => check === "queues")).toMatchObject([
+    { status: "warning", cause: "nearly-full", text: expect.stringContaining("shares its capacity") },
   ]);
 });

@@ -140,6 +140,15 @@ const cases: readonly (readonly [
   ],
   ["a paused queue has a backlog", { [oldest]: always(700), [queue("paused")]: always(1) }, undefined, [10]],
   ["a queue fills up", { [queue("usage_ratio")]: always(0.9) }, "HearsayQueueAlmostFull", [2]],
+  [
+    "two queues fill their heap together",
+    each(["mail", "sms"], (name) => ({
+      [of("a", "hearsay_queue_usage_ratio", `,queue="${name}"`)]: always(0.9),
+      [of("a", "hearsay_queue_own_usage_ratio", `,queue="${name}"`)]: always(0.45),
+    })),
+    "HearsayQueueAlmostFull",
+    [2],
+  ],
   ["a queued job fails", { [jobs("failed")]: always(1) }, "HearsayQueueJobsFailed", [0, 20]],
   ["a disk is full", { [queue("file_failing")]: always(1) }, "HearsayQueueFileFailing", [2]],
   ["a dispatched job fails", { [dispatchFailed]: "0+0x9 1+0x20" }, "HearsayDispatchFailed", [10, 13]],

@@ -16,7 +16,8 @@ export async function checkQueues(peer: Peer, timeoutMs: number, findings: Findi
       const queue = await surveyQueue(peer, listing, timeoutMs);
       // A queue that lacks copies is reported anyway, and with the same remedy.
       const gap = queue.status?.missingCopies === 0 ? await gapAtLeader(peer, queue.name, timeoutMs) : undefined;
-      return [queue.name, { troubles: surveyedTroubles(peer, queue), gap }] as const;
+      const leader = queue.status?.replicas.find(({ role }) => role === "leader")?.address;
+      return [queue.name, { troubles: surveyedTroubles(peer, queue), gap, leader }] as const;
     };
     return new Map(await Promise.all(listings.map(examine)));
   };
@@ -25,12 +26,16 @@ export async function checkQueues(peer: Peer, timeoutMs: number, findings: Findi
     const isHealthy = [...first.values()].every(({ troubles, gap }) => troubles.length === 0 && gap === undefined);
     const second = isHealthy ? first : await sleep(confirmationMs, undefined, { ref: false }).then(sample);
     let healthy = 0;
-    for (const [name, { troubles, gap }] of second) {
+    /** Hundreds of queues may share a full heap, which is one finding. */
+    const reportedHeaps = new Set<string | undefined>();
+    for (const [name, { troubles, gap, leader }] of second) {
       const earlier = first.get(name);
       const lasting = troubles.filter(({ cause }) => earlier?.troubles.some((trouble) => trouble.cause === cause));
       if (gap !== undefined && earlier?.gap !== undefined) reportGap(name, gap, findings);
       else if (lasting.length === 0) healthy++;
-      for (const { cause, text, remedy } of lasting) {
+      for (const { cause, text, remedy, isShared } of lasting) {
+        if (isShared && reportedHeaps.has(leader)) continue;
+        if (isShared) reportedHeaps.add(leader);
         const status = cause === "paused" || cause === "nearly-full" ? "warning" : "problem";
         findings[status]("queues", { cause, text: `the queue ${JSON.stringify(name)} ${text}`, remedy });
       }
