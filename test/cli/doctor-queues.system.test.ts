@@ -4,6 +4,7 @@ import { openQueue } from "../../src/queue/index.js";
 import { HeapShare } from "../../src/queue/model/heap-share.js";
 import { numbers, scheduleOf } from "../queue/world.js";
 import { startTestPeer } from "../support/api/loopback.js";
+import { tempFolder } from "../support/cleanup.js";
 import { Workshop } from "./running.js";
 
 test("doctor names each queue in trouble with its remedy, and counts the healthy ones", async () => {
@@ -27,8 +28,8 @@ test("doctor names each queue in trouble with its remedy, and counts the healthy
 });
 
 test("doctor reports a heap once if several queues fill it together", async () => {
-  const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });
-  const queues = await Promise.all(numbers(3).map((name) => openQueue(peer, name, { store: true, copies: 1 })));
+  const peer = await startTestPeer({ listen: { host: "127.0.0.1" }, dataDir: tempFolder(), insecure: true });
+  const queues = await Promise.all(numbers(3).map((name) => openQueue(peer, name)));
   const heap = HeapShare.of(scheduleOf(peer));
   const { heapBytes } = heap;
   onTestFinished(() => void Object.assign(heap, { heapBytes }));
