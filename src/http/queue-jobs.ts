@@ -1,4 +1,4 @@
-/** Jobs as the admin endpoint shows them: without their headers, and with only the start of each large value. */
+/** Jobs as the admin endpoint shows them: with only the start of each large value. */
 import { isUtf8 } from "node:buffer";
 import type { Peer } from "../api/peer.js";
 import { jobSummaryOf } from "../observe/job-summary.js";
@@ -57,6 +57,7 @@ export function jobAnswerOf(job: JobInfo, peerRefOf: (id: string) => PeerRef): J
     dueAt,
     startedAt,
     finishedAt,
+    durationMs: job.durationMs ?? null,
     worker: worker === undefined ? null : peerRefOf(worker),
     // BullMQ's workers store longer errors while a job is retried.
     error: error?.slice(0, errorCharactersMax) ?? null,

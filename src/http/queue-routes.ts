@@ -1,6 +1,8 @@
 /** The routes for durable queues. A queue's name may be any string, such as `..`, so it is never part of a path. */
 import { HearsayError, type HearsayErrorCode } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
+import { deleteQueue, retryAllFailed } from "../observe/queue-actions.js";
+import { jobWithOptions, schedulesWithTiming } from "../observe/queue-details.js";
 import { addJob, listRange, logTail } from "../observe/queue-pages.js";
 import { withQueue } from "../observe/queue-survey.js";
 import type { JobInfo, Queue } from "../queue/index.js";
@@ -65,15 +67,24 @@ export const queueRoutes: readonly Route[] = [
   }),
   get("/api/v1/queues/job", {
     kinds,
-    summary: "One job by its key or id, with its stack, progress, result and the end of its log.",
+    summary: "One job by its key or id, with its options, headers, stack, progress, result and the end of its log.",
     query: schemas.jobQuerySchema,
     answer: schemas.jobDetailsSchema,
     run: ({ services, query }) =>
       onQueue(services, query.queue, async (queue, peer) => {
-        const job = await jobIn(queue, query.job);
+        const found = await jobWithOptions(peer, queue, query.job, { waitMs });
+        if (found === undefined) throw noJob(query.job);
+        const { job, options } = found;
         const { lines, total } = await logTail(peer, queue, job.id, { count: schemas.logLinesMax, waitMs });
         const stack = job.stack?.slice(0, schemas.stackCharactersMax) ?? null;
-        return { ...jobAnswerOf(job, peerRefsOf(peer)), stack, log: lines.map(shortened), logLines: total };
+        return {
+          ...jobAnswerOf(job, peerRefsOf(peer)),
+          options,
+          headers: job.headers,
+          stack,
+          log: lines.map(shortened),
+          logLines: total,
+        };
       }),
   }),
   get("/api/v1/queues/payload", {
@@ -97,7 +108,7 @@ export const queueRoutes: readonly Route[] = [
     query: schemas.schedulesQuerySchema,
     answer: schemas.schedulesSchema,
     async run({ services, query }) {
-      const all = await onQueue(services, query.queue, (queue) => queue.schedules({ waitMs }));
+      const all = await onQueue(services, query.queue, (queue, peer) => schedulesWithTiming(peer, queue, { waitMs }));
       const schedules = all
         .slice(query.offset, query.offset + query.limit)
         .map(({ everyMs = null, cron = null, timeZone = null, ...rest }) => ({ ...rest, everyMs, cron, timeZone }));
@@ -144,6 +155,24 @@ export const queueRoutes: readonly Route[] = [
     answer: schemas.purgedJobsSchema,
     async run({ services, body: { queue: name, state, ...options } }) {
       return { removed: await change(services, name, (queue) => queue.purge(state, { ...options, waitMs })) };
+    },
+  }),
+  post("/api/v1/queues/retry-all", {
+    kinds,
+    summary: "Gives all failed jobs their attempts again.",
+    body: schemas.queueRequestSchema,
+    answer: schemas.retriedJobsSchema,
+    async run({ services, body }) {
+      return { changed: await change(services, body.queue, (queue) => retryAllFailed(queue, waitMs)) };
+    },
+  }),
+  post("/api/v1/queues/delete", {
+    kinds,
+    summary: "Deletes a queue without workers, with all its jobs, schedules and settings.",
+    body: schemas.deleteQueueRequestSchema,
+    answer: schemas.deletedQueueSchema,
+    async run({ services, body }) {
+      return { isGone: await change(services, body.queue, (queue, peer) => deleteQueue(peer, queue, waitMs)) };
     },
   }),
   post("/api/v1/queues/add", {

@@ -11,6 +11,7 @@ import {
   type SurveyedTrouble,
   surveyedTroubles,
   surveyQueue,
+  unopenedQueues,
   usageOf,
   withQueue,
 } from "../observe/queue-survey.js";
@@ -91,6 +92,10 @@ export class Queues {
 
   async #ask({ who, peer }: PeerPages): Promise<QueuesAnswer> {
     const listings = await knownQueues(peer, roundMaxMs);
+    const unopened = unopenedQueues(peer);
+    for (const name of unopened.keys())
+      if (!listings.some((known) => known.name === name)) listings.push({ name, replicas: 0, workers: 0 });
+    listings.sort((one, other) => (one.name < other.name ? -1 : 1));
     const samples = new Map<string, QueueSample>();
     const processes = new Map(peer.peers().map((state) => [String(state.id), state]));
     // After a pause without readers, nothing says that a trouble has lasted.
@@ -100,7 +105,8 @@ export class Queues {
       listings.slice(0, queuesMax).map(async (listing): Promise<QueueAnswer> => {
         const surveyed = await surveyQueue(peer, listing, roundMaxMs);
         const { name, status, error } = surveyed;
-        const current = surveyedTroubles(peer, surveyed);
+        const fileTrouble = listing.replicas === 0 ? unopened.get(name) : undefined;
+        const current = fileTrouble === undefined ? surveyedTroubles(peer, surveyed) : [fileTrouble];
         const history = earlier?.get(name) ?? new LastingTroubles(confirmationMs);
         histories.set(name, history);
         history.update(current, now());

@@ -13,6 +13,7 @@ const names = [
   "dueAt",
   "startedAt",
   "finishedAt",
+  "durationMs",
   "worker",
   "error",
 ] as const;

@@ -19,11 +19,13 @@ import { type JobView, viewsOf } from "../queue/model/views.js";
 import { checkedKey, jobOf } from "../queue/options.js";
 import { JobSnapshot } from "../queue/worker/jobs.js";
 
-function endpointOf(peer: Peer, { name }: Queue): Endpoint {
+/** The endpoint behind an open handle. */
+export function endpointOf(peer: Peer, { name }: Queue): Endpoint {
   return registryOf<Endpoint>(peer).byName.get(name)!;
 }
 
-function senderOf(peer: Peer, queue: Queue, options: QueueCallOptions): Send {
+/** Sends commands on behalf of an open handle. */
+export function senderOf(peer: Peer, queue: Queue, options: QueueCallOptions): Send {
   const { client } = endpointOf(peer, queue);
   return (name, args) => client.command(queue, name, args, options);
 }

@@ -8,6 +8,7 @@ import { openOnDisk } from "../queue/file-storage.js";
 import { memberOf, queuePrefix, replicasOf } from "../queue/group/members.js";
 import { damageOf, disagreementOf, shortageOf, type Trouble, troublesOf } from "../queue/health/troubles.js";
 import { DirectoryStorage } from "../queue/host/directory-storage.js";
+import { Requests } from "../queue/host/requests.js";
 import { listQueues, type Queue, type QueueListing, type QueueStatus } from "../queue/index.js";
 
 export { usageOf } from "../queue/health/troubles.js";
@@ -34,6 +35,22 @@ export async function knownQueues(peer: Peer, waitMs: number): Promise<QueueList
     if (!(error instanceof HearsayError) || error.code !== "aborted") throw error;
     throw new HearsayError("timeout", `this peer has not received the list of queues within ${waitMs} ms`);
   }
+}
+
+/**
+ * The queues whose files the peer's data directory can't open, such as those of a later release. Without a replica or a
+ * worker they are in no listing, although they have jobs.
+ */
+export function unopenedQueues(peer: Peer): Map<string, SurveyedTrouble> {
+  const directory = DirectoryStorage.of(peer);
+  const troubles = new Map<string, SurveyedTrouble>();
+  if (directory === undefined) return troubles;
+  const remedy = "remove the cause, or move the file away. The file is tried again every few seconds";
+  for (const name of Requests.of(peer, Reflect.get(peer, extensionKey)).byQueue.keys()) {
+    const error = directory.errorOf(name);
+    if (error !== undefined) troubles.set(name, { cause: "missing-copies", text: `is not stored: ${error}`, remedy });
+  }
+  return troubles;
 }
 
 /** Asks a queue's leader for its status. A silent leader is a result, so that it does not hide the other queues. */

@@ -55,7 +55,8 @@ import { DeadLetter, JobSnapshot } from "./worker/jobs.js";
 /** A very long name would not fit into a request. Cut to this length, it still matches no key or ID. */
 const jobNameMax = 1_025;
 
-function checkedJob(job: JobName): OfJob {
+/** The arguments that name a job in a command. @throws HearsayError `bad-option` */
+export function checkedJob(job: JobName): OfJob {
   if (typeof job === "string") return { job: job.slice(0, jobNameMax) };
   const [by, name] = Object.entries(Object(job)).length === 1 ? Object.entries(job)[0]! : [];
   if ((by === "id" || by === "key") && typeof name === "string") return { job: name.slice(0, jobNameMax), by };

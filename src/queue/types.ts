@@ -127,6 +127,8 @@ export interface JobInfo<Value = unknown> extends WithPayload<Value> {
   /** The id of the peer that runs the job, while it is running. */
   readonly worker?: string | undefined;
   readonly finishedAt: number | undefined;
+  /** How long the last attempt of a finished job took. Only BullMQ's workers record it. */
+  readonly durationMs?: number | undefined;
   /** The message of the last failed attempt, until the job is completed or retried by a call. */
   readonly error: string | undefined;
   /** The stack of that error. It is not stored while the queue is more than a quarter full. */

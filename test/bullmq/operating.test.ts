@@ -1,5 +1,6 @@
 /** BullMQ's jobs and schedulers, as the tools for operators see and change them. */
 import { expect, test } from "vitest";
+import { jobWithOptions, schedulesWithTiming } from "../../src/observe/queue-details.js";
 import { addJob } from "../../src/observe/queue-pages.js";
 import { openQueue } from "../../src/queue/index.js";
 import { jobsOf, virtualWorld } from "./virtual-world.js";
@@ -96,4 +97,32 @@ test("waitUntilReady resolves without a replica, and a read waits for one", asyn
   expect(isAnswered).toBe(false);
   (await start({ store: true, copies: 1 })).queue();
   expect(await until(read)).toBe(true);
+});
+
+test("the tools show a BullMQ job's options, and its duration until it is retried", async () => {
+  const { until, queue, peer, worker, tool } = await scene();
+  await until(queue.add("welcome", {}, { jobId: "k", removeOnComplete: 5 }));
+  const job = await worker.next();
+  await until(tool.counts());
+  await until(job.moveToFailed(new Error("refused"), job.token!));
+  const { processedOn, finishedOn } = (await until(queue.getJob("k")))!;
+  expect(finishedOn).toBeGreaterThan(processedOn!);
+  expect(await until(jobWithOptions(peer, tool, "k", {}))).toMatchObject({
+    job: { durationMs: finishedOn! - processedOn! },
+    options: { jobId: "k", removeOnComplete: 5 },
+  });
+  await until(tool.retry("k"));
+  expect(await until(tool.get("k"))).toMatchObject({ durationMs: undefined });
+});
+
+test("the tools show the pattern, time zone or interval of a job scheduler", async () => {
+  const { until, queue, peer, tool } = await scene();
+  await until(queue.upsertJobScheduler("a", { pattern: "0 3 * * *" }));
+  await until(queue.upsertJobScheduler("b", { pattern: "0 4 * * *", tz: "Asia/Tokyo" }));
+  await until(queue.upsertJobScheduler("c", { every: 60_000 }));
+  expect(await until(schedulesWithTiming(peer, tool, {}))).toMatchObject([
+    { cron: "0 3 * * *", timeZone: undefined },
+    { cron: "0 4 * * *", timeZone: "Asia/Tokyo" },
+    { everyMs: 60_000 },
+  ]);
 });

@@ -1,7 +1,8 @@
-/** A backup of a BullMQ queue, through the built command line. */
+/** BullMQ's queues, through the built command line. */
 import { Queue, setDefaultBackendFactory, Worker } from "bullmq";
 import { expect, test } from "vitest";
 import { createBackendFactory } from "../../src/bullmq/index.js";
+import { openQueue } from "../../src/queue/index.js";
 import { startTestPeer } from "../support/api/loopback.js";
 import { Workshop } from "./running.js";
 
@@ -66,4 +67,23 @@ test("BullMQ finds its jobs, limits and schedulers after an import", async () =>
   expect(await target.getJobCounts("waiting", "delayed")).toMatchObject({ waiting: 0, delayed: 2 });
   await run(["import", "bull:old"], await run(["export", "bull:new"]));
   await Promise.all([oldWorker.close(true), newWorker.close(true), source.close(), target.close()]);
+});
+
+test("add and update warn about broken JSON in a BullMQ queue with any prefix, and in no other queue", async () => {
+  const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });
+  setDefaultBackendFactory(createBackendFactory(peer, { store: true, copies: 1 }));
+  const queues = ["bull", "shop"].map((prefix) => new Queue("mail", { connection: {}, prefix }));
+  await Promise.all(queues.map((queue) => queue.getJobCounts()));
+  await openQueue(peer, "tenant:7", { store: true, copies: 1 });
+  const workshop = new Workshop();
+  const warns = async (...words: string[]) => {
+    const running = workshop.run(["queue", ...words, "--peer", peer.address]);
+    expect(await running.exit(), running.stderr()).toBe(0);
+    return running.stderr().includes("not valid JSON");
+  };
+  expect(await warns("add", "bull:mail", '{"to":"ann"}', "--key", "k")).toBe(false);
+  expect(await warns("update", "bull:mail", "k", "{to:ann}")).toBe(true);
+  expect(await warns("add", "shop:mail", '{"to":"ann",}')).toBe(true);
+  expect(await warns("add", "tenant:7", "plain text")).toBe(false);
+  await Promise.all(queues.map((queue) => queue.close()));
 });

@@ -33,6 +33,8 @@ const bodies: Record<string, unknown> = {
   "/api/v1/queues/schedules/run": { queue: "mail", schedule: "daily" },
   "/api/v1/queues/schedules/remove": { queue: "mail", schedule: "daily" },
   "/api/v1/queues/purge": { queue: "mail", state: "failed" },
+  "/api/v1/queues/retry-all": { queue: "mail" },
+  "/api/v1/queues/delete": { queue: "mail", confirm: "mail" },
   "/api/v1/queues/pause": { queue: "mail" },
   "/api/v1/queues/resume": { queue: "mail" },
   "/api/v1/peers": { count: 1 },
@@ -89,7 +91,7 @@ describe("the description is what is answered", () => {
           called.push(`${method} ${path}`);
         }
       }
-      expect(called).toHaveLength({ peer: 36, seed: 8, network: 46 }[kind]);
+      expect(called).toHaveLength({ peer: 38, seed: 8, network: 48 }[kind]);
       const failure = await scene.get("/api/v1/nothing");
       const error = description.paths["/healthz"]!.get!.responses.default!.content["application/json"]!.schema;
       expect(ajv.validate(rebased(error), await failure.json())).toBe(true);

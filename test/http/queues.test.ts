@@ -73,6 +73,16 @@ test("failed jobs are listed in pages, retried and removed", async () => {
   expect(await queue.counts()).toEqual({ waiting: 1, delayed: 0, running: 0, failed: 1 });
 });
 
+test("all failed jobs are retried, and a queue is deleted only if the request repeats its name", async () => {
+  const { queue, act } = await queueScene();
+  await addFailedJobs(queue, ["ann", "bob"], "refused");
+  expect(await act("retry-all")).toEqual({ status: 200, changed: 2 });
+  expect(await act("delete", { confirm: "yes" })).toMatchObject({ status: 400 });
+  expect(await queue.count("waiting")).toBe(2);
+  expect(await act("delete", { confirm: name })).toEqual({ status: 200, isGone: false });
+  expect(await queue.count("waiting")).toBe(0);
+});
+
 test("queues with too few replicas or none are listed with the reason", async () => {
   const { first, list } = await queueScene({ copies: 3 });
   (await openQueue(first.peer, "orphan")).work(() => {});
@@ -107,7 +117,7 @@ test("every queue route needs the token", async () => {
   const responses = await Promise.all(
     queueRoutes.map(({ method, path }) => (method === "GET" ? get(path) : post(path))),
   );
-  expect(responses.map(({ status }) => status)).toEqual(Array(17).fill(401));
+  expect(responses.map(({ status }) => status)).toEqual(Array(19).fill(401));
 });
 
 test("a rate comes from two recent samples of the same leader", async () => {
@@ -171,7 +181,7 @@ test("jobs in any state are counted, listed in pages and purged, apart from the 
   expect(await act("purge", { state })).toMatchObject({ removed: 2 });
 });
 
-test("a completed job is counted, shown without its headers and with large values cut, and removed by its key", async () => {
+test("a completed job is counted, shown with its options and headers and with large values cut, and removed by its key", async () => {
   const { queue, second, list, read, act } = await queueScene();
   const [key, large] = ["k".repeat(1_024), "€".repeat(1_000)];
   const id = await addCompletedJob(queue, key, large, [...Array(100).fill("line"), large]);
@@ -185,7 +195,8 @@ test("a completed job is counted, shown without its headers and with large value
     log: [...Array(99).fill("line"), `${start}…`],
     logLines: 101,
   });
-  expect(job).not.toHaveProperty("headers");
+  expect(job).toMatchObject({ options: { attempts: 20 }, headers: { tenant: "a" } });
+  expect((await read("jobs", { state: "completed" })).jobs[0]).not.toHaveProperty("headers");
   expect(await list()).toMatchObject([{ status: { completedJobs: 1, doubtfulJobs: 0 } }]);
   const registry = new Registry();
   registerMetrics(second.peer, registry);

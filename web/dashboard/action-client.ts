@@ -4,11 +4,13 @@ import type {
   AddedPeersAnswer,
   AddJobRequest,
   ChangedJobsAnswer,
+  DeletedQueueAnswer,
   DoneAnswer,
   JobAnswer,
   PartitionRequest,
   PublishedAnswer,
   PurgedJobsAnswer,
+  RetriedJobsAnswer,
 } from "../../src/http/schemas.js";
 import type { Endpoint } from "./endpoint.js";
 import { printableText } from "./escapes.js";
@@ -33,6 +35,9 @@ const jobWords: Readonly<Record<JobAction, { done(jobs: string): string; none: s
   promote: { done: (jobs) => `Moved ${jobs} to the front.`, none: "Already started or removed." },
   remove: { done: (jobs) => `Removed ${jobs}.`, none: "Already completed or removed." },
 };
+
+/** The timeout of actions that go through all jobs. The endpoint has a shorter one for each page of them. */
+const wholeQueueMs = 600_000;
 
 /** Sends actions to the endpoint, and shows a note with the result. Each resolves to whether it worked. */
 export class ActionClient {
@@ -122,12 +127,36 @@ export class ActionClient {
       "queues/purge",
       { queue, state },
       ({ removed }: PurgedJobsAnswer) => `Removed ${counted(removed, "job")}.${spared}`,
+      wholeQueueMs,
     );
   }
 
-  async #attempt<Answer>(path: string, body: object, describe: (answer: Answer) => string): Promise<boolean> {
+  async retryAll(queue: string): Promise<boolean> {
+    return this.#attempt(
+      "queues/retry-all",
+      { queue },
+      ({ changed }: RetriedJobsAnswer) => jobWords.retry.done(counted(changed, "job")),
+      wholeQueueMs,
+    );
+  }
+
+  async deleteQueue(queue: string): Promise<boolean> {
+    const name = printableText(queue);
+    const describe = ({ isGone }: DeletedQueueAnswer): string =>
+      isGone
+        ? `Deleted ${name}.`
+        : `Emptied ${name}. It stays listed while a process has it open, or a replica is down.`;
+    return this.#attempt("queues/delete", { queue, confirm: queue }, describe, wholeQueueMs);
+  }
+
+  async #attempt<Answer>(
+    path: string,
+    body: object,
+    describe: (answer: Answer) => string,
+    timeoutMs?: number,
+  ): Promise<boolean> {
     try {
-      showNote("good", describe(await this.#endpoint.act<Answer>(path, body)));
+      showNote("good", describe(await this.#endpoint.act<Answer>(path, body, timeoutMs)));
       this.#onSuccess();
       return true;
     } catch (error) {

@@ -46,10 +46,10 @@ export class Endpoint {
   }
 
   /** Sends a POST request. Rejects with a {@link RequestError} that has the reason. */
-  async act<Answer>(path: string, body: object = {}): Promise<Answer> {
+  async act<Answer>(path: string, body: object = {}, timeoutMs?: number): Promise<Answer> {
     const headers = { "Content-Type": "application/json" };
     const request = { method: "POST", headers, body: JSON.stringify(body) };
-    const response = await this.#send(this.#address(path, {}), request, undefined);
+    const response = await this.#send(this.#address(path, {}), request, undefined, timeoutMs);
     return (await response.json()) as Answer;
   }
 
@@ -66,8 +66,13 @@ export class Endpoint {
     return response.body;
   }
 
-  async #send(address: URL, request: RequestInit, signal: AbortSignal | undefined): Promise<Response> {
-    const limit = AbortSignal.timeout(answerLimitMs);
+  async #send(
+    address: URL,
+    request: RequestInit,
+    signal: AbortSignal | undefined,
+    timeoutMs: number = answerLimitMs,
+  ): Promise<Response> {
+    const limit = AbortSignal.timeout(timeoutMs);
     return this.#fetch(address, {
       ...request,
       signal: signal === undefined ? limit : AbortSignal.any([signal, limit]),

@@ -17,8 +17,8 @@ import {
   isLate,
   type PeerCondition,
 } from "./overview.js";
+import { areQueuesFine, QueueIncidents } from "./queues/queue-incidents.js";
 import { queueTroubles, useQueues } from "./queues/queue-state.js";
-import { QueueTroubles } from "./queues/queue-troubles.js";
 import { labels, overview, overviewBefore, self } from "./state.js";
 
 const signs: Readonly<Record<IncidentKind, Marker>> = {
@@ -61,7 +61,7 @@ export function WallView({ endpoint }: { readonly endpoint: Endpoint }) {
           Save
         </button>
       </header>
-      <QueueTroubles />
+      <QueueIncidents endpoint={endpoint} />
       <Incidents />
       <Disagreements />
       <Peers />
@@ -114,8 +114,7 @@ function lateness({ report }: OverviewPeer): string {
 }
 
 function Incidents() {
-  if (incidents.value.length === 0)
-    return queueTroubles.value.length > 0 ? null : <p class="calm">No recent incidents.</p>;
+  if (incidents.value.length === 0) return areQueuesFine.value ? <p class="calm">No recent incidents.</p> : null;
   return (
     <ol class="incidents">
       {incidents.value.map((incident) => (

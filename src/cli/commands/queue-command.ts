@@ -31,7 +31,7 @@ export function queueCommand(): Command {
       .option("--limit <count>", "print at most this many jobs (default: all)", positive)
       .addOption(new Option("--count", "print only their number").conflicts("limit"))
       .action(lazyAction(async () => (await browse()).runJobList)),
-    namedCommand("show", "print one job with its last error, worker, progress, result and log")
+    namedCommand("show", "print one job with its options, last error, worker, progress, result and log")
       .argument("<job>", "key or id of the job")
       .action(lazyAction(async () => (await browse()).runShow)),
     namedCommand("schedules", "list the schedules with their next runs").action(
@@ -64,6 +64,9 @@ export function queueCommand(): Command {
       )
       .option("--limit <count>", "delete at most this many jobs (default: all)", positive)
       .action(lazyAction(async () => (await import("./queue/run-purge.js")).runPurge)),
+    namedCommand("delete", "delete a queue without workers, with all its jobs, schedules and settings")
+      .option("--yes", "do not ask for confirmation")
+      .action(lazyAction(async () => (await import("./queue/run-delete.js")).runDelete)),
     namedCommand("pause", "stop giving jobs to workers; new jobs are still accepted").action(
       lazyAction(async () => (await change()).runPause.bind(undefined, "pause")),
     ),

@@ -78,7 +78,7 @@ export const queuesSchema = z
   .object({
     at: time,
     observer: peerRefSchema.describe("the peer that asked the leaders"),
-    total: count.describe("number of queues with a replica or a worker"),
+    total: count.describe("number of queues with a replica, a worker, or a file here that can't be opened"),
     queues: z.array(queueSchema).describe("the first 500, sorted by name"),
   })
   .meta({ id: "Queues" });
@@ -131,6 +131,7 @@ export const jobSchema = failedJobSchema
     worker: peerRefSchema.nullable().optional().describe("of a running job"),
     dueAt: time.nullable().describe("null once it has finished"),
     finishedAt: time.nullable(),
+    durationMs: milliseconds.nullable().optional().describe("of the last attempt of a job that BullMQ has finished"),
     error: z.string().nullable().describe("of the last failed attempt, or why the job is doubtful"),
     progress: z.string().nullable().describe(`as JSON, ${cut}`),
     result: z.string().nullable().describe(`as JSON, ${cut}`),
@@ -154,6 +155,8 @@ export const jobDetailsSchema = jobSchema
   .extend({
     log: z.array(z.string()).describe(`the last ${logLinesMax} lines, oldest first, each ${cut}`),
     logLines: count.describe("number of all lines"),
+    options: z.record(z.string(), z.unknown()).optional().describe("of queue.add, or BullMQ's for one of its jobs"),
+    headers: z.record(z.string(), z.string()).optional(),
     stack: z.string().nullable().optional().describe(`of the error, up to ${stackCharactersMax} characters`),
   })
   .meta({ id: "JobDetails" });
@@ -213,7 +216,7 @@ export const schedulesSchema = z
           nextAt: time,
         }),
       )
-      .describe("sorted by name; those of BullMQ have only name and nextAt"),
+      .describe("sorted by name; a pattern of BullMQ without timeZone follows its workers' local time"),
   })
   .meta({ id: "Schedules" });
 
@@ -230,7 +233,21 @@ export const purgeRequestSchema = z
 /** The response to {@link purgeRequestSchema}. */
 export const purgedJobsSchema = z.object({ removed: count }).meta({ id: "PurgedJobs" });
 
-/** `POST /api/v1/queues/pause` and `resume`. */
+/** `POST /api/v1/queues/delete`. */
+export const deleteQueueRequestSchema = z
+  .strictObject({ queue, confirm: z.string().describe("the name of the queue again") })
+  .refine((body) => body.confirm === body.queue, "confirm must repeat the name of the queue")
+  .meta({ id: "DeleteQueueRequest" });
+
+/** The response to {@link deleteQueueRequestSchema}. */
+export const deletedQueueSchema = z
+  .object({ isGone: z.boolean().describe("false if it stays, empty, because it is open or a replica is down") })
+  .meta({ id: "DeletedQueue" });
+
+/** The response of `POST /api/v1/queues/retry-all`. */
+export const retriedJobsSchema = z.object({ changed: count }).meta({ id: "RetriedJobs" });
+
+/** `POST /api/v1/queues/pause`, `resume` and `retry-all`. */
 export const queueRequestSchema = z.strictObject({ queue }).meta({ id: "QueueRequest" });
 
 /** `POST /api/v1/queues/schedules/run` and `remove`. */
@@ -306,3 +323,7 @@ export type QueueHistoryAnswer = z.infer<typeof queueHistorySchema>;
 export type AddJobRequest = z.infer<typeof addJobRequestSchema>;
 /** See {@link addedJobSchema}. */
 export type AddedJobAnswer = z.infer<typeof addedJobSchema>;
+/** See {@link deletedQueueSchema}. */
+export type DeletedQueueAnswer = z.infer<typeof deletedQueueSchema>;
+/** See {@link retriedJobsSchema}. */
+export type RetriedJobsAnswer = z.infer<typeof retriedJobsSchema>;

@@ -131,6 +131,7 @@ export class JobSnapshot<Value> extends WithPayload<Value> implements JobInfo<Va
   readonly startedAt: number | undefined;
   readonly worker: string | undefined;
   readonly finishedAt: number | undefined;
+  readonly durationMs: number | undefined;
   readonly error: string | undefined;
   readonly stack: string | undefined;
   readonly progress: unknown;
@@ -144,7 +145,7 @@ export class JobSnapshot<Value> extends WithPayload<Value> implements JobInfo<Va
     super();
     const { label, headers = noHeaders, attempts = defaultAttempts, adapter } = settingsOf(record);
     const worker = workerOf({ state });
-    const { claimedAt = -1, leaseMs = 0 } = state?.extension ?? {};
+    const { claimedAt = -1, finishedAt = -1, leaseMs = 0 } = state?.extension ?? {};
     const at = (state?.at ?? record.dueAt) - skewMs;
     this.id = idOf(record);
     this.key = record.key || undefined;
@@ -161,6 +162,8 @@ export class JobSnapshot<Value> extends WithPayload<Value> implements JobInfo<Va
     else this.startedAt = startedAt === undefined ? undefined : startedAt - skewMs;
     this.worker = worker && processOf(worker).id;
     this.finishedAt = isFinished(state) ? at : undefined;
+    const isTimed = isFinished(state) && leaseMs > 0 && claimedAt >= 0 && finishedAt >= claimedAt;
+    this.durationMs = isTimed ? finishedAt - claimedAt : undefined;
     this.error = failureOf(state) ?? (listState === "completed" ? undefined : attributes.error);
     this.stack = this.error === undefined || listState === "doubtful" ? undefined : lastStackOf(attributes.trace);
     this.progress = attributes.progress && JSON.parse(attributes.progress);

@@ -1,7 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 import type { JobAnswer, QueueStatusAnswer } from "../../../src/http/schemas.js";
 import { printableText } from "../escapes.js";
-import { formatNumber } from "../format.js";
+import { counted, formatNumber } from "../format.js";
 import { type Listing, listings, queueLink } from "../place.js";
 import { inQueues } from "../state.js";
 import { JobRow } from "./job-row.js";
@@ -69,10 +69,22 @@ function Jobs({ state, status, ...props }: ListProps & { readonly state: State }
     if (confirm(`Remove all ${state} jobs of ${printableText(queue)}, on every page? This can’t be undone.`))
       void actionClient.purge(queue, state);
   };
+  const [isRetrying, setRetrying] = useState(false);
+  const retryAll = async (): Promise<void> => {
+    if (!confirm(`Retry ${counted(total, "failed job")} of ${printableText(queue)}?`)) return;
+    setRetrying(true);
+    await actionClient.retryAll(queue);
+    setRetrying(false);
+  };
   const order = isNewestFirst ? "newest" : state === "waiting" || state === "delayed" ? "next" : "oldest";
   return (
     <>
       <Pager list={state} offset={offset} total={total} order={`${order} first`}>
+        {state === "failed" ? (
+          <button type="button" disabled={isRetrying} onClick={retryAll}>
+            {isRetrying ? "Retrying …" : "Retry all"}
+          </button>
+        ) : null}
         {state === "failed" ? (
           <button
             type="button"

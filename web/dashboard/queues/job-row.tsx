@@ -2,7 +2,7 @@ import { printableText } from "../escapes.js";
 import { queueLink } from "../place.js";
 import { inQueues } from "../state.js";
 import { JobButtons } from "./job-buttons.js";
-import { attemptsText, type ListedJob, timeText } from "./job-text.js";
+import { attemptsText, durationText, type ListedJob, timeText } from "./job-text.js";
 import { peerName } from "./peer-link.js";
 import type { QueueProps } from "./queue-state.js";
 
@@ -10,8 +10,10 @@ import type { QueueProps } from "./queue-state.js";
 export function JobRow(props: QueueProps & { readonly job: ListedJob }) {
   const { job } = props;
   const full = "state" in job ? job : undefined;
+  const duration = full && durationText(full);
   const facts = [
     timeText(job),
+    duration && `took ${duration}`,
     full?.worker && `on ${peerName(full.worker)}`,
     job.attempts > 0 && attemptsText(job),
     full?.priority && `priority ${full.priority}`,

@@ -1,6 +1,6 @@
 /** Words about a job. */
 import type { FailedJobAnswer, JobAnswer } from "../../../src/http/schemas.js";
-import { counted, formatDuration, formatNumber } from "../format.js";
+import { counted, formatDuration, formatLatency, formatNumber } from "../format.js";
 import { now } from "../now.js";
 
 /** A leader of release 0.5 lists only failed jobs, with fewer fields. */
@@ -30,4 +30,11 @@ export function attemptsText(job: ListedJob): string {
   if (most === undefined || most === job.attempts || most < job.attempts || most > shownAttemptsMax)
     return counted(job.attempts, "attempt");
   return `${formatNumber(job.attempts)} of ${counted(most, "attempt")}`;
+}
+
+/** How long a finished job's last attempt took, if that is known: `120 ms`, `1.2 s`, `3 min`. */
+export function durationText({ durationMs }: JobAnswer): string | undefined {
+  if (typeof durationMs !== "number") return undefined;
+  if (durationMs < 1_000) return `${durationMs} ms`;
+  return durationMs < 100_000 ? formatLatency(durationMs) : formatDuration(durationMs);
 }

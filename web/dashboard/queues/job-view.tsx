@@ -7,7 +7,7 @@ import { inQueues } from "../state.js";
 import { indentedJson } from "./indented-json.js";
 import { JobButtons } from "./job-buttons.js";
 import { JobPayload } from "./job-payload.js";
-import { attemptsText, relativeTime } from "./job-text.js";
+import { attemptsText, durationText, relativeTime } from "./job-text.js";
 import { PeerLink } from "./peer-link.js";
 import type { QueueProps } from "./queue-state.js";
 import { QueueTroubles } from "./queue-troubles.js";
@@ -68,6 +68,7 @@ function Details(props: QueueProps & { readonly job: JobDetailsAnswer }) {
     [job.error === null ? "Due" : "Next attempt", job.state !== "running" && time(job.dueAt)],
     ["Started", time(job.startedAt)],
     ["Finished", time(job.finishedAt)],
+    ["Duration", durationText(job)],
     ["Priority", String(job.priority)],
     ["ID", job.id],
   ];
@@ -97,6 +98,13 @@ function Details(props: QueueProps & { readonly job: JobDetailsAnswer }) {
       <Part
         title="Log"
         text={[...(omitted > 0 ? [`(${counted(omitted, "earlier line")})`] : []), ...job.log].join("\n")}
+      />
+      <Part title="Options" text={JSON.stringify(job.options, undefined, 2)} />
+      <Part
+        title="Headers"
+        text={Object.entries(job.headers ?? {})
+          .map(([name, value]) => `${name}: ${value}`)
+          .join("\n")}
       />
     </>
   );

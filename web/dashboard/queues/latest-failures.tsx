@@ -7,7 +7,7 @@ import { attemptsText, timeText } from "./job-text.js";
 import { canBrowse } from "./queue-state.js";
 import { useAnswer } from "./use-answer.js";
 
-/** For each of the two states. Each queue costs requests, and the table below has the numbers of all. */
+/** For each of the two states. Each queue costs requests, and the table of queues has the numbers of all. */
 const queuesMax = 3;
 /** A job in backoff is due soon, so it is among the first delayed ones. */
 const queries = { delayed: { limit: 10 }, failed: { order: "desc", limit: 1 } } as const;
@@ -17,6 +17,11 @@ interface FailureProps {
   readonly state: keyof typeof queries;
   readonly status: QueueStatusAnswer;
   readonly endpoint: Endpoint;
+}
+
+/** Whether some of a queue's delayed jobs may be waiting for another attempt. */
+export function isRetrying({ counts, hasRetried = false }: QueueStatusAnswer): boolean {
+  return hasRetried && counts.delayed > 0;
 }
 
 /** One error each from the queues whose jobs are being retried, and from those with the most failed jobs. */
@@ -32,7 +37,7 @@ export function LatestFailures({
   );
   const worstIn = (state: FailureProps["state"]) =>
     known
-      .filter(({ status }) => status.counts[state] > 0 && (state === "failed" || status.hasRetried))
+      .filter(({ status }) => (state === "failed" ? status.counts.failed > 0 : isRetrying(status)))
       .sort((one, other) => other.status.counts[state] - one.status.counts[state])
       .slice(0, queuesMax)
       .map((one) => <Failure key={`${state} ${one.queue}`} {...one} state={state} endpoint={endpoint} />);

@@ -7,6 +7,7 @@ import { counted, formatDuration, formatNumber, formatRate } from "../format.js"
 import { queueLink } from "../place.js";
 import { inQueues } from "../state.js";
 import { AddJobForm } from "./add-job-form.js";
+import { DeleteButton } from "./delete-button.js";
 import { JobList } from "./job-list.js";
 import { PeerLink } from "./peer-link.js";
 import { QueueChart } from "./queue-chart.js";
@@ -43,6 +44,7 @@ export function QueuePage(props: QueueProps) {
             >
               {lastStatus.current?.isPaused ? "Resume" : "Pause"}
             </button>
+            <DeleteButton {...props} status={status} />
           </div>
         ) : null}
       </header>

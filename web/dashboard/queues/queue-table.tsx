@@ -7,11 +7,15 @@ import { type QueuePlace, queueLink } from "../place.js";
 import { inQueues } from "../state.js";
 import { LatestFailures } from "./latest-failures.js";
 import { queues, queuesAnswer } from "./queue-state.js";
+import { QueueTroubles } from "./queue-troubles.js";
 import { QueueWarnings } from "./queue-warnings.js";
+
+/** More troubles would push the table off the screen. */
+const troublesMax = 2;
 
 const search = signal("");
 
-/** All queues, after their latest failures. By default they are in the order of their names, so that links don't move. */
+/** All queues, after their troubles and latest failures. By default they are sorted by name, so that links don't move. */
 export function QueueTable({ endpoint }: { readonly endpoint: Endpoint }) {
   const wanted = search.value.trim().toLowerCase();
   const matching = queues.value.filter(({ name }) => name.toLowerCase().includes(wanted));
@@ -34,6 +38,7 @@ export function QueueTable({ endpoint }: { readonly endpoint: Endpoint }) {
           }}
         />
       </header>
+      <QueueTroubles among={matching.map(({ name }) => name)} shownMax={troublesMax} />
       <LatestFailures queues={matching} endpoint={endpoint} />
       {matching.length === 0 ? (
         <p class="empty">{emptyText()}</p>

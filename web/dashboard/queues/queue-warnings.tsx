@@ -19,9 +19,11 @@ export function QueueWarnings({ queue: { status, error } }: { readonly queue: Qu
   );
 }
 
-function warningsOf({ missingCopies, isPaused, workers, usage }: QueueStatusAnswer): string[] {
+function warningsOf({ missingCopies, isPaused, workers, usage, replicas, doubtfulJobs }: QueueStatusAnswer): string[] {
   const warnings: string[] = [];
   if (missingCopies > 0) warnings.push(`Unavailable: needs ${counted(missingCopies, "more replica")}`);
+  if (replicas.some(({ damagedFiles = [] }) => damagedFiles.length > 0)) warnings.push("Damaged file");
+  if (doubtfulJobs) warnings.push(counted(doubtfulJobs, "doubtful job"));
   if (isPaused) warnings.push("Paused");
   if (workers === 0) warnings.push("No workers");
   if (usage > almostFull) warnings.push(`${Math.floor(100 * usage)}% full`);

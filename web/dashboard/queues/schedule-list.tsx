@@ -62,7 +62,7 @@ export function ScheduleList({ queue, endpoint, actionClient }: QueueProps) {
 }
 
 function timingText({ everyMs, cron, timeZone }: SchedulesAnswer["schedules"][number]): string {
-  if (everyMs === null) return cron === null ? "set by BullMQ" : `${cron} (${timeZone})`;
+  if (everyMs === null) return cron === null ? "set by BullMQ" : `${cron} (${timeZone ?? "worker’s time zone"})`;
   const [unit, unitMs] = units.find(([, ms]) => everyMs % ms === 0) ?? ["s", 1_000];
   return `every ${everyMs / unitMs} ${unit}`;
 }

@@ -1,5 +1,6 @@
 /** `hearsay queue jobs`, `show` and `schedules`. */
 import { printable } from "../../../observe/format.js";
+import { jobWithOptions, schedulesWithTiming } from "../../../observe/queue-details.js";
 import type { JobListState, ScheduleInfo } from "../../../queue/index.js";
 import { exitFine } from "../../exit-codes.js";
 import type { ObserverOptions } from "../../observer.js";
@@ -37,10 +38,11 @@ export function runJobList(
 export function runShow(name: string, keyOrId: string, options: ObserverOptions): Promise<number> {
   const call = { waitMs: options.timeout };
   return readObserverQueue(name, options, async (queue, output, peer) => {
-    const job = await queue.get(keyOrId, call);
-    if (job === undefined) throw missingFailure(output, name, "job", keyOrId);
+    const found = await jobWithOptions(peer, queue, keyOrId, call);
+    if (found === undefined) throw missingFailure(output, name, "job", keyOrId);
+    const { job } = found;
     const log = await queue.logs(job.id, call);
-    output.jsonLine({ ...jobFields(job), log });
+    output.jsonLine({ ...jobFields(job), options: found.options, log });
     for (const line of jobText(job, peer)) output.line(line);
     for (const [index, line] of (job.stack?.split("\n") ?? []).entries())
       output.line(valueLine(index === 0 ? "stack" : "", printable(line)));
@@ -48,14 +50,16 @@ export function runShow(name: string, keyOrId: string, options: ObserverOptions)
       output.line(valueLine("log", printable(line)));
       await output.waitForDrain();
     }
+    output.line(valueLine("options", printable(JSON.stringify(found.options))));
+    if (Object.keys(job.headers).length > 0) output.line(valueLine("headers", printable(JSON.stringify(job.headers))));
     return exitFine;
   });
 }
 
 /** Prints one row for each schedule. Resolves with the exit code. */
 export function runSchedules(name: string, options: ObserverOptions): Promise<number> {
-  return readObserverQueue(name, options, async (queue, output) => {
-    const schedules = await queue.schedules({ waitMs: options.timeout });
+  return readObserverQueue(name, options, async (queue, output, peer) => {
+    const schedules = await schedulesWithTiming(peer, queue, { waitMs: options.timeout });
     const rows = schedules.map((one) => [timeText(one.nextAt), printable(timingText(one)), printable(one.name)]);
     if (rows.length === 0) output.note("No schedules");
     else for (const line of tableLines([["next run", "repeats", "schedule"], ...rows])) output.line(line);
@@ -66,5 +70,5 @@ export function runSchedules(name: string, options: ObserverOptions): Promise<nu
 
 function timingText({ everyMs, cron, timeZone }: ScheduleInfo): string {
   if (everyMs !== undefined) return `every ${everyMs / 1_000}s`;
-  return cron === undefined ? "set by BullMQ" : `${cron} (${timeZone})`;
+  return cron === undefined ? "set by BullMQ" : `${cron} (${timeZone ?? "worker's time zone"})`;
 }

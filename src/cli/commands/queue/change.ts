@@ -1,6 +1,10 @@
 /** The subcommands of `hearsay queue` that change jobs and schedules, and `pause` and `resume`. */
+
+import type { Peer } from "../../../api/peer.js";
 import { counted, printable } from "../../../observe/format.js";
+import { isBullmqQueue } from "../../../observe/queue-details.js";
 import { addJob } from "../../../observe/queue-pages.js";
+import type { Queue } from "../../../queue/index.js";
 import { exitFailed, exitFine } from "../../exit-codes.js";
 import { usageFailure } from "../../failure.js";
 import type { ObserverOptions } from "../../observer.js";
@@ -48,7 +52,9 @@ export async function runAdd(name: string, text: string | undefined, options: Ad
         backoff,
         timeoutMs,
       };
+      const warning = await jsonWarning(peer, queue, payload, waitMs);
       const id = await addJob(peer, queue, payload, { ...given, waitMs });
+      if (warning !== undefined) output.warning(`${warning}; with --name, such a job is refused`);
       output.line(printable(id));
       output.jsonLine({ id });
       return exitFine;
@@ -57,12 +63,30 @@ export async function runAdd(name: string, text: string | undefined, options: Ad
   );
 }
 
+/** A job without a BullMQ name may have any payload, but in a BullMQ queue, one that is not JSON is probably a typo. */
+async function jsonWarning(
+  peer: Peer,
+  queue: Queue,
+  payload: string | Uint8Array,
+  waitMs: number,
+): Promise<string | undefined> {
+  try {
+    JSON.parse(Buffer.from(payload).toString());
+    return undefined;
+  } catch {
+    if (!(await isBullmqQueue(peer, queue, { waitMs }))) return undefined;
+    return "the payload is not valid JSON, so BullMQ's workers get it as a string in job.data";
+  }
+}
+
 /** Replaces a job's payload. Resolves with the exit code. */
 export async function runUpdate(name: string, job: string, text: string, options: ObserverOptions): Promise<number> {
   const payload = text === "-" ? await wholeInput() : text;
-  return withObserverQueue(name, options, async (queue, output) => {
+  return withObserverQueue(name, options, async (queue, output, peer) => {
+    const warning = await jsonWarning(peer, queue, payload, options.timeout);
     if (!(await queue.update(job, { payload }, { waitMs: options.timeout })))
       throw missingFailure(output, name, "job", job);
+    if (warning !== undefined) output.warning(warning);
     output.note(`Updated ${job}`);
     output.jsonLine({ id: job, done: true });
     return exitFine;

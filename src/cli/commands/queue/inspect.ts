@@ -3,6 +3,7 @@
 import { counted, printable } from "../../../observe/format.js";
 import { settingsAtLeader } from "../../../observe/queue-pages.js";
 import { knownQueues, surveyQueue, usageOf } from "../../../observe/queue-survey.js";
+import { damageOf } from "../../../queue/health/troubles.js";
 import type { QueueSettings, QueueStatus, ReplicaStatus, Retention } from "../../../queue/index.js";
 import { exitFine, exitTimeout } from "../../exit-codes.js";
 import type { ObserverOptions } from "../../observer.js";
@@ -43,6 +44,8 @@ export function runList(options: ObserverOptions): Promise<number> {
       for (const { name, status, error } of queues) {
         output.jsonLine(status ?? { name, error });
         if (status === null) output.warning(`${name}: ${error}`);
+        const damage = status && damageOf(status);
+        if (damage) output.warning(`the queue ${JSON.stringify(name)} ${damage.text}`);
       }
       return queues.every(({ status }) => status !== null) ? exitFine : exitTimeout;
     },

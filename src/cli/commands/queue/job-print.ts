@@ -45,6 +45,7 @@ export function jobText(job: JobInfo, peer: Peer): string[] {
     priority: priority || undefined,
     worker: job.worker && printable(workerText(job.worker, peer)),
     started: job.startedAt && timeText(job.startedAt),
+    duration: job.durationMs === undefined ? undefined : `${job.durationMs / 1_000}s`,
     error: state === "doubtful" ? doubtText : error && printable(error),
     payload: previewOf(job),
     progress: json(progress),

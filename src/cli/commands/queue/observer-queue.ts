@@ -16,14 +16,14 @@ import { withQueueObserver } from "./queue-observer.js";
  * Joins, opens the queue, and resolves with the exit code of `work`. With `--json`, an error of the queue is also
  * printed as a result.
  *
- * @param command - `add` and `import` create the queue in a data directory if it is missing. `export`, `import` and
- * `purge` print their own progress. `read` stands for the other commands that change nothing
+ * @param command - `add` and `import` create the queue in a data directory if it is missing. `export`, `import`,
+ * `purge` and `deletion` print their own progress. `read` stands for the other commands that change nothing
  */
 export function withObserverQueue(
   name: string,
   options: ObserverOptions,
   work: (queue: Queue, output: Output, peer: Peer) => Promise<number>,
-  command?: "read" | "add" | "export" | "import" | "purge",
+  command?: "read" | "add" | "export" | "import" | "purge" | "deletion",
 ): Promise<number> {
   checkName(name);
   const longWork = command === "add" || command === "read" ? undefined : command;

@@ -1,0 +1,40 @@
+/** `hearsay queue delete`: says what a queue holds, asks for confirmation, and deletes it. */
+import type { Peer } from "../../../api/peer.js";
+import { counted, printable } from "../../../observe/format.js";
+import { checkDeletable, deleteQueue } from "../../../observe/queue-actions.js";
+import { storedJobsOf } from "../../../queue/health/troubles.js";
+import type { Queue } from "../../../queue/index.js";
+import { exitFailed, exitFine } from "../../exit-codes.js";
+import { Failure, usageFailure } from "../../failure.js";
+import type { ObserverOptions } from "../../observer.js";
+import { type Output, withProgress } from "../../terminal/output.js";
+import { StandardInput } from "../../terminal/standard-input.js";
+import { withObserverQueue } from "./observer-queue.js";
+
+/** Deletes a queue. Resolves with the exit code. */
+export function runDelete(name: string, options: ObserverOptions & { readonly yes?: boolean }): Promise<number> {
+  const { timeout: waitMs } = options;
+  const input = new StandardInput();
+  const work = async (queue: Queue, output: Output, peer: Peer): Promise<number> => {
+    const reading = Promise.all([queue.status({ waitMs }), queue.schedules({ waitMs })]);
+    const [status, { length: schedules }] = await withProgress(output, "waiting for the queue", reading);
+    checkDeletable(status);
+    const jobs = storedJobsOf(status) + (status.completedJobs ?? 0);
+    const what = `the queue ${JSON.stringify(name)} with ${counted(jobs, "job")} and ${counted(schedules, "schedule")}`;
+    if (!options.yes) await confirm(input, what);
+    const isGone = await withProgress(output, "deleting the queue", deleteQueue(peer, queue, waitMs));
+    output.note(`Deleted ${what}`);
+    if (!isGone) output.warning("the empty queue stays listed while a process has it open, or a replica is down");
+    output.jsonLine({ name, jobs, schedules, isGone });
+    return exitFine;
+  };
+  return withObserverQueue(name, options, work, "deletion").finally(() => input.close());
+}
+
+async function confirm(input: StandardInput, what: string): Promise<void> {
+  if (!process.stdin.isTTY) throw usageFailure(`this would delete ${what}; pass --yes to confirm`);
+  process.stderr.write(`Delete ${printable(what)}? This can't be undone. [y/N] `);
+  const answer = await input.next();
+  if (typeof answer !== "string" || !/^y(es)?$/i.test(answer.trim()))
+    throw new Failure("nothing was deleted", exitFailed);
+}

@@ -1,0 +1,43 @@
+import { useState } from "preact/hooks";
+import type { QueueStatusAnswer } from "../../../src/http/schemas.js";
+import { printableText } from "../escapes.js";
+import { counted } from "../format.js";
+import { inQueues } from "../state.js";
+import type { QueueProps } from "./queue-state.js";
+
+/** Deletes a queue without workers after confirmation, and returns to the list of queues. */
+export function DeleteButton({
+  queue,
+  actionClient,
+  status,
+}: QueueProps & { readonly status: QueueStatusAnswer | undefined }) {
+  const [isBusy, setBusy] = useState(false);
+  const isInUse = status !== undefined && status.workers + status.counts.running > 0;
+  const onClick = async (): Promise<void> => {
+    const { counts, completedJobs, doubtfulJobs } = status!;
+    const jobs = counted(
+      counts.waiting + counts.delayed + counts.failed + (completedJobs ?? 0) + (doubtfulJobs ?? 0),
+      "job",
+    );
+    if (
+      !confirm(
+        `Delete the queue ${printableText(queue)} with ${jobs}, its schedules and its settings? This can’t be undone.`,
+      )
+    )
+      return;
+    setBusy(true);
+    const isDeleted = await actionClient.deleteQueue(queue);
+    setBusy(false);
+    if (isDeleted && inQueues.value.queue === queue) inQueues.value = {};
+  };
+  return (
+    <button
+      type="button"
+      disabled={status === undefined || isInUse || isBusy}
+      title={isInUse ? "Stop its workers first" : undefined}
+      onClick={onClick}
+    >
+      {isBusy ? "Deleting …" : "Delete queue"}
+    </button>
+  );
+}

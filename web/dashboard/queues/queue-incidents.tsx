@@ -1,0 +1,59 @@
+import { computed } from "@preact/signals";
+import type { QueueStatusAnswer } from "../../../src/http/schemas.js";
+import type { Endpoint } from "../endpoint.js";
+import { printableText } from "../escapes.js";
+import { counted } from "../format.js";
+import { queueLink } from "../place.js";
+import { isRetrying, LatestFailures } from "./latest-failures.js";
+import { queues, queuesAnswer, queuesFailure } from "./queue-state.js";
+import { QueueTroubles } from "./queue-troubles.js";
+
+/** Whether all queues are known to be fine. Until they have answered, the page must not say that all is well. */
+export const areQueuesFine = computed(
+  () =>
+    queuesAnswer.value !== undefined &&
+    queuesFailure.value === undefined &&
+    queues.value.every(({ status, troubles }) => status !== null && troubles.length === 0 && isFine(status)),
+);
+
+function isFine(status: QueueStatusAnswer): boolean {
+  return status.missingCopies === 0 && status.counts.failed === 0 && !status.doubtfulJobs && !isRetrying(status);
+}
+
+/** The queues' part of the Incidents page: failed and doubtful jobs, the latest errors, and lasting troubles. */
+export function QueueIncidents({ endpoint }: { readonly endpoint: Endpoint }) {
+  return (
+    <div class="queue-incidents">
+      {queuesFailure.value === undefined ? null : (
+        <p class="late" role="note">
+          The queues can’t be read: {printableText(queuesFailure.value)}
+        </p>
+      )}
+      <JobCount list="failed" countOf={({ counts }) => counts.failed} />
+      <LatestFailures queues={queues.value} endpoint={endpoint} />
+      <JobCount list="doubtful" countOf={({ doubtfulJobs }) => doubtfulJobs ?? 0} />
+      <QueueTroubles />
+    </div>
+  );
+}
+
+function JobCount({
+  list,
+  countOf,
+}: {
+  readonly list: "failed" | "doubtful";
+  countOf(status: QueueStatusAnswer): number;
+}) {
+  const affected = queues.value.filter(({ status }) => status !== null && countOf(status) > 0);
+  if (affected.length === 0) return null;
+  const total = affected.reduce((sum, { status }) => sum + countOf(status!), 0);
+  const queue = affected.length === 1 ? affected[0]!.name : undefined;
+  return (
+    <p class="job-count">
+      <a href={queueLink(queue === undefined ? { sort: "failed" } : { queue, list })}>
+        {counted(total, `${list} job`)} in{" "}
+        {queue === undefined ? counted(affected.length, "queue") : printableText(queue)}
+      </a>
+    </p>
+  );
+}
