@@ -17,6 +17,7 @@ describe("the examples", () => {
     expect(names).toEqual([
       "cache-invalidation.ts",
       "config-push.ts",
+      "data-directory.ts",
       "faults.ts",
       "one-job.ts",
       "one-loader.ts",
@@ -28,6 +29,10 @@ describe("the examples", () => {
 
   test("a write at one server makes the other forget", async () => {
     expect(await runExample("cache-invalidation")).toBe("before: 3\nafter: 4\n");
+  });
+
+  test("a job in a data directory reaches a worker that starts later", async () => {
+    expect(await runExample("data-directory")).toContain("a later worker has sent: welcome, Ann\n");
   });
 
   test("a simulated network is broken on purpose, keeps its promises, and does the same again", async () => {

@@ -28,3 +28,12 @@ test("the indexes of the manual and the internals, and the site's sidebar with t
   };
   expect(pages.filter((path) => path.startsWith("docs/") && !isListed(path))).toEqual([]);
 });
+
+test("the functions that the classic page names are in the files that it names", () => {
+  const places = [...proseOf("docs/classic.md").matchAll(/((?:`#?\w+`(?:, | and )?)+) in `(src\/[^`]+)`/g)];
+  expect(places.length).toBeGreaterThan(20);
+  for (const [, names, path] of places)
+    expect(readFileSync(path!, "utf8").match(/#?\w+/g), path).toEqual(
+      expect.arrayContaining(names!.match(/(?<=`)#?\w+/g)!),
+    );
+});

@@ -50,7 +50,7 @@ describe("in the project that the first lines make", () => {
   /** Saves the programs, with a free port in place of the reader's. */
   async function savePrograms(): Promise<number> {
     const port = (await freePorts(1))[0]!;
-    for (const [name, program] of Object.entries({ glance, shop, listen, tell, calls, service })) {
+    for (const [name, program] of Object.entries({ shop, listen, tell, calls, service })) {
       writeFileSync(join(cwd, `${name}.mjs`), program!.replace("7946", String(port)));
     }
     return port;
@@ -73,7 +73,8 @@ describe("in the project that the first lines make", () => {
 
   test("the first program, and that with requests and jobs, run alone", async () => {
     await savePrograms();
-    expect(await outputOf("glance.mjs")).toBe("new order: tea\nreceipt: tea costs 3\n");
+    writeFileSync(join(cwd, "app.js"), glance!);
+    expect(await outputOf("app.js")).toBe("new order: tea\nreceipt: tea costs 3\n");
     expect(await outputOf("calls.mjs")).toBe("tea\ntea costs 3\nmail sent to ann\n");
   });
 
