@@ -8,6 +8,7 @@ import { asciiOnly } from "./tools/build/ascii-only.js";
 import { declarations } from "./tools/build/declarations.js";
 import { embedDashboard } from "./tools/build/embed-dashboard.js";
 import { isPackage, licenses, withoutUnusedParts } from "./tools/build/packages.js";
+import { skipQueueEntry } from "./tools/build/skip-queue-entry.js";
 
 /** All that one module needs at run time, itself included: what its imports lead to, but for those of types. */
 function reach(entry: string, reached = new Set<string>()): ReadonlySet<string> {
@@ -77,6 +78,7 @@ export default [
       // Otherwise `require` comes from `import.meta.url`, which an application's bundle in CommonJS lacks.
       esmExternalRequirePlugin({ external: [/^node:/, ...builtinModules] }),
       embedDashboard(),
+      skipQueueEntry(),
       withoutUnusedParts(),
       asciiOnly(library),
       licenses(),
@@ -117,7 +119,7 @@ export default [
     ...common,
     external: [/^node:/, ...installed],
     input: entries,
-    plugins: [embedDashboard(), withoutUnusedParts(), asciiOnly(library), declarations("dist")],
+    plugins: [embedDashboard(), skipQueueEntry(), withoutUnusedParts(), asciiOnly(library), declarations("dist")],
     output: {
       ...commonJs,
       // Without a group, the bundler's helpers land in the chunk of the admin endpoint, and every entry loads it.

@@ -5,7 +5,7 @@
  */
 import { HearsayError } from "../api/errors.js";
 import { deferred } from "../api/scheduling/waiting.js";
-import { waitMsOf } from "../queue/options.js";
+import { waitMsOf } from "../queue/internal.js";
 import type { Connection } from "./connection.js";
 
 /** Consecutive adds may overlap, and so may consecutive removals. A call of the kind `alone` overlaps with no other. */

@@ -1,10 +1,7 @@
 /** The methods with which BullMQ adds, changes and removes jobs. */
 import type { IQueueBackend, JobJson } from "bullmq";
 import { choice } from "../api/options/option-names.js";
-import { sweep } from "../queue/client/paging.js";
-import { attributeRecords } from "../queue/model/attributes.js";
-import { checkedPriority } from "../queue/options.js";
-import type { ArgsOf } from "../queue/protocol/commands.js";
+import { type ArgsOf, attributeRecords, checkedPriority, sweep } from "../queue/internal.js";
 import { CallOrder } from "./call-order.js";
 import type { Connection } from "./connection.js";
 import { mustSucceed } from "./errors.js";

@@ -3,9 +3,7 @@
 import { HearsayError } from "../api/errors.js";
 import { json } from "../api/messages/payload.js";
 import type { Peer } from "../api/peer.js";
-import type { Send } from "../queue/client/paging.js";
-import { queuePrefix } from "../queue/group/members.js";
-import { lanes } from "../queue/protocol/commands.js";
+import { lanes, queuePrefix, type Send } from "../queue/internal.js";
 import { Clock } from "./clock.js";
 import { CloseDeadline } from "./close-deadline.js";
 import { connectionClosedError } from "./errors.js";

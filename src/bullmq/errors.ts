@@ -1,6 +1,6 @@
 /** The errors that BullMQ and its applications expect. They compare codes and messages, so both are BullMQ's. */
 import { HearsayError } from "../api/errors.js";
-import type { Refusal } from "../queue/protocol/commands.js";
+import type { Refusal } from "../queue/internal.js";
 
 /** An error with one of BullMQ's negative codes. */
 export function codedError(code: number, message: string): Error {

@@ -1,8 +1,7 @@
 /** The queue's events as the entries of a Redis stream, which is what `QueueEvents` reads. */
 import type { StreamReadRaw } from "bullmq";
 import { HearsayError } from "../api/errors.js";
-import { type EventHead, idsPerMs } from "../queue/model/event-log.js";
-import type { EventRecord } from "../queue/model/records.js";
+import { type EventHead, type EventRecord, idsPerMs } from "../queue/internal.js";
 import type { Connection } from "./connection.js";
 import { connectionClosedError } from "./errors.js";
 import { clampedInteger, stateOf } from "./translate.js";

@@ -1,9 +1,7 @@
 /** Claims jobs for one `Worker`, and lets it sleep until the leader has another one. */
 import type { JobJson, WorkerOptions } from "bullmq";
 import { deferred } from "../api/scheduling/waiting.js";
-import { checkedKey } from "../queue/options.js";
-import type { ClaimTerms } from "../queue/protocol/commands.js";
-import type { Claims, Grant } from "../queue/worker/claims.js";
+import { type Claims, type ClaimTerms, checkedKey, type Grant } from "../queue/internal.js";
 import type { Connection } from "./connection.js";
 import { clampedInteger, durationOf, jobJsonOf } from "./translate.js";
 

@@ -1,8 +1,7 @@
 /** Implements `enableOfflineQueue: false`, with which calls fail while the queue is unavailable, instead of waiting. */
 import type { QueueBaseOptions } from "bullmq";
 import { HearsayError } from "../api/errors.js";
-import type { Endpoint } from "../queue/endpoint.js";
-import type { Group } from "../queue/group/group.js";
+import type { Endpoint, Group } from "../queue/internal.js";
 
 /** How long a queue must be unavailable before calls fail. A failover on one machine is shorter, and so fails none. */
 const outageMs = 1_000;

@@ -4,15 +4,21 @@ import { HearsayError } from "../api/errors.js";
 import { type ExtensionHooks, extensionKey } from "../api/extension.js";
 import { checkNames } from "../api/options/option-names.js";
 import type { Peer } from "../api/peer.js";
-import type { Endpoint } from "../queue/endpoint.js";
-import { DiskFile } from "../queue/file/disk-file.js";
-import { factoryFilesAt, measureHeap, openOnDisk } from "../queue/file-storage.js";
-import { DirectoryStorage } from "../queue/host/directory-storage.js";
-import { storeForFactory } from "../queue/host/factory-storage.js";
-import type { StoredQueues } from "../queue/host/stored-queues.js";
 import type { Queue, QueueOptions } from "../queue/index.js";
-import { noteWorker, registryOf } from "../queue/local-queues.js";
-import { badOption, replicaSettingsOf } from "../queue/options.js";
+import {
+  badOption,
+  DirectoryStorage,
+  DiskFile,
+  type Endpoint,
+  factoryFilesAt,
+  measureHeap,
+  noteWorker,
+  openOnDisk,
+  registryOf,
+  replicaSettingsOf,
+  type StoredQueues,
+  storeForFactory,
+} from "../queue/internal.js";
 import { Clock } from "./clock.js";
 import type { BackendOptions } from "./options.js";
 

@@ -1,8 +1,6 @@
 /** The methods with which BullMQ reads jobs. */
 import type { IQueueBackend, JobJson, JobState } from "bullmq";
-import { countSchedules, readLog, readNames } from "../queue/client/paging.js";
-import { viewsOf } from "../queue/model/views.js";
-import type { Selection } from "../queue/protocol/commands.js";
+import { countSchedules, readLog, readNames, type Selection, viewsOf } from "../queue/internal.js";
 import type { Connection } from "./connection.js";
 import { clampedInteger, jobJsonOf, rangeOf, selections, sliced, stateOf } from "./translate.js";
 

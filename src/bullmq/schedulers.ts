@@ -4,12 +4,18 @@
  */
 
 import type { IQueueBackend, JobsOptions, RepeatableOptions } from "bullmq";
-import { countSchedules, readScheduleRange, type Send } from "../queue/client/paging.js";
-import { type EntryRecord, idOf, runKeyOf } from "../queue/model/records.js";
-import type { ScheduleEntry } from "../queue/model/schedule-entry.js";
-import { nextDueAt } from "../queue/model/timing.js";
-import type { ResultOf } from "../queue/protocol/commands.js";
-import { checkedScheduleName } from "../queue/stored-options.js";
+import {
+  checkedScheduleName,
+  countSchedules,
+  type EntryRecord,
+  idOf,
+  nextDueAt,
+  type ResultOf,
+  readScheduleRange,
+  runKeyOf,
+  type ScheduleEntry,
+  type Send,
+} from "../queue/internal.js";
 import { CallOrder } from "./call-order.js";
 import type { Connection } from "./connection.js";
 import { codedError, flowError } from "./errors.js";

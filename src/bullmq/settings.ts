@@ -1,6 +1,6 @@
 /** The methods for a queue as a whole: pausing, obliterating, rate limits and metadata. */
 import type { IQueueBackend } from "bullmq";
-import { checkedKey } from "../queue/options.js";
+import { checkedKey } from "../queue/internal.js";
 import type { Connection } from "./connection.js";
 import { clampedInteger, durationOf } from "./translate.js";
 

@@ -1,17 +1,19 @@
 /** Converts jobs, states and numbers between BullMQ and the queue. */
 import type { JobJson, JobState, JobsOptions } from "bullmq";
 import {
+  badOption,
   type DedupeMode,
   durationMaxMs,
+  extensionOf,
   isOfBullmq,
   type JobRecord,
+  type JobView,
+  jobOf,
   nameOf,
+  type Range,
+  type Selection,
   settingsOf,
-} from "../queue/model/records.js";
-import { extensionOf } from "../queue/model/transitions.js";
-import type { JobView } from "../queue/model/views.js";
-import { badOption, jobOf } from "../queue/options.js";
-import type { Range, Selection } from "../queue/protocol/commands.js";
+} from "../queue/internal.js";
 import type { JobListState } from "../queue/types.js";
 import { flowError } from "./errors.js";
 

@@ -2,12 +2,15 @@
 
 import type { IQueueBackend, KeepJobs, WorkerOptions } from "bullmq";
 import { HearsayError } from "../api/errors.js";
-import type { Endpoint } from "../queue/endpoint.js";
-import type { Group } from "../queue/group/group.js";
-import type { AttributeValues } from "../queue/model/attributes.js";
-import { idOf, processOf } from "../queue/model/records.js";
-import { truncate } from "../queue/model/truncate.js";
-import type { Destination } from "../queue/protocol/commands.js";
+import {
+  type AttributeValues,
+  type Destination,
+  type Endpoint,
+  type Group,
+  idOf,
+  processOf,
+  truncate,
+} from "../queue/internal.js";
 import type { Connection } from "./connection.js";
 import { connectionClosedError, mustSucceed } from "./errors.js";
 import { anyToken, type BullWorker, Fetcher, type NextJob, nextJobOf } from "./fetcher.js";

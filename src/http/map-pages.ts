@@ -4,7 +4,7 @@ import type { Peer } from "../api/peer.js";
 import type { PeerId } from "../core/model/identity.js";
 import type { Entry } from "../core/model/message.js";
 import type { PeerWatch } from "../observe/peer-watch.js";
-import { queuePrefix } from "../queue/group/members.js";
+import { queuePrefix } from "../queue/internal.js";
 import type { EntriesAnswer, EntriesQuery, EntryAnswer, MapAnswer, PeerRef } from "./schemas.js";
 
 /** The shared maps of a peer. */

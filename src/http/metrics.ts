@@ -9,7 +9,7 @@ import { HearsayError } from "../api/errors.js";
 import type { PeerCounters } from "../core/peer-events.js";
 import { type CustomMetric, type CustomMetrics, readMetric } from "../observe/custom-metrics.js";
 import { version } from "../observe/version.js";
-import { localQueues } from "../queue/local-queues.js";
+import { localQueues } from "../queue/internal.js";
 import { DelaySummary } from "./delay-summary.js";
 import type { EventStream } from "./event-stream.js";
 import type { MetricsRegistry } from "./metrics-registry.js";

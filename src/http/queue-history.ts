@@ -2,7 +2,7 @@
  * The last hour of one queue, for its chart. A leader knows only its own term, and takes that along when it dies. So
  * the endpoint keeps what it has heard from each leader, which also shows it the failovers.
  */
-import { type ActivitySample, activitySteps, activityStepsMs, thinned } from "../queue/model/activity.js";
+import { type ActivitySample, activitySteps, activityStepsMs, thinned } from "../queue/internal.js";
 import type { PeerRef, QueueHistoryAnswer } from "./schemas.js";
 
 /** The sides of a partition can take turns as the leader without end. */

@@ -3,7 +3,7 @@ import { isUtf8 } from "node:buffer";
 import type { Peer } from "../api/peer.js";
 import { jobSummaryOf } from "../observe/job-summary.js";
 import type { FailedJob, JobInfo } from "../queue/index.js";
-import { errorCharactersMax } from "../queue/model/records.js";
+import { errorCharactersMax } from "../queue/internal.js";
 import {
   type FailedJobAnswer,
   type JobAnswer,

@@ -15,10 +15,8 @@ import {
   usageOf,
   withQueue,
 } from "../observe/queue-survey.js";
-import { LastingTroubles } from "../queue/health/lasting-troubles.js";
 import type { QueueStatus, QueueTotals } from "../queue/index.js";
-import type { ActivitySample } from "../queue/model/activity.js";
-import { processOf } from "../queue/model/records.js";
+import { type ActivitySample, LastingTroubles, processOf } from "../queue/internal.js";
 import { freshMs, PollCache, rateMaxMs, roundMaxMs } from "./poll-cache.js";
 import { QueueHistory } from "./queue-history.js";
 import { peerRefsOf } from "./queue-jobs.js";

@@ -1,8 +1,8 @@
 /** An operator's actions on a whole queue. */
 import { HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
-import { Requests } from "../queue/host/requests.js";
 import type { Queue, QueueStatus } from "../queue/index.js";
+import { Requests } from "../queue/internal.js";
 import { endpointOf, senderOf } from "./queue-pages.js";
 
 /** Maximum number of retries in flight together. */

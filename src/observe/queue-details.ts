@@ -1,12 +1,18 @@
 /** What the tools show of jobs and schedules beyond the public API, including what BullMQ stores in its own form. */
 import type { Peer } from "../api/peer.js";
-import { readSchedules } from "../queue/client/paging.js";
-import { checkedJob } from "../queue/handle.js";
-import { isBullmqName } from "../queue/host/requests.js";
 import type { JobInfo, Queue, QueueCallOptions, ScheduleInfo } from "../queue/index.js";
-import { defaultAttempts, defaultBackoff, isOfBullmq, type JobRecord, settingsOf } from "../queue/model/records.js";
-import { viewsOf } from "../queue/model/views.js";
-import { JobSnapshot } from "../queue/worker/jobs.js";
+import {
+  checkedJob,
+  defaultAttempts,
+  defaultBackoff,
+  isBullmqName,
+  isOfBullmq,
+  type JobRecord,
+  JobSnapshot,
+  readSchedules,
+  settingsOf,
+  viewsOf,
+} from "../queue/internal.js";
 import { senderOf } from "./queue-pages.js";
 
 /** Like `queue.get`, with the job's options under the names of the API that has added it. */

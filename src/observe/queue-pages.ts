@@ -2,8 +2,6 @@
 
 import { HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
-import { readLog, readRange, type Send, sweep } from "../queue/client/paging.js";
-import type { Endpoint } from "../queue/endpoint.js";
 import type {
   AddOptions,
   JobInfo,
@@ -13,11 +11,20 @@ import type {
   QueueCallOptions,
   QueueSettings,
 } from "../queue/index.js";
-import { registryOf } from "../queue/local-queues.js";
-import type { Activity } from "../queue/model/activity.js";
-import { type JobView, viewsOf } from "../queue/model/views.js";
-import { checkedKey, jobOf } from "../queue/options.js";
-import { JobSnapshot } from "../queue/worker/jobs.js";
+import {
+  type Activity,
+  checkedKey,
+  type Endpoint,
+  JobSnapshot,
+  type JobView,
+  jobOf,
+  readLog,
+  readRange,
+  registryOf,
+  type Send,
+  sweep,
+  viewsOf,
+} from "../queue/internal.js";
 
 /** The endpoint behind an open handle. */
 export function endpointOf(peer: Peer, { name }: Queue): Endpoint {

@@ -4,14 +4,22 @@ import { HearsayError } from "../api/errors.js";
 import type { QueueTroubleCause } from "../api/events/queue-trouble-event.js";
 import { type ExtensionHooks, extensionKey } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
-import { openOnDisk } from "../queue/file-storage.js";
-import { memberOf, queuePrefix, replicasOf } from "../queue/group/members.js";
-import { damageOf, disagreementOf, shortageOf, type Trouble, troublesOf } from "../queue/health/troubles.js";
-import { DirectoryStorage } from "../queue/host/directory-storage.js";
-import { Requests } from "../queue/host/requests.js";
 import { listQueues, type Queue, type QueueListing, type QueueStatus } from "../queue/index.js";
+import {
+  DirectoryStorage,
+  damageOf,
+  disagreementOf,
+  memberOf,
+  openOnDisk,
+  queuePrefix,
+  Requests,
+  replicasOf,
+  shortageOf,
+  type Trouble,
+  troublesOf,
+} from "../queue/internal.js";
 
-export { usageOf } from "../queue/health/troubles.js";
+export { usageOf } from "../queue/internal.js";
 
 /** A trouble is shown if it is still there after this time. It is shorter than in the log, because somebody waits. */
 export const confirmationMs = 4_000;

@@ -25,6 +25,8 @@ const refused: readonly Planted[] = [
   ["src/core/maps/out.ts", 'import "../../api/x.js";', "plugin"],
   ["src/bullmq/up.ts", 'import "../runtime/x.js";', "plugin"],
   ["src/bullmq/test/up.ts", 'import "../../runtime/x.js";', "plugin"],
+  ["src/bullmq/inner.ts", 'export type { X } from "../queue/model/x.js";', "plugin"],
+  ["src/cli/commands/queue/inner.ts", 'await import("../../../queue/options.js");', "plugin"],
   ["src/queue/model/up.ts", 'import "../protocol/x.js";', "plugin"],
   ["src/queue/replication/up.ts", 'import "../leader/x.js";', "plugin"],
   ["src/queue/leader/commands/beside.ts", 'import "../../worker/x.js";', "plugin"],
@@ -46,6 +48,7 @@ const refused: readonly Planted[] = [
 ];
 
 const accepted = {
+  "src/cli/commands/doctor/fine.ts": 'import "../../../queue/internal.js";\nimport "../queue/x.js";',
   "src/core/timing/fine.ts": "if (load.isOverloaded) wait();",
   "src/core/plumtree/fine.ts": 'import "../links/x.js";\nimport "../random.js";\nimport "./x.js";',
   "src/queue/leader/commands/fine.ts": 'import "../../replication/x.js";\nimport "../../types.js";\nimport "../x.js";',

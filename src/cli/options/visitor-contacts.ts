@@ -7,7 +7,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { now } from "../../net/platform/clock.js";
 import { readVariable } from "../../net/platform/read-variable.js";
-import { DiskFolder } from "../../queue/file/disk-folder.js";
+import { DiskFolder } from "../../queue/internal.js";
 import { isDataDirectory } from "../../storage/data-directory/layout.js";
 import { exitAlone, exitInterrupted } from "../exit-codes.js";
 import { Failure, usageFailure } from "../failure.js";

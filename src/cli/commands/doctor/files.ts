@@ -1,14 +1,17 @@
 /** Checks the queues' files in a data directory. It only reads them, one at a time, and takes no lock. */
-import { DiskBytes } from "../../../queue/file/disk-bytes.js";
-import { DiskFolder } from "../../../queue/file/disk-folder.js";
-import type { FileBytes } from "../../../queue/file/file-bytes.js";
-import { whyForeign } from "../../../queue/file/format.js";
-import { recordsInPage } from "../../../queue/file/load.js";
-import { readHead } from "../../../queue/file/read-head.js";
-import { readPages } from "../../../queue/file/read-pages.js";
-import { damageAt } from "../../../queue/health/troubles.js";
-import { type Gap, gapOf } from "../../../queue/model/gap.js";
-import { Store } from "../../../queue/model/store.js";
+import {
+  DiskBytes,
+  DiskFolder,
+  damageAt,
+  type FileBytes,
+  type Gap,
+  gapOf,
+  readHead,
+  readPages,
+  recordsInPage,
+  Store,
+  whyForeign,
+} from "../../../queue/internal.js";
 import { fileTrouble } from "../../../storage/file-trouble.js";
 import { damagedCopiesOf, siblingsOf, targetOf } from "../../../storage/whole-file.js";
 import type { Findings } from "./findings.js";

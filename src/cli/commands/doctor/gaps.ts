@@ -2,8 +2,7 @@
 import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
 import { withQueue } from "../../../observe/queue-survey.js";
-import { Transfer } from "../../../queue/client/transfer.js";
-import type { Gap } from "../../../queue/model/gap.js";
+import { type Gap, Transfer } from "../../../queue/internal.js";
 import { gapRemedy, gapText } from "../queue/gap-text.js";
 import type { Findings } from "./findings.js";
 

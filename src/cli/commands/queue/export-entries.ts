@@ -3,11 +3,17 @@
  * entries without checking them, so each kind is validated completely here.
  */
 import { isDeepStrictEqual } from "node:util";
-import type { EntryKind } from "../../../queue/model/entries.js";
-import { splitName } from "../../../queue/model/export-items.js";
-import { contentBytes, durationMaxMs, type EntryRecord } from "../../../queue/model/records.js";
-import { checkedKey } from "../../../queue/options.js";
-import { checkedScheduleName, checkedSettings, timingOf } from "../../../queue/stored-options.js";
+import {
+  checkedKey,
+  checkedScheduleName,
+  checkedSettings,
+  contentBytes,
+  durationMaxMs,
+  type EntryKind,
+  type EntryRecord,
+  splitName,
+  timingOf,
+} from "../../../queue/internal.js";
 import {
   checkedObject,
   choiceOf,

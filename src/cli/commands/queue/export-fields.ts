@@ -1,5 +1,5 @@
 /** Writes and checks the fields of an export's lines. An error says what is wrong, and quotes no payload. */
-import { type JobKey, keyOf } from "../../../queue/model/records.js";
+import { type JobKey, keyOf } from "../../../queue/internal.js";
 import { jsonEscapes } from "../../terminal/escapes.js";
 
 /** A parsed line, or an object in it. */

@@ -2,7 +2,7 @@
  * The lines of an export: a header, the entries and jobs, and a trailer that counts them. This is a stored format,
  * described in `docs/cli/queue.md`. Every later release must read the files `test/cli/queue-export-*.jsonl`.
  */
-import { type Item, isJob } from "../../../queue/model/export-items.js";
+import { type Item, isJob } from "../../../queue/internal.js";
 import { entryLine } from "./export-entries.js";
 import { countMax, type Fields, integerOf, lineOf, stringOf, timeMax } from "./export-fields.js";
 import { jobLines } from "./export-jobs.js";

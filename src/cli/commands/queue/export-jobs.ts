@@ -1,20 +1,23 @@
 /** The lines of a job in an export: its own, and one for each attribute, since a log can be larger than any job. */
 import { isUtf8 } from "node:buffer";
-import { type AttributeName, logFloor, logPrefix } from "../../../queue/model/attributes.js";
-import type { WholeJob } from "../../../queue/model/export-items.js";
 import {
+  type AttributeName,
   type AttributeRecord,
   dedupeRoles,
   durationMaxMs,
   idOf,
   type JobRecord,
   type JobSettings,
+  jobOf,
+  logFloor,
+  logPrefix,
+  optionsOf,
   placements,
   type StateExtension,
   type StateRecord,
   settingsOf,
-} from "../../../queue/model/records.js";
-import { jobOf, optionsOf } from "../../../queue/options.js";
+  type WholeJob,
+} from "../../../queue/internal.js";
 import type { AddOptions } from "../../../queue/types.js";
 import {
   checkedObject,

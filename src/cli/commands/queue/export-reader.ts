@@ -1,7 +1,13 @@
 /** Reads an export from a stream of bytes, in the encodings and with the line ends that people save. */
 import { counted } from "../../../observe/format.js";
-import { type Item, scheduleIn, type WholeJob } from "../../../queue/model/export-items.js";
-import { type AttributeRecord, type EntryRecord, idOf } from "../../../queue/model/records.js";
+import {
+  type AttributeRecord,
+  type EntryRecord,
+  type Item,
+  idOf,
+  scheduleIn,
+  type WholeJob,
+} from "../../../queue/internal.js";
 import { usageFailure } from "../../failure.js";
 import { type InputLine, LineSplitter, tooLong } from "../../terminal/line-splitter.js";
 import { entryOf } from "./export-entries.js";

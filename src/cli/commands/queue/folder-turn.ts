@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { now } from "../../../net/platform/clock.js";
-import { FileLock, isLocked } from "../../../queue/file/lock.js";
+import { FileLock, isLocked } from "../../../queue/internal.js";
 import { exitInterrupted, exitTimeout } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import type { Observation } from "../../observer.js";

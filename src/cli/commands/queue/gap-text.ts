@@ -1,5 +1,5 @@
 /** The words in which `hearsay queue export` and `hearsay doctor` describe a queue that may lack jobs. */
-import type { Gap } from "../../../queue/model/gap.js";
+import type { Gap } from "../../../queue/internal.js";
 
 /** What to do about any {@link Gap}. */
 export const gapRemedy = "start the other replicas with their files, and use the secret and peers of their network";

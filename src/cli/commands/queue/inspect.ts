@@ -3,8 +3,8 @@
 import { counted, printable } from "../../../observe/format.js";
 import { settingsAtLeader } from "../../../observe/queue-pages.js";
 import { knownQueues, surveyQueue, usageOf } from "../../../observe/queue-survey.js";
-import { damageOf } from "../../../queue/health/troubles.js";
 import type { QueueSettings, QueueStatus, ReplicaStatus, Retention } from "../../../queue/index.js";
+import { damageOf } from "../../../queue/internal.js";
 import { exitFine, exitTimeout } from "../../exit-codes.js";
 import type { ObserverOptions } from "../../observer.js";
 import { payloadFields } from "../../terminal/message-print.js";

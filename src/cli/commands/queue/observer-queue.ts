@@ -3,9 +3,8 @@
 import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
 import { knownQueues, withQueue } from "../../../observe/queue-survey.js";
-import { DirectoryStorage } from "../../../queue/host/directory-storage.js";
 import { openQueue, type Queue, type QueueListing } from "../../../queue/index.js";
-import { checkName } from "../../../queue/options.js";
+import { checkName, DirectoryStorage } from "../../../queue/internal.js";
 import { exitAlone, exitFailed } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import type { ObserverOptions } from "../../observer.js";

@@ -3,9 +3,7 @@
 import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
 import { knownQueues } from "../../../observe/queue-survey.js";
-import { DiskFolder } from "../../../queue/file/disk-folder.js";
-import { isLocked } from "../../../queue/file/lock.js";
-import { storeDirectory } from "../../../queue/file-storage.js";
+import { DiskFolder, isLocked, storeDirectory } from "../../../queue/internal.js";
 import { directoryError, isDataDirectory, mustOwn } from "../../../storage/data-directory/layout.js";
 import { type ObserverOptions, observe } from "../../observer.js";
 import { hasAddresses, readSomeContacts } from "../../options/contacts.js";

@@ -2,8 +2,8 @@
 import type { Peer } from "../../../api/peer.js";
 import { counted, printable } from "../../../observe/format.js";
 import { checkDeletable, deleteQueue } from "../../../observe/queue-actions.js";
-import { storedJobsOf } from "../../../queue/health/troubles.js";
 import type { Queue } from "../../../queue/index.js";
+import { storedJobsOf } from "../../../queue/internal.js";
 import { exitFailed, exitFine } from "../../exit-codes.js";
 import { Failure, usageFailure } from "../../failure.js";
 import type { ObserverOptions } from "../../observer.js";

@@ -1,9 +1,8 @@
 /** `hearsay queue replica`: stores the jobs of some queues until it is stopped, and then hands them over. */
 import { basename, join } from "node:path";
 import { journalOf } from "../../../observe/peer-journal.js";
-import { folderAt } from "../../../queue/file-storage.js";
 import { openQueue } from "../../../queue/index.js";
-import { checkName } from "../../../queue/options.js";
+import { checkName, folderAt } from "../../../queue/internal.js";
 import { environment, listenPlace } from "../../../runtime/environment.js";
 import { given } from "../../../runtime/option-checks.js";
 import { isDataDirectory } from "../../../storage/data-directory/layout.js";

@@ -1,12 +1,15 @@
 /** Serves the files of a stopped replica to one command. */
 import { type ExtensionHooks, extensionKey } from "../../../api/extension.js";
 import type { Peer } from "../../../api/peer.js";
-import type { DiskFolder } from "../../../queue/file/disk-folder.js";
-import type { QueueFolder } from "../../../queue/file/queue-folder.js";
-import { readOnlyFile } from "../../../queue/file/read-only-file.js";
-import { measureHeap } from "../../../queue/file-storage.js";
-import { Requests } from "../../../queue/host/requests.js";
-import { type StoragePolicy, StoredQueues } from "../../../queue/host/stored-queues.js";
+import {
+  type DiskFolder,
+  measureHeap,
+  type QueueFolder,
+  Requests,
+  readOnlyFile,
+  type StoragePolicy,
+  StoredQueues,
+} from "../../../queue/internal.js";
 
 const onlyWhenAsked: StoragePolicy = {
   interestIn: () => "none",

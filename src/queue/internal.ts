@@ -1,0 +1,111 @@
+/**
+ * All that BullMQ's backend and the operator's tools use of the queue beyond its public API. The linter keeps them from
+ * importing its inner files, so whatever is not listed here can change without them.
+ *
+ * This file must only re-export: the bundler skips it, so that an importer loads just the modules that it uses.
+ */
+
+export {
+  countSchedules,
+  readLog,
+  readNames,
+  readRange,
+  readScheduleRange,
+  readSchedules,
+  type Send,
+  sweep,
+} from "./client/paging.js";
+export { Transfer } from "./client/transfer.js";
+export type { Endpoint } from "./endpoint.js";
+export { DiskBytes } from "./file/disk-bytes.js";
+export { DiskFile } from "./file/disk-file.js";
+export { DiskFolder } from "./file/disk-folder.js";
+export type { FileBytes } from "./file/file-bytes.js";
+export { whyForeign } from "./file/format.js";
+export { recordsInPage } from "./file/load.js";
+export { FileLock, isLocked } from "./file/lock.js";
+export type { QueueFolder } from "./file/queue-folder.js";
+export { readHead } from "./file/read-head.js";
+export { readOnlyFile } from "./file/read-only-file.js";
+export { readPages } from "./file/read-pages.js";
+export { factoryFilesAt, folderAt, measureHeap, openOnDisk, storeDirectory } from "./file-storage.js";
+export type { Group } from "./group/group.js";
+export { memberOf, queuePrefix, replicasOf } from "./group/members.js";
+export { checkedJob } from "./handle.js";
+export { LastingTroubles } from "./health/lasting-troubles.js";
+export {
+  damageAt,
+  damageOf,
+  disagreementOf,
+  shortageOf,
+  storedJobsOf,
+  type Trouble,
+  troublesOf,
+  usageOf,
+} from "./health/troubles.js";
+export { DirectoryStorage } from "./host/directory-storage.js";
+export { storeForFactory } from "./host/factory-storage.js";
+export { isBullmqName, Requests } from "./host/requests.js";
+export { type StoragePolicy, StoredQueues } from "./host/stored-queues.js";
+export { localQueues, noteWorker, registryOf } from "./local-queues.js";
+export { type Activity, type ActivitySample, activitySteps, activityStepsMs, thinned } from "./model/activity.js";
+export { type AttributeName, type AttributeValues, attributeRecords, logFloor, logPrefix } from "./model/attributes.js";
+export type { EntryKind } from "./model/entries.js";
+export { type EventHead, idsPerMs } from "./model/event-log.js";
+export { type Item, isJob, scheduleIn, splitName, type WholeJob, withProducers } from "./model/export-items.js";
+export { type Gap, gapOf } from "./model/gap.js";
+export {
+  type AttributeRecord,
+  contentBytes,
+  type DedupeMode,
+  dedupeRoles,
+  defaultAttempts,
+  defaultBackoff,
+  durationMaxMs,
+  type EntryRecord,
+  type EventRecord,
+  errorCharactersMax,
+  idOf,
+  isOfBullmq,
+  type JobKey,
+  type JobRecord,
+  type JobSettings,
+  keyOf,
+  nameOf,
+  placements,
+  processOf,
+  runKeyOf,
+  type StateExtension,
+  type StateRecord,
+  settingsOf,
+} from "./model/records.js";
+export type { ScheduleEntry } from "./model/schedule-entry.js";
+export { Store } from "./model/store.js";
+export { nextDueAt } from "./model/timing.js";
+export { extensionOf } from "./model/transitions.js";
+export { truncate } from "./model/truncate.js";
+export { type JobView, viewsOf } from "./model/views.js";
+export {
+  badOption,
+  checkedKey,
+  checkedPriority,
+  checkName,
+  jobOf,
+  optionsOf,
+  replicaSettingsOf,
+  waitMsOf,
+} from "./options.js";
+export {
+  type ArgsOf,
+  type ClaimTerms,
+  type Destination,
+  type ImportCounts,
+  lanes,
+  type Range,
+  type Refusal,
+  type ResultOf,
+  type Selection,
+} from "./protocol/commands.js";
+export { checkedScheduleName, checkedSettings, timingOf } from "./stored-options.js";
+export type { Claims, Grant } from "./worker/claims.js";
+export { JobSnapshot } from "./worker/jobs.js";
