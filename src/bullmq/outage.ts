@@ -6,10 +6,11 @@ import type { Endpoint, Group } from "../queue/internal.js";
 /** How long a queue must be unavailable before calls fail. A failover on one machine is shorter, and so fails none. */
 const outageMs = 1_000;
 
-/** Whether a queue can serve each kind of call: a read needs a leader, and a change also needs enough replicas. */
+/** Whether a queue can serve each kind of call: a read needs a leader and its voters, and a change also `copies`. */
 export const needs = {
-  read: ({ leader }: Group): boolean => leader !== undefined,
-  change: ({ leader, replicas }: Group): boolean => leader !== undefined && replicas.length >= leader.replica.copies,
+  read: ({ leader }: Group): boolean => leader !== undefined && leader.replica.shortage === undefined,
+  change: ({ leader, replicas }: Group): boolean =>
+    leader !== undefined && leader.replica.shortage === undefined && replicas.length >= leader.replica.copies,
 } as const;
 
 /**

@@ -1,7 +1,7 @@
 /** What `openQueue` returns. */
 
 import { HearsayError } from "../api/errors.js";
-import { limit } from "../api/options/call-options.js";
+import { checkedCount, limit } from "../api/options/call-options.js";
 import { checkNames, choice } from "../api/options/option-names.js";
 import type { PayloadOf } from "../api/topics/topic-types.js";
 import type { CommandOptions } from "./client/client.js";
@@ -27,6 +27,7 @@ import {
   withDefaults,
 } from "./options.js";
 import type { Cursor, FailedCursor, OfJob } from "./protocol/commands.js";
+import { recoverKey } from "./recover-queue.js";
 import type { Replica } from "./replica.js";
 import { checkedScheduleName, checkedSettings, timingOf } from "./stored-options.js";
 import type {
@@ -47,6 +48,8 @@ import type {
   QueueSettings,
   QueueSettingsChanges,
   QueueStatus,
+  RecoveryOptions,
+  RecoveryResult,
   ScheduleInfo,
   ScheduleOptions,
 } from "./types.js";
@@ -278,6 +281,13 @@ export class QueueHandle<Value> implements Queue<Value> {
 
   async status(options: QueueCallOptions = {}): Promise<QueueStatus> {
     return (await this.#sender(options)("status", {})).value!.status;
+  }
+
+  [recoverKey](options: RecoveryOptions): Promise<RecoveryResult> {
+    checkNames(options, { ...optionsOf.call, copies: true });
+    if (options.copies !== undefined) checkedCount("copies", options.copies);
+    this.#mustBeOpen();
+    return this.#endpoint.track(this.#endpoint.client.recover(this, options));
   }
 
   async close(options: Pick<QueueCallOptions, "waitMs"> = {}): Promise<void> {

@@ -5,6 +5,7 @@ import type { Queue, QueueOptions } from "./types.js";
 
 export { localQueues } from "./local-queues.js";
 export { listQueues } from "./open-queue.js";
+export { recoverQueue } from "./recover-queue.js";
 export type {
   AddOptions,
   EvictedJobs,
@@ -31,11 +32,15 @@ export type {
   QueueStorage,
   QueueTotals,
   RateLimit,
+  RecoveryOptions,
+  RecoveryResult,
   ReplicaRole,
   ReplicaStatus,
   Retention,
   ScheduleInfo,
   ScheduleOptions,
+  VoterStatus,
+  VotingStatus,
 } from "./types.js";
 
 /**

@@ -8,6 +8,7 @@ import { checkNames, choice } from "../api/options/option-names.js";
 import { checkedBackoff } from "../api/options/retry-backoff.js";
 import type { OptionNames } from "../api/options/unknown-options.js";
 import { checkTopic, isBroad } from "../api/topics/topic.js";
+import type { VoterList } from "./consensus/voter-list.js";
 import type { Standing } from "./group/members.js";
 import { contentBytes, defaultBackoff, durationMaxMs, type JobRecord, type JobSettings } from "./model/records.js";
 import { asBuffer } from "./protocol/codec.js";
@@ -25,9 +26,23 @@ export const defaultLimits = { maxJobs: 100_000, maxBytes: 67_108_864 } as const
 /** What a job takes of the heap at most, apart from the bytes that count toward `maxBytes`. */
 const jobOverheadBytes = 1_024;
 
+/** What a replica needs of the data directory that has its file. */
+export interface ReplicaDirectory {
+  /** The `copies` that the directory remembers for new queues. */
+  readonly copies: number | undefined;
+  /** Is called with a queue's stored list when its file has been read, and whenever that list has changed. */
+  votersChanged(queue: string, list: VoterList): void;
+}
+
 /** The options of a replica. */
 export interface ReplicaSettings {
+  /** The number that this replica wants. The leader decides which is in force. */
   readonly copies: number;
+  /** Whether the application of this process has chosen `copies`. Default: it has. */
+  readonly asksForCopies?: boolean | undefined;
+  readonly directory?: ReplicaDirectory | undefined;
+  /** Whether the replica only serves a stopped one's file to a command, which says by itself what may be missing. */
+  readonly isInspected?: boolean | undefined;
   readonly maxJobs: number;
   readonly maxBytes: number;
   /** Whether its capacity is also limited by the share of the heap that all queues have in common. */

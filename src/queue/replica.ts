@@ -2,10 +2,14 @@
 
 import { HearsayError } from "../api/errors.js";
 import type { Writable } from "../core/writable.js";
+import { type CopyKind, isBinding, type VoterList } from "./consensus/voter-list.js";
+import { highestTermOf } from "./consensus/votes.js";
 import { EventExpiry } from "./event-expiry.js";
 import type { StoredFile } from "./file/queue-folder.js";
 import type { Group } from "./group/group.js";
+import type { ReplicaTraits } from "./group/members.js";
 import { isRetired } from "./group/retired-members.js";
+import { voterShortageOf } from "./group/voter-shortage.js";
 import { Leader } from "./leader/leader.js";
 import { type Allowance, HeapShare, type Tenant } from "./model/heap-share.js";
 import type { StoredJob } from "./model/job-index.js";
@@ -42,6 +46,7 @@ export class Replica implements OwnReplica, Tenant {
   /** Resolves when the replica has ended, and its file is closed. */
   readonly closed: Promise<void>;
   readonly allowanceChanged: () => void;
+  readonly votingChanged: () => void;
   #markClosed!: () => void;
   readonly #group: Group;
   readonly #totals: Totals;
@@ -52,7 +57,11 @@ export class Replica implements OwnReplica, Tenant {
   /** The highest term that this replica has proposed, or that a voter has named in a refusal. */
   #lastTerm = 0;
   #wasOnDisk = true;
-  #announcedDamage: readonly string[] | undefined;
+  #announced: ReplicaTraits | undefined;
+  /** The list that the data directory has last been told of. */
+  #reportedVoters: VoterList | undefined;
+  /** Whether the file goes out of use once the replica has left. */
+  #isLeavingForGood = false;
   #warnedAt = Number.NEGATIVE_INFINITY;
   /** The last report of lost jobs. */
   #loss: string | undefined;
@@ -83,6 +92,9 @@ export class Replica implements OwnReplica, Tenant {
     this.follower = new Follower(group, this.copy, () => this.allowance);
     this.#heap = HeapShare.of(group.schedule);
     this.#eventExpiry = new EventExpiry(group, this.store.events, () => this.#heap.update(this));
+    this.votingChanged = group.schedule.once(() => {
+      if (isMember(this.state) && JSON.stringify(this.#traits) !== JSON.stringify(this.#announced)) this.#announce();
+    });
     this.allowanceChanged = group.schedule.once(() => {
       if (this.leader !== undefined) this.leader.changed();
       else if (this.follower.isFollowing) void group.greet();
@@ -148,19 +160,20 @@ export class Replica implements OwnReplica, Tenant {
     if (before !== undefined) await this.#absorb(before);
     this.follower.opened();
     if (this.state !== "opening") return;
+    this.#reportVoters();
     this.#heap.enter(this);
     this.#heap.update(this);
     void this.#join();
   }
 
-  /** Changes the limits and the number of copies. A leader begins a new term, because its quorum may have changed. */
-  configure({ copies, maxJobs, maxBytes, sharesHeap, needsHandover, standing }: ReplicaSettings): void {
+  /** Changes the options that don't concern the file. A leader begins a new term for other limits. */
+  configure(settings: ReplicaSettings): void {
+    const { copies, asksForCopies, maxJobs, maxBytes, sharesHeap, needsHandover, standing } = settings;
     const before = this.settings;
-    this.#writable.settings = { ...before, copies, maxJobs, maxBytes, sharesHeap, needsHandover, standing };
-    const hasSameLimits =
-      maxJobs === before.maxJobs && maxBytes === before.maxBytes && sharesHeap === before.sharesHeap;
-    if (copies !== before.copies || !hasSameLimits) this.#resign();
-    else if (standing === before.standing || before.storage === undefined) return;
+    const limits = { maxJobs, maxBytes, sharesHeap };
+    this.#writable.settings = { ...before, ...limits, copies, asksForCopies, needsHandover, standing };
+    if (maxJobs !== before.maxJobs || maxBytes !== before.maxBytes || sharesHeap !== before.sharesHeap) this.#resign();
+    else if (JSON.stringify(this.#traits) === JSON.stringify(this.#announced)) return;
     if (isMember(this.state)) this.#announce();
   }
 
@@ -182,6 +195,8 @@ export class Replica implements OwnReplica, Tenant {
 
   /** Answers the leader. */
   respond(request: Request<ReplicaOp>): Reply | Promise<Reply> {
+    // A reply grants a lease, which only the process that has the file may do.
+    this.copy.journal?.checkLock();
     return isMember(this.state) ? this.follower.respond(request) : refusal;
   }
 
@@ -194,6 +209,7 @@ export class Replica implements OwnReplica, Tenant {
    */
   async handOver(deadline: number, isForced = false): Promise<void> {
     if (!isForced && this.copy.isOnDisk && this.settings.needsHandover?.() === false) return;
+    this.#isLeavingForGood ||= isForced;
     const halfTimeAt = (this.#group.schedule.now + deadline) / 2;
     this.#halfTimeAt = Math.min(this.#halfTimeAt ?? halfTimeAt, halfTimeAt);
     this.#handingOver ??= this.#drain().finally(() => {
@@ -313,15 +329,42 @@ export class Replica implements OwnReplica, Tenant {
     }
   }
 
+  get #kind(): CopyKind {
+    const { storage, directory } = this.settings;
+    if (storage === undefined || this.#isLeavingForGood) return "temporary";
+    return directory === undefined ? "file" : "directory";
+  }
+
+  get #traits(): ReplicaTraits {
+    const { storage, directory, standing = "opened", asksForCopies = true } = this.settings;
+    const { voters } = this.store;
+    const inherited = voters.copies === 0 && this.store.term === 0 && !asksForCopies ? directory?.copies : undefined;
+    const wanted = Math.max(this.settings.copies, inherited ?? 0);
+    const copies = this.leader?.copies ?? (isBinding(voters) ? voters.copies : wanted);
+    return {
+      rank: this.#rank,
+      copies,
+      wantedCopies: wanted === copies ? undefined : wanted,
+      asksForCopies: asksForCopies || undefined,
+      kind: this.#kind,
+      shortage: voterShortageOf(this.leader?.voting),
+      hasFile: storage !== undefined,
+      standing: storage && standing,
+      isDraining: this.state === "draining" || this.state === "released",
+      damagedFiles: this.copy.journal?.damagedFiles,
+    };
+  }
+
   #announce(): void {
-    const { copies, storage } = this.settings;
-    const isDraining = this.state === "draining" || this.state === "released";
-    const standing = storage && (this.settings.standing ?? "opened");
-    const damagedFiles = this.copy.journal?.damagedFiles;
-    this.#announcedDamage = damagedFiles;
-    this.#group.announce({
-      replica: { rank: this.#rank, copies, hasFile: storage !== undefined, standing, isDraining, damagedFiles },
-    });
+    this.#announced = this.#traits;
+    this.#group.announce({ replica: this.#announced });
+  }
+
+  #reportVoters(): void {
+    if (this.store.voters === this.#reportedVoters) return;
+    this.#reportedVoters = this.store.voters;
+    this.settings.directory?.votersChanged(this.#group.queue, this.store.voters);
+    this.votingChanged();
   }
 
   async #join(): Promise<void> {
@@ -386,7 +429,7 @@ export class Replica implements OwnReplica, Tenant {
   /** Proposes a new term, in which this replica has yet to be elected. */
   #stand(): Leader {
     const { copy } = this;
-    const known = Math.max(this.#lastTerm, copy.store.vote.term, copy.store.term);
+    const known = Math.max(this.#lastTerm, highestTermOf(copy.store));
     this.#lastTerm = termAfter(known, this.#group.schedule.clockMs());
     const parts = { group: this.#group, copy, settings: this.settings, totals: this.#totals, replica: this };
     this.#writable.leader = new Leader(parts, this.#lastTerm);
@@ -395,6 +438,7 @@ export class Replica implements OwnReplica, Tenant {
 
   #resign(): void {
     this.leader?.end();
+    if (this.leader !== undefined) this.votingChanged();
     this.#writable.leader = undefined;
     this.#heap.update(this);
   }
@@ -403,9 +447,10 @@ export class Replica implements OwnReplica, Tenant {
     const { state, copy } = this;
     if (copy.isDisplaced && (isMember(state) || state === "joining")) this.#enter("displaced");
     else if (!copy.isDisplaced && state === "displaced") void this.#join();
-    else if (copy.journal?.damagedFiles !== this.#announcedDamage && isMember(state)) this.#announce();
+    else if (copy.journal?.damagedFiles !== this.#announced?.damagedFiles && isMember(state)) this.#announce();
     if (this.copy.isOnDisk !== this.#wasOnDisk) void this.#group.greet();
     this.#wasOnDisk = this.copy.isOnDisk;
+    if (isMember(this.state)) this.#reportVoters();
     this.#group.changes.notify();
     this.leader?.changed();
   }

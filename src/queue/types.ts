@@ -268,6 +268,44 @@ export interface ReplicaStatus {
   readonly damagedFiles?: readonly string[] | undefined;
 }
 
+/** A copy whose vote counts. */
+export interface VoterStatus {
+  /** The ID of the copy, which outlasts restarts and changes of address. */
+  readonly id: string;
+  /** Where it runs, or was last seen. */
+  readonly address: string;
+  readonly isPresent: boolean;
+  /** Why it can't store the queue, although it runs. */
+  readonly error?: string | undefined;
+}
+
+/** Who votes in a queue, and how safe that makes it. */
+export interface VotingStatus {
+  readonly voters: readonly VoterStatus[];
+  /** Whether the queue waits without a majority. That is so if three or more of its voters are data directories. */
+  readonly needsMajority: boolean;
+  readonly hasMajority: boolean;
+  /** How many more replicas can fail at once without stopping the queue. */
+  readonly failuresTolerated: number;
+}
+
+/** The options of `recoverQueue`. */
+export interface RecoveryOptions extends QueueCallOptions {
+  /** The number of copies from now on. Pass 1 to continue on one machine. Default: it stays. */
+  readonly copies?: number | undefined;
+}
+
+/** What `recoverQueue` has done. */
+export interface RecoveryResult {
+  /** The voters that were given up. Calls that only they had are lost, and jobs that they saw finish may run again. */
+  readonly missing: readonly VoterStatus[];
+  /** The voters from now on. Replicas that are still being filled are added later. */
+  readonly voters: readonly VoterStatus[];
+  readonly copies: number;
+  /** How many more replicas must start before the queue continues. */
+  readonly missingReplicas: number;
+}
+
 /** A queue as its leader sees it. It can be written as JSON. */
 export interface QueueStatus {
   readonly name: string;
@@ -308,6 +346,8 @@ export interface QueueStatus {
   /** The copies that the queue lacks. While this is above 0, `add` waits. */
   readonly missingCopies: number;
   readonly replicas: readonly ReplicaStatus[];
+  /** Undefined until the queue has first had enough replicas, and while one of them runs release 0.7. */
+  readonly voting?: VotingStatus | undefined;
   /** Number of processes that can be given jobs. */
   readonly workers: number;
 }

@@ -117,6 +117,7 @@ test("a damaged file is set aside, reported, and refilled", async () => {
   expect(file.aside).toBe(content);
   expect(events).toMatchObject([
     { code: "file-damaged", message: expect.stringMatching(/damaged.* 2 jobs were recovered/) },
+    { code: "queue-recovered", message: expect.stringContaining("without 1 of its 2 voters") },
   ]);
   for (const { peer } of [second, third]) network.crash(peer);
   await replica({ copies: 1, file });

@@ -25,6 +25,8 @@ export function transcribe(namesByPeer: ReadonlyMap<string, string>) {
     if (type === "mark") return `mark(${spanText(record)})`;
     if (type === "entry") return `entry(${record.name}${record.value === "" ? " deleted" : ""})`;
     if (type === "replicaCount") return `replicas(${record.count})`;
+    if (type === "voters")
+      return `voters(${record.list.voters.map(({ id }) => namesByPeer.get(processOf(id).id)).join(" ")})`;
     if (type === "pause") return record.isPaused ? "paused" : "unpaused";
     const detail = record.phase ?? record.outcome ?? (type === "attribute" ? record.name : undefined);
     if (record.seq === 0) return `${type}(${detail})`;

@@ -238,7 +238,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "leader-overwrites": queueBug(
     "no job lost",
     2,
-    "replication/merge",
+    "recovery/merge",
     "this.wanted.push(this.#open);",
     'this.#term.write({ ...this.#open, type: "done", last: this.#open.seq, at: 0 });',
   ),
@@ -271,7 +271,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     // An empty replica takes the lead, and fetches the backlog from all others at once.
     edits: [
       { file: "src/queue/placement/handover.ts", from: "link.isStaying && !link.isSynced", to: "false" },
-      { file: "src/queue/replication/replication.ts", from: "link.isStaying && link.isNewcomer", to: "false" },
+      { file: "src/queue/placement/copy-plan.ts", from: "link.isStaying && link.isNewcomer", to: "false" },
       { file: "src/queue/replication/replication.ts", from: "other.isAwaited", to: "false" },
     ],
   },

@@ -15,7 +15,7 @@ export const queueRuleBugs = {
   // A later leader outranks an earlier one. Here the earlier one's copy wins.
   "earlier-term-wins": ruleBug(6, "model/history", "last.term - otherLast.term ||", "otherLast.term - last.term ||"),
   // A leader acts on its own only while it knows that it leads. Here its lease never ends.
-  "endless-lease": ruleBug(30, "replication/lease", "now < sentAt + leaseMs", "true"),
+  "endless-lease": ruleBug(30, "consensus/consensus", "now < grant.sentAt + leaseMs", "true"),
   // A resend returns the first result. Here it runs again.
   "forgotten-result": ruleBug(86, "leader/commands/executor", "copy.store.calls.get(sender)", "undefined"),
 };

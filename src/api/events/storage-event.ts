@@ -27,6 +27,10 @@ export type StorageCode =
   | "queue-not-stored"
   /** This process can't announce itself to a queue, because the shared maps are full. */
   | "queue-not-joined"
+  /** A queue continues without a majority of its voters. */
+  | "queue-recovered"
+  /** A data directory that shares its queues with other machines was started without seeds or peers. */
+  | "peers-missing"
   /** A process of the queue runs a release before 0.7. */
   | "release-too-old"
   /** A job, schedule or setting exceeds the `maxPayloadBytes` of a replica. */

@@ -9,11 +9,12 @@ import { waitMsOf } from "../options.js";
 import type { OfJob } from "../protocol/commands.js";
 import { type ArgsOf, type CommandName, type LaneName, lanes, type ResultOf } from "../protocol/commands.js";
 import type { StreamPosition } from "../protocol/messages.js";
-import type { QueueCallOptions } from "../types.js";
+import type { QueueCallOptions, RecoveryOptions, RecoveryResult } from "../types.js";
 import { errorOf, queueClosedError } from "./errors.js";
 import { Lane } from "./lane.js";
 import { PendingNotes } from "./pending-notes.js";
 import { Producer, type ResolvesWith } from "./producer.js";
+import { askForRecovery } from "./recovery-call.js";
 import type { Sender } from "./sender.js";
 
 /** What applications call the commands whose own names would mean nothing to them in an error. */
@@ -163,6 +164,17 @@ export class Client {
       return () => {
         giveUp();
         endNote?.();
+      };
+    });
+  }
+
+  /** See `recoverQueue`. */
+  recover(owner: object, options: RecoveryOptions): Promise<RecoveryResult> {
+    return this.wait(owner, "recoverQueue", options, ({ resolve, reject }) => {
+      let isOpen = true;
+      askForRecovery(this.#group, options.copies, () => isOpen).then((result) => result && resolve(result), reject);
+      return () => {
+        isOpen = false;
       };
     });
   }

@@ -1,5 +1,5 @@
 /** A directory with one file for each queue, on a real disk. */
-import { closeSync, openSync, readdirSync, readSync } from "node:fs";
+import { closeSync, openSync, readdirSync, readFileSync, readSync, unlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { shellWord } from "../model/shell-word.js";
 import { DiskBytes } from "./disk-bytes.js";
@@ -9,6 +9,8 @@ import { headBytes, queueNameOf } from "./format.js";
 import { nameListAt } from "./name-list.js";
 import type { NameList, QueueFolder, StoredFile } from "./queue-folder.js";
 import { readHead } from "./read-head.js";
+
+const copiesFile = "copies";
 
 /** Says whether a folder is a data directory, how it names its files, and where it reports conflicts. */
 export interface FolderOptions {
@@ -50,6 +52,22 @@ export class DiskFolder implements QueueFolder {
 
   fileOf(queue: string): StoredFile {
     return new DiskFile(this.pathOf(queue), this.#options.isHolder);
+  }
+
+  readCopies(): number | undefined {
+    try {
+      // A write that was cut short must not weaken the guarantee.
+      return readFileSync(join(this.#path, copiesFile), "utf8").trim() === "1" ? 1 : 2;
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** It needs no sync, because each start derives it again from the queues' files. */
+  writeCopies(copies: number | undefined): void {
+    const path = join(this.#path, copiesFile);
+    if (copies === undefined) unlinkSync(path);
+    else writeFileSync(path, `${copies}\n`, { mode: 0o600 });
   }
 
   /**

@@ -61,7 +61,11 @@ export class FileReading {
     mustOwn(head, this.#owner);
     const loaded = await load(file, head, store, () => this.#pause());
     if (loaded.largestPageBytes > this.#owner.jobMaxBytes) mustFit(store, this.#owner);
-    if (loaded.condition === "damaged") store.markIncomplete();
+    if (loaded.condition === "damaged") {
+      store.markIncomplete();
+      // The copy may have forgotten what it has confirmed, so it is no longer the voter that it was.
+      store.apply({ ...store.vote, copyId: "" });
+    }
     // Only writes follow, which have their own timeouts.
     this.#hangsAt = Number.POSITIVE_INFINITY;
     const isCurrent = head.isIntact && head.format === latestFormat && head.network === this.#owner.network;

@@ -419,7 +419,7 @@ export class Journal implements Compactable {
    */
   async *#compacted(): AsyncIterable<Uint8Array> {
     const { name, network, store } = this.#owner;
-    const { isCleared, history, vote, entries, snapshotBytes } = store;
+    const { isCleared, history, vote, voters, entries, snapshotBytes } = store;
     const snapshot = sourceOf(orderedSnapshot(store));
     const clock: QueueRecord = { type: "clock", skewMs: this.skewMs };
     // One bad sector must not resume a paused backlog, or end its schedules, so these also follow the jobs.
@@ -443,7 +443,10 @@ export class Journal implements Compactable {
         committed.push(await this.#commit());
     }
     if (isCleared) yield blockOf([{ type: "clear" }], this.#marker);
-    yield takeBlocks(sourceOf<QueueRecord>([vote, { type: "history", spans: history }]), this.#marker);
+    yield takeBlocks(
+      sourceOf<QueueRecord>([vote, { type: "voters", list: voters }, { type: "history", spans: history }]),
+      this.#marker,
+    );
     this.#misjudgedBytes = Math.max(0, bytes - 2 * snapshotBytes);
     yield* inPieces([stampOf(name, network, this.#marker), blockOf([], this.#marker), ...committed]);
   }

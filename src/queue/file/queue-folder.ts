@@ -21,6 +21,10 @@ export interface QueueFolder {
   queues(): string[];
   /** The file of a queue. Nothing is read or written before its `open` is called. */
   fileOf(queue: string): StoredFile;
+  /** The `copies` that a data directory remembers for new queues. */
+  readCopies?(): number | undefined;
+  /** @throws the errors of the file system */
+  writeCopies?(copies: number | undefined): void;
   /** The obliterated queues whose files were deleted. A read-only folder has none. */
   readonly obliterated?: NameList;
 }

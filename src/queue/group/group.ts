@@ -32,6 +32,7 @@ import {
 import { isRetired, RetiredMembers, whyRetired } from "./retired-members.js";
 import { StallDetector } from "./stall-detector.js";
 import { isReportedStalled, stalledReplicasOf } from "./stalled-replicas.js";
+import { describeShortage } from "./voter-shortage.js";
 
 /** The timeout of a call. A call ends earlier if its receiver dies, or is a stalled leader that is replaced. */
 const callTimeoutMs = 30_000;
@@ -87,6 +88,7 @@ export class Group {
   #greetings = 0;
   #sessions = 0;
   #producers = 0;
+  #copyIds = 0;
 
   constructor(peer: Peer, hooks: ExtensionHooks, names: { queue: string; self: string }, listener: GroupListener) {
     this.queue = names.queue;
@@ -167,6 +169,11 @@ export class Group {
   /** A unique name for a session. */
   newSession(): string {
     return `${this.self}/${++this.#sessions}`;
+  }
+
+  /** A unique ID for a copy. Its random part is that of the peer's ID. */
+  newCopyId(): string {
+    return `${this.self}-${(++this.#copyIds).toString(36)}`;
   }
 
   /** A unique producer name, for jobs that this process creates as a leader. */
@@ -251,7 +258,11 @@ export class Group {
       return "it has no replica, so all copies are missing. Start the service that stores it. Otherwise open it in two processes with store: true, or give the peer a dataDir";
     const retired = this.replicas.find(isRetired);
     if (retired !== undefined) return whyRetired(retired);
-    const { copies } = this.leader.replica;
+    const { copies, shortage } = this.leader.replica;
+    if (shortage !== undefined) {
+      const { text, remedy } = describeShortage(this.queue, shortage);
+      return `it ${text}: ${shortage.failing.length > 0 && reason !== undefined ? `${reason}; ` : ""}${remedy}`;
+    }
     const missing = copies - this.replicas.length;
     if (missing <= 0) return reason ?? "its replicas have not answered";
     const remedy =

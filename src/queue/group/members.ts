@@ -2,6 +2,7 @@
 
 import type { Present } from "../../api/maps/shared-maps.js";
 import { type Address, splitAddress } from "../../core/model/address.js";
+import type { CopyKind } from "../consensus/voter-list.js";
 import { contentBytes, idOf, type QueueRecord } from "../model/records.js";
 
 export { queuePrefix } from "../../api/outbound/queue-name-hints.js";
@@ -18,6 +19,14 @@ export const reservedBytes = 8_192;
  */
 export type Standing = "opened" | "found" | "volunteer";
 
+/** The voters that a queue waits for, by the addresses at which they were last seen. */
+export interface VoterShortage {
+  readonly voters: number;
+  readonly absent: readonly string[];
+  /** These run, but can't store the queue. */
+  readonly failing: readonly string[];
+}
+
 /** What a replica announces. */
 export interface ReplicaTraits {
   /**
@@ -25,7 +34,16 @@ export interface ReplicaTraits {
    * leads.
    */
   readonly rank: number;
+  /** The number in force, as far as the replica knows. */
   readonly copies: number;
+  /** The number that its own options give, if that is another. */
+  readonly wantedCopies?: number | undefined;
+  /** Whether its own process has chosen that number, as opposed to a default or another process. */
+  readonly asksForCopies?: boolean | undefined;
+  /** Release 0.7 leaves it out, and knows no voters. */
+  readonly kind?: CopyKind | undefined;
+  /** Set by a leader that waits for a majority of the voters. */
+  readonly shortage?: VoterShortage | undefined;
   readonly hasFile: boolean;
   /** Set if the replica has a file. Read it with `standingOf`. */
   readonly standing?: Standing | undefined;

@@ -144,7 +144,7 @@ export class TroubleWatch {
     const shortage = shortageOf(replicas.length, leader?.replica.copies ?? 1);
     const entry = this.#presence.list().find(({ key, peer }) => key === presenceKey && peer.id === leader?.id);
     const published = entry === undefined ? [] : knownTroubles(entry.payload);
-    return shortage === undefined ? published : [...published, shortage];
+    return shortage === undefined || leader?.replica.shortage !== undefined ? published : [...published, shortage];
   }
 
   #withdraw(): void {

@@ -1,6 +1,7 @@
 /** Judges the state of a queue. The logger, `hearsay doctor` and the dashboard all use these rules and words. */
 import type { QueueTroubleCause } from "../../api/events/queue-trouble-event.js";
 import type { ReplicaMember } from "../group/members.js";
+import { describeShortage, voterShortageOf } from "../group/voter-shortage.js";
 import { settingOf } from "../model/memory-limit.js";
 import { shellWord } from "../model/shell-word.js";
 import type { QueueStatus } from "../types.js";
@@ -43,7 +44,9 @@ export function usageOf(status: QueueStatus): number {
 export function troublesOf(status: QueueStatus, hasTopicWorker: () => boolean): Trouble[] {
   const { name, copies, missingCopies, replicas, isPaused, counts, workers } = status;
   const troubles: Trouble[] = [];
-  if (missingCopies > 0) troubles.push(shortageOf(replicas.length, copies) ?? unsynced(status));
+  const shortage = voterShortageOf(status.voting);
+  if (shortage !== undefined) troubles.push({ cause: "missing-copies", ...describeShortage(name, shortage) });
+  else if (missingCopies > 0) troubles.push(shortageOf(replicas.length, copies) ?? unsynced(status));
   if (isPaused) {
     const remedy = `call queue.resume(), or run: hearsay queue resume ${shellWord(name)}`;
     troubles.push({ cause: "paused", text: "is paused, so no job starts", remedy });
@@ -86,20 +89,19 @@ export function shortageOf(replicas: number, copies: number): Trouble | undefine
 }
 
 /**
- * The trouble of replicas that disagree about `copies`, which any process can tell without a leader. The leader's value
- * applies, so the guarantee would change silently with each failover. Draining replicas are ignored, because they are
+ * The trouble of replicas that disagree about `copies`, which any process can tell without a leader. Only one value
+ * applies, and a failover may change which. Draining replicas are ignored, because they are
  * about to leave.
  */
 export function disagreementOf(replicas: readonly ReplicaMember[]): Trouble<"differing-copies"> | undefined {
   const staying = replicas.filter(({ replica }) => !replica.isDraining);
-  const values = [...new Set(staying.map(({ replica }) => replica.copies))].sort((one, other) => one - other);
+  const wishOf = ({ replica }: ReplicaMember): number => replica.wantedCopies ?? replica.copies;
+  const values = [...new Set(staying.map(wishOf))].sort((one, other) => one - other);
   if (values.length < 2) return undefined;
-  const examples = values.map(
-    (copies) => `${copies} at ${staying.find(({ replica }) => replica.copies === copies)!.address}`,
-  );
+  const examples = values.map((copies) => `${copies} at ${staying.find((one) => wishOf(one) === copies)!.address}`);
   return {
     cause: "differing-copies",
-    text: `has replicas that disagree about copies (${examples.join(", ")}), and only its leader's value applies`,
+    text: `has replicas that disagree about copies (${examples.join(", ")}), so not all of them get what they ask for`,
     remedy: "open it with the same value of copies in every process that stores it, and restart those that differ",
   };
 }

@@ -10,6 +10,7 @@ import type { Standing } from "../group/members.js";
 import { registryOf } from "../local-queues.js";
 import { HeapShare } from "../model/heap-share.js";
 import { defaultLimits } from "../options.js";
+import { DirectoryCopies } from "./directory-copies.js";
 import { Holder } from "./holder.js";
 import { mergedOptions, type ProcessTraits, type Published, type ReplicaOptions, Requests } from "./requests.js";
 import { type Interest, needsReplicas, type QueueFacts, type StoragePolicy, StoredQueues } from "./stored-queues.js";
@@ -72,7 +73,14 @@ export class DirectoryStorage implements StoragePolicy {
     this.#directory = directory;
     this.#folder = folder;
     this.#requests = requests;
-    this.#queues = new StoredQueues({ peer, hooks, requests, folder, isBullmq: false, needsHandover }, this);
+    const copies = new DirectoryCopies(hooks, folder, {
+      isAlone: () => requests.processes.every((process) => this.#isLocal(process)),
+      lists: () => this.#queues.replicas.map(({ store }) => store.voters),
+    });
+    this.#queues = new StoredQueues(
+      { peer, hooks, requests, folder, isBullmq: false, needsHandover, directory: copies },
+      this,
+    );
     this.#holder = new Holder({
       peer,
       hooks,
@@ -158,7 +166,7 @@ export class DirectoryStorage implements StoragePolicy {
 
   /**
    * Merges the options that processes ask for. The process that has asked for an option may only be restarting, so a
-   * raised limit stays, and so does the number of copies among several machines. Any other option ends with its
+   * raised limit stays, and so does `copies: 1` while no other replica runs. Any other option ends with its
    * process, or one script could block the application.
    */
   optionsOf({ requests, options: before }: QueueFacts): ReplicaOptions {
@@ -167,8 +175,11 @@ export class DirectoryStorage implements StoragePolicy {
     const isRaised = (before.maxBytes ?? 0) > HeapShare.of(this.#hooks.schedule).ownBytes;
     const limit = (name: "maxJobs" | "maxBytes"): number | undefined =>
       local[name] ?? all[name] ?? (isRaised && (before[name] ?? 0) > defaultLimits[name] ? before[name] : undefined);
+    const isOnlyCopy = !requests.some((request) => request.stored && !this.#isLocal(request));
+    const staysSingle = !this.#hooks.hasContacts || (isOnlyCopy && before.copies === 1);
     return {
-      copies: local.copies ?? all.copies ?? (this.#hooks.hasContacts ? (before.copies ?? 2) : 1),
+      copies: local.copies ?? all.copies ?? (staysSingle ? 1 : 2),
+      asksForCopies: requests.some(({ id, copies }) => id === this.#peer.id && copies !== undefined),
       maxJobs: limit("maxJobs"),
       maxBytes: limit("maxBytes"),
       adoptFrom: local.adoptFrom ?? all.adoptFrom ?? before.adoptFrom,

@@ -20,7 +20,10 @@ const queueKeyPrefix = "queue/";
 const requestsKey = Symbol.for("hearsay.queues.requests");
 
 /** The options of a replica that a process can ask another one for. */
-export type ReplicaOptions = Pick<QueueOptions, "copies" | "maxJobs" | "maxBytes" | "adoptFrom">;
+export type ReplicaOptions = Pick<QueueOptions, "copies" | "maxJobs" | "maxBytes" | "adoptFrom"> & {
+  /** See `ReplicaSettings.asksForCopies`. It is not published. */
+  readonly asksForCopies?: boolean | undefined;
+};
 
 /** What a process says about one queue. */
 export interface QueueRequest extends ReplicaOptions {

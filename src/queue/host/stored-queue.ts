@@ -7,7 +7,6 @@ import { Endpoint } from "../endpoint.js";
 import { asLocked } from "../file/locked-storage.js";
 import { inUseMessage, type QueueFolder, type StoredFile } from "../file/queue-folder.js";
 import type { Standing } from "../group/members.js";
-import { erasedLabel } from "../model/entries.js";
 import { HeapShare } from "../model/heap-share.js";
 import { checkName, type ReplicaSettings, replicaSettingsOf, sharedLimitsOf } from "../options.js";
 import type { Replica } from "../replica.js";
@@ -20,7 +19,7 @@ const retryFirstMs = 1_000;
 const retryMaxMs = 10_000;
 
 /** What the stored queues of one directory or factory share. */
-export interface StorageContext {
+export interface StorageContext extends Pick<ReplicaSettings, "directory" | "isInspected"> {
   readonly peer: Peer;
   readonly hooks: ExtensionHooks;
   readonly requests: Requests;
@@ -92,8 +91,7 @@ export class StoredQueue {
 
   /** Whether the queue was obliterated, and has got no job, setting or schedule since. */
   get isErased(): boolean {
-    if (!this.#isEmpty) return false;
-    if (this.replica!.copy.store.entries.record("label", erasedLabel) !== undefined) return true;
+    if (this.replica?.store.isErased) return true;
     // A file that was created again lacks the tombstone.
     return this.isPristine && this.#wasObliterated() && !this.isOpen;
   }
@@ -101,19 +99,13 @@ export class StoredQueue {
   /** Whether the replica has never known a job, and has no setting or schedule. */
   get isPristine(): boolean {
     const store = this.replica?.copy.store;
-    return store !== undefined && this.#isEmpty && store.isBlank && !store.isCleared && store.horizon < 0;
+    return store?.isEmpty === true && store.isBlank && !store.isCleared && store.horizon < 0;
   }
 
   /** Whether any process has the queue open. */
   get isOpen(): boolean {
     const { requests } = this.#context;
     return [requests.own(this.name), ...(requests.byQueue.get(this.name) ?? [])].some(({ use }) => use);
-  }
-
-  get #isEmpty(): boolean {
-    const store = this.replica?.copy.store;
-    if (store === undefined || store.size > 0 || store.pause.isPaused) return false;
-    return (["label", "setting", "schedule"] as const).every((kind) => store.entries.values(kind).length === 0);
   }
 
   /** The other replicas of the queue. */
@@ -233,11 +225,21 @@ export class StoredQueue {
   }
 
   #settings(file: StoredFile | undefined): ReplicaSettings {
-    const settings = replicaSettingsOf({ ...this.#options, store: true, file }, () => file!)!;
+    const { asksForCopies, ...options } = this.#options;
+    const settings = replicaSettingsOf({ ...options, store: true, file }, () => file!)!;
     const limits = sharedLimitsOf(this.#options, HeapShare.of(this.#context.hooks.schedule).ownBytes);
-    const { requests, needsHandover } = this.#context;
+    const { requests, needsHandover, directory, isInspected } = this.#context;
     const isAwaited = (): boolean => this.#isAwaited || (requests.byQueue.get(this.name) ?? []).some(({ use }) => use);
-    return { ...settings, ...limits, standing: this.standing, needsHandover, isAwaited };
+    return {
+      ...settings,
+      ...limits,
+      asksForCopies,
+      standing: this.standing,
+      needsHandover,
+      isAwaited,
+      directory,
+      isInspected,
+    };
   }
 
   #fail(error: Error, isAsked: boolean): void {

@@ -1,6 +1,7 @@
 /** Keeps the replicas of a data directory, or of a factory of BullMQ, in line with what the network asks for. */
 
 import { lruSet } from "../../core/collections/lru.js";
+import { isBinding } from "../consensus/voter-list.js";
 import type { Standing } from "../group/members.js";
 import type { Replica } from "../replica.js";
 import { Obliterations } from "./obliterations.js";
@@ -290,7 +291,7 @@ export class StoredQueues {
   async #leave(queue: StoredQueue, returns = false): Promise<void> {
     const { store } = queue.replica!.copy;
     this.#leaving.add(queue.name);
-    if (!store.isBlank) await this.#handOver(queue, true);
+    if (!store.isBlank || isBinding(store.voters)) await this.#handOver(queue, true);
     // The others may have gone meanwhile, and jobs in memory would end with this replica.
     while (this.#isRunning && queue.replica?.copy.isOnDisk === false && store.size > 0 && queue.otherReplicas === 0) {
       await this.#pause();
@@ -326,5 +327,7 @@ export class StoredQueues {
 }
 
 function areEqual(one: ReplicaOptions, other: ReplicaOptions): boolean {
-  return (["copies", "maxJobs", "maxBytes", "adoptFrom"] as const).every((name) => one[name] === other[name]);
+  return (["copies", "asksForCopies", "maxJobs", "maxBytes", "adoptFrom"] as const).every(
+    (name) => one[name] === other[name],
+  );
 }

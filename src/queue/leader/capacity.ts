@@ -173,7 +173,7 @@ export class Capacity {
     if (store.idleProducers <= kept) return unlimited;
     const merged = 1 + links.filter(({ isReconciled }) => isReconciled).length;
     const isComplete = merged > links.length && merged >= store.replicaCount;
-    const isEarly = isComplete || (this.status.usage! > absenceShare && !gapOf(store, merged, term.settings.copies));
+    const isEarly = isComplete || (this.status.usage! > absenceShare && !gapOf(store, merged, term.copies));
     const ageMs = isEarly ? resendMaxMs : completionsMaxAgeMs;
     for (const record of store.expirations(now, { kept, ageMs })) term.write(record);
     return store.idleProducers > kept ? store.idleSince + ageMs : unlimited;

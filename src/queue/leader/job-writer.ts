@@ -144,7 +144,7 @@ export class JobWriter {
 
   /** Makes the delayed jobs that are due wait for a worker. */
   promote(now: number): void {
-    this.term.copy.store.index.promote(now, this.#emitDue);
+    if (!this.term.isClockInDoubt) this.term.copy.store.index.promote(now, this.#emitDue);
   }
 
   /**
@@ -229,7 +229,7 @@ export class JobWriter {
 
   /** With `copies: 1`, whatever the leader writes is confirmed, so the completion record needs no removal before it. */
   #delete(record: JobRecord, now: number, isOutcome: boolean): void {
-    this.term.write(this.term.settings.copies === 1 ? done(record, now) : removal(record, now, isOutcome));
+    this.term.write(this.term.isSolo ? done(record, now) : removal(record, now, isOutcome));
   }
 
   #store(record: JobRecord): void {

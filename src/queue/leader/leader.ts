@@ -7,11 +7,13 @@ import { type Gap, gapOf } from "../model/gap.js";
 import type { QueueRecord } from "../model/records.js";
 import type { ReplicaSettings } from "../options.js";
 import { Handover } from "../placement/handover.js";
+import { Placement } from "../placement/placement.js";
 import { type LeaderOp, type Reply, type Request, refusal } from "../protocol/messages.js";
+import { resolveKeyConflicts } from "../recovery/key-conflicts.js";
 import type { LocalCopy } from "../replication/local-copy.js";
 import { Replication } from "../replication/replication.js";
 import type { OwnReplica, Term, Totals } from "../replication/term.js";
-import type { QueueStatus, ReplicaStatus } from "../types.js";
+import type { QueueStatus, ReplicaStatus, VotingStatus } from "../types.js";
 import { ActivityLog } from "./activity-log.js";
 import { Admission } from "./admission.js";
 import { Capacity } from "./capacity.js";
@@ -27,7 +29,6 @@ import { queueCommands } from "./commands/queue-commands.js";
 import { Ranges } from "./commands/ranges.js";
 import { EventSource } from "./event-source.js";
 import { JobWriter } from "./job-writer.js";
-import { resolveKeyConflicts } from "./key-conflicts.js";
 import { Limits } from "./limits.js";
 import { Retainer } from "./retention.js";
 import { Scheduler } from "./scheduler.js";
@@ -45,6 +46,7 @@ export class Leader implements Term {
   readonly changes: Condition;
   readonly changed: () => void;
   readonly #replication: Replication;
+  readonly #placement: Placement;
   readonly #scheduler: Scheduler;
   readonly #commands: CommandRequests;
   readonly #capacity: Capacity;
@@ -64,7 +66,9 @@ export class Leader implements Term {
     this.settings = settings;
     this.totals = totals;
     this.changes = new Condition(group.schedule);
-    this.#replication = new Replication(this);
+    this.#replication = new Replication(this, () => this.#placement.reserve.safeFollower);
+    const isBusy = (member: string): boolean => (this.#scheduler.links.get(member)?.attempts.size ?? 0) > 0;
+    this.#placement = new Placement(this, this.#replication, isBusy);
     const writer = new JobWriter(this, this.#events, {
       onRemove: (job) => this.#scheduler.cancel(job),
       onKeyedJobTaken: (job) => schedules.onTaken(job),
@@ -79,6 +83,7 @@ export class Leader implements Term {
       capacity,
       limits,
       replication: this.#replication,
+      reserve: this.#placement.reserve,
       isWindingDown: () => this.handover.state === "saving",
       followClock: () => schedules.followClock(),
       holdsBack: (job) => schedules.holdsBack(job),
@@ -109,13 +114,14 @@ export class Leader implements Term {
       export: ({ after }) => this.#exports.page(after, this.#gap),
       import: (_args, { records }) => importer.page(records),
     });
-    this.handover = new Handover(this, this.#replication, this.#scheduler);
+    this.handover = new Handover(this, this.#replication, this.#placement, this.#scheduler);
     this.#commands = new CommandRequests(this, executor, this.#replication, this.#scheduler, this.handover);
     this.changed = group.schedule.once(() => {
       // Losing the lock ends the term, before any further job is sent to a worker.
       if (!this.changes.isEnded) copy.journal?.checkLock();
       if (this.changes.isEnded) return;
       this.#replication.advance();
+      this.#placement.update();
       this.#scheduler.run();
       activity.sample();
       this.changes.notify();
@@ -130,6 +136,23 @@ export class Leader implements Term {
 
   get isReplicated(): boolean {
     return this.#replication.isReplicated;
+  }
+
+  get copies(): number {
+    return this.#replication.consensus.copies;
+  }
+
+  get isSolo(): boolean {
+    return this.#replication.consensus.isSolo;
+  }
+
+  get isClockInDoubt(): boolean {
+    const replication = this.#replication;
+    return !replication.isElected && replication.bootClocks.isOpen && !replication.isOnlySide;
+  }
+
+  get voting(): VotingStatus | undefined {
+    return this.#placement.voters.status;
   }
 
   /** The heap that the staged pages of bulks will take, for `HeapShare`. */
@@ -157,18 +180,16 @@ export class Leader implements Term {
     return this.#replication.log.atomically(change);
   }
 
-  isBusy(member: string): boolean {
-    return (this.#scheduler.links.get(member)?.attempts.size ?? 0) > 0;
-  }
-
   merged(): void {
-    this.#replication.merged();
+    if (this.changes.isEnded) return;
+    this.#placement.merged();
     this.#scheduler.merged();
     this.changed();
   }
 
   membersChanged(): void {
     this.#replication.membersChanged();
+    this.#placement.update();
     this.#scheduler.membersChanged();
     this.#events.membersChanged();
     this.changed();
@@ -199,6 +220,8 @@ export class Leader implements Term {
         return this.#commands.respond(request, from);
       case "release":
         return this.handover.release(request.member);
+      case "recover":
+        return this.#placement.recovery.respond(request);
       case "hello":
         this.#replication.linkTo(request.member)?.greeted();
         this.#scheduler.links.get(request.member)?.greeted();
@@ -218,7 +241,7 @@ export class Leader implements Term {
 
   status(): QueueStatus {
     const { store, now, journal } = this.copy;
-    const { copies } = this.settings;
+    const { copies, voting } = this;
     const { evicted, ...totals } = this.totals;
     const replicas = this.group.replicas.map(({ name, id, address, replica }): ReplicaStatus => {
       const link = this.#replication.linkTo(name);
@@ -245,11 +268,14 @@ export class Leader implements Term {
       copies,
       missingCopies: this.#replication.missingCopies,
       replicas,
+      ...(voting && { voting }),
       workers: this.#scheduler.workers.length,
     };
   }
 
   get #gap(): Gap | undefined {
-    return gapOf(this.copy.store, this.group.replicas.length, this.settings.copies);
+    const { voting } = this;
+    const present = voting?.needsMajority ? voting.voters.filter(({ isPresent }) => isPresent) : this.group.replicas;
+    return gapOf(this.copy.store, present.length, this.copies);
   }
 }

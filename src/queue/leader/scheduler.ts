@@ -6,8 +6,10 @@ import { stateOf } from "../model/job-life-cycle.js";
 import { idOf, isDoubtful, type JobKey } from "../model/records.js";
 import { adopted, detached, type Failure, isClaimed, requeued, started, workerOf } from "../model/transitions.js";
 import { currentRecordOf } from "../model/views.js";
+import type { Work } from "../placement/handover.js";
+import type { Reserve } from "../placement/reserve.js";
 import type { Replication } from "../replication/replication.js";
-import type { Term, Work } from "../replication/term.js";
+import type { Term } from "../replication/term.js";
 import type { Capacity } from "./capacity.js";
 import type { JobWriter } from "./job-writer.js";
 import { areOnlyCrashedLeft, hasCrashedWorker } from "./last-copy.js";
@@ -45,6 +47,7 @@ function hasEnded({ state }: StoredJob, attempt: { readonly version: number }): 
 export interface SchedulerParts {
   readonly writer: JobWriter;
   readonly replication: Replication;
+  readonly reserve: Reserve;
   readonly limits: Limits;
   readonly retainer: Retainer;
   readonly capacity: Capacity;
@@ -123,7 +126,7 @@ export class Scheduler implements Work {
 
   /** The workers that can be given jobs. */
   get workers(): WorkerLink[] {
-    const { reserved } = this.#replication;
+    const { reserved } = this.#parts.reserve;
     return [...this.links.values()].filter(
       (link) => link.isReconciled && link.takesJobs && link.member.worker === "active" && link.member.name !== reserved,
     );
@@ -179,13 +182,13 @@ export class Scheduler implements Work {
       isReplicated ? capacity.forgetProducers(now, this.#replication.links) : Number.POSITIVE_INFINITY,
       limitedMs > 0 ? now + limitedMs : Number.POSITIVE_INFINITY,
     );
-    this.#wakeAt(isAudited ? Math.min(this.#auditAt, workAt) : workAt, now);
+    if (!this.#term.isClockInDoubt) this.#wakeAt(isAudited ? Math.min(this.#auditAt, workAt) : workAt, now);
   }
 
   /** The job that a worker may claim now. */
   nextFor(link: WorkerLink, now: number): StoredJob | undefined {
     const { index } = this.#term.copy.store;
-    if (!this.#mayStart(now) || this.#parts.isWindingDown() || link.member.name === this.#replication.reserved)
+    if (!this.#mayStart(now) || this.#parts.isWindingDown() || link.member.name === this.#parts.reserve.reserved)
       return undefined;
     while (this.#isWithinLimits(now)) {
       const job = index.next(true);
@@ -225,9 +228,8 @@ export class Scheduler implements Work {
    * counts an attempt even if it is never sent, so a deposed leader must start nothing.
    */
   #knowsThatItLeads(): boolean {
-    const { lease } = this.#replication;
-    if (this.#term.isStranded || lease.isHeld) return true;
-    this.#leads ??= lease.check();
+    if (this.#term.isStranded || this.#replication.holdsLease) return true;
+    this.#leads ??= this.#replication.checkLead();
     return this.#leads();
   }
 
@@ -305,8 +307,8 @@ export class Scheduler implements Work {
 
   /** See `last-copy.ts`. With `copies: 1`, the application has accepted that a crash loses the jobs. */
   #endangersLastCopy(job: StoredJob, link: WorkerLink): boolean {
-    const { isStranded, settings, group, copy } = this.#term;
-    if (!isStranded || settings.copies === 1 || link.member.name !== group.self) return false;
+    const { isStranded, copies, group, copy } = this.#term;
+    if (!isStranded || copies === 1 || link.member.name !== group.self) return false;
     return hasCrashedWorker(job) && !areOnlyCrashedLeft(copy);
   }
 

@@ -231,7 +231,7 @@ export class WorkerLink extends Link {
     await until(isRecorded);
     // This process may have been frozen since. Another worker would then refuse its request, but its own worker can't
     // know.
-    if (this.isLocal && !replication.lease.isHeld) await until(replication.mayStart());
+    if (this.isLocal && !replication.holdsLease) await until(replication.mayStart());
   }
 
   /** A timer for each page would cost too much, so one timer checks whether the same page is still unconfirmed. */

@@ -31,7 +31,8 @@ export interface Moment {
  */
 export function isForStandbys(record: QueueRecord): boolean {
   if (record.type === "entry") return /^(?:setting|schedule|label):/.test(record.name);
-  return record.type === "pause" || record.type === "resetValues" || record.type === "replicaCount";
+  const { type } = record;
+  return type === "pause" || type === "resetValues" || type === "replicaCount" || type === "voters";
 }
 
 const tombstonesMax = 10_000;

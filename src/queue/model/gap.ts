@@ -1,4 +1,5 @@
 /** Tells when the running replicas of a queue can't vouch for all of its jobs. */
+import { isBinding, majorityOf } from "../consensus/voter-list.js";
 import type { Store } from "./store.js";
 
 /**
@@ -15,12 +16,15 @@ export interface Gap {
 }
 
 /**
- * A leader answers reads once it has `copies` replicas. But `copies` is not stored, so one directory of a replicated
- * queue that is opened without peers looks like a complete queue with one copy.
+ * Without binding voters, one replica that is opened alone with `copies: 1` continues, and looks like a complete queue.
  *
  * @param store - a copy into which those of all running replicas are merged
+ * @param running - under a binding list, only voters count
  */
-export function gapOf({ isCleared, replicaCount: known }: Store, running: number, copies: number): Gap | undefined {
+export function gapOf({ isCleared, replicaCount, voters }: Store, running: number, copies: number): Gap | undefined {
+  const binds = isBinding(voters);
+  const known = binds ? voters.voters.length : replicaCount;
   if (isCleared) return { cause: "handed-over", running, known };
-  return known - running >= copies ? { cause: "outdated", running, known } : undefined;
+  const isOutdated = binds ? running < majorityOf(voters) : known - running >= copies;
+  return isOutdated ? { cause: "outdated", running, known } : undefined;
 }

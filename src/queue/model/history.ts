@@ -8,6 +8,7 @@
  *
  * An empty history says nothing of a copy. That is so for standbys, damaged files, and whatever release 0.6 has written.
  */
+import { isBinding, type KnownList, noVoters, type VoterList } from "../consensus/voter-list.js";
 import type { TermSpan } from "./records.js";
 
 /** The spans of one copy. */
@@ -42,10 +43,29 @@ function containsConfirmed(later: History, earlier: History): boolean {
   });
 }
 
-/** Compares another replica's history with this replica's, to decide which copy wins a merge. */
-export function relationOf(own: History, other: History): Relation {
+/** A copy's list of voters, as the consensus compares it. */
+export function knownListOf(list: VoterList | undefined, history: History): KnownList {
+  const droppedBelow = history.length === spansMax ? history[0]!.term : 0;
+  const hasSeen = (term: number): boolean => term < droppedBelow || history.some((span) => span.term === term);
+  return { list: list ?? { ...noVoters, since: history.at(-1)?.term ?? 0 }, hasSeen };
+}
+
+/** Whether a majority has decided all that lies between two lists, so that their copies can't have diverged. */
+export function shareOneLog(one: VoterList, other: VoterList = noVoters): boolean {
+  return isBinding(one) && isBinding(other) && one.lineage === other.lineage && one.since === other.since;
+}
+
+/**
+ * Compares another replica's history with this replica's, to decide which copy wins a merge.
+ *
+ * @param isOneLog - see {@link shareOneLog}. It decides if the histories have no term in common, as after damage
+ */
+export function relationOf(own: History, other: History, isOneLog = false): Relation {
+  const lead = compareHistories(own, other);
+  if (isOneLog && lead !== 0 && !own.some((span) => other.some((same) => isSameTerm(span, same))))
+    return lead > 0 ? "behind" : "ahead";
   if (own.length === 0 || other.length === 0) return "diverged";
-  if (compareHistories(own, other) >= 0) return containsConfirmed(own, other) ? "behind" : "diverged";
+  if (lead >= 0) return containsConfirmed(own, other) ? "behind" : "diverged";
   return containsConfirmed(other, own) ? "ahead" : "diverged";
 }
 

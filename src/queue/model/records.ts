@@ -2,6 +2,7 @@
 import type { MessageHeaders } from "../../api/messages/message-note.js";
 import type { Backoff } from "../../api/options/retry-backoff.js";
 import type { PeerId } from "../../core/model/identity.js";
+import type { VoterList } from "../consensus/voter-list.js";
 
 /** Identifies a job: the name of its producer, and a number from 1. */
 export interface JobKey {
@@ -229,6 +230,8 @@ export interface VoteRecord {
   /** The highest term that the replica has voted for, and that term's leader. */
   readonly term: number;
   readonly leader: string;
+  /** The ID of this copy. Empty if it needs a new one. Undefined if release 0.7 has cast the vote, or has received it. */
+  readonly copyId?: string | undefined;
 }
 
 /**
@@ -286,6 +289,8 @@ export type QueueRecord =
   | { readonly type: "clock"; readonly skewMs: number }
   /** The replica has become a standby. */
   | { readonly type: "clear" }
+  /** Replaces the list of voters. */
+  | { readonly type: "voters"; readonly list: VoterList }
   /** See `replica-count.ts`. */
   | { readonly type: "replicaCount"; readonly count: number }
   /** Replaces the history of the copy. */
@@ -335,7 +340,9 @@ export function contentBytes(record: QueueRecord): number {
     case "calls":
       return utf8Bytes(record.sender) + utf8Bytes(record.results);
     case "vote":
-      return utf8Bytes(record.leader);
+      return utf8Bytes(record.leader) + utf8Bytes(record.copyId ?? "");
+    case "voters":
+      return utf8Bytes(JSON.stringify(record));
     case "history":
       return record.spans.reduce((sum, { leader }) => sum + spanBytes + utf8Bytes(leader), 0);
     case "attribute":

@@ -1,9 +1,10 @@
 /** The replicated state of a queue. Records are its only way to change, and applying a series again does no harm. */
 
 import type { Writable } from "../../core/writable.js";
+import { noVoters, overruled, type VoterList } from "../consensus/voter-list.js";
 import { Attributes } from "./attributes.js";
 import { CallResults } from "./call-results.js";
-import { Entries } from "./entries.js";
+import { Entries, erasedLabel } from "./entries.js";
 import { EventLog } from "./event-log.js";
 import { addTo, type Footprint, footprintOf, footprintOfText, noFootprint, type Tier, tierOf } from "./footprint.js";
 import type { History } from "./history.js";
@@ -91,7 +92,8 @@ export class Store {
   readonly calls: CallResults = new CallResults();
   readonly pause: PauseRecord = neverPaused;
   readonly history: History = [];
-  readonly vote: VoteRecord = { type: "vote", term: 0, leader: "" };
+  readonly vote: VoteRecord = { type: "vote", term: 0, leader: "", copyId: "" };
+  readonly voters: VoterList = noVoters;
   /** The number of the queue's replicas, according to the last leader. See `replica-count.ts`. */
   readonly replicaCount: number = 0;
   /** An unknown job that was added up to this time may have been completed and forgotten. */
@@ -149,6 +151,17 @@ export class Store {
    */
   get isBlank(): boolean {
     return this.isCleared || this.#producers.size === 0;
+  }
+
+  /** Whether the queue has no job, setting or schedule. */
+  get isEmpty(): boolean {
+    if (this.size > 0 || this.pause.isPaused) return false;
+    return (["label", "setting", "schedule"] as const).every((kind) => this.entries.values(kind).length === 0);
+  }
+
+  /** Whether the queue was obliterated, and is still empty. */
+  get isErased(): boolean {
+    return this.entries.record("label", erasedLabel) !== undefined && this.isEmpty;
   }
 
   /** Roughly the encoded size of a snapshot, and never less than half of it. */
@@ -247,7 +260,13 @@ export class Store {
         this.#writable.replicaCount = record.count;
         return true;
       case "vote":
+        // A leader of release 0.7 ignores the voters, so they no longer say where the confirmed changes are.
+        if (record.copyId === undefined && record.term > this.voters.term)
+          this.#writable.voters = overruled(this.voters, record.term, { voters: [] });
         this.#writable.vote = record;
+        return true;
+      case "voters":
+        this.#writable.voters = record.list;
         return true;
       case "attribute":
         return this.#annotate(record);
@@ -318,13 +337,14 @@ export class Store {
     if (this.isCleared) for (const producer of this.#idle) producer.doneAt = Math.max(producer.doneAt, now);
   }
 
-  /** The pause, the entries, the results of commands, and the number of replicas. */
+  /** The pause, the entries, the results of commands, the number of replicas, and the voters. */
   values(): QueueRecord[] {
     return [
       this.pause,
       ...this.entries.records(),
       ...this.calls.records(),
       { type: "replicaCount", count: this.replicaCount },
+      { type: "voters", list: this.voters },
     ];
   }
 

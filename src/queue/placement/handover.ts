@@ -11,7 +11,8 @@ import { type Reply, refusal } from "../protocol/messages.js";
 import type { Durability } from "../replication/durability.js";
 import type { ReplicaLink } from "../replication/replica-link.js";
 import type { Replication } from "../replication/replication.js";
-import { holdMs, type Term, type Work } from "../replication/term.js";
+import { holdMs, type Term } from "../replication/term.js";
+import type { Placement } from "./placement.js";
 
 /** How long the last step of a handover may take, which a slow link or disk must be able to finish. */
 const handoverHoldMs = 20_000;
@@ -35,15 +36,29 @@ const togetherMs = 250;
  */
 export type HandoverState = "staying" | "saving" | "awaiting" | "stranded";
 
+/** What a handover must know about the workers. */
+export interface Work {
+  /** Whether all replicas and workers have reported what they know. */
+  readonly isReconciled: boolean;
+  /** Whether a worker that shuts down still has jobs. The last replica is the only one that can take their results. */
+  readonly awaitsResults: boolean;
+  /** Whether any worker has jobs. One that does not shut down yet may do so before another replica starts. */
+  readonly hasRunningJobs: boolean;
+  /** Whether jobs run, or are due and have a worker. */
+  readonly hasDueJobs: boolean;
+}
+
 /** Decides when a draining replica may leave, which may be the leader itself. */
 export class Handover {
   readonly #term: Term;
   readonly #replication: Replication;
+  readonly #placement: Placement;
   readonly #work: Work;
   #successorWait: Promise<void> | undefined;
   #isSuccessorOverdue = false;
 
-  constructor(term: Term, replication: Replication, work: Work) {
+  constructor(term: Term, replication: Replication, placement: Placement, work: Work) {
+    this.#placement = placement;
     this.#term = term;
     this.#replication = replication;
     this.#work = work;
@@ -51,7 +66,8 @@ export class Handover {
 
   get state(): HandoverState {
     if (this.#term.group.leader?.replica.isDraining !== true) return "staying";
-    if (this.#isSaved) return "saving";
+    // Voters that are out of sight may be running the same jobs, so a leader that needs them is never stranded.
+    if (this.#isSaved || this.#replication.consensus.needsMajority) return "saving";
     return this.#isSuccessorOverdue ? "stranded" : "awaiting";
   }
 
@@ -101,6 +117,7 @@ export class Handover {
   /** Confirms that a draining replica may leave. A refusal makes it ask again. */
   async release(member: string): Promise<Reply<"release">> {
     if (member === this.#term.group.self) return this.#releaseSelf();
+    if (this.#placement.voters.isMajorityLeaving) await this.#awaitHeirs();
     const reply = await (this.state === "staying" ? this.#releaseToStaying(member) : this.#releaseToLastLeader(member));
     // A leader that is not elected may not know all that the replica has confirmed.
     if (reply.ok && this.#replication.isElected) this.#replication.replicaCount.released(member);
@@ -114,10 +131,14 @@ export class Handover {
       const link = replication.linkTo(member);
       return link?.copyPlan !== "drop" || !link.hasCopy;
     };
-    const ok = await this.#confirm("handedOver", () => this.state === "staying" && this.#isMerged(member), isEmptied);
+    const ok = await this.#confirm(
+      "handedOver",
+      () => this.state === "staying" && this.#isDispensable(member),
+      isEmptied,
+    );
     // A worker that has not reported yet may run a job that crashes it.
-    const mayAllBeBusy = !this.#work.isReconciled && replication.areAllWorkers;
-    return ok ? { ok, isAtRisk: !this.isOnDisk && (replication.isAtRisk || mayAllBeBusy) } : refusal;
+    const mayAllBeBusy = !this.#work.isReconciled && this.#placement.reserve.areAllWorkers;
+    return ok ? { ok, isAtRisk: !this.isOnDisk && (this.#placement.reserve.isAtRisk || mayAllBeBusy) } : refusal;
   }
 
   /**
@@ -126,8 +147,10 @@ export class Handover {
    */
   async #releaseToLastLeader(member: string): Promise<Reply<"release">> {
     const isKept = (): boolean => this.isOnDisk || this.#term.replica.state !== "released";
-    const ok = await this.#confirm("everywhere", () => this.#isMerged(member) && this.#mayShutDown(isKept()));
-    return ok ? { ok, isAtRisk: this.isOnDisk ? this.#work.hasRunningJobs : this.#replication.isAtRisk } : refusal;
+    const ok = await this.#confirm("everywhere", () => this.#isDispensable(member) && this.#mayShutDown(isKept()));
+    return ok
+      ? { ok, isAtRisk: this.isOnDisk ? this.#work.hasRunningJobs : this.#placement.reserve.isAtRisk }
+      : refusal;
   }
 
   async #releaseSelf(): Promise<Reply<"release">> {
@@ -156,10 +179,17 @@ export class Handover {
     this.#term.changed();
   }
 
-  /** Whether the leader has merged all that a replica has, and knows that the replica drains. */
-  #isMerged(member: string): boolean {
+  /** Only a majority can pass its seats on, so it waits briefly for the new machines of a deployment. */
+  async #awaitHeirs(): Promise<void> {
+    const { group, changes, replica } = this.#term;
+    const isOver = (): boolean => !group.mayGrow || !this.#placement.voters.isMajorityLeaving;
+    await changes.until(isOver, Math.min(successorMs, replica.waitLeftMs));
+  }
+
+  /** Whether the leader has merged all that a replica has, knows that it drains, and has dealt with its seat. */
+  #isDispensable(member: string): boolean {
     const link = this.#replication.linkTo(member);
-    return link?.isReconciled === true && !link.isStaying;
+    return link?.isReconciled === true && !link.isStaying && this.#placement.voters.mayLeave(link.progress.copyId);
   }
 
   /**

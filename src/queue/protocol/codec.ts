@@ -14,6 +14,7 @@ import {
   phases,
   placements,
   type QueueRecord,
+  type ResultRecord,
   recordBytes,
   resultOf,
   type StateExtension,
@@ -137,12 +138,35 @@ export function encodeInto(records: readonly QueueRecord[], bytes: Buffer, start
       writeFields(to.uint(codes.extendedJob), record).string(record.key);
     else if (record.type === "state" && record.extension !== undefined)
       writeExtension(writeFields(to.uint(codes.extendedState), record), record.extension);
+    else if (record.type === "voters") writeFields(to.uint(codes.result), wrapped(record));
     else writeFields(to.uint(codes[record.type]), record);
   }
   return to.at;
 }
 
-function writeFields(to: PageWriter, record: QueueRecord): PageWriter {
+/**
+ * Release 0.7 takes an unknown code for damage, but its stores ignore a result. So a record that it does not know is
+ * encoded as the result of job 0, which does not exist.
+ */
+function wrapped(record: QueueRecord): ResultRecord {
+  const noAttempt = { producer: "", seq: 0, version: 0, attempts: 0 };
+  return resultOf(noAttempt, { outcome: "completed", value: JSON.stringify(record) });
+}
+
+function readResult(from: PageReader, producer: string): QueueRecord {
+  const attempt = { producer, seq: from.varint(), version: from.varint(), attempts: from.varint() };
+  const outcome = readOutcome(from);
+  return attempt.seq === 0 && outcome.outcome === "completed" ? JSON.parse(outcome.value) : resultOf(attempt, outcome);
+}
+
+/** The copy's ID follows the leader's name. Release 0.7 keeps that string until it votes, and the ID must end just then. */
+function readVote(from: PageReader): QueueRecord {
+  const term = from.varint();
+  const [leader = "", copyId] = from.string().split(" ");
+  return { type: "vote", term, leader, copyId };
+}
+
+function writeFields(to: PageWriter, record: Exclude<QueueRecord, { type: "voters" }>): PageWriter {
   switch (record.type) {
     case "job":
       to.uint(record.seq)
@@ -176,7 +200,9 @@ function writeFields(to: PageWriter, record: QueueRecord): PageWriter {
     case "mark":
       return to.uint(record.term).uint(record.position).uint(record.confirmed);
     case "vote":
-      return to.uint(record.term).string(record.leader);
+      return to
+        .uint(record.term)
+        .string(record.copyId === undefined ? record.leader : `${record.leader} ${record.copyId}`);
     case "replicaCount":
       return to.uint(record.count);
     case "settled":
@@ -318,10 +344,7 @@ function readFields(from: PageReader, code: number, producer: string): QueueReco
     case codes.settled:
       return { type: "settled", producer, seq: from.varint(), version: from.varint() };
     case codes.result:
-      return resultOf(
-        { producer, seq: from.varint(), version: from.varint(), attempts: from.varint() },
-        readOutcome(from),
-      );
+      return readResult(from, producer);
     case codes.attribute: {
       const seq = from.varint();
       const name = from.string();
@@ -358,7 +381,7 @@ function readFields(from: PageReader, code: number, producer: string): QueueReco
     case codes.mark:
       return { type: "mark", term: from.varint(), position: from.varint(), confirmed: from.varint() };
     case codes.vote:
-      return { type: "vote", term: from.varint(), leader: from.string() };
+      return readVote(from);
     case codes.replicaCount:
       return { type: "replicaCount", count: from.varint() };
     case codes.calledState: {

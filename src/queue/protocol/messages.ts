@@ -1,7 +1,10 @@
 /** The requests between the processes of a queue, and their replies. Each is a JSON head and a page of records. */
+import type { OpenLease } from "../consensus/leases.js";
+import type { VoterList } from "../consensus/voter-list.js";
 import type { Allowance } from "../model/heap-share.js";
 import type { History } from "../model/history.js";
 import type { JobKey, QueueRecord } from "../model/records.js";
+import type { RecoveryResult } from "../types.js";
 import type { Packed } from "./batch.js";
 import { decodePage, encodePage } from "./codec.js";
 import type { Command, CommandResult, LaneName } from "./commands.js";
@@ -39,8 +42,15 @@ export interface ClockReading {
 /** A replica's vote for a leader, with what the leader needs to merge its copy and to outwait earlier leaders. */
 export interface Vote {
   readonly history: History;
-  /** The leases that the replica has granted, and that still last. `holder` is empty for one from before a restart. */
-  readonly leases: readonly { readonly holder: string; readonly leftMs: number }[];
+  /** The leases that the replica has granted, and that still last. */
+  readonly leases: readonly OpenLease[];
+  /** Release 0.7 sends none of the rest. */
+  readonly copyId?: string | undefined;
+  readonly voters?: VoterList | undefined;
+  /** Why the vote is not on disk. */
+  readonly reason?: string | undefined;
+  /** See `boot-clocks.ts`. Unless it is final, this is the time by the replica's own file and machine. */
+  readonly clock?: { readonly now: number; readonly isFinal: boolean } | undefined;
 }
 
 /** During a merge: the first job in the replica's listing that the leader lacks. */
@@ -79,6 +89,8 @@ interface ToLeader {
   report: [{ member: string; session: string }, Nothing];
   /** `isAtRisk`: running jobs could crash all the replicas that stay, or find none to take their results. */
   release: [{ member: string }, { isAtRisk: boolean }];
+  /** `call` is the same in a resend. The reply has no `result` if the queue needs no recovery. */
+  recover: [{ call: string; copies: number | undefined }, { result?: RecoveryResult }];
 }
 
 /** From the leader to a replica. `vote` begins a session, and ends the one before. */
@@ -89,11 +101,18 @@ interface ToReplica {
   fetch: [Lacking, Page];
   /**
    * `position`: the leader's at the end of these records, if the replica then counts as a copy. `isPartial`: they end
-   * within a group. The reply's `reason` says why the replica's file can't be written.
+   * within a group. The reply's `reason` says why the replica's file can't be written, and its `copyId` is set if that has
+   * changed. `retiredId`: another replica has this ID too. `isClockOpen`: `now` may still be corrected.
    */
   append: [
-    InSession & { position?: number | undefined; isPartial?: boolean | undefined; isStandby?: boolean | undefined },
-    ClockReading & { reason: string | undefined; heap?: Allowance | undefined },
+    InSession & {
+      position?: number | undefined;
+      isPartial?: boolean | undefined;
+      isStandby?: boolean | undefined;
+      retiredId?: string | undefined;
+      isClockOpen?: boolean | undefined;
+    },
+    ClockReading & { reason: string | undefined; heap?: Allowance | undefined; copyId?: string | undefined },
   ];
 }
 

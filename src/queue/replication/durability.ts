@@ -10,6 +10,7 @@ export interface Follower {
 
 /** The followers of a leader. */
 export interface Followers {
+  readonly consensus: { readonly needsMajority: boolean; readonly confirmed: number };
   readonly links: readonly Follower[];
   /** The followers whose confirmation counts for a commit. */
   readonly counted: readonly Follower[];
@@ -48,8 +49,11 @@ const quorums = {
 /** The name of a durability level. Each needs its own quorum of followers. */
 export type Durability = keyof typeof quorums;
 
-/** Whether enough followers have the log up to a position. */
+/** Whether enough followers have the log up to a position. Under a binding list, a reply needs a majority of the voters. */
 export function hasQuorum(durability: Durability, position: number, followers: Followers): boolean {
+  const { needsMajority, confirmed } = followers.consensus;
+  if (needsMajority && durability === "recorded") return confirmed >= position;
+  if (needsMajority && durability === "committed" && confirmed < position) return false;
   return quorums[durability](followers).every(([needed, among]) => {
     let count = 0;
     for (const follower of among) if (follower.position >= position) count++;

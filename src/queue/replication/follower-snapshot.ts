@@ -5,7 +5,7 @@ import type { JobSet } from "../model/job-marks.js";
 import { type RecordSource, sourceOf } from "../model/pages.js";
 import type { QueueRecord } from "../model/records.js";
 import { changesOf, recordsOf, type Store } from "../model/store.js";
-import type { Merge } from "./merge.js";
+import type { Merge } from "../recovery/merge.js";
 
 /** The leader's copy at one position. The records that are written afterwards must follow it. */
 export interface FollowerSnapshot {

@@ -1,5 +1,7 @@
 /** A replica's side of its sessions with the leader: it votes, lists its copy, and then takes the leader's changes. */
 
+import { GrantedLeases } from "../consensus/leases.js";
+import { highestTermOf, judge } from "../consensus/votes.js";
 import type { Group } from "../group/group.js";
 import { fits, isSentTo, whyTooLarge } from "../group/members.js";
 import type { Allowance } from "../model/heap-share.js";
@@ -16,7 +18,6 @@ import {
   type StreamPosition,
   type Vote,
 } from "../protocol/messages.js";
-import { leaseMs } from "./lease.js";
 import type { LocalCopy } from "./local-copy.js";
 
 /** After this wait for its own replica, a producer resends its jobs, so that any follower can confirm them. */
@@ -61,8 +62,7 @@ export class Follower {
   readonly #copy: LocalCopy;
   readonly #allowance: () => Allowance | undefined;
   #session: Session | undefined;
-  /** When this replica has last granted a lease, by holder. */
-  readonly #grants = new Map<string, number>();
+  readonly #leases = new GrantedLeases();
   /** The last leader that was reported as unable to take over. */
   #reportedLeader: string | undefined;
 
@@ -83,9 +83,7 @@ export class Follower {
 
   /** The leases that this replica has granted, and that still last. */
   leases(): Vote["leases"] {
-    const now = this.#monotonicMs;
-    for (const [holder, at] of this.#grants) if (at + leaseMs <= now) this.#grants.delete(holder);
-    return Array.from(this.#grants, ([holder, at]) => ({ holder, leftMs: Math.ceil(at + leaseMs - now) }));
+    return this.#leases.open(this.#copy.monotonicMs);
   }
 
   /**
@@ -93,7 +91,7 @@ export class Follower {
    * assumed.
    */
   opened(): void {
-    if (this.#copy.store.vote.term > 0) this.#grants.set("", this.#monotonicMs);
+    if (this.#copy.store.vote.term > 0) this.#leases.grant("", this.#copy.monotonicMs);
   }
 
   endSession(): void {
@@ -112,12 +110,6 @@ export class Follower {
   reaches({ session, position }: StreamPosition): Promise<boolean> {
     const isReached = (): boolean => this.#session?.name === session && this.#session.position >= position;
     return this.#group.changes.until(isReached, ownCopyTimeoutMs);
-  }
-
-  /** A step of the machine's clock must not shorten a lease. Virtual time has no steps. */
-  get #monotonicMs(): number {
-    const { schedule } = this.#group;
-    return schedule.runner.monotonicMs?.() ?? schedule.now;
   }
 
   #begin(name: string): void {
@@ -139,15 +131,17 @@ export class Follower {
    */
   async #vote({ term, session }: Request<"vote">): Promise<Reply<"vote">> {
     const copy = this.#copy;
-    const { vote } = copy.store;
-    const leader = this.#group.leader!.name;
-    const votedTerm = Math.max(vote.term, copy.store.term);
-    const isRepeated = term === votedTerm && term === vote.term && leader === vote.leader;
-    if (term <= votedTerm && !isRepeated) return { ok: false, votedTerm };
-    if (!isRepeated) copy.apply({ ...vote, term, leader });
+    const { store } = copy;
+    const { name: leader, replica } = this.#group.leader!;
+    const verdict = judge(store, { term, leader });
+    if (verdict === "refused") return { ok: false, votedTerm: highestTermOf(store) };
+    const copyId = replica.kind === undefined ? undefined : copy.ensureId();
+    if (verdict === "granted") copy.apply({ type: "vote", term, leader, copyId });
     this.#begin(session);
     if (!(await this.#group.changes.until(copy.flush()))) return refusal;
-    return { ok: true, history: copy.store.history, leases: this.leases() };
+    const { history, voters } = store;
+    const reason = copy.journal?.error?.message;
+    return { ok: true, history, leases: this.leases(), copyId, voters, reason, clock: copy.clockReading };
   }
 
   #list(session: Session, { op, lacksFrom, records = [] }: Request<"open" | "list" | "fetch">): Reply<"list"> {
@@ -192,15 +186,17 @@ export class Follower {
   }
 
   #append(session: Session, request: Request<"append">): Reply<"append"> | Promise<Reply<"append">> {
-    const { now, position = -1, isPartial, isStandby, records = [] } = request;
+    const { now, position = -1, isPartial, isStandby, isClockOpen, records = [] } = request;
     const copy = this.#copy;
     const { changes, leader } = this.#group;
     // A request takes time to arrive, so the highest reading of the leader's clock is the most accurate one. But until
     // the first job, the leader may still set its clock back to that of a replica with jobs.
-    if (session.state !== "following" || copy.store.isBlank || now > copy.now) copy.setClock(now);
+    if (session.state !== "following" || copy.store.isBlank || !copy.isClockFinal || now > copy.now)
+      copy.setClock(now, !isClockOpen);
     session.state = isStandby ? "standby" : "following";
     session.listed = [];
-    this.#grants.set(leader!.name, this.#monotonicMs);
+    this.#leases.grant(leader!.name, copy.monotonicMs);
+    const copyId = this.#losesId(request) ? copy.renewId() : undefined;
     if (isPartial) for (const record of records) session.staged.push(record);
     else copy.applyAll(session.staged.length === 0 ? records : session.staged.splice(0).concat(records));
     copy.holdings.of(leader!).setBelow(copy.store.arrivals);
@@ -212,9 +208,15 @@ export class Follower {
       // The last page of a snapshot must still count as loaded.
       const heap = this.#allowance();
       if (!isPartial) session.hasSnapshot = position >= 0 && !isStandby;
-      return { ok: true, reason, claimedNow: copy.clock.claimed, heap };
+      return { ok: true, reason, claimedNow: copy.clock.claimed, heap, copyId };
     };
     return copy.journal === undefined ? confirm(true) : changes.until(copy.flush()).then(confirm);
+  }
+
+  /** A copy that is emptied may still be a voter in an outdated list, and must not help that list to a majority. */
+  #losesId({ isStandby, retiredId }: Request<"append">): boolean {
+    const { vote, history } = this.#copy.store;
+    return vote.copyId !== undefined && (retiredId === vote.copyId || (isStandby === true && history.length > 0));
   }
 
   /** Refuses a leader that can't receive what this replica has, and reports that once for each leader. */

@@ -46,6 +46,10 @@ export abstract class Link<Remote extends Member = Member> {
     term.group.schedule.soon(() => void this.#run());
   }
 
+  protected get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
   greeted(): void {
     this.isGreeted = true;
   }

@@ -1,17 +1,20 @@
 /** What a replica holds, whether it leads or follows: the state, its file, and the queue's clock. */
 
 import type { StorageReport } from "../../api/events/storage-event.js";
+import { isBinding, supersedes } from "../consensus/voter-list.js";
 import { Journal } from "../file/journal.js";
 import type { Group } from "../group/group.js";
 import { type Change, recordsIn } from "../model/backlog.js";
+import { knownListOf, unionOf } from "../model/history.js";
 import type { StoredJob } from "../model/job-index.js";
 import type { QueueRecord } from "../model/records.js";
 import { Store } from "../model/store.js";
 import { quarantined } from "../model/transitions.js";
 import type { ReplicaSettings } from "../options.js";
+import type { Vote } from "../protocol/messages.js";
+import { mergedJob, recordsOfSummary, summaryOf } from "../recovery/merge-job.js";
 import { nextRunsAfter } from "../schedules/next-runs.js";
 import { Holdings } from "./holdings.js";
-import { mergedJob, recordsOfSummary, summaryOf } from "./merge-job.js";
 import { QueueClock } from "./queue-clock.js";
 
 /** A smaller rise of the clock's skew is not worth a write to the file. */
@@ -27,6 +30,14 @@ export class LocalCopy {
   readonly journal: Journal | undefined;
   readonly #group: Group;
   #isOpen = false;
+  /**
+   * - `own`: the clock comes from this replica's file and machine.
+   * - `provisional`: a leader has set it, but may still correct it. See `boot-clocks.ts`.
+   * - `final`: it is the queue's.
+   */
+  #clockState: "own" | "provisional" | "final" = "own";
+  /** The skew that the file had at the start. Undefined for a new copy, which knows nothing of the queue's clock. */
+  #bootSkewMs: number | undefined;
   /** When this replica was first allowed to leave as the last one, by the queue's clock. */
   #releasedAt = Number.POSITIVE_INFINITY;
 
@@ -73,6 +84,34 @@ export class LocalCopy {
     return this.clock.now;
   }
 
+  get isClockFinal(): boolean {
+    return this.#clockState === "final";
+  }
+
+  /** What this replica contributes to the choice of the clock. */
+  get clockReading(): Vote["clock"] {
+    if (this.isClockFinal) return { now: this.now, isFinal: true };
+    return this.#bootSkewMs === undefined ? undefined : { now: this.#nowWith(this.#bootSkewMs), isFinal: false };
+  }
+
+  /** A time that no step of the machine's clock changes. Virtual time has no steps. */
+  get monotonicMs(): number {
+    const { schedule } = this.#group;
+    return schedule.runner.monotonicMs?.() ?? schedule.now;
+  }
+
+  /** The ID of this copy. One that has none gets it now, and it reaches the file with the next vote. */
+  ensureId(): string {
+    return this.store.vote.copyId || this.renewId();
+  }
+
+  /** Makes this copy another voter. @returns its new ID */
+  renewId(): string {
+    const copyId = this.#group.newCopyId();
+    this.apply({ ...this.store.vote, copyId });
+    return copyId;
+  }
+
   /** Whether the replica has a file that can be written. */
   get isOnDisk(): boolean {
     return this.journal !== undefined && this.journal.error === undefined;
@@ -103,17 +142,24 @@ export class LocalCopy {
   /** Reads the file. @throws HearsayError `storage` */
   async open(): Promise<void> {
     await this.journal?.open();
-    const byMachine = this.#group.schedule.clockMs() + (this.journal?.skewMs ?? 0);
-    // The machine's clock may be behind the stored jobs, and the queue's clock then starts at the latest of them. That
-    // difference is not saved, since the machine's clock may be right at the next start.
-    this.clock.set(Math.max(byMachine, this.store.horizon + 1, this.store.loadedUntil));
+    const skewMs = this.journal?.skewMs ?? 0;
+    if (this.store.voters.lineage !== "") this.#bootSkewMs = skewMs;
+    this.clock.set(this.#nowWith(skewMs));
     this.#isOpen = true;
   }
 
   /** Sets the clock by that of another replica. */
-  setClock(now: number): void {
+  setClock(now: number, isFinal = this.isClockFinal): void {
+    this.#clockState = isFinal ? "final" : "provisional";
     this.clock.set(now);
     this.#saveSkew(skewStepMs);
+  }
+
+  /** Makes the clock the queue's as it is. */
+  finishClock(): void {
+    const wasSet = this.#clockState === "provisional";
+    this.#clockState = "final";
+    if (wasSet) this.#saveSkew(skewStepMs);
   }
 
   /** Writes what is left, and closes the file. */
@@ -166,6 +212,7 @@ export class LocalCopy {
    */
   absorb(other: Store): void {
     const { store } = this;
+    const votes = this.#votesWith(other);
     const doubtful = [
       ...store.jobs().filter(({ record }) => record.addedAt <= other.horizon && !other.knows(record)),
       ...other.jobs().filter(({ record }) => record.addedAt <= store.horizon && !store.knows(record)),
@@ -183,8 +230,31 @@ export class LocalCopy {
     store.apply({ type: "replicaCount", count });
     for (const job of doubtful.flatMap(({ record }) => store.get(record) ?? []))
       store.apply(quarantined(job, this.now));
-    if (other.vote.term > store.vote.term) store.apply(other.vote);
-    store.apply({ type: "history", spans: [] });
+    for (const record of votes) store.apply(record);
+  }
+
+  /**
+   * The vote, the voters and the history after {@link absorb}. The merged copy has all that either has confirmed, so it
+   * keeps the seat of either. A majority may rely on that seat, and then also on the history.
+   */
+  #votesWith(other: Store): QueueRecord[] {
+    const own = this.store;
+    const isLater = supersedes(knownListOf(other.voters, other.history), knownListOf(own.voters, own.history));
+    const list = isLater ? other.voters : own.voters;
+    const seated = [own, other].find(({ vote }) => list.voters.some(({ id }) => id === vote.copyId));
+    return [
+      { ...(other.vote.term > own.vote.term ? other : own).vote, copyId: seated?.vote.copyId ?? "" },
+      { type: "voters", list },
+      { type: "history", spans: seated && isBinding(list) ? unionOf(own.history, other.history) : [] },
+    ];
+  }
+
+  /**
+   * The machine's clock may be behind the stored jobs, and the queue's clock then starts at the latest of them. That
+   * difference is not saved, since the machine's clock may be right at the next start.
+   */
+  #nowWith(skewMs: number): number {
+    return Math.max(this.#group.schedule.clockMs() + skewMs, this.store.horizon + 1, this.store.loadedUntil);
   }
 
   /**
@@ -193,7 +263,7 @@ export class LocalCopy {
    */
   #saveSkew(riseMinMs: number): void {
     const { journal } = this;
-    if (journal === undefined || !this.#isOpen) return;
+    if (journal === undefined || !this.#isOpen || this.#clockState === "provisional") return;
     const skewMs = Math.floor(this.now - this.#group.schedule.clockMs());
     const riseMs = skewMs - journal.skewMs;
     if (riseMs < 0 || riseMs >= riseMinMs) journal.append({ type: "clock", skewMs });

@@ -1,6 +1,6 @@
 /**
  * A leader's log: the records that it writes in its term, counted by their position. It applies each at once, and learns
- * later that it is *confirmed*, which means that `copies` replicas have it.
+ * later that it is *confirmed*, which means that a quorum has it.
  *
  * Invariants:
  *
@@ -10,9 +10,11 @@
 import { Queue } from "../../core/collections/queue.js";
 import { broken } from "../../core/invariant.js";
 import type { Writable } from "../../core/writable.js";
+import type { Consensus } from "../consensus/consensus.js";
+import type { VoterList } from "../consensus/voter-list.js";
 import { bytesIn, type Change } from "../model/backlog.js";
 import { isForStandbys } from "../model/entries.js";
-import { type History, unionOf } from "../model/history.js";
+import { type History, shareOneLog, unionOf } from "../model/history.js";
 import type { StoredJob } from "../model/job-index.js";
 import type { QueueRecord, RemovalRecord } from "../model/records.js";
 import type { Term } from "./term.js";
@@ -22,23 +24,21 @@ const completionsMax = 16_384;
 
 /** A replica to which the log is sent. */
 export interface LogReader {
-  /** The position that the replica has confirmed. -1 without a complete copy. */
-  readonly position: number;
   push(change: Change, bytes: number): void;
 }
 
-/** Applies a leader's records, passes them to its file and followers, and tracks how far they are confirmed. */
+/** Applies a leader's records, and passes them to its file and followers. */
 export class Log {
   readonly #writable: Writable<Log> = this;
   /** The number of records written. */
   readonly position: number = 0;
-  /** The position up to which the log is confirmed. It never falls, and never exceeds {@link position}. */
-  readonly confirmed: number = 0;
   /** The position of the record that has added this term to the history. Undefined until the leader is elected. */
   readonly begunAt: number | undefined;
   /** The position of the last record that standbys need too. */
   readonly forStandbysAt: number = 0;
   readonly #term: Term;
+  readonly #consensus: Consensus;
+  readonly #firstList: VoterList;
   readonly #readers: () => readonly LogReader[];
   readonly #onChange: () => void;
   /** Set while a group is being written. */
@@ -57,11 +57,23 @@ export class Log {
   }>();
 
   /** @param onChange - is called when there is something new to send */
-  constructor(term: Term, readers: () => readonly LogReader[], onChange: () => void) {
+  constructor(term: Term, consensus: Consensus, readers: () => readonly LogReader[], onChange: () => void) {
     this.#term = term;
+    this.#consensus = consensus;
+    this.#firstList = consensus.list;
     this.#readers = readers;
     this.#onChange = onChange;
     for (const job of term.copy.store.removed) this.#removals.push({ position: 0, job, removal: job.removal! });
+  }
+
+  /** The position up to which the log is confirmed. */
+  get confirmed(): number {
+    return this.#consensus.confirmed;
+  }
+
+  /** Whether removals wait for their completion records. */
+  get hasOpenRemovals(): boolean {
+    return this.#removals.size > 0;
   }
 
   /** The history of the leader's copy. The stored one lags behind the log, so a follower's could seem to be ahead of it. */
@@ -69,6 +81,15 @@ export class Log {
     const { history } = this.#term.copy.store;
     if (this.begunAt === undefined) return history;
     return history.with(-1, { ...history.at(-1)!, position: this.position, confirmed: this.confirmed });
+  }
+
+  /**
+   * Whether a copy with this list can't have diverged from the leader's. A candidate takes a later list before it has
+   * merged that list's copy, so its first list must agree too.
+   */
+  isOneWith(list: VoterList | undefined): boolean {
+    const isOwn = this.begunAt !== undefined || shareOneLog(this.#firstList, list);
+    return isOwn && shareOneLog(this.#consensus.list, list);
   }
 
   /** See {@link Term.write}. */
@@ -101,23 +122,27 @@ export class Log {
    * Adds this term to the history, once the leader is elected. From now on, a copy that has its log supersedes those of
    * earlier terms.
    */
-  begin(): void {
+  begin(list: VoterList): void {
     const { copy, group, number } = this.#term;
     if (this.begunAt !== undefined || number <= copy.store.term)
       broken("a term begins once, and follows all merged ones");
-    const span = { term: number, leader: group.self, position: this.position + 1, confirmed: 0 };
-    this.write({ type: "history", spans: unionOf(copy.store.history, [span]) });
+    const span = { term: number, leader: group.self, position: this.position + 2, confirmed: 0 };
+    this.atomically(() => {
+      this.write({ type: "voters", list });
+      this.write({ type: "history", spans: unionOf(copy.store.history, [span]) });
+    });
     this.#writable.begunAt = this.position;
   }
 
   /**
-   * The record that tells a follower that it has the log up to this position. With 2 × `copies` replicas or more, the
-   * others could continue without any replica that has a change. The record then counts the position as confirmed at
+   * The record that tells a follower that it has the log up to this position. Under an open quorum with
+   * 2 × `copies` replicas or more, the others could continue without any replica that has a change. The record then counts the position as confirmed at
    * once, or a power loss before the confirmation would have the change discarded.
    */
   markAt(position: number): QueueRecord {
-    const { group, settings } = this.#term;
-    return this.#markOf(position, group.replicas.length + group.stalled.length >= 2 * settings.copies);
+    const { replicas, stalled } = this.#term.group;
+    const { needsMajority, copies } = this.#consensus;
+    return this.#markOf(position, !needsMajority && replicas.length + stalled.length >= 2 * copies);
   }
 
   /** Notes the position in the leader's own copy, so that it shares the next write with the records before it. */
@@ -136,21 +161,13 @@ export class Log {
    * marked position is confirmed.
    */
   markConfirmed(): void {
-    if (this.begunAt !== undefined)
-      this.#term.copy.apply(this.#markOf(this.#markedAt, this.#term.settings.copies === 1));
+    if (this.begunAt !== undefined) this.#term.copy.apply(this.#markOf(this.#markedAt, this.#consensus.isSolo));
   }
 
-  /** Raises {@link confirmed} to what the leader's file and enough followers have. */
-  advance(): void {
+  /** The last marked position that the leader's own file has, or has failed to take. */
+  takeWritten(): number {
     while (this.#writes.first?.isWritten()) this.#writtenAt = this.#writes.shift()!.position;
-    if (this.#writtenAt > this.confirmed) {
-      const confirmed = Math.min(this.#writtenAt, this.#quorumPosition());
-      if (confirmed > this.confirmed && confirmed >= this.begunAt!) {
-        if (confirmed > this.position) broken("only what is written is confirmed");
-        this.#writable.confirmed = confirmed;
-        if (this.#term.settings.copies > 1 || this.#removals.size > 0) this.#onChange();
-      }
-    }
+    return this.#writtenAt;
   }
 
   /**
@@ -182,14 +199,6 @@ export class Log {
   #markOf(position: number, isConfirmed: boolean): QueueRecord {
     const confirmed = isConfirmed ? position : Math.min(position, this.confirmed);
     return { type: "mark", term: this.#term.number, position, confirmed };
-  }
-
-  #quorumPosition(): number {
-    const needed = this.#term.settings.copies - 1;
-    if (needed === 0) return this.position;
-    if (needed === 1) return this.#readers().reduce((most, { position }) => Math.max(most, position), -1);
-    const positions = this.#readers().map(({ position }) => position);
-    return positions.sort((one, other) => other - one)[needed - 1] ?? -1;
   }
 
   #publish(change: Change): void {

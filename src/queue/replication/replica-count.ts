@@ -1,4 +1,6 @@
 /**
+ * The lone reads of a queue whose voters are not binding. Release 0.7 reads the same record.
+ *
  * A leader without enough replicas can't learn whether it still leads. Refusing all reads then would hide the queue
  * from whoever runs one or two replicas, or shuts the last one down. So it refuses them only if enough other replicas
  * to continue without it may be running.
@@ -7,7 +9,6 @@
  * list of members would not do, because it shows a crashed process next to its successor. The number falls only after a
  * leader has released a replica, because a frozen leader can't tell what the others did before they left.
  */
-import type { Lease } from "./lease.js";
 import type { ReplicaLink } from "./replica-link.js";
 import type { Term } from "./term.js";
 
@@ -17,7 +18,7 @@ const restartMs = 60_000;
 /** Raises and lowers the stored number of replicas, for one leader. */
 export class ReplicaCount {
   readonly #term: Term;
-  readonly #lease: Lease;
+  readonly #checkLead: () => () => boolean;
   /** The replicas that this leader has released, and that have yet to go. */
   readonly #released = new Set<string>();
   /** When the last replica joined, by `schedule.now`. Undefined once all have answered since. */
@@ -25,14 +26,14 @@ export class ReplicaCount {
   /** Set from a release until the number is lowered. `leads` is set once the replica has stayed away. */
   #lowering: { cancel(): void; leads?: () => boolean } | undefined;
 
-  constructor(term: Term, lease: Lease) {
+  constructor(term: Term, checkLead: () => () => boolean) {
     this.#term = term;
-    this.#lease = lease;
+    this.#checkLead = checkLead;
   }
 
   /** Whether enough other replicas to form a queue may be running. */
   get allowsOtherSide(): boolean {
-    return this.#stored - 1 >= this.#term.settings.copies;
+    return this.#stored - 1 >= this.#term.copies;
   }
 
   released(member: string): void {
@@ -62,9 +63,16 @@ export class ReplicaCount {
     }
     const joinedAt = this.#joinedAt;
     if (joinedAt === undefined) return;
-    const answered = links.filter(({ grant }) => grant.sentAt >= joinedAt).length;
+    const answered = links.filter(({ progress }) => progress.grant.sentAt >= joinedAt).length;
     if (answered === links.length) this.#joinedAt = undefined;
     this.raise(1 + answered);
+  }
+
+  /** Sets the number to that of a binding list's voters, next to which no other replica matters. */
+  fix(voters: number): void {
+    this.end();
+    if (this.#released.size > 0) this.#released.clear();
+    if (voters !== this.#stored) this.#set(voters);
   }
 
   /** Notes that `count` replicas have run at one time. */
@@ -79,11 +87,11 @@ export class ReplicaCount {
 
   /** If too few replicas are left for a queue, it is being shut down, and the last one has all that was confirmed. */
   #lower(count: number): void {
-    const { group, settings } = this.#term;
-    if (count < settings.copies) this.#set(count);
-    else if (count <= settings.copies && this.allowsOtherSide) {
+    const { group, copies } = this.#term;
+    if (count < copies) this.#set(count);
+    else if (count <= copies && this.allowsOtherSide) {
       const cancel = group.schedule.after(restartMs, () => {
-        this.#lowering = { cancel, leads: this.#lease.check() };
+        this.#lowering = { cancel, leads: this.#checkLead() };
         this.#term.changed();
       });
       this.#lowering = { cancel };

@@ -1,22 +1,24 @@
 /** The leader's side of its sessions with another replica: it gets its vote, merges its copy, and then keeps it up to date. */
 
-import { broken } from "../../core/invariant.js";
 import type { Writable } from "../../core/writable.js";
+import type { Consensus } from "../consensus/consensus.js";
+import type { Input } from "../consensus/messages.js";
+import type { LinkState, Progress } from "../consensus/progress.js";
 import { fits, isSentTo, type ReplicaMember, whyTooLarge } from "../group/members.js";
 import { whyRetired } from "../group/retired-members.js";
 import { Backlog, type Change, recordsIn } from "../model/backlog.js";
 import { isForStandbys } from "../model/entries.js";
 import type { Allowance } from "../model/heap-share.js";
-import { compareHistories } from "../model/history.js";
+import { compareHistories, knownListOf } from "../model/history.js";
 import { type RecordSource, sourceOf, takeBulkPage, takePage } from "../model/pages.js";
 import { idOf, type JobKey, type JobRecord, type QueueRecord, recordOverheadBytes } from "../model/records.js";
 import type { Body, ClockReading, InSession, Vote } from "../protocol/messages.js";
+import { type ListedJob, Merge } from "../recovery/merge.js";
+import type { BootClocks } from "./boot-clocks.js";
 import { followerSnapshot } from "./follower-snapshot.js";
 import type { Holding } from "./holdings.js";
-import type { Grant, Lease } from "./lease.js";
 import { Link, SessionEnded } from "./link.js";
 import type { Log } from "./log.js";
-import { type ListedJob, Merge } from "./merge.js";
 import type { Term } from "./term.js";
 
 /** A follower whose backlog exceeds the whole state by this much starts again from a snapshot. */
@@ -26,36 +28,14 @@ const newcomerMs = 600_000;
 /** If the next leader takes longer than this for a page, other replicas no longer wait for it. */
 const successorStallMs = 2_000;
 
-/** The states of a session, and those that may follow each. Any state can end the session, or lead to `unfit`. */
-const successors = {
-  /** The leader asks for the replica's vote. */
-  voting: ["merging"],
-  /** The leader reads the replica's copy, and sends it nothing. */
-  merging: ["copying", "standby"],
-  /**
-   * The replica gets a snapshot, and the changes that were made meanwhile. It keeps its old history until it has both.
-   */
-  copying: ["following", "standby"],
-  /** The replica has a complete copy. Only in this state does it count toward `copies`. */
-  following: ["standby"],
-  /**
-   * Enough other replicas have the jobs. This one gets the pause, the settings and the schedules, once they are
-   * confirmed.
-   */
-  standby: ["copying"],
-  /** The replica can't store the queue, because a record is too large or its release too old. */
-  unfit: [],
-} as const;
-
-/** How far the leader's current session with a replica has come. */
-export type LinkState = keyof typeof successors;
-
 /** What a link needs of the leader's replication. */
 export interface LinkOwner {
   readonly log: Log;
-  readonly lease: Lease;
+  readonly consensus: Consensus;
+  readonly bootClocks: BootClocks;
   /** The number of merges that have changed the leader's history. */
   readonly adoptions: number;
+  step(input: Input): void;
   linkTo(name: string): ReplicaLink | undefined;
   hasEarlierSource(link: ReplicaLink): boolean;
   /** Writes the changes now, and sends them to the followers that a commit needs. */
@@ -74,12 +54,9 @@ export class ReplicaLink extends Link<ReplicaMember> {
    * have one.
    */
   copyPlan: "hold" | "keep" | "drop" = "keep";
-  readonly state: LinkState = "voting";
+  readonly progress: Progress;
   /** The replica's vote. Set from `merging` on. */
   readonly vote: Vote | undefined;
-  /** The position that the replica has confirmed. -1 unless it is `following`. */
-  readonly position: number = -1;
-  readonly grant: Grant = { sentAt: Number.NEGATIVE_INFINITY, round: 0 };
   /** Why the replica can't write its file. */
   readonly fileError: string | undefined;
   /** What the replica's heap allowed at its last reply. Undefined if it has limits of its own. */
@@ -88,8 +65,6 @@ export class ReplicaLink extends Link<ReplicaMember> {
   readonly unfitError: string | undefined;
   /** Whether the replica's store is not blank, as far as the leader has seen. */
   readonly hasCopy: boolean = false;
-  /** Whether the replica had a copy when it was merged. */
-  readonly broughtCopy: boolean = false;
   /** The changes that have yet to be sent. Undefined until the replica is merged. */
   #backlog: Backlog | undefined;
   /** The position and the confirmed position that the last {@link flush} has asked to send. */
@@ -98,6 +73,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
   #standbyAt = -1;
   /** When a page of its snapshot was last sent. */
   #pageSentAt = Number.NEGATIVE_INFINITY;
+  /** The ID that the replica must give up with the next request. */
+  #retiredId: string | undefined;
   #hasJoinedBacklog: boolean | undefined;
   readonly #owner: LinkOwner;
   readonly #holding: Holding;
@@ -105,7 +82,17 @@ export class ReplicaLink extends Link<ReplicaMember> {
   constructor(term: Term, member: ReplicaMember, owner: LinkOwner) {
     super(term, member);
     this.#owner = owner;
+    this.progress = owner.consensus.progressOf(member.name);
     this.#holding = term.copy.holdings.of(member);
+  }
+
+  get state(): LinkState {
+    return this.progress.state;
+  }
+
+  /** The position that the replica has confirmed. -1 unless it is `following`. */
+  get position(): number {
+    return this.progress.position;
   }
 
   get isStaying(): boolean {
@@ -156,38 +143,53 @@ export class ReplicaLink extends Link<ReplicaMember> {
     this.#flushed = { position, confirmed: withConfirmed ? confirmed : this.#flushed.confirmed };
   }
 
+  /** Tells the replica to take a new ID, because another one has its present one. */
+  retireId(): void {
+    if (this.#retiredId === this.progress.copyId) return;
+    this.#retiredId = this.progress.copyId;
+    this.greeted();
+  }
+
   protected reset(): void {
-    this.#writable.state = "voting";
-    this.#writable.position = -1;
-    this.#writable.vote = this.#backlog = undefined;
+    this.#step({ type: "link", replica: this.member.name, state: "voting" });
+    this.#writable.vote = this.#retiredId = this.#backlog = undefined;
   }
 
   protected override refuse(): void {
-    this.#writable.state = "unfit";
+    this.#enter("unfit");
     this.#writable.unfitError = whyRetired(this.member);
     super.refuse();
   }
 
   protected async serve(): Promise<never> {
     for (let merge: Merge | undefined = await this.#merge(await this.#askForVote()); ; merge = undefined) {
-      if (this.hasCopy || this.copyPlan === "hold") await this.#stream(merge);
+      // A voter of a queue without jobs has only its history, and a standby would lose that.
+      const mayBeVoter = merge?.hadHistory === true && this.#owner.consensus.needsMajority;
+      if (this.hasCopy || mayBeVoter || this.copyPlan === "hold") await this.#stream(merge);
       await this.#standBy();
     }
   }
 
+  /** The consensus has forgotten a closed link, and may know another of the same name. */
+  #step(input: Input): void {
+    if (!this.isClosed) this.#owner.step(input);
+  }
+
   #enter(state: LinkState): void {
-    const allowed: readonly LinkState[] = successors[this.state];
-    if (!allowed.includes(state)) broken(`a link that is ${this.state} can become ${state}`);
-    this.#writable.state = state;
+    this.#step({ type: "link", replica: this.member.name, state });
     this.term.changed();
   }
 
   async #askForVote(): Promise<Vote> {
     try {
-      const { history, leases } = await this.call("vote", { term: this.term.number });
-      this.#writable.vote = { history, leases };
-      this.#enter("merging");
-      return this.vote!;
+      const vote = await this.call("vote", { term: this.term.number });
+      const { copyId, leases, reason } = vote;
+      const known = knownListOf(vote.voters, vote.history);
+      this.#writable.vote = vote;
+      this.#writable.fileError = reason;
+      this.#step({ type: "vote", from: this.member.name, copyId, isDurable: reason === undefined, known, leases });
+      if (!this.isClosed) this.#owner.bootClocks.take(vote);
+      return vote;
     } catch (error) {
       const votedTerm = error instanceof SessionEnded ? error.refusal?.votedTerm : undefined;
       if (votedTerm !== undefined) this.term.replica.outranked(votedTerm);
@@ -195,12 +197,13 @@ export class ReplicaLink extends Link<ReplicaMember> {
     }
   }
 
-  async #merge({ history }: Vote): Promise<Merge> {
+  async #merge(vote: Vote): Promise<Merge> {
+    const { history } = vote;
     const { store } = this.term.copy;
     const owner = this.#owner;
     const { adoptions } = owner;
     this.#holding.some.clear();
-    const merge = new Merge(this.term, owner.log, history, this.#holding.some);
+    const merge = new Merge(this.term, owner.log, vote, this.#holding.some);
     this.#writable.hasCopy = await this.#read("open", [], (record) => merge.take(record));
     await this.#fetch(merge);
     // The copy that is furthest on goes first, and the others then have nothing to add.
@@ -209,7 +212,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
     if (merge.relation === "ahead" && owner.adoptions !== adoptions) throw new SessionEnded();
     owner.adopt(merge, this.hasCopy);
     this.term.replica.merged();
-    this.#writable.broughtCopy ||= this.hasCopy;
+    this.#step({ type: "merged", replica: this.member.name });
     this.#hasJoinedBacklog ??= store.size > 0;
     this.markReconciled();
     return merge;
@@ -264,7 +267,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
   /** Keeps the replica up to date until its copy is no longer needed. */
   async #stream(merge: Merge | undefined): Promise<void> {
     const { copy, group } = this.term;
-    const { log, lease } = this.#owner;
+    const { log, consensus } = this.#owner;
     const backlog = new Backlog();
     this.#enter("copying");
     this.#backlog = backlog;
@@ -300,11 +303,11 @@ export class ReplicaLink extends Link<ReplicaMember> {
       if (this.#isDropped(backlog)) return;
       if (isComplete) {
         if (this.state === "copying") this.#enter("following");
-        this.#writable.position = position;
+        this.#step({ type: "copied", replica: this.member.name, position });
         this.term.changed();
         const toldConfirmed = Math.min(position, confirmed);
         const hasNews = (): boolean => this.#flushed.position > position || this.#flushed.confirmed > toldConfirmed;
-        const isAsked = (): boolean => this.isGreeted || this.grant.round < lease.round;
+        const isAsked = (): boolean => this.isGreeted || this.progress.grant.round < consensus.round;
         await this.until(() => hasNews() || isAsked() || this.copyPlan === "drop" || this.#backlog !== backlog);
         if (this.#isDropped(backlog)) return;
       }
@@ -343,7 +346,6 @@ export class ReplicaLink extends Link<ReplicaMember> {
     const { log } = this.#owner;
     const backlog = new Backlog();
     this.#enter("standby");
-    this.#writable.position = -1;
     this.#backlog = backlog;
     backlog.push([{ type: "history", spans: [] }, { type: "resetValues" }, ...store.values().filter(isForStandbys)]);
     // An empty file must say that it is a standby's, or its replica would not warn if it returned alone.
@@ -406,7 +408,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
   async #waitOut(reason: string, isGone: () => boolean): Promise<never> {
     const { group } = this.term;
     this.reset();
-    this.#writable.state = "unfit";
+    this.#enter("unfit");
     this.#writable.unfitError = reason;
     const message = `the queue ${JSON.stringify(group.queue)} cannot be replicated, because ${reason}`;
     group.hooks.emit({ type: "storage", code: "record-too-large", path: "", message });
@@ -438,10 +440,13 @@ export class ReplicaLink extends Link<ReplicaMember> {
     const records = page.filter((record) => isSentTo(record, member));
     for (const record of records)
       if (!fits(record, member)) await this.#waitOut(whyTooLarge(record, member), () => !copy.store.holds(record));
-    const grant = { sentAt: group.schedule.now, round: this.#owner.lease.round };
-    await this.call("append", { records, ...head }, (reply) => {
+    const grant = { sentAt: group.schedule.now, round: this.#owner.consensus.round };
+    const isClockOpen = this.#owner.bootClocks.isOpen || undefined;
+    await this.call("append", { records, retiredId: this.#retiredId, isClockOpen, ...head }, (reply) => {
+      const { copyId, reason } = reply;
+      this.#step({ type: "reply", from: member.name, grant, copyId, isDurable: reason === undefined });
       this.#compareClocks(reply);
-      this.#writable.grant = grant;
+      if (copyId !== undefined) this.#retiredId = undefined;
       this.#writable.fileError = reply.reason;
       this.#writable.allowance = reply.heap;
       this.#holding.hasFileError = reply.reason !== undefined;

@@ -1,62 +1,87 @@
-/** Decides which replicas hold copies, and when a change has enough of them. */
+/** Connects the consensus of one term with the links, the log and the file. */
 
 import type { Writable } from "../../core/writable.js";
+import { Consensus } from "../consensus/consensus.js";
+import type { Effect, Input } from "../consensus/messages.js";
+import type { Progress } from "../consensus/progress.js";
 import { byPreference, type ReplicaMember } from "../group/members.js";
-import { mayReplace } from "../group/standing.js";
-import { compareHistories } from "../model/history.js";
+import { compareHistories, knownListOf } from "../model/history.js";
 import type { StreamPosition } from "../protocol/messages.js";
+import type { Merge } from "../recovery/merge.js";
+import { BootClocks } from "./boot-clocks.js";
 import { type Durability, type Followers, hasQuorum } from "./durability.js";
-import { Election } from "./election.js";
-import { Lease } from "./lease.js";
 import { Log } from "./log.js";
-import type { Merge } from "./merge.js";
 import { ReplicaCount } from "./replica-count.js";
 import { type LinkOwner, ReplicaLink } from "./replica-link.js";
 import type { Term } from "./term.js";
+import { Twins } from "./twins.js";
 
 /** Changes that no caller waits for are batched for this long: completions, and everything for the spare copy. */
 const lazyFlushMs = 50;
 /** Replicas that start together have all joined after this time. */
 const holdersAwaitedMs = 10_000;
 
-/** Keeps a link to each other replica, and runs the election, the log and the lease of one term. */
+const always = (): boolean => true;
+
+/** A replica in sight, which may be the leader's own. */
+export interface Seat {
+  readonly member: ReplicaMember;
+  readonly progress: Progress;
+}
+
+/** Keeps a link to each other replica, feeds the consensus, and carries out its effects. */
 export class Replication implements Followers, LinkOwner {
   readonly #writable: Writable<Replication> = this;
   /** In order of preference. */
   readonly links: readonly ReplicaLink[] = [];
+  readonly consensus: Consensus;
   readonly log: Log;
-  readonly lease: Lease;
   readonly replicaCount: ReplicaCount;
+  readonly bootClocks: BootClocks;
   readonly adoptions: number = 0;
-  readonly #election: Election;
+  readonly #term: Term;
+  readonly #safeFollower: () => ReplicaLink | undefined;
+  readonly #twins = new Twins();
   /** The position of the last call on which a start may depend. */
   #calledAt = 0;
-  readonly #term: Term;
-  /** The position after the last merge. A replica's copy may be dropped only when others have all that came from it. */
-  #mergedAt = 0;
   #hasMergedCopy = false;
-  #isMergeWritten = (): boolean => false;
+  /** Set while the leader's vote for itself is on its way to the disk. */
+  #isVoteWritten: (() => boolean) | undefined;
+  /** The revision of the consensus that {@link advance} has last seen. */
+  #revision = 0;
   #cancelFlush: (() => void) | undefined;
+  #cancelWait: (() => void) | undefined;
   /** The replicas that were left out as stalled when the members last changed. */
   #stalled: readonly ReplicaMember[] = [];
 
-  constructor(term: Term) {
+  /** @param safeFollower - the follower that every commit must include, if there is one */
+  constructor(term: Term, safeFollower: () => ReplicaLink | undefined) {
+    const { copy, group, number, settings } = term;
+    const { store } = copy;
     this.#term = term;
+    this.#safeFollower = safeFollower;
+    this.consensus = new Consensus({
+      name: group.self,
+      copyId: copy.ensureId(),
+      term: number,
+      known: knownListOf(store.voters, store.history),
+      copies: settings.copies,
+    });
     this.log = new Log(
       term,
+      this.consensus,
       () => this.links,
       () => this.#flushSoon(),
     );
-    this.lease = new Lease(term, () => this.links);
-    this.replicaCount = new ReplicaCount(term, this.lease);
-    this.#election = new Election(term, () => {
-      this.log.begin();
-      // The merged copies may contain calls that no leader has confirmed, and no job may start because of those.
-      this.noteCall();
-      this.flush(this.links);
-    });
-    term.copy.store.renewIfCleared(term.copy.now);
-    if (term.copy.store.isCleared) void this.#reportIfStillEmpty();
+    this.replicaCount = new ReplicaCount(term, () => this.checkLead());
+    this.bootClocks = new BootClocks(term, this.consensus);
+    store.renewIfCleared(copy.now);
+    if (store.isCleared) void this.#reportIfStillEmpty();
+  }
+
+  /** All replicas in sight, beginning with the leader. */
+  get seats(): Seat[] {
+    return [{ member: this.#term.group.leader!, progress: this.consensus.self }, ...this.links];
   }
 
   /** Whether the leader has merged the state of all replicas. */
@@ -65,86 +90,86 @@ export class Replication implements Followers, LinkOwner {
   }
 
   get isElected(): boolean {
-    return this.#election.state === "won";
+    return this.consensus.phase === "elected";
   }
 
-  /** Whether the replicas that could be copies are too few, so that waiting for them would not help. */
+  /**
+   * Whether the replicas in sight are too few, so that waiting for them would not help. One that has yet to vote may
+   * turn out to be a voter.
+   */
   get lacksReplicas(): boolean {
-    return this.#count((link) => link.state !== "unfit") < this.neededHolders;
+    const { hasQuorumInSight, needsMajority } = this.consensus;
+    if (hasQuorumInSight) return false;
+    return needsMajority ? this.isReconciled : !this.#term.isStranded;
   }
 
   /**
    * Whether too few other replicas exist to continue the queue without this leader, and those that it sees have voted
-   * for it.
+   * for it. A new directory that expects others can't know how many there are.
    */
   get isOnlySide(): boolean {
+    const { settings, copy } = this.#term;
+    const isNew = settings.directory !== undefined && copy.store.isBlank && copy.store.history.length === 0;
+    if (this.consensus.needsMajority || (isNew && this.links.length === 0)) return false;
     return !this.replicaCount.allowsOtherSide && this.links.every((link) => link.state !== "voting");
   }
 
   /** The copies that `add` lacks. */
   get missingCopies(): number {
-    return Math.max(0, this.neededHealthy - this.#count((link) => link.isHealthy));
+    let missing = this.neededHealthy;
+    for (const link of this.links) if (link.isHealthy) missing--;
+    return Math.max(0, missing, this.consensus.missingFollowers);
   }
 
-  /**
-   * Whether the leader is elected, and enough replicas have the jobs in memory. Files don't count here, because a full
-   * disk must not stop the workers, which free it.
-   */
+  /** Whether the leader is elected and a quorum follows it, or it is stranded. */
   get isReplicated(): boolean {
-    return this.#term.isStranded || (this.isElected && this.#count((link) => link.isSynced) >= this.neededHolders);
+    return (this.isElected && this.consensus.missingFollowers <= 0) || this.#term.isStranded;
   }
 
-  /**
-   * The follower whose copy no job can destroy, which lets a leader without a file run jobs. Every commit includes it.
-   * The leader may have jobs from before its election, or from before that follower called `work`. Then a follower with
-   * an idle worker serves too.
-   */
-  get safeFollower(): ReplicaLink | undefined {
-    const term = this.#term;
-    if (!this.#needsReserve) return undefined;
-    const isLeaderBusy = term.isBusy(term.group.self);
-    if (!isLeaderBusy && term.group.leader?.worker !== "active") return undefined;
-    // A follower whose disk is full still has the jobs in memory, and the workers must go on to free that disk.
-    const safe = this.links.filter(
-      (link) => link.isSynced && link.isStaying && (link.isOnDisk || !term.isBusy(link.member.name)),
-    );
-    return (
-      safe.find((link) => link.isOnDisk) ??
-      safe.find(({ member }) => member.worker !== "active") ??
-      (isLeaderBusy ? safe[0] : undefined)
-    );
-  }
-
-  /** The name of the replica that gets no jobs, so that jobs which crash their workers can't destroy every copy. */
-  get reserved(): string | undefined {
-    if (!this.#needsReserve) return undefined;
-    const safeFollower = this.safeFollower;
-    if (safeFollower === undefined) return this.#term.group.self;
-    return safeFollower.isOnDisk ? undefined : safeFollower.member.name;
-  }
-
-  /** Whether the reserved replica still runs jobs from before it was reserved. */
-  get isAtRisk(): boolean {
-    const { reserved } = this;
-    return reserved !== undefined && this.#term.isBusy(reserved);
-  }
-
-  /** Whether jobs run in all the replicas that stay. */
-  get areAllWorkers(): boolean {
-    const { replicas } = this.#term.group;
-    return this.#needsReserve && replicas.every(({ replica, worker }) => replica.isDraining || worker !== undefined);
+  /** Whether no other leader can have been elected by now. Nothing renews the lease while the queue is idle. */
+  get holdsLease(): boolean {
+    return this.consensus.isSolo || this.consensus.holdsLease(this.#term.group.schedule.now);
   }
 
   get fileError(): string | undefined {
     return this.#term.copy.journal?.error?.message ?? this.links.find((link) => link.fileError)?.fileError;
   }
 
+  get safeFollower(): ReplicaLink | undefined {
+    return this.#safeFollower();
+  }
+
+  get neededHolders(): number {
+    return this.#term.isStranded ? 0 : this.consensus.copies - 1;
+  }
+
+  get neededHealthy(): number {
+    return this.consensus.copies - (this.#term.copy.journal?.error === undefined ? 1 : 0);
+  }
+
+  /** The followers that count toward `copies`. A draining one counts only where too few others can. */
+  get counted(): ReplicaLink[] {
+    const needed = this.neededHealthy;
+    return this.links
+      .filter((link) => link.isHealthy)
+      .filter((link, index) => index < needed || (link.isStaying && link.copyPlan === "hold"));
+  }
+
   linkTo(name: string): ReplicaLink | undefined {
     return this.links.find(({ member }) => member.name === name);
   }
 
+  /** Passes an input to the consensus, and carries out what follows from it. */
+  step(input: Input): void {
+    const { consensus } = this;
+    const { confirmed } = consensus;
+    for (const effect of consensus.step(input)) this.#carryOut(effect);
+    if (consensus.confirmed > confirmed && (!consensus.isSolo || this.log.hasOpenRemovals)) this.#flushSoon();
+  }
+
   membersChanged(): void {
     const [self, ...others] = this.#term.group.replicas;
+    this.step({ type: "replicas", names: others.map(({ name }) => name) });
     const links = byPreference(self!, others).map((member) => {
       const link = this.linkTo(member.name) ?? this.#newLink(member);
       link.member = member;
@@ -154,15 +179,7 @@ export class Replication implements Followers, LinkOwner {
     const before = this.links;
     this.#writable.links = links;
     this.#stalled = this.#term.group.stalled;
-    this.replicaCount.linksChanged(before, links);
-    this.planCopies();
-  }
-
-  merged(): void {
-    this.#mergedAt = this.log.position;
-    this.#hasMergedCopy ||= this.links.some((link) => link.broughtCopy);
-    this.#isMergeWritten = this.#term.copy.flush();
-    this.planCopies();
+    if (!this.consensus.needsMajority) this.replicaCount.linksChanged(before, links);
   }
 
   adopt(merge: Merge, hasCopy: boolean): void {
@@ -170,47 +187,31 @@ export class Replication implements Followers, LinkOwner {
     const { history } = store;
     const { relation } = merge;
     merge.finish(hasCopy);
+    this.#hasMergedCopy ||= hasCopy;
     // A copy that is behind may be from before some replicas were released.
     if (relation !== "behind") this.replicaCount.raise(merge.replicaCount);
     if (store.history !== history) this.#writable.adoptions++;
   }
 
-  /**
-   * Updates the election, the confirmed position and the plan for copies, after the file or a replica has made
-   * progress.
-   */
+  /** Tells the consensus what the file has, and lets it count the votes once no further replica is awaited. */
   advance(): void {
-    if (this.#election.state === "voting" && this.isReconciled)
-      this.#election.count(
-        this.links.flatMap(({ isReconciled, vote, member }) =>
-          isReconciled && vote ? { ...vote, member: member.name } : [],
-        ),
-      );
-    this.replicaCount.advance(this.links);
-    this.log.advance();
-    this.planCopies();
-  }
-
-  /**
-   * Decides which replicas hold copies. `copies` followers do, which with the leader makes one spare. So does the next
-   * leader, for a quick failover, and so do up to `copies` newcomers, because all older replicas may be about to leave
-   * together.
-   */
-  planCopies(): void {
-    const { settings, group } = this.#term;
-    let holders = 0;
-    let complete = 0;
-    let newcomers = 0;
-    for (const link of this.links) {
-      if (!link.isStaying && this.#isFileObsolete(link)) link.copyPlan = "drop";
-      else if (holders < settings.copies || link.member === group.replicas[1]) {
-        link.copyPlan = "hold";
-        if (link.fileError === undefined && link.unfitError === undefined) holders++;
-        if (this.#isComplete(link)) complete++;
-      } else if (link.isStaying && link.isNewcomer && newcomers++ < settings.copies) link.copyPlan = "hold";
-      else if (link.isStaying && this.#lacksHeirs(link)) link.copyPlan = "hold";
-      else link.copyPlan = complete >= settings.copies && link.isStaying ? "drop" : "keep";
+    const { consensus } = this;
+    const { group, replica } = this.#term;
+    this.#reportFile();
+    if (consensus.phase === "voting" && this.isReconciled)
+      this.step({ type: "count", leases: replica.follower.leases(), hasLeft: (holder) => group.hasLeft(holder) });
+    if (this.#isVoteWritten?.()) {
+      this.#isVoteWritten = undefined;
+      this.step({ type: "voted" });
     }
+    if (consensus.needsMajority) this.replicaCount.fix(consensus.list.voters.length);
+    else this.replicaCount.advance(this.links);
+    if (this.#revision !== consensus.revision) {
+      this.#revision = consensus.revision;
+      this.#twins.find(consensus.self, this.links, () => this.#ask());
+      this.bootClocks.finishUnlessAwaiting(this.seats.map(({ progress }) => progress.copyId));
+    }
+    this.#twins.separate();
   }
 
   /** Whether a replica that is further on, or else earlier in the order of succession, has yet to be merged. */
@@ -237,6 +238,16 @@ export class Replication implements Followers, LinkOwner {
   }
 
   /**
+   * A predicate: whether the leader is known to have led at the time of this call or later. Without a lease, this asks
+   * the followers.
+   */
+  checkLead(): () => boolean {
+    if (this.holdsLease) return always;
+    const round = this.#ask();
+    return () => this.consensus.hasLedIn(round);
+  }
+
+  /**
    * A predicate: whether what the leader has read just now is confirmed, and it still leads. That may never be so while
    * copies are missing.
    */
@@ -253,7 +264,7 @@ export class Replication implements Followers, LinkOwner {
   }
 
   /** Writes the changes now, and sends them to these followers. Default: to those that a commit needs. */
-  flush(links: readonly ReplicaLink[] = this.counted.slice(0, this.neededHealthy)): void {
+  flush(links: readonly ReplicaLink[] = this.#commitLinks): void {
     this.log.mark();
     for (const link of links) link.flush();
     this.safeFollower?.flush();
@@ -268,13 +279,12 @@ export class Replication implements Followers, LinkOwner {
    * @returns false if they need {@link flush}, or may depend on a call that is not confirmed
    */
   writeUnsynced(): boolean {
-    const { settings, copy } = this.#term;
-    if (settings.copies > 1 || !this.isElected || this.log.confirmed < this.#calledAt) return false;
+    if (!this.consensus.isSolo || !this.isElected || this.log.confirmed < this.#calledAt) return false;
     this.log.mark();
-    return copy.journal?.writeUnsynced() === true;
+    return this.#term.copy.journal?.writeUnsynced() === true;
   }
 
-  /** Waits until `copies` replicas have the changes so far. @returns false if copies are missing, or the term ends */
+  /** Waits until the changes so far are `committed`. @returns false if copies are missing, or the term ends */
   async commit(): Promise<boolean> {
     const isCommitted = this.barrier("committed");
     this.flush();
@@ -283,11 +293,13 @@ export class Replication implements Followers, LinkOwner {
 
   /** The link to this peer, if its copy and the leader's are enough to commit a change. */
   soleFollower(id: string): ReplicaLink | undefined {
-    if (this.#term.settings.copies !== 2 || this.neededHealthy !== 1) return undefined;
+    const { consensus } = this;
+    if (consensus.copies !== 2 || this.neededHealthy !== 1) return undefined;
     const follower = this.counted.find(({ member }) => member.id === id);
-    if ((this.safeFollower ?? follower) !== follower) return undefined;
+    if (follower === undefined || (this.safeFollower ?? follower) !== follower) return undefined;
+    if (!consensus.isQuorum((replica) => replica === consensus.self || replica === follower.progress)) return undefined;
     // A follower that has everything gets no further request, and might wait for the position in vain.
-    return follower !== undefined && follower.position < this.log.position ? follower : undefined;
+    return follower.position < this.log.position ? follower : undefined;
   }
 
   /**
@@ -310,12 +322,70 @@ export class Replication implements Followers, LinkOwner {
 
   end(): void {
     this.#cancelFlush?.();
-    this.#election.end();
+    this.#cancelWait?.();
     this.replicaCount.end();
     this.log.mark();
     this.log.markConfirmed();
     this.#term.copy.flush();
     for (const link of this.links) link.close();
+  }
+
+  #carryOut(effect: Effect): void {
+    const { copy, group, number, replica } = this.#term;
+    switch (effect.type) {
+      case "vote":
+        copy.apply({ ...copy.store.vote, term: number, leader: group.self });
+        // Under an open quorum nothing waits for the vote, so it shares the term's first write.
+        this.#isVoteWritten = this.consensus.needsMajority ? copy.flush() : copy.barrier();
+        break;
+      case "wait":
+        this.#cancelWait = group.schedule.after(effect.forMs, () => this.step({ type: "waited" }));
+        break;
+      case "begin":
+        this.log.begin(effect.list);
+        // The merged copies may contain calls that no leader has confirmed, and no job may start because of those.
+        this.noteCall();
+        this.#spreadList();
+        break;
+      case "store":
+        this.log.write({ type: "voters", list: effect.list });
+        this.#spreadList();
+        break;
+      case "resign":
+        replica.outranked(number);
+    }
+  }
+
+  #spreadList(): void {
+    this.step({ type: "stored", position: this.log.position });
+    this.flush(this.links);
+  }
+
+  #reportFile(): void {
+    const { self } = this.consensus;
+    const position = this.log.takeWritten();
+    const isDurable = this.#term.copy.journal?.error === undefined;
+    if (position !== self.position || isDurable !== self.isDurable) this.step({ type: "written", position, isDurable });
+  }
+
+  #ask(): number {
+    this.step({ type: "ask" });
+    this.#term.changed();
+    return this.consensus.round;
+  }
+
+  /** The preferred followers that make `copies`, and as many further ones as a majority needs. */
+  get #commitLinks(): readonly ReplicaLink[] {
+    const { consensus } = this;
+    const chosen = this.counted.slice(0, this.neededHealthy);
+    if (!consensus.needsMajority) return chosen;
+    const isChosen = (replica: Progress): boolean =>
+      replica === consensus.self || chosen.some(({ progress }) => progress === replica);
+    for (const link of this.links) {
+      if (consensus.isQuorum(isChosen)) break;
+      if (link.isHealthy && !chosen.includes(link)) chosen.push(link);
+    }
+    return chosen;
   }
 
   /**
@@ -329,7 +399,7 @@ export class Replication implements Followers, LinkOwner {
   }
 
   #confirmation(position: number): () => boolean {
-    const leads = this.lease.check();
+    const leads = this.checkLead();
     if (position > this.log.confirmed) this.flush();
     return () => (leads() && this.log.confirmed >= position) || this.#term.isStranded;
   }
@@ -344,29 +414,9 @@ export class Replication implements Followers, LinkOwner {
       this.log.completeRemovals();
       this.log.mark();
       this.log.markConfirmed();
-      for (const link of this.links) link.flush(this.#term.settings.copies > 1);
+      for (const link of this.links) link.flush(!this.consensus.isSolo);
       this.flush([]);
     });
-  }
-
-  get #needsReserve(): boolean {
-    return this.#term.settings.copies > 1 && this.#term.copy.journal === undefined && !this.#term.isStranded;
-  }
-
-  get neededHolders(): number {
-    return this.#term.isStranded ? 0 : this.#term.settings.copies - 1;
-  }
-
-  get neededHealthy(): number {
-    return this.#term.settings.copies - (this.#term.copy.journal?.error === undefined ? 1 : 0);
-  }
-
-  /** The followers whose confirmation counts. A draining one counts only where too few others can. */
-  get counted(): ReplicaLink[] {
-    const needed = this.neededHealthy;
-    return this.links
-      .filter((link) => link.isHealthy)
-      .filter((link, index) => index < needed || (link.isStaying && link.copyPlan === "hold"));
   }
 
   /**
@@ -380,43 +430,5 @@ export class Replication implements Followers, LinkOwner {
     const message = `no running replica of the queue ${JSON.stringify(group.queue)} has its earlier jobs. This one had left them to other replicas, so start those with their files`;
     if (copy.journal !== undefined)
       group.hooks.emit({ type: "storage", code: "jobs-missing", path: settings.storage!.path, message });
-  }
-
-  /** Whether fewer than `copies` of the replicas ahead of this one may replace it, because the others are only lent. */
-  #lacksHeirs(link: ReplicaLink): boolean {
-    const { group, settings } = this.#term;
-    const ahead = [group.leader!, ...this.links.slice(0, this.links.indexOf(link)).map(({ member }) => member)];
-    return ahead.filter((heir) => mayReplace(heir, link.member)).length < settings.copies;
-  }
-
-  #isComplete(link: ReplicaLink): boolean {
-    return link.isHealthy && link.position >= this.#mergedAt;
-  }
-
-  /**
-   * Whether the file of a leaving replica should be emptied. That file may return when its jobs have long been finished
-   * and forgotten. So it is emptied once `copies` replicas that stay have all its jobs in their own files. If the queue
-   * has never had a job, the file stays as it is, or its replica would later warn of jobs that it has left to others.
-   */
-  #isFileObsolete({ member, position, isReconciled }: ReplicaLink): boolean {
-    const { copy, group, replica, settings } = this.#term;
-    if (!member.replica.hasFile || !isReconciled || copy.store.isBlank) return false;
-    const isOwnKept =
-      replica.state === "serving" && copy.isOnDisk && this.#isMergeWritten() && mayReplace(group.leader!, member);
-    const others = this.#count(
-      (link) =>
-        link.isStaying &&
-        link.isOnDisk &&
-        this.#isComplete(link) &&
-        link.position >= position &&
-        mayReplace(link.member, member),
-    );
-    return Number(isOwnKept) + others >= settings.copies;
-  }
-
-  #count(counts: (link: ReplicaLink) => boolean): number {
-    let count = 0;
-    for (const link of this.links) if (counts(link)) count++;
-    return count;
   }
 }

@@ -18,18 +18,6 @@ export type Totals = { -readonly [Name in keyof QueueTotals]: number } & {
   readonly evicted: { -readonly [Name in keyof EvictedJobs]: number };
 };
 
-/** What a handover must know about the workers. */
-export interface Work {
-  /** Whether all replicas and workers have reported what they know. */
-  readonly isReconciled: boolean;
-  /** Whether a worker that shuts down still has jobs. The last replica is the only one that can take their results. */
-  readonly awaitsResults: boolean;
-  /** Whether any worker has jobs. One that does not shut down yet may do so before another replica starts. */
-  readonly hasRunningJobs: boolean;
-  /** Whether jobs run, or are due and have a worker. */
-  readonly hasDueJobs: boolean;
-}
-
 /** What a term must know about its own replica. */
 export interface OwnReplica {
   readonly state: ReplicaState;
@@ -49,6 +37,8 @@ export interface OwnReplica {
   merged(): void;
   /** Ends this term and begins a higher one, because a replica has voted for a term that is at least as high. */
   outranked(votedTerm: number): void;
+  /** Is called when the voters, their presence or `copies` may have changed. */
+  votingChanged(): void;
 }
 
 /** One period of leadership. */
@@ -65,6 +55,12 @@ export interface Term {
   readonly isStranded: boolean;
   /** Whether the leader is elected and has enough followers, or is stranded. */
   readonly isReplicated: boolean;
+  /** The `copies` in force. */
+  readonly copies: number;
+  /** Whether the leader is a quorum by itself, so that no merge can discard what it writes. */
+  readonly isSolo: boolean;
+  /** Whether the queue's clock may still be set back, so that no job must become due by it. */
+  readonly isClockInDoubt: boolean;
   /** The term that the leader asks the other replicas to vote for. */
   readonly number: number;
   /** Notified after each {@link changed}. It ends with the term. */
@@ -73,8 +69,6 @@ export interface Term {
   write(record: QueueRecord): boolean;
   /** Makes the records that `change` writes one group, which reaches a file or a follower whole or not at all. */
   atomically<Value>(change: () => Value): Value;
-  /** Whether a member runs jobs, any of which may crash it. */
-  isBusy(member: string): boolean;
   /** Soon starts the jobs that can start, and notifies {@link changes}. */
   changed(): void;
   /** Like {@link changed}, after a member has reported what it did under other leaders. */

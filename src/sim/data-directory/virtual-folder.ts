@@ -13,6 +13,10 @@ export function virtualFolder(volume: VirtualVolume, self: string, user: VolumeU
   return {
     queues: () => [...volume.files.keys()],
     fileOf: (queue) => new VirtualQueueFile(volume, self, user, queue),
+    readCopies: () => volume.copies,
+    writeCopies(copies) {
+      volume.copies = copies;
+    },
     obliterated: {
       read: () => volume.obliterated,
       write(names) {

@@ -50,6 +50,8 @@ export class VirtualVolume {
   /** How long it takes to sync or to read a file. */
   readonly syncMs: number;
   isFull = false;
+  /** What the directory remembers for new queues. */
+  copies: number | undefined;
   readonly processes = new Map<string, ListedProcess>();
   readonly sockets = new Map<string, ProcessSocket>();
   /** The files, by the name of their queue. */
@@ -80,6 +82,7 @@ export class VirtualVolume {
   delete(): void {
     for (const part of [this.processes, this.sockets, this.files, this.fileLocks]) part.clear();
     this.obliterated = [];
+    this.copies = undefined;
     this.#lock = { generation: `${Number(this.#lock.generation) + 1}`, holder: undefined };
   }
 }

@@ -22,7 +22,7 @@ export function storeFolder(peer: Peer, folder: QueueFolder): StoredQueues {
   const hooks: ExtensionHooks = Reflect.get(peer, extensionKey);
   measureHeap(peer);
   const queues = new StoredQueues(
-    { peer, hooks, requests: Requests.of(peer, hooks), folder, isBullmq: false },
+    { peer, hooks, requests: Requests.of(peer, hooks), folder, isBullmq: false, isInspected: true },
     onlyWhenAsked,
   );
   queues.start();

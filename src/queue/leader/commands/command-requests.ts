@@ -1,9 +1,9 @@
 /** Decides when the leader runs a batch of commands, and when it replies. That depends on the batch's lane. */
 
+import { leaseMs } from "../../consensus/leases.js";
 import type { Handover } from "../../placement/handover.js";
 import type { ArgsOf, BulkPage } from "../../protocol/commands.js";
 import { type Answer, type Refusal, type Reply, type Request, refusal } from "../../protocol/messages.js";
-import { leaseMs } from "../../replication/lease.js";
 import type { Replication } from "../../replication/replication.js";
 import { holdMs, type Term } from "../../replication/term.js";
 import type { Scheduler } from "../scheduler.js";
@@ -53,6 +53,9 @@ export class CommandRequests {
 
   /** @param from - the ID of the sender's peer */
   respond(batch: Batch, from: string): Promise<Reply<"commands">> {
+    // A batch that writes nothing would not notice that another process has taken the file during a stall.
+    this.#term.copy.journal?.checkLock();
+    if (this.#term.changes.isEnded) return Promise.resolve(refusal);
     if (batch.lane === "status" || batch.lane === "read") return this.#read(batch);
     return batch.lane === "work" ? this.#work(batch) : this.#change(batch, from);
   }
@@ -81,7 +84,10 @@ export class CommandRequests {
     const isReconciled = (): boolean => (batch.lane === "add" ? replication : this.#scheduler).isReconciled;
     const isReady = (): boolean => isReconciled() && replication.isElected && replication.missingCopies === 0;
     // A shortage of replicas can last, and a held change would take effect after its caller has given up.
-    const isHopeless = (): boolean => replication.lacksReplicas || replication.fileError !== undefined;
+    const isHopeless = (): boolean =>
+      replication.lacksReplicas ||
+      replication.links.length + 1 < this.#term.copies ||
+      replication.fileError !== undefined;
     if (!isReady() && !((await this.#hold(() => isReady() || isHopeless())) && isReady())) return this.#unready;
     const { forStandbysAt } = replication.log;
     const { answer, isApplied } = this.#run(batch);

@@ -23,10 +23,10 @@ import {
 } from "../model/records.js";
 import type { ScheduleEntry } from "../model/schedule-entry.js";
 import { doubted, quarantined, removal } from "../model/transitions.js";
+import type { Vote } from "../protocol/messages.js";
 import { reportDoubts } from "./doubt-report.js";
-import type { Log } from "./log.js";
 import { areSame, type JobSummary, lateJob, mergedJob, recordsOfSummary, summaryOf } from "./merge-job.js";
-import type { Term } from "./term.js";
+import type { MergedLog, MergeTarget } from "./merge-target.js";
 
 /** A job in the listing. */
 export interface ListedJob extends JobKey, JobSummary {
@@ -48,9 +48,10 @@ export class Merge {
   readonly agreed = new JobRevisions();
   /** The leader's events that the replica has too. */
   readonly sharedEvents = new Set<QueueRecord>();
-  readonly #term: Term;
-  readonly #log: Log;
+  readonly #term: MergeTarget;
+  readonly #log: MergedLog;
   readonly #history: History;
+  readonly #isOneLog: boolean;
   /** The jobs that the replica has. */
   readonly #held: JobSet;
   readonly #differing = new Map<StoredJob, JobSummary>();
@@ -64,10 +65,11 @@ export class Merge {
   readonly #doubts = { outdated: 0, duplicates: 0 };
 
   /** @param held - gets the jobs that the replica has */
-  constructor(term: Term, log: Log, history: History, held: JobSet) {
+  constructor(term: MergeTarget, log: MergedLog, { history, voters }: Vote, held: JobSet) {
     this.#term = term;
     this.#log = log;
     this.#history = history;
+    this.#isOneLog = log.isOneWith(voters);
     this.#held = held;
   }
 
@@ -86,7 +88,7 @@ export class Merge {
    * be ahead of it counts as diverged.
    */
   get relation(): Relation {
-    const relation = relationOf(this.#log.history, this.#history);
+    const relation = relationOf(this.#log.history, this.#history, this.#isOneLog);
     return relation === "ahead" && this.#log.begunAt !== undefined ? "diverged" : relation;
   }
 
@@ -104,7 +106,8 @@ export class Merge {
       else if (record.type === "event") this.#mergeEvent(record);
       else if (record.type === "done") this.#term.write(record);
       else if (record.type === "replicaCount") this.#replicaCount = record.count;
-      else this.#values.push(record);
+      // The consensus has compared the voters, which came with the vote.
+      else if (record.type !== "voters") this.#values.push(record);
     }
   }
 

@@ -7,10 +7,18 @@
 
 import { compareFailures, type StoredJob } from "../model/job-index.js";
 import { stateOf } from "../model/job-life-cycle.js";
-import { scheduleOf, settingsOf } from "../model/records.js";
+import { type StateRecord, scheduleOf, settingsOf } from "../model/records.js";
 import { doubted, isRetriedSince } from "../model/transitions.js";
-import { reportDoubts } from "../replication/doubt-report.js";
-import type { JobWriter } from "./job-writer.js";
+import { reportDoubts } from "./doubt-report.js";
+import type { MergeTarget } from "./merge-target.js";
+
+/** The leader's changes to jobs, which also emit their events. */
+export interface ConflictWriter {
+  readonly term: MergeTarget;
+  change(state: StateRecord): boolean;
+  discard(job: StoredJob): void;
+  unpark(dedupeKey: string): void;
+}
 
 function compareAdds({ record: one }: StoredJob, { record: other }: StoredJob): number {
   return compareFailures({ ...one, at: one.addedAt }, { ...other, at: other.addedAt });
@@ -24,7 +32,7 @@ function maySetAside(job: StoredJob): boolean {
 }
 
 /** Restores the rules for keys after a merge. */
-export function resolveKeyConflicts(writer: JobWriter): void {
+export function resolveKeyConflicts(writer: ConflictWriter): void {
   const { term } = writer;
   const { store, now } = term.copy;
   let setAside = 0;

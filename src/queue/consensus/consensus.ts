@@ -1,0 +1,319 @@
+/**
+ * One term of one leader: its election, its lease, what it has confirmed, and its changes of the voters. It is a
+ * synchronous state machine without a clock, and knows nothing of the state that is replicated.
+ *
+ * It is Raft with single-server changes, apart from three things. Membership proposes the candidate, so there are no
+ * election timers. The candidate reads the voters' copies and continues the furthest, as in Viewstamped Replication, so
+ * it needs neither the longest log nor a seat. And followers get snapshots, so positions start anew in each term.
+ *
+ * A binding list is safe by six rules:
+ *
+ * 1. Elections, confirmations and leases need a majority of the stored voters.
+ * 2. A voter is a copy, and one that may have forgotten something has a new ID.
+ * 3. A change adds or removes one voter, so that the majorities before and after it overlap.
+ * 4. A change waits until the previous one is confirmed, so that at most two lists are in use.
+ * 5. A new leader confirms its list before it changes it, which outranks the unconfirmed changes of earlier leaders.
+ * 6. A candidate counts its votes against the latest list that it has read.
+ */
+import { broken } from "../../core/invariant.js";
+import type { Writable } from "../../core/writable.js";
+import { leaseMs, type OpenLease } from "./leases.js";
+import type { Effect, Input } from "./messages.js";
+import { newProgress, nextState, type Progress } from "./progress.js";
+import { majorityQuorum, openQuorum, type Quorum } from "./quorum.js";
+import { isBinding, type KnownList, type Membership, overruled, supersedes, type VoterList } from "./voter-list.js";
+
+/**
+ * - `voting`: votes or copies are missing.
+ * - `waiting`: an earlier leader may still hold a lease, or the candidate's own vote is not on disk yet.
+ * - `elected`: it leads until its term ends.
+ * - `resigned`: it takes no further input, and confirms nothing more.
+ */
+export type Phase = "voting" | "waiting" | "elected" | "resigned";
+
+/** What a candidate knows when it stands. */
+export interface Candidate {
+  readonly name: string;
+  readonly copyId: string;
+  readonly term: number;
+  readonly known: KnownList;
+  readonly copies: number;
+}
+
+type InputOf<Type> = Extract<Input, { type: Type }>;
+
+const none: readonly Effect[] = [];
+const notYet = Number.POSITIVE_INFINITY;
+const isMerged = (replica: Progress): boolean => replica.isMerged;
+const isFollowing = ({ state }: Progress): boolean => state === "following";
+const isFit = ({ state }: Progress): boolean => state !== "unfit";
+
+/** The state of a term. Only {@link step} changes it. */
+export class Consensus {
+  readonly #writable: Writable<Consensus> = this;
+  readonly term: number;
+  readonly self: Progress;
+  readonly phase: Phase = "voting";
+  /** The position up to which the log can't be undone. It never falls. */
+  readonly confirmed: number = 0;
+  /** Counts the times that the leader had to ask whether it leads. A follower whose grant is lower must be called. */
+  readonly round: number = 0;
+  readonly copies: number;
+  /** Whether a quorum is a majority of the voters, as opposed to any `copies` replicas. */
+  readonly needsMajority: boolean = false;
+  /** How many more followers a quorum needs. Negative if there are more than enough. */
+  readonly missingFollowers: number = 0;
+  /** Whether the replicas in sight will be a quorum once they have caught up. */
+  readonly hasQuorumInSight: boolean = false;
+  /** Rises with each change other than a position or a grant, so that callers can keep what they derive. */
+  readonly revision: number = 0;
+  #known: KnownList;
+  /** A binding list stays in force until the change that ends it is confirmed. */
+  #outgoing: VoterList | undefined;
+  #others = new Map<string, Writable<Progress>>();
+  readonly #leases = new Map<string, readonly OpenLease[]>();
+  #quorum!: Quorum;
+  /** The positions of the term's first list, and of its last. */
+  #begunAt = notYet;
+  #changedAt = notYet;
+  #awaitsLeases = false;
+  #awaitsOwnVote = false;
+
+  constructor({ name, copyId, term, known, copies }: Candidate) {
+    if (term <= known.list.term) broken("a term is above that of its candidate's list");
+    const grant = { sentAt: Number.POSITIVE_INFINITY, round: Number.POSITIVE_INFINITY };
+    this.self = { name, state: "following", copyId, isDurable: true, isMerged: true, position: 0, grant };
+    this.term = term;
+    this.copies = copies;
+    this.#known = known;
+    this.#revise();
+  }
+
+  get list(): VoterList {
+    return this.#known.list;
+  }
+
+  /** Whether the leader is elected, and its last list is confirmed. */
+  get isSettled(): boolean {
+    return this.phase === "elected" && this.confirmed >= this.#changedAt;
+  }
+
+  /** Whether the leader is a quorum by itself. */
+  get isSolo(): boolean {
+    return this.copies === 1 && !this.needsMajority;
+  }
+
+  progressOf(name: string): Progress {
+    return this.#other(name);
+  }
+
+  /** Whether the replicas that pass a test are a quorum. */
+  isQuorum(passes: (replica: Progress) => boolean): boolean {
+    return this.phase !== "resigned" && this.#quorum.shortfall(passes) <= 0;
+  }
+
+  /** Whether no other leader can have been elected by this time. */
+  holdsLease(now: number): boolean {
+    return this.isQuorum(({ grant }) => now < grant.sentAt + leaseMs);
+  }
+
+  /** Whether no other leader had been elected when this round began. */
+  hasLedIn(round: number): boolean {
+    return this.isQuorum(({ grant }) => grant.round >= round);
+  }
+
+  /** Whether a change of the voters is safe now. */
+  allows(to: Membership): boolean {
+    if (!this.needsMajority) return this.isSettled || !isBinding(to);
+    const [before, after] = [this.list, to].map(({ voters }) => voters.map(({ id }) => id)) as [string[], string[]];
+    const changed = [...before, ...after].filter((id) => before.includes(id) !== after.includes(id));
+    return this.isSettled && changed.length <= 1;
+  }
+
+  /** Takes one input. @returns what the caller must do, in order @throws Error if an invariant is broken */
+  step(input: Input): readonly Effect[] {
+    if (this.phase === "resigned") return none;
+    const effects = this.#take(input);
+    if (this.phase === "elected") this.#confirm();
+    const all = this.#mayBegin ? [...effects, ...this.#begin()] : effects;
+    this.#checkPositions();
+    return all;
+  }
+
+  #take(input: Input): readonly Effect[] {
+    switch (input.type) {
+      case "replicas":
+        this.#others = new Map(input.names.map((name) => [name, this.#others.get(name) ?? newProgress(name)]));
+        this.#revise();
+        return none;
+      case "copies":
+        this.#writable.copies = input.copies;
+        this.#revise();
+        return none;
+      case "vote":
+        return this.#takeVote(input);
+      case "merged":
+        this.#other(input.replica).isMerged = true;
+        this.#revise();
+        return none;
+      case "link":
+        return this.#moveLink(input);
+      case "count":
+        return this.#count(input);
+      case "waited":
+        this.#awaitsLeases = false;
+        return none;
+      case "voted":
+        this.#awaitsOwnVote = false;
+        return none;
+      case "stored":
+        if (this.phase !== "elected") return none;
+        this.#begunAt = Math.min(this.#begunAt, input.position);
+        this.#changedAt = input.position;
+        return none;
+      case "reply":
+        this.#other(input.from).grant = input.grant;
+        return this.#update(this.#other(input.from), input);
+      case "copied":
+        return this.#advance(this.#other(input.replica), input.position);
+      case "written":
+        this.#update(this.self, input);
+        return this.#advance(this.self, input.position);
+      case "ask":
+        this.#writable.round++;
+        return none;
+      case "change":
+        return this.allows(input.to) ? [{ type: "store", list: this.#change(input.to) }] : none;
+      case "recover":
+        this.#outgoing = undefined;
+        return [{ type: "store", list: this.#setList(overruled(this.list, this.term, input.to)) }];
+    }
+  }
+
+  #takeVote({ from, copyId, isDurable, known, leases }: InputOf<"vote">): readonly Effect[] {
+    const replica = this.#other(from);
+    Object.assign(replica, { state: nextState(replica.state, "merging"), copyId, isDurable });
+    if (this.phase === "voting") this.#leases.set(from, leases);
+    // An open quorum does not depend on the list, so a later one is no reason to give up a term.
+    const matters = this.phase === "voting" || this.needsMajority || isBinding(known.list);
+    const isLater = matters && supersedes(known, this.#known);
+    if (isLater) this.#known = known;
+    this.#revise();
+    if (!isLater) return none;
+    const store: Effect = { type: "store", list: known.list };
+    if (this.phase === "voting") return [store];
+    this.#writable.phase = "resigned";
+    return [store, { type: "resign" }];
+  }
+
+  #moveLink({ replica: name, state }: InputOf<"link">): readonly Effect[] {
+    const replica = this.#other(name);
+    replica.state = nextState(replica.state, state);
+    replica.position = -1;
+    if (state === "voting" || state === "unfit") replica.isMerged = false;
+    this.#revise();
+    return none;
+  }
+
+  /**
+   * The candidate votes for itself only once it has a quorum. A replica that has been alone for a moment would otherwise
+   * depose a healthy leader.
+   */
+  #count({ leases, hasLeft }: InputOf<"count">): readonly Effect[] {
+    if (this.phase !== "voting" || !this.isQuorum(isMerged)) return none;
+    const voted = [this.self, ...this.#others.values()].filter(isMerged).map(({ name }) => name);
+    const open = this.isSolo ? [] : [...leases, ...voted.flatMap((name) => this.#leases.get(name) ?? [])];
+    const lasting = open.filter(({ holder }) => holder === "" || !(voted.includes(holder) || hasLeft(holder)));
+    const forMs = Math.max(0, ...lasting.map(({ leftMs }) => leftMs));
+    this.#leases.clear();
+    this.#writable.phase = "waiting";
+    this.#awaitsLeases = forMs > 0;
+    this.#awaitsOwnVote = true;
+    return forMs > 0 ? [{ type: "vote" }, { type: "wait", forMs }] : [{ type: "vote" }];
+  }
+
+  /** A candidate that crashed before its vote was on disk could help an earlier leader to confirm something. */
+  get #mayBegin(): boolean {
+    if (this.phase !== "waiting" || this.#awaitsLeases) return false;
+    return !this.needsMajority || (!this.#awaitsOwnVote && this.isQuorum(isMerged));
+  }
+
+  #begin(): readonly Effect[] {
+    this.#writable.phase = "elected";
+    return [{ type: "begin", list: this.#change(this.list) }];
+  }
+
+  /** A candidate may note who has left, but that must not make its list outrank those of elected leaders. */
+  #change({ voters, copies, isCopiesForced }: Membership): VoterList {
+    const { list, term } = this;
+    const next = { ...list, voters, copies, isCopiesForced, index: list.index + 1 };
+    if (this.phase !== "elected") return this.#setList(next);
+    if (isBinding(list) && !isBinding(next)) this.#outgoing = list;
+    const since = isBinding(list) ? list.since : Math.max(list.since, term);
+    return this.#setList({ ...next, lineage: list.lineage || this.self.copyId!, since, term });
+  }
+
+  #setList(list: VoterList): VoterList {
+    this.#known = { ...this.#known, list };
+    this.#changedAt = notYet;
+    this.#revise();
+    return list;
+  }
+
+  /** Nothing counts before the term's first list. A quorum may have an earlier term's change, and still lose it. */
+  #confirm(): void {
+    this.#confirmUpTo(this.self.position);
+    if (this.confirmed < this.self.position)
+      for (const { position } of this.#others.values()) if (position < this.self.position) this.#confirmUpTo(position);
+  }
+
+  #confirmUpTo(position: number): void {
+    if (position <= this.confirmed || position < this.#begunAt) return;
+    if (!this.isQuorum((replica) => replica.position >= position)) return;
+    const wasSettled = this.isSettled;
+    this.#writable.confirmed = position;
+    if (wasSettled || !this.isSettled) return;
+    this.#outgoing = undefined;
+    this.#revise();
+  }
+
+  #advance(replica: Writable<Progress>, position: number): readonly Effect[] {
+    if (replica.state !== "following") broken("only a complete copy has a position");
+    if (position < replica.position) broken("a position never falls within a session");
+    replica.position = position;
+    return none;
+  }
+
+  #update(replica: Writable<Progress>, news: { isDurable: boolean; copyId?: string | undefined }): readonly Effect[] {
+    const { isDurable, copyId = replica.copyId } = news;
+    if (isDurable === replica.isDurable && copyId === replica.copyId) return none;
+    Object.assign(replica, { isDurable, copyId });
+    this.#revise();
+    return none;
+  }
+
+  #other(name: string): Writable<Progress> {
+    return this.#others.get(name) ?? broken("an input names a replica in sight");
+  }
+
+  #revise(): void {
+    const others = [...this.#others.values()];
+    const list = this.#outgoing ?? this.list;
+    const writable = this.#writable;
+    writable.needsMajority = isBinding(list);
+    this.#quorum = this.needsMajority ? majorityQuorum(list, [this.self, ...others]) : openQuorum(this.copies, others);
+    writable.missingFollowers = this.#quorum.shortfall(isFollowing);
+    writable.hasQuorumInSight = this.isQuorum(isFit);
+    writable.revision++;
+    if (new Set(list.voters.map(({ id }) => id)).size < list.voters.length) broken("no voter is listed twice");
+    for (const { state, isMerged } of others)
+      if (!isMerged && (state === "copying" || state === "following" || state === "standby"))
+        broken("a copy is merged before it is overwritten");
+  }
+
+  #checkPositions(): void {
+    if (this.confirmed > this.self.position) broken("only what the leader has written is confirmed");
+    if (this.confirmed > 0 && this.confirmed < this.#begunAt) broken("nothing is confirmed before the term has begun");
+    if (this.phase === "elected" && this.list.term !== this.term) broken("an elected leader's list has its term");
+  }
+}

@@ -1,0 +1,38 @@
+/**
+ * How a leader knows that it still leads. It can't tell by itself: it may have been frozen or cut off for a minute.
+ *
+ * A follower that takes a request has not voted for a later leader, and any later one needs its vote or that of another
+ * follower of the same quorum. So the replies of a quorum show that the leader still led when it sent the requests. They
+ * also grant it a *lease*, which the next leader waits for. That saves a round trip for each read.
+ */
+
+/** The length of a lease. A failover may have to wait this long. Slower round trips are needed for each read. */
+export const leaseMs = 250;
+
+/** The last request that a follower has taken. */
+export interface Grant {
+  /** When the request was sent, by a clock that also counts the time in which a machine sleeps. */
+  readonly sentAt: number;
+  /** `Consensus.round` at that time. */
+  readonly round: number;
+}
+
+/** A lease that still lasts. `holder` is empty for one from before a restart. */
+export interface OpenLease {
+  readonly holder: string;
+  readonly leftMs: number;
+}
+
+/** The leases that one replica has granted. Its times are monotonic, because a step of the clock must not shorten one. */
+export class GrantedLeases {
+  readonly #grantedAt = new Map<string, number>();
+
+  grant(holder: string, now: number): void {
+    this.#grantedAt.set(holder, now);
+  }
+
+  open(now: number): OpenLease[] {
+    for (const [holder, at] of this.#grantedAt) if (at + leaseMs <= now) this.#grantedAt.delete(holder);
+    return Array.from(this.#grantedAt, ([holder, at]) => ({ holder, leftMs: Math.ceil(at + leaseMs - now) }));
+  }
+}

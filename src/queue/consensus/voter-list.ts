@@ -1,0 +1,82 @@
+/**
+ * The membership of a queue, which is part of its replicated state.
+ *
+ * If replicas took whoever is in sight for the members, two groups that can't see each other would both continue. So the
+ * log stores the voters, and a list applies as soon as a replica has it.
+ *
+ * Waiting for a voter makes sense only if its copy comes back. So a list is *binding* only with three or more data
+ * directories. Under any other list, any `copies` replicas may continue, which is an automatic recovery.
+ */
+
+/** Where a copy is kept. A `temporary` one is in memory, or in a file that is going out of use. */
+export type CopyKind = "directory" | "file" | "temporary";
+
+/** One copy in the list. */
+export interface Voter {
+  /** It is stored with the copy. A copy that is new, wiped or damaged has forgotten its votes, and gets a new ID. */
+  readonly id: string;
+  readonly kind: CopyKind;
+  /** Where the copy was last seen. */
+  readonly address: string;
+  /** Set if its absence needs no warning, because it has drained or has been reported. Never set in a binding list. */
+  readonly isExcused?: boolean | undefined;
+}
+
+/** What a leader may change. */
+export interface Membership {
+  /** Empty while a replica's release knows no voters. */
+  readonly voters: readonly Voter[];
+  readonly copies: number;
+  /** Whether an operator has set `copies` in a recovery. */
+  readonly isCopiesForced?: boolean | undefined;
+}
+
+/** A membership and its version. Lists are ordered by `since`, then by `term`, and then by `index`. */
+export interface VoterList extends Membership {
+  /** Is drawn for a queue's first list, and inherited by all later ones. */
+  readonly lineage: string;
+  /** The last term in which the list was set without needing a majority. So a recovery outranks the voters that it drops. */
+  readonly since: number;
+  /** Each leader writes the list again as its first change. So the latest list is that of the copy that is furthest on. */
+  readonly term: number;
+  readonly index: number;
+}
+
+/** The list of a copy that has never had one. */
+export const noVoters: VoterList = { lineage: "", since: 0, term: 0, index: 0, voters: [], copies: 0 };
+
+/** Whether nothing may continue without a majority of these voters. */
+export function isBinding({ voters }: Pick<Membership, "voters">): boolean {
+  return voters.filter(({ kind }) => kind === "directory").length >= 3;
+}
+
+/** The fewest voters of which any two sets overlap. */
+export function majorityOf({ voters }: Pick<Membership, "voters">): number {
+  return Math.floor(voters.length / 2) + 1;
+}
+
+/** A list, and what its copy knows of earlier terms. */
+export interface KnownList {
+  readonly list: VoterList;
+  /** Whether the copy may contain the log of this term. */
+  hasSeen(term: number): boolean;
+}
+
+/**
+ * Whether the first list replaces the second. Two empty replicas may found a queue before they meet the last voter of
+ * the real one, and their later term must not end its wait. So a list that is not binding replaces a binding one only
+ * if it descends from it.
+ */
+export function supersedes(one: KnownList, other: KnownList): boolean {
+  const [a, b] = [one.list, other.list];
+  if (a.lineage !== b.lineage && isBinding(a) !== isBinding(b)) {
+    const [binding, open] = isBinding(a) ? [one, other] : [other, one];
+    if (!open.hasSeen(binding.list.term)) return binding === one;
+  }
+  return (a.since - b.since || a.term - b.term || a.index - b.index) > 0;
+}
+
+/** The list that replaces another without a majority. */
+export function overruled(list: VoterList, term: number, change: Partial<Membership>): VoterList {
+  return { ...list, ...change, since: Math.max(term, list.since + 1), term, index: list.index + 1 };
+}

@@ -1,0 +1,101 @@
+/** Decides which replicas hold a copy of the jobs, and which are standbys. */
+import { mayReplace } from "../group/standing.js";
+import type { ReplicaLink } from "../replication/replica-link.js";
+import type { Replication } from "../replication/replication.js";
+import type { Term } from "../replication/term.js";
+import type { Voters } from "./voters.js";
+
+/** Sets the `copyPlan` of each link. */
+export class CopyPlan {
+  readonly #term: Term;
+  readonly #replication: Replication;
+  readonly #voters: Voters;
+  /** The position after the last merge. A replica's copy may be dropped only when others have all that came from it. */
+  #mergedAt = 0;
+  #isMergeWritten = (): boolean => false;
+  #isFixed = false;
+
+  constructor(term: Term, replication: Replication, voters: Voters) {
+    this.#term = term;
+    this.#replication = replication;
+    this.#voters = voters;
+  }
+
+  /** Whether every replica is needed, so that neither time nor a position can change the plan. */
+  get isFixed(): boolean {
+    return this.#isFixed;
+  }
+
+  merged(): void {
+    this.#mergedAt = this.#replication.log.position;
+    this.#isMergeWritten = this.#term.copy.flush();
+  }
+
+  /**
+   * The voters hold copies, and at least `copies` followers do, which with the leader makes one spare. So does the next
+   * leader, for a quick failover, and so do up to `copies` newcomers, because all older replicas may be about to leave
+   * together.
+   */
+  update(): void {
+    const { copies, group } = this.#term;
+    const { links } = this.#replication;
+    const seated = links.filter(({ progress }) => this.#voters.needsCopyAt(progress.copyId));
+    let holders = 0;
+    let complete = 0;
+    let newcomers = 0;
+    for (const link of new Set([...seated.filter(({ isStaying }) => isStaying), ...links])) {
+      if (!link.isStaying && !seated.includes(link) && this.#isFileObsolete(link)) this.#drop(link);
+      else if (holders < copies || link.member === group.replicas[1] || seated.includes(link)) {
+        link.copyPlan = "hold";
+        if (link.fileError === undefined && link.unfitError === undefined) holders++;
+        if (this.#isComplete(link)) complete++;
+      } else if (link.isStaying && link.isNewcomer && newcomers++ < copies) link.copyPlan = "hold";
+      else if (link.isStaying && this.#lacksHeirs(link)) link.copyPlan = "hold";
+      else if (complete >= copies && link.isStaying) this.#drop(link);
+      else link.copyPlan = "keep";
+    }
+    this.#isFixed = links.length <= copies && links.every(({ isStaying }) => isStaying);
+  }
+
+  /** Until the leader's list is confirmed, a later leader may count on this replica as a voter. */
+  #drop(link: ReplicaLink): void {
+    const { needsMajority, isSettled } = this.#replication.consensus;
+    const isDropped = link.copyPlan === "drop" && link.state === "standby";
+    link.copyPlan = isDropped || isSettled || !needsMajority ? "drop" : "keep";
+  }
+
+  /** Whether fewer than `copies` of the replicas ahead of this one may replace it, because the others are only lent. */
+  #lacksHeirs(link: ReplicaLink): boolean {
+    const { group, copies } = this.#term;
+    const { links } = this.#replication;
+    const isAhead = (other: ReplicaLink, index: number): boolean =>
+      index < links.indexOf(link) || (other.isStaying && this.#voters.needsCopyAt(other.progress.copyId));
+    const ahead = [group.leader!, ...links.filter(isAhead).map(({ member }) => member)];
+    return ahead.filter((heir) => mayReplace(heir, link.member)).length < copies;
+  }
+
+  #isComplete(link: ReplicaLink): boolean {
+    return link.isHealthy && link.position >= this.#mergedAt;
+  }
+
+  /**
+   * Whether the file of a leaving replica should be emptied. That file may return when its jobs have long been finished
+   * and forgotten. So it is emptied once `copies` replicas that stay have all its jobs in their own files. If the queue
+   * has never had a job, the file stays as it is, or its replica would later warn of jobs that it has left to others.
+   */
+  #isFileObsolete({ member, position, isReconciled }: ReplicaLink): boolean {
+    const { copy, group, replica, copies } = this.#term;
+    if (!member.replica.hasFile || !isReconciled || copy.store.isBlank) return false;
+    const isOwnKept =
+      replica.state === "serving" && copy.isOnDisk && this.#isMergeWritten() && mayReplace(group.leader!, member);
+    const heirs = this.#replication.links.filter(
+      (link) =>
+        link.isStaying &&
+        link.isOnDisk &&
+        this.#isComplete(link) &&
+        link.position >= position &&
+        mayReplace(link.member, member),
+    );
+    return Number(isOwnKept) + heirs.length >= copies;
+  }
+}

@@ -1,0 +1,48 @@
+/** Joins the leader's decisions about where the queue is kept. */
+import type { Replication } from "../replication/replication.js";
+import type { Term } from "../replication/term.js";
+import { CopyPlan } from "./copy-plan.js";
+import { RecoveryRequests } from "./recovery-requests.js";
+import { Reserve } from "./reserve.js";
+import { Voters } from "./voters.js";
+
+/** Reviews the voters and the copies when something that they depend on has changed. */
+export class Placement {
+  readonly voters: Voters;
+  readonly reserve: Reserve;
+  readonly recovery: RecoveryRequests;
+  readonly #plan: CopyPlan;
+  readonly #term: Term;
+  readonly #replication: Replication;
+  /** The revision of the consensus that was last reviewed. */
+  #revision: number | undefined;
+
+  /** @param isBusy - whether a member runs jobs, any of which may crash it */
+  constructor(term: Term, replication: Replication, isBusy: (member: string) => boolean) {
+    this.#term = term;
+    this.#replication = replication;
+    this.voters = new Voters(term, replication);
+    this.reserve = new Reserve(term, replication, isBusy);
+    this.recovery = new RecoveryRequests(term, replication, this.voters);
+    this.#plan = new CopyPlan(term, replication, this.voters);
+  }
+
+  /** Is called when a replica's copy has been merged, or is no longer awaited. */
+  merged(): void {
+    this.#plan.merged();
+    this.#revision = undefined;
+    this.update();
+  }
+
+  /** It is cheap if only positions have changed. */
+  update(): void {
+    const { consensus } = this.#replication;
+    const isRevised = this.#revision !== consensus.revision;
+    while (this.#revision !== consensus.revision) {
+      this.#revision = consensus.revision;
+      this.voters.review();
+    }
+    if (isRevised || !this.#plan.isFixed) this.#plan.update();
+    if (isRevised) this.#term.replica.votingChanged();
+  }
+}

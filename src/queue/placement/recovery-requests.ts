@@ -1,0 +1,46 @@
+/** The leader's side of `recoverQueue`. */
+import { type Reply, type Request, refusal } from "../protocol/messages.js";
+import type { Replication } from "../replication/replication.js";
+import { holdMs, type Term } from "../replication/term.js";
+import type { VoterStatus } from "../types.js";
+import type { Voters } from "./voters.js";
+
+/** Gives up the missing voters, once the copies of all replicas in sight are merged. */
+export class RecoveryRequests {
+  readonly #term: Term;
+  readonly #replication: Replication;
+  readonly #voters: Voters;
+  /** The last recovery. Its resend would otherwise be told that a majority is in reach. */
+  #last: { readonly call: string; readonly missing: readonly VoterStatus[] } | undefined;
+
+  constructor(term: Term, replication: Replication, voters: Voters) {
+    this.#term = term;
+    this.#replication = replication;
+    this.#voters = voters;
+  }
+
+  async respond({ call, copies }: Request<"recover">): Promise<Reply<"recover">> {
+    const { changes, copy } = this.#term;
+    const replication = this.#replication;
+    const { consensus } = replication;
+    await changes.until(() => replication.isReconciled, holdMs);
+    if (changes.isEnded) return refusal;
+    if (!replication.isReconciled || copy.journal?.error !== undefined) return this.#unready;
+    if (this.#last?.call !== call) {
+      if (!replication.lacksReplicas) return { ok: true };
+      this.#last = { call, missing: this.#voters.status?.voters.filter(({ isPresent }) => !isPresent) ?? [] };
+      this.#voters.recover(copies);
+    }
+    const { missing } = this.#last;
+    const isWritten = copy.flush();
+    await changes.until(() => isWritten() && (consensus.isSettled || replication.lacksReplicas));
+    if (changes.isEnded || copy.journal?.error !== undefined) return this.#unready;
+    const voters = this.#voters.status?.voters ?? [];
+    const missingReplicas = Math.max(0, consensus.copies - replication.seats.length);
+    return { ok: true, result: { missing, voters, copies: consensus.copies, missingReplicas } };
+  }
+
+  get #unready(): Reply<"recover"> {
+    return { ok: false, reason: this.#replication.whyUnready };
+  }
+}

@@ -1,0 +1,222 @@
+/** The leader's upkeep of the voters and of `copies`, so that users configure neither. */
+import { isBinding, type Membership, majorityOf, type Voter } from "../consensus/voter-list.js";
+import type { ReplicaMember } from "../group/members.js";
+import { isRetired } from "../group/retired-members.js";
+import { standingOf } from "../group/standing.js";
+import type { Replication, Seat } from "../replication/replication.js";
+import type { Term } from "../replication/term.js";
+import type { VoterStatus, VotingStatus } from "../types.js";
+import { agreedCopies, copiesInForce, type Wish } from "./copies.js";
+import { type Nominee, nextVoters, wantedVoters } from "./voter-plan.js";
+
+const knowsNoVoters = (member: ReplicaMember): boolean => member.replica.kind === undefined && !isRetired(member);
+
+function voterOf({ member: { replica, address }, progress }: Seat): Voter {
+  return { id: progress.copyId!, kind: replica.kind!, address };
+}
+
+function textOf({ voters, copies, isCopiesForced }: Membership): string {
+  return JSON.stringify([voters.map((voter) => JSON.stringify(voter)).sort(), copies, isCopiesForced]);
+}
+
+/** Moves the stored list toward the wanted one, for one term. */
+export class Voters {
+  readonly #term: Term;
+  readonly #replication: Replication;
+  /** Undefined until the leader is elected and has a quorum. */
+  #wanted: readonly Voter[] | undefined;
+  #isAsWanted = false;
+
+  constructor(term: Term, replication: Replication) {
+    this.#term = term;
+    this.#replication = replication;
+  }
+
+  /** Whether a replica must hold a copy, because it is a directory that is or will be a voter. */
+  needsCopyAt(copyId: string | undefined): boolean {
+    const { list, needsMajority } = this.#replication.consensus;
+    if (needsMajority && list.voters.some(({ id }) => id === copyId)) return true;
+    return this.#wanted?.some(({ id, kind }) => id === copyId && kind === "directory") === true;
+  }
+
+  /** Whether a draining replica has passed on its seat, or keeps it because no other replica can take it. */
+  mayLeave(copyId: string | undefined): boolean {
+    const { consensus, isReconciled, lacksReplicas } = this.#replication;
+    if (!consensus.needsMajority || lacksReplicas) return true;
+    const isVoter = consensus.list.voters.some(({ id }) => id === copyId);
+    return consensus.isSettled && (!isVoter || (isReconciled && this.#isAsWanted));
+  }
+
+  /** Whether the queue stops when the draining replicas have left, although it works now. */
+  get isMajorityLeaving(): boolean {
+    const { consensus, seats, lacksReplicas } = this.#replication;
+    const staying = seats.filter(({ member }) => !member.replica.isDraining).map(({ progress }) => progress);
+    return consensus.needsMajority && !lacksReplicas && !consensus.isQuorum((replica) => staying.includes(replica));
+  }
+
+  /** Undefined before the first list, and while a replica's release knows no voters. */
+  get status(): VotingStatus | undefined {
+    const { consensus, lacksReplicas } = this.#replication;
+    const { list, needsMajority, missingFollowers } = consensus;
+    if (list.voters.length === 0) return undefined;
+    const voters = list.voters.map((voter) => this.#statusOf(voter));
+    const hasMajority = needsMajority
+      ? !lacksReplicas
+      : voters.filter(({ isPresent }) => isPresent).length >= majorityOf(list);
+    return { voters, needsMajority, hasMajority, failuresTolerated: Math.max(0, -missingFollowers) };
+  }
+
+  /** Decides `copies`, and makes the next change that is due. Call it after the replicas or their sessions have changed. */
+  review(): void {
+    const { group, copy } = this.#term;
+    const replication = this.#replication;
+    const { consensus } = replication;
+    this.#isAsWanted = false;
+    if ([...group.replicas, ...group.stalled].some(knowsNoVoters)) {
+      this.#suspend();
+      return;
+    }
+    this.#setCopies(copiesInForce(this.#stored, this.#wishes));
+    // Each directory deletes the file of an obliterated queue, and a crash may leave one behind. It has nothing to lose.
+    if (consensus.needsMajority && replication.lacksReplicas && copy.store.isErased && replication.links.length > 0)
+      this.recover(undefined);
+    if (consensus.needsMajority) this.#reviewBinding();
+    else this.#reviewOpen();
+  }
+
+  /** Makes the leader the only voter. The replicas in sight then get their seats as usual. */
+  recover(asked: number | undefined): void {
+    const replication = this.#replication;
+    // A lone directory without seeds or peers could never get a second copy.
+    const copies = asked ?? (replication.links.length === 0 && this.#term.settings.copies === 1 ? 1 : undefined);
+    const voters = [voterOf(replication.seats[0]!)];
+    replication.step({ type: "recover", to: { voters, ...(copies && { copies, isCopiesForced: true }) } });
+    this.#term.write({ type: "replicaCount", count: replication.seats.length });
+    this.#setCopies(copiesInForce(this.#stored, this.#wishes));
+  }
+
+  /** A queue without a list has what its directory remembers of the others. */
+  get #stored(): Membership {
+    const { list } = this.#replication.consensus;
+    const copies = list.copies === 0 ? this.#term.settings.directory?.copies : undefined;
+    return copies === 1 ? { ...list, copies, isCopiesForced: true } : list;
+  }
+
+  get #wishes(): Wish[] {
+    return this.#replication.seats.map(({ member: { replica }, progress: { copyId } }) => ({
+      ...replica,
+      copyId,
+      wantedCopies: replica.wantedCopies ?? replica.copies,
+    }));
+  }
+
+  get #nominees(): Nominee[] {
+    const { seats } = this.#replication;
+    const known = seats.filter(({ progress }) => progress.copyId !== undefined);
+    return known
+      .filter(({ progress }) => this.#seatOf(progress.copyId!)!.progress === progress)
+      .map((seat) => {
+        const { member, progress } = seat;
+        const isFilled = progress.state === "following" && progress.isDurable;
+        // Only a directory is filled for the sake of a seat.
+        const isFit = isFilled || (member.replica.kind === "directory" && progress.state !== "unfit");
+        return {
+          voter: voterOf(seat),
+          isAvailable: isFit && progress.isDurable && !member.replica.isDraining,
+          isFilled,
+          isLeader: seat === seats[0],
+          isOwn: standingOf(member) === "opened",
+        };
+      });
+  }
+
+  /** The last process of a directory may still be a member when the next one has taken over its files. */
+  #seatOf(copyId: string): Seat | undefined {
+    const claimants = this.#replication.seats.filter(({ progress }) => progress.copyId === copyId);
+    return claimants.find(({ progress }) => progress.state !== "voting") ?? claimants[0];
+  }
+
+  #statusOf({ id, address }: Voter): VoterStatus {
+    const seat = this.#seatOf(id);
+    if (seat === undefined) return { id, address, isPresent: false };
+    const link = this.#replication.linkTo(seat.member.name);
+    const error = link === undefined ? this.#term.copy.journal?.error?.message : (link.fileError ?? link.unfitError);
+    return { id, address: seat.member.address, isPresent: true, ...(error !== undefined && { error }) };
+  }
+
+  /** Release 0.7 would continue with any `copies` replicas, whatever the others store. So its rules apply while it runs. */
+  #suspend(): void {
+    const replication = this.#replication;
+    this.#wanted = undefined;
+    if (replication.consensus.list.voters.length > 0) replication.step({ type: "recover", to: { voters: [] } });
+    this.#setCopies(this.#wishes[0]!.wantedCopies);
+  }
+
+  #reviewBinding(): void {
+    const { list, isSettled, phase } = this.#replication.consensus;
+    if (phase !== "elected") return;
+    const nominees = this.#nominees;
+    const copies = this.#copiesToStore;
+    this.#wanted = wantedVoters(list.voters, nominees, copies);
+    const voters = isSettled ? nextVoters(list.voters, this.#wanted, nominees) : undefined;
+    this.#isAsWanted = voters !== undefined && !this.#change({ voters, copies });
+  }
+
+  #reviewOpen(): void {
+    const { consensus, isReconciled, isElected } = this.#replication;
+    const stored = this.#stored;
+    const hasDrained = ({ id }: Voter): boolean => this.#seatOf(id)?.member.replica.isDraining === true;
+    const excusing = (voters: readonly Voter[], isExcused: (voter: Voter) => boolean): Voter[] =>
+      voters.map((voter) => ({ ...voter, isExcused: voter.isExcused || isExcused(voter) || undefined }));
+    if (!isElected || !isReconciled || consensus.missingFollowers > 0) {
+      this.#change({ ...consensus.list, voters: excusing(stored.voters, hasDrained) });
+      return;
+    }
+    const { copies } = consensus;
+    const isCopiesForced = (stored.isCopiesForced && copies === stored.copies) || undefined;
+    const reported = this.#reportRecovery(stored, copies);
+    const current = excusing(stored.voters, (voter) => reported.includes(voter));
+    const nominees = this.#nominees;
+    this.#wanted = wantedVoters(current, nominees, copies);
+    const filled = nominees.map((one) => ({ ...one, isAvailable: one.isAvailable && one.isFilled }));
+    const voters = wantedVoters(current, filled, copies);
+    if (!isBinding({ voters })) this.#change({ voters: excusing(voters, hasDrained), copies, isCopiesForced });
+    else if (consensus.isSettled)
+      this.#change({ voters: voters.map((one) => ({ ...one, isExcused: undefined })), copies });
+    else this.#change({ voters: current, copies, isCopiesForced });
+  }
+
+  /** A number that the replicas can't meet lasts only as long as the process that wants it. */
+  get #copiesToStore(): number {
+    const { consensus, seats } = this.#replication;
+    return consensus.copies <= seats.length ? consensus.copies : consensus.list.copies;
+  }
+
+  /** Warns if the queue continues without a majority of its voters, or with fewer copies. @returns the missing voters */
+  #reportRecovery(stored: Membership, copies: number): readonly Voter[] {
+    const { group, settings, copy } = this.#term;
+    const absent = stored.voters.filter(({ id }) => this.#seatOf(id) === undefined);
+    const isWeaker = copies < stored.copies && agreedCopies(stored, this.#wishes) === undefined;
+    const missing = absent.filter(({ isExcused }) => isWeaker || !isExcused);
+    if (missing.length === 0 || (!isWeaker && 2 * missing.length < stored.voters.length)) return [];
+    // The only voter's file was damaged, which has been reported.
+    if (stored.voters.length === 1 && copy.journal?.damagedFiles !== undefined) return missing;
+    const where = missing.map(({ address }) => address).join(", ");
+    const fewer = isWeaker ? `, and with copies: ${copies} instead of ${stored.copies}` : "";
+    const message = `the queue ${JSON.stringify(group.queue)} continues without ${missing.length} of its ${stored.voters.length} voters (last seen at ${where})${fewer}. If they have changes that the running replicas lack, jobs may be missing or run again until they return`;
+    if (!settings.isInspected)
+      group.hooks.emit({ type: "storage", code: "queue-recovered", path: settings.storage?.path ?? "", message });
+    return missing;
+  }
+
+  /** @returns whether the membership differs from the stored one */
+  #change(to: Membership): boolean {
+    if (textOf(to) === textOf(this.#replication.consensus.list)) return false;
+    this.#replication.step({ type: "change", to });
+    return true;
+  }
+
+  #setCopies(copies: number): void {
+    if (copies !== this.#replication.consensus.copies) this.#replication.step({ type: "copies", copies });
+  }
+}

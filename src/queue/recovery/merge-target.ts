@@ -1,0 +1,25 @@
+/** What a merge needs of the leader into whose copy it writes. */
+import type { VoterList } from "../consensus/voter-list.js";
+import type { Group } from "../group/group.js";
+import type { History } from "../model/history.js";
+import type { QueueRecord } from "../model/records.js";
+import type { Store } from "../model/store.js";
+
+/** The leader's copy, and its way to change it. */
+export interface MergeTarget {
+  readonly group: Group;
+  readonly copy: { readonly store: Store; readonly now: number };
+  /** @returns false if the record is outdated */
+  write(record: QueueRecord): boolean;
+  /** Makes the records that `change` writes one group. */
+  atomically<Value>(change: () => Value): Value;
+}
+
+/** How far the leader's log has come. */
+export interface MergedLog {
+  readonly history: History;
+  /** Undefined until the leader is elected. */
+  readonly begunAt: number | undefined;
+  /** Whether a copy with this list can't have diverged from the leader's. */
+  isOneWith(list: VoterList | undefined): boolean;
+}
