@@ -1,4 +1,5 @@
 /** What a peer's data directory offers to its queues. The simulator has a virtual one. */
+import { HearsayError } from "./errors.js";
 
 /** Says which process holds the files of a directory. */
 export interface DirectoryLock {
@@ -43,6 +44,8 @@ export interface DataDirectory {
   restore(): Promise<void>;
   /** Whether processes from before this one still run that it can't reach, because they have another secret. */
   readonly hasUnreachableElders?: boolean;
+  /** Whether processes from before this one still run, and all have been too busy to let it join. */
+  readonly hasUnmetElders?: boolean;
   /** What the next job of this process must wait for, if anything, so that new processes can join it. */
   pauseBeforeJob?(): Promise<void> | undefined;
   /** Calls the listener every few seconds, after the directory has been checked and, if it was deleted, restored. */
@@ -58,4 +61,12 @@ export const queueStorage: { start?: (peer: object) => void } = {};
 /** The name of a process in a data directory. */
 export function processName({ id, epoch }: { readonly id?: string | undefined; readonly epoch: number }): string {
   return `${id}-${Math.floor(epoch).toString(36)}`;
+}
+
+/** The error for a message that would end with this process: see {@link DataDirectory.hasUnmetElders}. */
+export function unmetError({ path }: DataDirectory): HearsayError {
+  return new HearsayError(
+    "alone",
+    `the other processes of the data directory ${path} are stalled or unreachable, so the message was not sent: try again later, or pass allowAlone`,
+  );
 }

@@ -10,7 +10,7 @@ import type { Bivariant } from "./added.js";
 import { AnswerStream } from "./calls/answer-stream.js";
 import { defaultTimeoutMs, withTimeout } from "./calls/call.js";
 import type { AnswerOptions, QuestionHandler, Worker } from "./calls/inbound-call.js";
-import type { DataDirectory } from "./data-directory.js";
+import { type DataDirectory, unmetError } from "./data-directory.js";
 import { closedError, HearsayError } from "./errors.js";
 import type { Listener, ListenOptions } from "./events/emitter.js";
 import { checkEvent, type PeerEventMap } from "./events/peer-events.js";
@@ -178,8 +178,13 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     return this.#sending("publish", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.publish);
       this.#mayPublish(checked);
-      const mayBeAlone = this.#isWholeDeployment && checked.allowAlone === undefined;
-      return this.#services.sender.publish(topic, payload, mayBeAlone ? { ...checked, allowAlone: true } : checked);
+      const { sender } = this.#services;
+      if (!this.#isWholeDeployment || checked.allowAlone !== undefined) return sender.publish(topic, payload, checked);
+      const directory = this.#traits.dataDirectory!;
+      if (!directory.hasUnmetElders) return sender.publish(topic, payload, { ...checked, allowAlone: true });
+      return sender.publish(topic, payload, checked).catch((error: HearsayError) => {
+        throw error.code === "alone" ? unmetError(directory) : error;
+      });
     });
   }
 
@@ -741,9 +746,11 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    */
   close(options: CloseOptions = {}): Promise<void> {
     try {
-      this.#closing ??= new GracefulShutdown(this.#services, closeLimitOf(options)).close(() => {
-        this.#refusesCalls = true;
-      });
+      this.#closing ??= new GracefulShutdown(this.#services, closeLimitOf(options), this.#isWholeDeployment).close(
+        () => {
+          this.#refusesCalls = true;
+        },
+      );
     } catch (error) {
       return Promise.reject(error);
     }
@@ -762,8 +769,11 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     try {
       this.#draining ??=
         this.#closing ??
-        watchedPromise(new GracefulShutdown(this.#services, closeLimitOf(options) ?? drainTimeoutMs).drain(this), () =>
-          this.#services.drainHooks.awaited(),
+        watchedPromise(
+          new GracefulShutdown(this.#services, closeLimitOf(options) ?? drainTimeoutMs, this.#isWholeDeployment).drain(
+            this,
+          ),
+          () => this.#services.drainHooks.awaited(),
         );
     } catch (error) {
       return Promise.reject(error);

@@ -1,5 +1,5 @@
 /** Opens the queues behind BullMQ's objects. */
-import { resolve } from "node:path";
+
 import { HearsayError } from "../api/errors.js";
 import { type ExtensionHooks, extensionKey } from "../api/extension.js";
 import { checkNames } from "../api/options/option-names.js";
@@ -11,6 +11,7 @@ import {
   DiskFile,
   type Endpoint,
   factoryFilesAt,
+  leadsTo,
   measureHeap,
   noteWorker,
   openOnDisk,
@@ -60,7 +61,7 @@ export class Queues {
     const stores = replicaSettingsOf({ ...limits, store, file: dataDir }, (path) => new DiskFile(path)) !== undefined;
     const shared = hooks.dataDirectory?.path;
     // The path of a test peer's virtual directory is only a name, and is not resolved.
-    const namesShared = dataDir === undefined || dataDir === shared || resolve(dataDir) === shared;
+    const namesShared = dataDir === undefined || dataDir === shared || leadsTo(dataDir, shared);
     const usesShared = shared !== undefined && store !== false && namesShared;
     // A process that stores nothing still needs the other processes of its directory to store its queues.
     this.#handleOptions = usesShared || (shared !== undefined && store === false) ? limits : { store: false };

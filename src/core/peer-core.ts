@@ -191,7 +191,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   /**
    * Direct fan-out, to change subscriptions and drain batches. Methods with `now` may set timers, but emit no events.
    */
-  get fanout(): Pick<DirectFanout, "subscribed" | "unsubscribed" | "propagateInterest" | "drain"> {
+  get fanout(): Pick<DirectFanout, "subscribed" | "unsubscribed" | "propagateInterest" | "drain" | "hasUnconfirmed"> {
     return this.#components.fanout;
   }
 

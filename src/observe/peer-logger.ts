@@ -28,7 +28,7 @@ export function checkLogger(logger: Logger | undefined): void {
 }
 
 /** Logs the events of a peer from now on. Returns a function that logs other warnings. */
-export function logTo(logger: Logger, peer: Peer, watch: PeerWatch): (warning: string) => void {
+export function logTo(logger: Logger, peer: Peer, watch: PeerWatch, dataDir?: string): (warning: string) => void {
   const { id: self, address, network } = peer;
   const log = (level: Level, event: string, line: string, fields: object = {}) =>
     write(logger, level, printable(line), { event, self, ...fields });
@@ -57,10 +57,20 @@ export function logTo(logger: Logger, peer: Peer, watch: PeerWatch): (warning: s
       for (const limit of limits.values()) limit.flush();
     }),
   );
-  log("info", "listening", `Listening at ${address} as ${self}, in "${network}"`, { address, network });
+  const where = dataDir === undefined ? "" : `, with the data directory ${dataDir}`;
+  log("info", "listening", `Listening at ${address} as ${self}, in "${network}"${where}`, {
+    address,
+    network,
+    ...(dataDir && { dataDir }),
+  });
   return (warning) => {
     if (limitOf("warn", "warning").admit()) log("warn", "warning", warning);
   };
+}
+
+/** Logs a warning before there is a peer. */
+export function logWarning(logger: Logger, warning: string): void {
+  write(logger, "warn", printable(warning), { event: "warning" });
 }
 
 function levelOf(event: LoggedEvent): Level {

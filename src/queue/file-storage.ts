@@ -3,6 +3,7 @@
 import { queueStorage } from "../api/data-directory.js";
 import { type ExtensionHooks, extensionKey } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
+import { realPathOf } from "../storage/real-path.js";
 import { heapBudget } from "./client/heap-budget.js";
 import { DiskFile } from "./file/disk-file.js";
 import { DiskFolder, type FolderOptions } from "./file/disk-folder.js";
@@ -47,12 +48,18 @@ export function folderAt(peer: Peer, path: string, options: Omit<FolderOptions, 
   });
 }
 
+/** Whether a path names a peer's data directory, directly or through links. */
+export function leadsTo(path: string, directory: string | undefined): boolean {
+  return realPathOf(path) === directory;
+}
+
 /** The files of a BullMQ factory that has its own folder. */
 export function factoryFilesAt(peer: Peer, dataDir: string): FactoryFiles {
   const hooks: ExtensionHooks = Reflect.get(peer, extensionKey);
+  const root = realPathOf(dataDir);
   return {
-    folder: folderAt(peer, dataDir, { prefersOlderNames: true }),
-    marks: foreignMarksIn(dataDir, (path, message) =>
+    folder: folderAt(peer, root, { prefersOlderNames: true }),
+    marks: foreignMarksIn(root, (path, message) =>
       hooks.emit({ type: "storage", code: "file-unusable", path, message }),
     ),
   };

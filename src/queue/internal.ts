@@ -28,7 +28,7 @@ export type { QueueFolder } from "./file/queue-folder.js";
 export { readHead } from "./file/read-head.js";
 export { readOnlyFile } from "./file/read-only-file.js";
 export { readPages } from "./file/read-pages.js";
-export { factoryFilesAt, folderAt, measureHeap, openOnDisk, storeDirectory } from "./file-storage.js";
+export { factoryFilesAt, folderAt, leadsTo, measureHeap, openOnDisk, storeDirectory } from "./file-storage.js";
 export type { Group } from "./group/group.js";
 export { memberOf, queuePrefix, replicasOf } from "./group/members.js";
 export { checkedJob } from "./handle.js";

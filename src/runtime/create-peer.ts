@@ -14,6 +14,7 @@ import { bridgeWith } from "../classic/bridge.js";
 import type { PeerId } from "../core/model/identity.js";
 import { PeerCore } from "../core/peer-core.js";
 import type { PeerEvent } from "../core/peer-events.js";
+import { listeningIps } from "../net/addresses/shared-network.js";
 import { isEverywhere, likelyIp, ownAddress } from "../net/addresses/socket-address.js";
 import { causeOf, type Refusal, Refusals, reasonOf } from "../net/connections/refusals.js";
 import { Driver } from "../net/driver/driver.js";
@@ -39,11 +40,12 @@ import { SnapshotFile } from "../storage/snapshot-file.js";
 import { unsigned } from "../wire/native/signed.js";
 import { bugWarning } from "./bug-warning.js";
 import { openDirectory } from "./directory-options.js";
-import { DirectoryPeers } from "./directory-peers.js";
+import { DirectoryPeers, routeTo } from "./directory-peers.js";
 import { Joining } from "./joining.js";
 import { loadQueues } from "./load-queues.js";
 import { pauseWarning } from "./pause-warning.js";
 import { advertised, type PeerOptions, settingsOf, withEnvironment } from "./peer-options.js";
+import { warnOfMisspelledVariables, warnOfOverriddenDirectory } from "./setup-warnings.js";
 
 const classicSide = bridgeWith((bytes) => createHash("sha256").update(bytes).digest("hex"));
 
@@ -63,6 +65,8 @@ const partingStepMs = 10;
 export async function createPeer<Topics extends Record<string, AnyTopics> = AnyTopics>(
   options: PeerOptions = {},
 ): Promise<Peer<Topics>> {
+  warnOfMisspelledVariables(options, options.logger);
+  warnOfOverriddenDirectory(options);
   const { peer, join, events } = await startPeer(withEnvironment(options));
   events.hold();
   await join();
@@ -125,6 +129,7 @@ export async function startPeer(given: PeerOptions = {}, watching: WatchOptions 
       port: listenPort,
       lastPort,
       guessedIp,
+      reroute: open && ((address) => routeTo(address, open)),
       host,
       dialects: classic ? ["native", "classic"] : ["native"],
       security,
@@ -197,6 +202,8 @@ export async function startPeer(given: PeerOptions = {}, watching: WatchOptions 
     new DirectoryPeers(open, {
       core: driver.core,
       security,
+      ips: () => (guessedIp === undefined ? [] : listeningIps(host === "0.0.0.0")),
+      isEnded: () => services.schedule.isEnded,
       call: (input) => driver.call(input),
       report: (code, message) => services.emitLoss({ type: "storage", code, path: open.path, message }),
     });
@@ -254,7 +261,14 @@ export async function startPeer(given: PeerOptions = {}, watching: WatchOptions 
       const outcome = joining.wait(joinTimeoutMs, signal);
       driver.core.topics.hold();
       driver.call((core, at) => core.start(at, { seeds, peers, isOverloaded, ...contacts }));
-      await outcome;
+      await (directoryPeers === undefined ? outcome : Promise.all([outcome, directoryPeers.refuseOtherMachines()]));
+      const hasBusyElders =
+        directoryPeers !== undefined && others.length === 0 && (await directoryPeers.hasBusyElders());
+      if (hasBusyElders && options.joinTimeoutMs === undefined) {
+        // The wait counts towards the time after which a stalled holder is replaced.
+        if (holdsQueues) queueStorage.start?.(peer);
+        await directoryPeers.awaitBusyElders();
+      }
       driver.callLater((core, at) => core.topics.release(at));
       if (holdsQueues) queueStorage.start?.(peer);
     } catch (error) {
@@ -276,7 +290,7 @@ export async function startPeer(given: PeerOptions = {}, watching: WatchOptions 
   );
   watches.set(peer, watch);
   if (options.logger !== undefined) {
-    services.warn = logTo(options.logger, peer, watch);
+    services.warn = logTo(options.logger, peer, watch, open?.path);
     services.reportStall = services.warn;
   }
   services.server.answer(

@@ -28,6 +28,7 @@ import { seedLines, seedWarning } from "../observe/log-lines.js";
 import { type RegisteredView, SeedCore, type SeedEvent, seedDefaults } from "../seed/seed-core.js";
 import { environment, listenPlace } from "./environment.js";
 import { checkListen, checkNetwork, checkPort } from "./option-checks.js";
+import { warnOfMisspelledVariables } from "./setup-warnings.js";
 
 /** Limit of connections that have sent nothing yet. When a network starts, many peers register at once. */
 const undecidedMax = 1_024;
@@ -66,6 +67,7 @@ export interface CreateSeedOptions extends Omit<SeedOptions, "port" | "host" | "
  */
 export async function createSeed(options: CreateSeedOptions = {}): Promise<Seed> {
   checkNames(options, optionNames);
+  warnOfMisspelledVariables(options);
   const { listen, ...rest } = options;
   checkListen(listen);
   const { port = 0, host } = listenPlace(listen);

@@ -1,21 +1,28 @@
 /** The defaults that follow from a peer's data directory. */
-import { resolve } from "node:path";
-import { HearsayError } from "../api/errors.js";
+
+import { abortError, HearsayError } from "../api/errors.js";
 import { readVariable } from "../net/platform/read-variable.js";
 import { isEncrypted } from "../net/security/options.js";
 import { createSecret } from "../net/security/secret.js";
 import { readSecrets } from "../net/security/secret-texts.js";
-import { createOnce, directoryError, layoutOf, prepareDirectory } from "../storage/data-directory/layout.js";
-import { listProcesses, type ProcessEntry, removeOrphans, runningOf } from "../storage/data-directory/processes.js";
+import {
+  createOnce,
+  directoryError,
+  isDataDirectory,
+  layoutOf,
+  prepareDirectory,
+} from "../storage/data-directory/layout.js";
+import { ProcessList } from "../storage/data-directory/processes.js";
 import { environment } from "./environment.js";
 import { listenOf, type PeerOptions, settingsOf } from "./peer-options.js";
+import { warnOfNewDirectory } from "./setup-warnings.js";
 
 /** On one machine nothing is gained by giving up early: a killed process is detected at once anyway. */
 const defaultMaxPauseMs = 30_000;
 
 /** A data directory that is ready for a peer. */
 export interface OpenDirectory {
-  /** An absolute path, so that `process.chdir` does not move it. */
+  /** The real path, so that neither `process.chdir` nor a changed link moves it. */
   readonly path: string;
   /** The peer's options, with the directory's defaults. */
   readonly options: PeerOptions;
@@ -23,37 +30,41 @@ export interface OpenDirectory {
   readonly secret: string | undefined;
   /** Whether the peer was told nothing of a network, so that the directory's processes are all that it can reach. */
   readonly isLocal: boolean;
-  /** The processes that use the directory now. */
-  readonly running: readonly ProcessEntry[];
+  readonly processes: ProcessList;
 }
 
 /**
  * Creates the directory if it is missing, and removes the entries of processes that have ended.
  *
- * @throws HearsayError as a rejection: `bad-option`, `storage`, `wrong-network`
+ * @throws HearsayError as a rejection: `bad-option`, `storage`, `wrong-network`, `aborted`
  */
 export async function openDirectory(dataDir: string, given: PeerOptions): Promise<OpenDirectory> {
   if (typeof dataDir !== "string" || dataDir === "" || dataDir.includes("\0"))
     throw new HearsayError("bad-option", "dataDir must be the path of a directory");
-  const path = resolve(dataDir);
+  const processes = new ProcessList(dataDir);
+  const path = processes.directory;
   const isLocal = !isEncrypted(given) && !given.insecure && !given.seeds?.length && !given.peers?.length;
-  const { secret: file, processes } = layoutOf(path);
+  const { secret: file } = layoutOf(path);
   // Invalid options must not leave a directory behind.
   const { network: wanted } = settingsOf(isLocal ? { ...given, secret: { file } } : given);
   try {
+    const isNew = !isDataDirectory(path);
     const network = await prepareDirectory(path, wanted);
+    // A path on a tool's command line is expected to be relative to the shell's directory.
+    if (isNew && (!given.observer || dataDir === environment.dataDir)) warnOfNewDirectory(path, given);
     mustBelong(path, network, given);
-    removeOrphans(processes);
-    const running = await runningOf(processes, listProcesses(processes));
+    await processes.refuseOtherMachines(given.signal);
+    processes.removeOrphans();
+    const running = await processes.running();
     const options = { ...given, network, maxPauseMs: given.maxPauseMs ?? defaultMaxPauseMs };
     // A tool that names only the directory must also reach an application that runs on loopback without a secret.
     const isPlain = running.length > 0 && running.every(({ credentials }) => credentials.length === 0);
-    if (!isLocal || isPlain) return { path, options, secret: undefined, isLocal, running };
+    if (!isLocal || isPlain) return { path, options, secret: undefined, isLocal, processes };
     await createOnce(file, `${createSecret()}\n`);
     const [secret] = await readSecrets(file);
-    return { path, options: { ...options, secret: { file }, listen: localPlace(given) }, secret, isLocal, running };
+    return { path, options: { ...options, secret: { file }, listen: localPlace(given) }, secret, isLocal, processes };
   } catch (error) {
-    throw directoryError(path, error);
+    throw given.signal?.aborted ? abortError(given.signal) : directoryError(path, error);
   }
 }
 

@@ -1,23 +1,31 @@
 /** Joins the peers of one data directory, and says why if two of them can't reach each other. */
-import { readlinkSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { processName } from "../api/data-directory.js";
-import { HearsayError } from "../api/errors.js";
+import { abortError, HearsayError } from "../api/errors.js";
 import type { StorageReport } from "../api/events/storage-event.js";
-import { isLoopback, splitAddress } from "../core/model/address.js";
+import { type Address, isLoopback, splitAddress } from "../core/model/address.js";
 import type { Contact } from "../core/model/identity.js";
 import type { PeerCore } from "../core/peer-core.js";
+import { onSharedNetwork } from "../net/addresses/shared-network.js";
+import { machineId, networkNamespace } from "../net/platform/machine.js";
 import type { Security } from "../net/security/security.js";
 import { DiskDirectory } from "../storage/data-directory/directory.js";
-import type { ProcessEntry } from "../storage/data-directory/processes.js";
+import type { ProcessEntry } from "../storage/data-directory/entries.js";
+import { directoryError } from "../storage/data-directory/layout.js";
 import type { OpenDirectory } from "./directory-options.js";
 
 /** A process that has stayed unknown through this many checks is not merely starting. */
 const reportAtCheck = 4;
+const pollMs = 20;
+const redialMs = 1_000;
 
 /** What the peers of a directory need of this one. */
 export interface DirectoryPeer {
   readonly core: PeerCore;
   readonly security: Security | undefined;
+  /** See `ProcessEntry.ips`. */
+  ips(): readonly string[];
+  isEnded(): boolean;
   call(input: (core: PeerCore, now: number) => void): void;
   readonly report: StorageReport;
 }
@@ -29,17 +37,20 @@ export class DirectoryPeers {
   readonly #peer: DirectoryPeer;
   /** For each process that is not a member of this peer's network: the checks in a row that have found that. */
   #strangers = new Map<string, number>();
+  /** The running processes from before this one, until it has joined them. */
+  #unmet: readonly ProcessEntry[] = [];
 
   constructor(open: OpenDirectory, peer: DirectoryPeer) {
     const { contact, epoch, network } = peer.core.self;
     this.#open = open;
     this.#peer = peer;
-    this.directory = new DiskDirectory(open.path, processName({ id: contact.id, epoch }), {
+    this.directory = new DiskDirectory(open.processes, processName({ id: contact.id, epoch }), {
       network,
       secret: open.secret,
       entry: () => this.#entry(),
       knows: (name) => this.#knows(name),
       isLinkedTo: (name) => peer.core.isLinkedTo(idOf(name)),
+      hasUnmetElders: () => this.#hasUnmetElders(),
       meet: (strangers) => this.#meet(strangers),
       connect: (other) => this.#connect(other),
       report: peer.report,
@@ -66,7 +77,64 @@ export class DirectoryPeers {
       this.#strangers.set(other.name, reportAtCheck);
       this.directory.unreachable.push(other.name);
     }
-    return others.filter(({ name }) => !this.#strangers.has(name)).map(({ id, address }) => ({ id, address }));
+    this.#unmet = others.filter(({ name }) => !this.#strangers.has(name));
+    return this.#unmet.map(({ id, address }) => ({ id, address }));
+  }
+
+  /**
+   * Two machines that start together both find the directory unused, so each looks again once it is listed.
+   *
+   * @throws HearsayError as a rejection: `storage`, `aborted`
+   */
+  async refuseOtherMachines(): Promise<void> {
+    const { path, processes, options } = this.#open;
+    await processes.refuseOtherMachines(options.signal).catch((error) => {
+      throw options.signal?.aborted ? abortError(options.signal) : directoryError(path, error);
+    });
+  }
+
+  /** Whether the join has failed although earlier processes still run. */
+  async hasBusyElders(): Promise<boolean> {
+    if (this.#hasUnmetElders()) this.#unmet = await this.#open.processes.running(this.#unmet.map(({ name }) => name));
+    return this.#hasUnmetElders();
+  }
+
+  /**
+   * A script that took busy processes for absent would send its messages to nobody, and end. So this waits until one
+   * of them answers, or each has ended or exceeded its `maxPauseMs`.
+   *
+   * @throws HearsayError `aborted` as a rejection
+   */
+  async awaitBusyElders(): Promise<void> {
+    const { processes, options } = this.#open;
+    const endsAt = performance.now() + Math.max(...this.#unmet.map((one) => processes.remainingPauseMsOf(one)));
+    for (let dialAt = 0; this.#hasUnmetElders() && performance.now() < endsAt; await sleep(pollMs)) {
+      if (options.signal?.aborted) throw abortError(options.signal);
+      if (performance.now() < dialAt) continue;
+      dialAt = performance.now() + redialMs;
+      if (await this.hasBusyElders()) for (const elder of this.#unmet) this.#connect(elder);
+    }
+  }
+
+  #hasUnmetElders(): boolean {
+    if (this.#unmet.length > 0 && (this.#peer.isEnded() || this.#hasJoined())) this.#unmet = [];
+    return this.#unmet.length > 0;
+  }
+
+  #hasJoined(): boolean {
+    const { core } = this.#peer;
+    // A peer that has once found itself alone does not wait for the members and their subscriptions by itself.
+    const isKnown = (id: Contact["id"] | undefined): boolean =>
+      id !== undefined && core.isMember(id) && !core.topics.isBehind(id);
+    if (!core.neighbors().some(({ id }) => isKnown(id))) return false;
+    try {
+      // Two scripts may have found only each other. Any process that has really joined knows the holder.
+      const { holder } = this.directory.readLock();
+      return this.#unmet.every(({ name, id }) => name !== holder || isKnown(id));
+    } catch {
+      // The next check of the directory reports it.
+      return true;
+    }
   }
 
   #entry(): ProcessEntry {
@@ -80,6 +148,8 @@ export class DirectoryPeers {
       credentials: security?.expiresAt === undefined ? secrets : ["tls"],
       hasGeneratedSecret: this.#open.secret !== undefined,
       namespace: networkNamespace(),
+      machine: machineId(),
+      ips: this.#peer.ips(),
     };
   }
 
@@ -91,6 +161,7 @@ export class DirectoryPeers {
   /** Groups that have formed at the same moment may not know of each other. */
   #meet(strangers: readonly ProcessEntry[]): void {
     this.#strangers = new Map(strangers.map(({ name }) => [name, (this.#strangers.get(name) ?? 0) + 1]));
+    this.#unmet = this.#unmet.filter(({ name }) => this.#strangers.has(name));
     for (const other of strangers) {
       this.#connect(other);
       if (this.#strangers.get(other.name) !== reportAtCheck) continue;
@@ -136,11 +207,12 @@ function idOf(process: string): Contact["id"] {
   return process.split("-")[0] as Contact["id"];
 }
 
-function networkNamespace(): string {
+/** Where to dial for an address, which may be that of another container of the directory. */
+export function routeTo(address: Address, { processes }: OpenDirectory): Address {
   try {
-    // Deno would ask for all permissions.
-    return "deno" in process.versions ? "" : readlinkSync("/proc/self/ns/net");
+    return onSharedNetwork(address, () => processes.entries());
   } catch {
-    return "";
+    // The next check of the directory reports it.
+    return address;
   }
 }

@@ -14,7 +14,7 @@ import { whenUnlocked } from "../net/platform/file-locks.js";
 import { nextTurn } from "../net/platform/next-turn.js";
 import { fileTrouble } from "./file-trouble.js";
 import { type Body, frameOf, headOf, newBody, readSnapshot, writerBytes } from "./snapshot-format.js";
-import { damagedPathOf, removeDrafts, targetOf, writeAll, writeWhole } from "./whole-file.js";
+import { damagedPathOf, explainSyncFailure, removeDrafts, targetOf, writeAll, writeWhole } from "./whole-file.js";
 
 /** Pause between two saves that nobody waits for. */
 const pauseMs = 1_000;
@@ -197,9 +197,9 @@ export class SnapshotFile implements Snapshot {
     const body = { ...before.body, hash: before.body.hash.copy() };
     const head = await this.#writePages(file, body, pagesOf(this.#entriesOf(keys)));
     // Sync the body first, or after a power loss the header could refer to bytes that never reached the disk.
-    await file.datasync();
+    await file.datasync().catch(explainSyncFailure);
     await writeAll(file, head, 0);
-    await file.datasync();
+    await file.datasync().catch(explainSyncFailure);
     return { ...before, head, body };
   }
 

@@ -1,10 +1,12 @@
 /** Writes files that are never half written, not even after a power loss. */
+
 import { randomBytes } from "node:crypto";
 import { existsSync, readlinkSync, realpathSync } from "node:fs";
 import { type FileHandle, mkdir, open, readdir, unlink } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { whenUnlocked } from "../net/platform/file-locks.js";
 import { isDenial } from "../net/platform/permissions.js";
+import { warnOnce } from "../net/platform/process-warning.js";
 
 /**
  * The suffix of a temporary file. Twelve digits without a letter don't match: they are more likely a backup's
@@ -33,7 +35,7 @@ export async function writeWhole(
     const file = await open(draft, "wx", 0o600);
     try {
       await (typeof content === "string" ? file.writeFile(content) : content(file));
-      await file.sync();
+      await file.sync().catch(explainSyncFailure);
     } finally {
       await file.close();
     }
@@ -121,8 +123,24 @@ async function removeIfPossible(draft: string): Promise<void> {
 async function syncFolder(path: string): Promise<void> {
   try {
     const folder = await open(path, "r");
-    await folder.sync().finally(() => folder.close());
+    await folder
+      .sync()
+      .catch(explainSyncFailure)
+      .finally(() => folder.close());
   } catch (error) {
-    if (!isDenial(error) && !unsupported.includes((error as NodeJS.ErrnoException).code)) throw error;
+    if (isDenial(error))
+      warnOnce(
+        `cannot sync the folder ${path}, so a power loss may undo what was just created in it: allow this process to read it`,
+      );
+    else if (!unsupported.includes((error as NodeJS.ErrnoException).code)) throw error;
   }
+}
+
+/** Rethrows the error of a sync. No flag of Node.js allows a sync that its permission model forbids. */
+export function explainSyncFailure(cause: unknown): never {
+  if (!isDenial(cause)) throw cause;
+  throw new Error(
+    "this runtime's permission model forbids fsync, so nothing can be stored durably: run the process that stores data without --permission",
+    { cause },
+  );
 }

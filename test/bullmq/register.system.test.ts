@@ -29,9 +29,14 @@ const counts = `${head}
   console.log(JSON.stringify(await queue.getJobCounts("waiting", "active", "delayed", "completed")));
   await queue.close();`;
 
-function application(files: Readonly<Record<string, string>>, variables: object = { HEARSAY_DATA_DIR: "data" }) {
+function application(
+  files: Readonly<Record<string, string>>,
+  variables: NodeJS.ProcessEnv = { HEARSAY_DATA_DIR: "data" },
+) {
   const folder = bullProject({ "counts.mjs": counts, ...files });
   const env = { ...process.env, HEARSAY_DATA_DIR: "", ...variables };
+  // The first start would warn of a relative path.
+  env.HEARSAY_DATA_DIR &&= join(folder, env.HEARSAY_DATA_DIR);
   function start(file: string, [program, ...args]: Runtime = node) {
     const child = killedAtEnd(spawn(program, [...args, file], { cwd: folder, env }));
     const output = { stdout: "", stderr: "" };
@@ -121,7 +126,7 @@ describe("the environment", () => {
       import { getPeer } from "${register}";
       try { new Queue("mail", { connection }); } catch (error) { console.log(error.code, error.message); }
       await getPeer().catch((error) => console.log(error.code, error.message));
-      process.env.HEARSAY_DATA_DIR = "data";
+      process.env.HEARSAY_DATA_DIR = process.cwd() + "/data";
       ${addJob}`;
     const error = expect.stringMatching(/^bad-option .*set HEARSAY_DATA_DIR/);
     expect(await run(body, {})).toEqual([error, error, "1"]);

@@ -19,6 +19,8 @@ export interface Role {
   readonly works?: boolean;
   /** It adds a backlog, and each of its jobs blocks the event loop for this long. */
   readonly blockMs?: number;
+  /** A copy of `memberProgram` that imports another release. */
+  readonly program?: string;
   readonly options?: object;
   /** It runs there, in a PID namespace of its own. */
   readonly container?: Machine;
@@ -49,7 +51,7 @@ export class Application {
   start(role: Role) {
     const setup = this.setupOf(role);
     const { name } = setup;
-    const args = [memberProgram, JSON.stringify(setup)];
+    const args = [role.program ?? memberProgram, JSON.stringify(setup)];
     const child: ChildProcess =
       role.container?.start(...inOwnPidNamespace, process.execPath, ...args) ??
       killedAtEnd(spawn(process.execPath, args, { stdio: ["ignore", "inherit", "inherit"] }));

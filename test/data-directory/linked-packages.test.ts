@@ -1,22 +1,23 @@
 import { once } from "node:events";
-import { linkSync, mkdirSync, realpathSync, symlinkSync, writeFileSync } from "node:fs";
+import { linkSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { removeOrphans, removeProcess } from "../../src/storage/data-directory/processes.js";
+import { ProcessList } from "../../src/storage/data-directory/processes.js";
 import { socketNameOf } from "../../src/storage/data-directory/sockets.js";
 import { tempFolder } from "../support/cleanup.js";
 
-test.each([
-  ["removing", (folder: string) => removeProcess(folder, "dead")],
-  ["examining", removeOrphans],
+test.skipIf(process.platform === "win32").each([
+  ["removing", (list: ProcessList) => list.remove("dead")],
+  ["examining", (list: ProcessList) => list.removeOrphans()],
 ])("after %s the socket of a killed process, Node.js still resolves linked modules", async (_, cleanUp) => {
-  const folder = realpathSync(tempFolder());
-  const at = (name: string) => join(folder, name);
+  const list = new ProcessList(tempFolder());
+  mkdirSync(list.folder);
+  const at = (name: string) => join(list.directory, name);
   const server = createServer().listen(at("live"));
   await once(server, "listening");
-  linkSync(at("live"), at(socketNameOf("dead")));
+  linkSync(at("live"), join(list.folder, socketNameOf("dead")));
   await once(server.close(), "close");
   mkdirSync(at("store"));
   for (const name of ["app.js", "store/index.js"]) writeFileSync(at(name), "");
@@ -24,6 +25,6 @@ test.each([
   const { resolve } = createRequire(at("app.js"));
   // The bug needs a folder in the loader's cache.
   resolve("./app.js");
-  cleanUp(folder);
+  cleanUp(list);
   expect(resolve("./linked/index.js")).toBe(at("store/index.js"));
 });

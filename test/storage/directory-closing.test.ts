@@ -3,8 +3,9 @@ import { existsSync, mkdirSync, readdirSync, unlinkSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
 import { DiskDirectory } from "../../src/storage/data-directory/directory.js";
-import type { ProcessEntry } from "../../src/storage/data-directory/processes.js";
-import { hasEnded, ProcessSocket } from "../../src/storage/data-directory/sockets.js";
+import type { ProcessEntry } from "../../src/storage/data-directory/entries.js";
+import { ProcessList } from "../../src/storage/data-directory/processes.js";
+import { connectTo, ProcessSocket } from "../../src/storage/data-directory/sockets.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 
 /** `links`: the symbolic links that shorten the paths of sockets, as on a system without /proc. */
@@ -46,30 +47,32 @@ function longFolder(): string {
   return folder;
 }
 
+const endOf = (folder: string, name: string) => new Promise((onClose) => connectTo([folder], name, { onClose }));
 const hasSockets = process.platform !== "win32";
 
 test.runIf(hasSockets)("a link to a socket that can't be deleted fails neither listening nor connecting", async () => {
   const folder = longFolder();
   system.keepsLinks = true;
-  closedAtEnd(await ProcessSocket.listen(folder, "self", { isHolder: () => true, onAsk() {} }));
-  expect([await hasEnded(folder, "self"), await hasEnded(folder, "other")]).toEqual([false, true]);
+  await closedAtEnd(new ProcessSocket({ isHolder: () => false, onAsk() {} })).listen([folder], "self");
+  expect([await endOf(folder, "self"), await endOf(folder, "other")]).toEqual(["closed", "missing"]);
   expect(system.links.filter(existsSync)).toHaveLength(3);
 });
 
 test.runIf(hasSockets)("a connection that fails at once leaves no link to the socket", async () => {
   system.deniesConnect = true;
-  expect(await hasEnded(longFolder(), "other")).toBe(false);
+  expect(await endOf(longFolder(), "other")).toBe("closed");
   expect(system.links.map(existsSync)).toEqual([false]);
 });
 
 test("a directory that is closed while it is being restored leaves no socket and no entry", async () => {
   const path = join(tempFolder(), "data");
-  const directory = new DiskDirectory(path, "self", {
+  const directory = new DiskDirectory(new ProcessList(path), "self", {
     network: "test",
     secret: undefined,
     entry: () => ({ name: "self" }) as ProcessEntry,
     knows: () => false,
     isLinkedTo: () => false,
+    hasUnmetElders: () => false,
     meet() {},
     connect() {},
     report() {},

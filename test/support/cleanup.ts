@@ -4,7 +4,7 @@
  */
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished, TestRunner } from "vitest";
@@ -56,7 +56,7 @@ export function killedAtEnd<Child extends ChildProcess>(child: Child): Child {
 
 /** A new, empty folder. */
 export function tempFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), "hearsay-test-"));
+  const folder = mkdtempSync(join(realpathSync.native(tmpdir()), "hearsay-test-"));
   atEnd(() => rmSync(folder, { recursive: true, force: true, maxRetries: 3 }));
   return folder;
 }

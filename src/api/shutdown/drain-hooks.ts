@@ -71,6 +71,11 @@ export class DrainHooks {
     return this.#errors;
   }
 
+  /** Makes the drain reject once the peer has closed. */
+  fail(error: unknown): void {
+    this.#errors.push(error);
+  }
+
   /** The hooks that `close` must await. They never reject. */
   get closeHooks(): ReadonlySet<() => Promise<void>> {
     return this.#closeHooks;

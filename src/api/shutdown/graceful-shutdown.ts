@@ -21,6 +21,9 @@ const stallMaxMs = 3_000;
 /** How often a long drain tells the logger what it is waiting for. */
 const reportIntervalMs = 5_000;
 
+const strandedMessage =
+  "the peer was closed before a busy process of its data directory had acknowledged its last messages, so they may be lost: call drain, with a timeoutMs that outlasts the stall";
+
 /**
  * One call of `close` or `drain`. All of its waits share the caller's timeout.
  *
@@ -35,8 +38,11 @@ export class GracefulShutdown {
   readonly #services: PeerServices;
   /** What remains of the caller's timeout. Undefined if none was given, and each step then uses its own default. */
   #remainingMs: number | undefined;
+  readonly #isWholeDeployment: boolean;
 
-  constructor(services: PeerServices, limitMs: number | undefined) {
+  /** @param isWholeDeployment - whether the only other peers are the processes of a data directory */
+  constructor(services: PeerServices, limitMs: number | undefined, isWholeDeployment: boolean) {
+    this.#isWholeDeployment = isWholeDeployment;
     this.#runner = services.schedule.runner;
     this.#services = services;
     this.#remainingMs = limitMs;
@@ -115,6 +121,7 @@ export class GracefulShutdown {
         // No default timeout is needed here, because a map flush times out by itself.
         if (maps.isUsed) await maps.close((isDone) => this.#waitUntil(isDone, Number.POSITIVE_INFINITY));
         if (this.#unacked > 0) await this.#flushMessages();
+        if (this.#hasStrandedMessages) await this.#awaitBusySubscribers();
         // Deliver the replies that have already arrived, or their calls would be rejected with `closed`.
         if (schedule.queue.isBehind) await this.#finishListeners();
       }
@@ -233,6 +240,26 @@ export class GracefulShutdown {
       before = state();
       await this.#waitUntil(() => state() !== before || this.#haveAllLeft, stepTimeoutMs);
     }
+  }
+
+  /**
+   * In a data directory, `publish` resolves while all other processes are busy, so that an API does not fail with its
+   * worker. The messages then exist only here, and would end with this process.
+   */
+  get #hasStrandedMessages(): boolean {
+    return (
+      this.#isWholeDeployment &&
+      !this.#services.schedule.isEnded &&
+      this.#runner.call((core) => core.fanout.hasUnconfirmed)
+    );
+  }
+
+  async #awaitBusySubscribers(): Promise<void> {
+    const { drainHooks } = this.#services;
+    await this.#waitUntil(() => !this.#hasStrandedMessages, stepTimeoutMs);
+    if (!this.#hasStrandedMessages) return;
+    if (drainHooks.phase === "finished") drainHooks.fail(new HearsayError("timeout", strandedMessage));
+    else this.#services.warn(strandedMessage);
   }
 
   /**

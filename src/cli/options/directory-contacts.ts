@@ -1,8 +1,10 @@
 /** Finds the processes of a data directory for commands that only ask them, and don't join the directory. */
+
 import { isLoopback, splitAddress } from "../../core/model/address.js";
+import { onSharedNetwork } from "../../net/addresses/shared-network.js";
 import { isEncrypted } from "../../net/security/options.js";
 import { directoryError, layoutOf, networkOfDirectory } from "../../storage/data-directory/layout.js";
-import { listProcesses, runningOf } from "../../storage/data-directory/processes.js";
+import { ProcessList } from "../../storage/data-directory/processes.js";
 import { type ContactOptions, mustBeDataDirectory } from "./contacts.js";
 import type { NativeOptions } from "./native-start.js";
 import { secretOf } from "./security.js";
@@ -18,12 +20,14 @@ export type DirectoryContacts = Required<Pick<ContactOptions, "peer">> &
  */
 export async function directoryContacts(path: string, options: NativeOptions): Promise<DirectoryContacts> {
   mustBeDataDirectory(path);
-  const { processes, secret } = layoutOf(path);
+  const { secret } = layoutOf(path);
   const hasSecret = isEncrypted(secretOf(options));
   try {
     const network = options.network ?? (await networkOfDirectory(path));
-    const running = await runningOf(processes, listProcesses(processes));
-    const peer = running.map(({ address }) => address);
+    const processes = new ProcessList(path);
+    await processes.refuseOtherMachines();
+    const running = await processes.running();
+    const peer = running.map(({ address }) => onSharedNetwork(address, () => running));
     const usesGenerated = !hasSecret && running.some(({ hasGeneratedSecret }) => hasGeneratedSecret);
     const isOnLoopback = peer.every((address) => isLoopback(splitAddress(address).ip));
     return { peer, network, ...(usesGenerated && { secretFile: secret, ...(isOnLoopback && { host: "127.0.0.1" }) }) };

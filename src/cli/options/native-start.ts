@@ -6,6 +6,7 @@ import { type StartedPeer, startPeer } from "../../runtime/create-peer.js";
 import { environment } from "../../runtime/environment.js";
 import { given } from "../../runtime/option-checks.js";
 import type { PeerOptions } from "../../runtime/peer-options.js";
+import { warnOfMisspelledVariables } from "../../runtime/setup-warnings.js";
 import { type SecretOptions, secretOf } from "./security.js";
 import type { VisitorContacts } from "./visitor-contacts.js";
 
@@ -37,6 +38,7 @@ export function startNative(
   const { host = contacts.dataDir === undefined ? undefined : environment.listen?.host } = options;
   const listen = given({ port, lastPort, host });
   const traits = given({ advertise, network, history, tags, observer, identity, preset, maxPauseMs });
+  warnOfMisspelledVariables(secretOf(options));
   return startPeer({ ...given(contacts), listen, ...traits, ...secretOf(options), ...more });
 }
 

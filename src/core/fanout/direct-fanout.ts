@@ -154,6 +154,15 @@ export class DirectFanout {
     return count;
   }
 
+  /** Whether a batch that no peer has acknowledged waits for a subscriber, even for one that is stalled. */
+  get hasUnconfirmed(): boolean {
+    return [...this.#table.all].some(
+      ({ isPresent, broadcastOut, filter }) =>
+        isPresent &&
+        broadcastOut.queue.toArray().some(({ isAcked, frame }) => !isAcked && filter.reads(frame.batch.topics, true)),
+    );
+  }
+
   leave(now: number): void {
     for (const { broadcastOut } of this.#table.all) broadcastOut.release(now);
     for (const session of this.#table.all) {

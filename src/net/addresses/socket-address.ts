@@ -1,5 +1,7 @@
 /** Translates between sockets and the core: addresses and errors. */
+
 import { isIP, type Server } from "node:net";
+import type { NetworkInterfaceInfo } from "node:os";
 import type { DownReason } from "../../core/effects.js";
 import { type Address, canonicalIp, isWildcard, joinAddress } from "../../core/model/address.js";
 import { isDenial } from "../platform/permissions.js";
@@ -24,10 +26,15 @@ export function remoteAddress(socket: {
 export function likelyIp(): string {
   const interfaces = knownInterfaces() ?? {};
   const addresses = Object.values(interfaces).flatMap((all) => all ?? []);
-  const outer = addresses.filter(({ internal, address }) => !internal && !/^(169\.254\.|fe[89ab])/i.test(address));
+  const outer = addresses.filter(isOuter);
   const real = outer.filter(({ address }) => !isBridgeIp(address, interfaces));
   const best = real.length > 0 ? real : outer;
   return (best.find(({ family }) => family === "IPv4") ?? best[0])?.address ?? "127.0.0.1";
+}
+
+/** Whether an IP is neither loopback nor link-local. */
+export function isOuter({ internal, address }: NetworkInterfaceInfo): boolean {
+  return !internal && !/^(169\.254\.|fe[89ab])/i.test(address);
 }
 
 /** The interfaces that Docker, Podman, libvirt, LXC and Kubernetes make. They lead only to this machine's own guests. */

@@ -1,5 +1,7 @@
 /** Options of a driver about the protocols that it speaks. */
+
 import type { Dialect } from "../../core/effects.js";
+import type { Address } from "../../core/model/address.js";
 import type { Security } from "../security/security.js";
 import type { DriverOptions } from "./driver-options.js";
 
@@ -7,6 +9,8 @@ import type { DriverOptions } from "./driver-options.js";
 export interface DialectOptions extends DriverOptions {
   /** The IP that the core has been given, if that is a guess. The driver then finds the right one, and follows it. */
   readonly guessedIp?: string | undefined;
+  /** Where to dial for an address, if its peer is known to listen at a better one too. It must not throw. */
+  readonly reroute?: ((address: Address) => Address) | undefined;
   /** With this, the first free port from `port` to `lastPort` is taken. */
   readonly lastPort?: number | undefined;
   /**

@@ -71,7 +71,7 @@ export class SocketDialer {
 
   /** Opens this side of a relayed connection. `done` is never called synchronously. */
   connectToRelay(relay: Address, name: string, speaksFirst: boolean, done: (relayed: Socket | Error) => void): void {
-    const { ip, port } = splitAddress(relay);
+    const { ip, port } = splitAddress(this.#context.options.reroute?.(relay) ?? relay);
     const to = { host: ip, port, ...localAddressFor(ip, this.#context.options.localIp) };
     const report = (relayed: Socket | Error) => this.#context.faults.run(() => done(relayed));
     if (this.#isForbidden(ip))
@@ -112,7 +112,7 @@ export class SocketDialer {
   /** @param relayed - a socket that already leads to the other side, through the relay at `address` */
   #connect(link: LinkId, address: Address, dialect: Dialect, security: Security | undefined, relayed?: Socket): void {
     if (security !== undefined && relayed === undefined && this.#handshakes.queue(address, link)) return;
-    const { ip, port } = splitAddress(address);
+    const { ip, port } = splitAddress(this.#context.options.reroute?.(address) ?? address);
     const lookup = lookupOthers(
       port,
       this.#random,

@@ -8,7 +8,8 @@ import { isIP } from "node:net";
 
 type Permission =
   | { readonly name: "net"; readonly host: string }
-  | { readonly name: "read"; readonly path: string }
+  | { readonly name: "read" | "write"; readonly path: string }
+  | { readonly name: "env" }
   | { readonly name: "sys"; readonly kind: string };
 type DenoPermissions = Record<"querySync" | "requestSync", (permission: Permission) => { readonly state: string }>;
 
@@ -46,6 +47,25 @@ export function isVisibleFile(path: string): boolean {
 /** Whether this process may ask for the size of its memory. Never prompts. */
 export function mayReadMemoryLimit(): boolean {
   return deno === undefined || deno.querySync({ name: "sys", kind: "systemMemoryInfo" }).state === "granted";
+}
+
+/** Whether this process may ask for the name of its host. Never prompts. */
+export function mayReadHostName(): boolean {
+  return deno === undefined || deno.querySync({ name: "sys", kind: "hostname" }).state === "granted";
+}
+
+/** Whether this process may list all of its environment variables. Never prompts. */
+export function mayListVariables(): boolean {
+  return deno === undefined || deno.querySync({ name: "env" }).state === "granted";
+}
+
+/** Whether the runtime lets this process read and write a path. Never prompts. */
+export function mayUsePath(path: string): boolean {
+  return (["read", "write"] as const).every((name) =>
+    deno === undefined
+      ? process.permission?.has(`fs.${name}`, path) !== false
+      : deno.querySync({ name, path }).state === "granted",
+  );
 }
 
 /** Rejects if Deno does not let this process listen there. Without a host, `listen` itself throws. */

@@ -1,11 +1,14 @@
 /** A queue file on a real disk. */
-import { closeSync, constants, existsSync, fstatSync, openSync, rmSync, statSync, writeSync } from "node:fs";
+
+import { closeSync, constants, existsSync, fstatSync, openSync, statSync, writeSync } from "node:fs";
 import { copyFile, type FileHandle, link, open, rename } from "node:fs/promises";
 import { dirname } from "node:path";
+import { removeFile } from "../../storage/remove-file.js";
 import {
   createFolder,
   damagedCopiesOf,
   damagedPathOf,
+  explainSyncFailure,
   removeDrafts,
   siblingsOf,
   targetOf,
@@ -26,6 +29,15 @@ import { inUseMessage, type StoredFile } from "./queue-folder.js";
  */
 const syncFlag =
   process.platform === "linux" && !("bun" in process.versions || "deno" in process.versions) ? constants.O_DSYNC : 0;
+
+/** Rethrows an error. Windows says only "not permitted" if the file to replace is open, as it is in a stalled holder. */
+function explainOpenFile(cause: NodeJS.ErrnoException): never {
+  if (process.platform !== "win32" || cause.syscall !== "rename" || cause.code !== "EPERM") throw cause;
+  throw new Error(
+    "Windows can't replace it while it is read-only or open in another process. If that process is stalled, resume or end it",
+    { cause },
+  );
+}
 
 /** A locked file that is synced on each append, and replaced by renaming a temporary file. */
 export class DiskFile implements LockedStorage, StoredFile {
@@ -165,7 +177,7 @@ export class DiskFile implements LockedStorage, StoredFile {
     const known = this.#beginAppend(bytes);
     await writeAll(file, bytes);
     known.endAppend(bytes.length);
-    if (syncFlag === 0) await file.datasync();
+    if (syncFlag === 0) await file.datasync().catch(explainSyncFailure);
     this.#checkKept();
   }
 
@@ -178,7 +190,7 @@ export class DiskFile implements LockedStorage, StoredFile {
   }
 
   async sync(): Promise<void> {
-    await this.#file!.datasync();
+    await this.#file!.datasync().catch(explainSyncFailure);
     this.#checkKept();
   }
 
@@ -198,7 +210,7 @@ export class DiskFile implements LockedStorage, StoredFile {
       if (this.#find() === "other") await this.#keepOther();
       await rename(draft, this.target);
       this.#known = new KnownFile(this.target, bytes);
-    });
+    }).catch(explainOpenFile);
     this.#file = await open(this.target, constants.O_WRONLY | constants.O_APPEND | syncFlag);
   }
 
@@ -218,7 +230,7 @@ export class DiskFile implements LockedStorage, StoredFile {
       if (this.#deletesOnClose && lock?.isHeld) {
         // Windows can't delete an open file.
         await this.#closeFile();
-        if (lock.isHeld && this.#find() === "same") rmSync(this.target, { force: true });
+        if (lock.isHeld && this.#find() === "same") removeFile(this.target);
       }
     } finally {
       try {

@@ -1,6 +1,8 @@
 /** Records in a factory's folder which queues belong to other services, as one empty file for each. */
-import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { removeFile } from "../../storage/remove-file.js";
 import { fileNameOf } from "./file-names.js";
 import type { ForeignMarks } from "./queue-folder.js";
 
@@ -19,7 +21,7 @@ export function foreignMarksIn(folder: string, report: (path: string, message: s
     try {
       mkdirSync(dirname(path), { recursive: true });
       if (isMarked) writeFileSync(path, "");
-      else rmSync(path, { force: true });
+      else removeFile(path);
     } catch (error) {
       report(
         path,

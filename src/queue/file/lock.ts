@@ -4,8 +4,11 @@
  *
  * The owner renews the lock file's modification time, which shows across containers that it is alive.
  */
-import { close, closeSync, fstatSync, futimes, openSync, readFileSync, rmSync, statSync, writeSync } from "node:fs";
-import { hostname, uptime } from "node:os";
+
+import { close, closeSync, fstatSync, futimes, openSync, readFileSync, statSync, writeSync } from "node:fs";
+import { uptime } from "node:os";
+import { hostName } from "../../net/platform/machine.js";
+import { removeFile } from "../../storage/remove-file.js";
 import { lockLostMessage } from "./locked-storage.js";
 
 const renewalMs = 2_000;
@@ -60,15 +63,20 @@ export function lockKindOf(file: string): LockKind | undefined {
   return contentOf(file)?.kind;
 }
 
+/** False if the runtime hides the host's name, so that renewals decide. */
+function isOfThisHost(file: string): boolean {
+  return hostName() !== "" && contentOf(file)?.host === hostName();
+}
+
 /** Whether the owner of a file's lock was on this host, and no longer runs. */
 export function hasOwnerEnded(file: string): boolean {
-  return contentOf(file)?.host === hostname() && runningOwnerOf(`${file}.lock`) === undefined;
+  return isOfThisHost(file) && runningOwnerOf(`${file}.lock`) === undefined;
 }
 
 /** Whether a process has the file open. For one in another container, only a recent renewal shows that. */
 export function isLocked(file: string): boolean {
   const path = `${file}.lock`;
-  if (contentOf(file)?.host === hostname()) return runningOwnerOf(path) !== undefined;
+  if (isOfThisHost(file)) return runningOwnerOf(path) !== undefined;
   const renewedAt = statSync(path, { throwIfNoEntry: false })?.mtimeMs;
   return renewedAt !== undefined && Date.now() - renewedAt <= abandonedMs;
 }
@@ -77,7 +85,7 @@ function runningOwnerOf(path: string): number | undefined {
   try {
     const { pid, host, start, lockedAt, isRenewed, descriptor } = JSON.parse(readFileSync(path, "utf8"));
     const ageS = (Date.now() - lockedAt) / 1_000;
-    if (host !== hostname() || start !== startOf(pid)) return undefined;
+    if (host !== hostName() || start !== startOf(pid)) return undefined;
     // A restarted container reuses its process ids, and a sandbox may hide their start times.
     if (pid === process.pid) return ageS < process.uptime() && isHeldByThread(path, descriptor) ? pid : undefined;
     if (process.platform === "linux" && Number(start) === 0) return undefined;
@@ -132,8 +140,7 @@ export class FileLock {
   /** Takes a lock only if it is free or abandoned. @returns undefined otherwise. @throws the errors of Node.js */
   static exclusive(file: string): FileLock | undefined {
     const renewedAt = statSync(`${file}.lock`, { throwIfNoEntry: false })?.mtimeMs;
-    if (renewedAt !== undefined && Date.now() - renewedAt > renewalMs && !isLocked(file))
-      rmSync(`${file}.lock`, { force: true });
+    if (renewedAt !== undefined && Date.now() - renewedAt > renewalMs && !isLocked(file)) removeFile(`${file}.lock`);
     try {
       return new FileLock(file, undefined, false);
     } catch (error) {
@@ -152,7 +159,7 @@ export class FileLock {
       throw new Error(
         `process ${owner} already uses it, according to ${this.#path}; give each replica of each queue its own file`,
       );
-    if (takesOver) rmSync(this.#path, { force: true });
+    if (takesOver) removeFile(this.#path);
     this.#descriptor = openSync(this.#path, "wx", 0o600);
     this.#inode = fstatSync(this.#descriptor, { bigint: true }).ino;
     this.setKind(kind);
@@ -161,7 +168,7 @@ export class FileLock {
   }
 
   setKind(kind: LockKind | undefined): void {
-    const owner = { pid: process.pid, host: hostname(), start: startOf(process.pid), descriptor: this.#descriptor };
+    const owner = { pid: process.pid, host: hostName(), start: startOf(process.pid), descriptor: this.#descriptor };
     const content = JSON.stringify({ ...owner, lockedAt: Date.now(), isRenewed: true, kind });
     try {
       // Other processes must never read an empty lock, so the file is not truncated. Spaces overwrite the end of a
@@ -192,7 +199,7 @@ export class FileLock {
       // A renewal that is under way still uses the descriptor, and closes it when it ends.
       if (!this.#isRenewing) closeSync(this.#descriptor);
     }
-    if (isHeld) rmSync(this.#path, { force: true });
+    if (isHeld) removeFile(this.#path);
   }
 
   get isHeld(): boolean {

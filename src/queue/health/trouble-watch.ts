@@ -94,7 +94,9 @@ export class TroubleWatch {
     const troubles = all.filter(({ cause }) => cause !== "missing-copies" || !this.#areReplicasComing);
     for (const { cause, text, remedy } of this.#lasting.update(this.#withoutRepeated(troubles), schedule.now)) {
       const isResolved = !this.#lasting.isLasting(cause);
-      const message = `the queue ${JSON.stringify(queue)} ${isResolved ? resolutions[cause] : `${text}: ${remedy}`}`;
+      // Processes that were meant to share a directory may each have their own.
+      const where = hooks.dataDirectory ? `. This process uses the data directory ${hooks.dataDirectory.path}` : "";
+      const message = `the queue ${JSON.stringify(queue)} ${isResolved ? resolutions[cause] : `${text}: ${remedy}${where}`}`;
       const kind = cause === "differing-copies" ? ({ cause: "missing-copies", detail: cause } as const) : { cause };
       hooks.emit({ type: "queue-trouble", queue, ...kind, isResolved, message });
     }

@@ -1,14 +1,13 @@
 /** A data directory on a real disk, from the start of a peer to its end. */
 
-import { existsSync } from "node:fs";
-import { join } from "node:path";
 import type { DataDirectory, DirectoryLock, ProcessListener } from "../../api/data-directory.js";
 import type { StorageReport } from "../../api/events/storage-event.js";
+import type { ProcessEntry } from "./entries.js";
 import { createOnce, directoryError, layoutOf, prepareDirectory } from "./layout.js";
+import { Listing } from "./listing.js";
 import { passLock, readLock } from "./lock.js";
 import { Newcomers } from "./newcomers.js";
-import { listProcesses, type ProcessEntry, readEntry, removeProcess, runningOf, writeEntry } from "./processes.js";
-import { connectTo, ProcessSocket, socketNameOf } from "./sockets.js";
+import type { ProcessList } from "./processes.js";
 
 /** File systems can't be watched reliably, and nothing that a check finds is urgent. */
 const checkIntervalMs = 2_000;
@@ -23,6 +22,8 @@ export interface DirectoryUser {
   /** Whether the peer knows a process as a member of its network. */
   knows(process: string): boolean;
   isLinkedTo(process: string): boolean;
+  /** See {@link DataDirectory.hasUnmetElders}. */
+  hasUnmetElders(): boolean;
   /** Gets the running processes that the peer does not know, after each check. */
   meet(strangers: readonly ProcessEntry[]): void;
   connect(process: ProcessEntry): void;
@@ -34,28 +35,26 @@ export class DiskDirectory implements DataDirectory {
   readonly path: string;
   readonly self: string;
   readonly newcomers: Newcomers;
-  readonly #folder: string;
+  readonly #list: ProcessList;
+  readonly #closing = new AbortController();
   readonly #user: DirectoryUser;
   readonly #listeners: (() => void)[] = [];
   restores = 0;
   /** The processes that this one has found at its start, and can't reach. */
   readonly unreachable: string[] = [];
-  /** The entry as it was last written, in JSON. */
-  #written = "";
-  #socket: ProcessSocket | undefined;
+  #listing: Listing | undefined;
   #timer: NodeJS.Timeout | undefined;
   #onAsk: (() => void) | undefined;
-  #isClosed = false;
   #restoring: Promise<void> | undefined;
   /** The failure of the last check, which is reported once. */
   #failure: string | undefined;
 
-  constructor(path: string, self: string, user: DirectoryUser) {
-    this.path = path;
+  constructor(list: ProcessList, self: string, user: DirectoryUser) {
+    this.path = list.directory;
     this.self = self;
-    this.#folder = layoutOf(path).processes;
+    this.#list = list;
     this.#user = user;
-    this.newcomers = new Newcomers(this.#folder, {
+    this.newcomers = new Newcomers(list, {
       knows: (name) => name === self || user.knows(name),
       isLinkedTo: (name) => name === self || user.isLinkedTo(name),
       isHolder: () => this.#isHolder(),
@@ -66,10 +65,11 @@ export class DiskDirectory implements DataDirectory {
   /** Creates the socket of this process. @throws HearsayError `storage` as a rejection */
   async listen(): Promise<void> {
     try {
-      this.#socket = await ProcessSocket.listen(this.#folder, this.self, {
+      this.#listing = new Listing(this.#list, this.self, {
         isHolder: () => this.#isHolder(),
         onAsk: () => this.#onAsk?.(),
       });
+      await this.#listing.listen();
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       const isUnsupported = code === "ENOTSUP" || code === "EOPNOTSUPP" || code === "EINVAL";
@@ -88,9 +88,11 @@ export class DiskDirectory implements DataDirectory {
    */
   enter(): ProcessEntry[] {
     try {
-      this.#writeEntry();
+      this.#listing!.update(this.#user.entry());
       this.#checkLater();
-      return this.#others().flatMap((name) => readEntry(this.#folder, name) ?? []);
+      const others = this.#list.entries().filter(({ name }) => name !== this.self);
+      if (others.some(({ machine }) => machine === undefined)) this.#listing!.reveal();
+      return others;
     } catch (error) {
       throw directoryError(this.path, error);
     }
@@ -105,19 +107,19 @@ export class DiskDirectory implements DataDirectory {
   }
 
   maxPauseMsOf(process: string): number | undefined {
-    return readEntry(this.#folder, process)?.maxPauseMs;
+    return this.#list.entryOf(process)?.maxPauseMs;
   }
 
   connect(process: string, listener: ProcessListener): () => void {
-    return connectTo(this.#folder, process, listener);
+    return this.#list.connect(process, listener);
   }
 
   askForLock(holder: string): () => void {
-    return connectTo(this.#folder, holder, { asker: this.self, onClose() {} });
+    return this.#list.connect(holder, { onClose() {} }, this.self);
   }
 
   get askers(): readonly string[] {
-    return this.#socket?.askers ?? [];
+    return this.#listing?.socket.askers ?? [];
   }
 
   onAsk(listener: () => void): void {
@@ -125,7 +127,7 @@ export class DiskDirectory implements DataDirectory {
   }
 
   disconnectAll(): void {
-    this.#socket?.disconnectAll();
+    this.#listing?.socket.disconnectAll();
   }
 
   async restore(): Promise<void> {
@@ -135,6 +137,10 @@ export class DiskDirectory implements DataDirectory {
 
   get hasUnreachableElders(): boolean {
     return this.unreachable.some((name) => this.maxPauseMsOf(name) !== undefined);
+  }
+
+  get hasUnmetElders(): boolean {
+    return this.#user.hasUnmetElders();
   }
 
   pauseBeforeJob(): Promise<void> | undefined {
@@ -147,10 +153,14 @@ export class DiskDirectory implements DataDirectory {
 
   /** To the others, the process has ended. If it still has the lock, they take it. */
   close(): void {
-    this.#isClosed = true;
+    this.#closing.abort();
     clearTimeout(this.#timer);
-    this.#socket?.close();
-    removeProcess(this.#folder, this.self);
+    this.#listing?.withdraw();
+    this.disconnectAll();
+  }
+
+  get #isClosed(): boolean {
+    return this.#closing.signal.aborted;
   }
 
   #isHolder(): boolean {
@@ -162,14 +172,8 @@ export class DiskDirectory implements DataDirectory {
     }
   }
 
-  #writeEntry(): void {
-    const entry = this.#user.entry();
-    writeEntry(this.#folder, entry);
-    this.#written = JSON.stringify(entry);
-  }
-
   #others(): string[] {
-    return listProcesses(this.#folder).filter((name) => name !== this.self);
+    return this.#list.names().filter((name) => name !== this.self);
   }
 
   #checkLater(): void {
@@ -186,11 +190,11 @@ export class DiskDirectory implements DataDirectory {
     const user = this.#user;
     try {
       await this.#stayListed();
-      if (!this.#isClosed && JSON.stringify(user.entry()) !== this.#written) this.#writeEntry();
-      const strangers = await runningOf(
-        this.#folder,
-        this.#others().filter((name) => !user.knows(name)),
-      );
+      if (!this.#isClosed) this.#listing!.update(user.entry());
+      const unknown = this.#others().filter((name) => !user.knows(name));
+      const strangers = await this.#list.running(unknown);
+      // Another machine gets in if all processes of this one stall during its start.
+      if (strangers.length < unknown.length) await this.#list.refuseOtherMachines(this.#closing.signal);
       this.#failure = undefined;
       if (!this.#isClosed) user.meet(strangers);
     } catch (error) {
@@ -201,13 +205,12 @@ export class DiskDirectory implements DataDirectory {
   }
 
   get isListed(): boolean {
-    const hasSocket = process.platform === "win32" || existsSync(join(this.#folder, socketNameOf(this.self)));
-    return hasSocket && existsSync(join(this.#folder, `${this.self}.json`));
+    return this.#listing?.isIntact === true;
   }
 
   async #stayListed(): Promise<void> {
     if (this.#restoring === undefined && !this.#isClosed && !this.isListed) {
-      const before = this.#socket;
+      const before = this.#listing?.socket;
       // A process whose connection ends connects again, and would take this one for ended while it has no socket.
       this.#restoring = this.#restore().finally(() => {
         before?.disconnectAll();
@@ -222,12 +225,11 @@ export class DiskDirectory implements DataDirectory {
   /** The jobs are still in the holder's memory, and it needs a directory to write them to. */
   async #restore(): Promise<void> {
     const { network, secret, report } = this.#user;
-    this.#socket?.stopListening();
-    removeProcess(this.#folder, this.self);
+    this.#listing?.withdraw();
     await prepareDirectory(this.path, network);
     if (secret !== undefined) await createOnce(layoutOf(this.path).secret, `${secret}\n`);
     await this.listen();
-    this.#writeEntry();
+    this.#listing!.update(this.#user.entry());
     this.restores++;
     report(
       "directory-deleted",

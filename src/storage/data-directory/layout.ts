@@ -1,11 +1,13 @@
 /** Creates a data directory, and decides whether this process may use it. */
+
 import { existsSync, statSync, unlinkSync } from "node:fs";
 import { link } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { HearsayError } from "../../api/errors.js";
 import { readTextFile } from "../../net/platform/text-file.js";
 import { fileTrouble } from "../file-trouble.js";
 import { createFolder, writeWhole } from "../whole-file.js";
+import { gitIgnore } from "./git-ignore.js";
 
 const format = 1;
 
@@ -26,9 +28,19 @@ export function isDataDirectory(directory: string): boolean {
 /** The error for a data directory that can't be used. Errors of the API are passed on. */
 export function directoryError(directory: string, cause: unknown): HearsayError {
   if (cause instanceof HearsayError) return cause;
-  return new HearsayError("storage", `cannot use the data directory ${directory}: ${fileTrouble(cause as Error)}`, {
-    cause,
-  });
+  const trouble = fileTrouble(cause as Error) + ownerAdvice(directory, cause as Error);
+  return new HearsayError("storage", `cannot use the data directory ${directory}: ${trouble}`, { cause });
+}
+
+/** Docker creates the missing folder of a bind mount for root, and a service can't create its own in /var/lib. */
+function ownerAdvice(directory: string, { code }: NodeJS.ErrnoException): string {
+  if (code !== "EACCES") return "";
+  let nearest = directory;
+  while (ownerOf(nearest) === undefined && nearest !== dirname(nearest)) nearest = dirname(nearest);
+  const [owner, user] = [ownerOf(nearest), currentUser()];
+  if (user === undefined || owner === undefined || owner === user) return "";
+  const remedy = `${nearest === directory ? "" : "create the directory, and "}run chown ${user} on it`;
+  return `, because ${nearest} belongs to the user with the ID ${owner}, and this process runs as ${user}: ${remedy}. For a bind mount, do that on the host`;
 }
 
 /**
@@ -44,6 +56,8 @@ export async function prepareDirectory(directory: string, network: string): Prom
   mustOwn(directory, "it", true);
   for (const path of [manifest, secret, processes]) mustOwn(path, path, false);
   await createFolder(directory, 0o700);
+  // An existing directory works without it, and the next write reports what is wrong with a new one.
+  await createOnce(join(directory, ".gitignore"), gitIgnore).catch(() => {});
   await createOnce(manifest, `${JSON.stringify({ format, network })}\n`);
   const stored = await networkOfDirectory(directory);
   await createFolder(processes, 0o700);

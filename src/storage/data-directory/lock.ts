@@ -5,10 +5,13 @@
  * So the lock is one empty file that is only ever renamed, to `holder/<generation>.<holder>`. Of all processes that
  * have read the same name, only one can rename it. That needs no space either, so it works on a full disk.
  */
+
 import { randomBytes } from "node:crypto";
-import { mkdirSync, readdirSync, renameSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, renameSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { DirectoryLock } from "../../api/data-directory.js";
+import { removeFile } from "../remove-file.js";
+import { removeIfPossible } from "./layout.js";
 
 const free = "free";
 const lockName = /^([0-9a-f]{16})\.(free|[0-9a-f]{32}-[0-9a-z]+)$/;
@@ -55,7 +58,7 @@ function findLock(directory: string): DirectoryLock | undefined {
   const [first, ...others] = names.sort();
   if (first === undefined) return undefined;
   const [, generation, holder] = lockName.exec(first)!;
-  for (const other of others) if (!other.startsWith(generation!)) rmSync(join(folder, other), { force: true });
+  for (const other of others) if (!other.startsWith(generation!)) removeFile(join(folder, other));
   return { generation: generation!, holder: holder === free ? undefined : holder };
 }
 
@@ -64,15 +67,17 @@ function createLock(directory: string): unknown {
   const generation = randomBytes(8).toString("hex");
   const folder = folderOf(directory);
   const draft = `${folder}.${generation}`;
+  const file = join(draft, nameOf({ generation, holder: undefined }));
   try {
     mkdirSync(draft, { recursive: true, mode: 0o700 });
-    writeFileSync(join(draft, nameOf({ generation, holder: undefined })), "", { mode: 0o600 });
+    writeFileSync(file, "", { mode: 0o600 });
     // Windows does not even replace an empty folder.
     if (process.platform === "win32") removeIfEmpty(folder);
     renameSync(draft, folder);
     return undefined;
   } catch (error) {
-    rmSync(draft, { recursive: true, force: true });
+    removeIfPossible(file);
+    removeIfEmpty(draft);
     return error;
   }
 }

@@ -6,7 +6,8 @@
  * an unknown process in the directory, or one whose link its stall has broken. A process that does not stall never pauses.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { listProcesses, type ProcessEntry, runningOf } from "./processes.js";
+import type { ProcessEntry } from "./entries.js";
+import type { ProcessList } from "./processes.js";
 
 /** A process counts as busy for this long after a stall. */
 const busyMs = 10_000;
@@ -34,7 +35,7 @@ export interface Host {
 
 /** The pauses of one process. */
 export class Newcomers {
-  readonly #folder: string;
+  readonly #list: ProcessList;
   readonly #host: Host;
   #stalledAt = Number.NEGATIVE_INFINITY;
   #lookedAt = Number.NEGATIVE_INFINITY;
@@ -44,8 +45,8 @@ export class Newcomers {
   #mayBeUnlinked = false;
   #pause: Promise<void> | undefined;
 
-  constructor(folder: string, host: Host) {
-    this.#folder = folder;
+  constructor(list: ProcessList, host: Host) {
+    this.#list = list;
     this.#host = host;
   }
 
@@ -68,7 +69,7 @@ export class Newcomers {
 
   #newcomers(): string[] {
     try {
-      const listed = listProcesses(this.#folder);
+      const listed = this.#list.names();
       const host = this.#host;
       this.#mayBeUnlinked &&= host.isHolder();
       const isNew = (name: string): boolean => !host.knows(name) || (this.#mayBeUnlinked && !host.isLinkedTo(name));
@@ -88,7 +89,7 @@ export class Newcomers {
     // The peer has yet to notice the last job's stall, and to read which links have ended meanwhile.
     await sleep(0);
     await sleep(0);
-    const running = await runningOf(this.#folder, this.#newcomers());
+    const running = await this.#list.running(this.#newcomers());
     if (running.length === 0) return;
     // Their own dials may have timed out, and be backing off.
     for (const entry of running) this.#host.connect(entry);

@@ -1,77 +1,197 @@
-/** The list of the processes that use a data directory: one small file for each, next to its socket. */
-import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { parseWireAddress } from "../../core/model/address.js";
-import { type Contact, parsePeerId } from "../../core/model/identity.js";
-import { removeIfPossible } from "./layout.js";
-import { hasEnded, socketNameOf } from "./sockets.js";
+/** The list of the processes that use a data directory, and the decision which of them still run. */
+import { readdirSync, statSync } from "node:fs";
+import { uptime } from "node:os";
+import { join, resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { ProcessListener } from "../../api/data-directory.js";
+import { machineId } from "../../net/platform/machine.js";
+import { realPathOf } from "../real-path.js";
+import { entryFileOf, hiddenNameOf, listProcesses, type ProcessEntry, readEntry } from "./entries.js";
+import { heartbeatFileOf, heartbeatIntervalMs, lastHeartbeatOf, silenceMsOf } from "./heartbeat.js";
+import { layoutOf, removeIfPossible } from "./layout.js";
+import { connectTo, type SocketEnd, socketNameOf } from "./sockets.js";
 
-/** What a process tells the others of itself. */
-export interface ProcessEntry extends Contact {
-  /** See `processName`. */
-  readonly name: string;
-  readonly pid: number;
-  readonly maxPauseMs: number;
-  /** The fingerprints of its secrets, `tls` for certificates, and none for links without encryption. */
-  readonly credentials: readonly string[];
-  /** Whether its secret is the one in the directory. */
-  readonly hasGeneratedSecret: boolean;
-  /** Identifies its network namespace. Empty where the system has none, or hides it. */
-  readonly namespace: string;
-}
-
-const suffix = ".json";
 /** A process creates its socket just before its entry. A socket that is this much older has lost its process. */
 const orphanedMs = 60_000;
+/** The system refuses a connection at once. Only the pipe of a stalled process takes longer: 30 s on Windows. */
+const refusalMaxMs = 1_000;
+const reconnectMs = 500;
+/** How long a new process waits for a heartbeat from another machine. */
+const watchMs = 5 * heartbeatIntervalMs;
+const watchStepMs = 100;
 
-/** The names of the listed processes. @throws the errors of Node.js */
-export function listProcesses(folder: string): string[] {
-  return readdirSync(folder).flatMap((file) => (file.endsWith(suffix) ? file.slice(0, -suffix.length) : []));
+/** What the end of a connection says about a process. `elsewhere`: it has recently run on another machine. */
+type Verdict = "running" | "stalled" | "elsewhere" | "ended";
+
+function filesOf(name: string): string[] {
+  const names = [hiddenNameOf(name), name];
+  return [...names.map(entryFileOf), ...names.map(socketNameOf), heartbeatFileOf(name)];
 }
 
-/** @returns undefined if the process is not listed, or if a power loss has damaged its entry */
-export function readEntry(folder: string, name: string): ProcessEntry | undefined {
-  try {
-    const entry: ProcessEntry = JSON.parse(readFileSync(join(folder, name + suffix), "utf8"));
-    const isValid = parsePeerId(entry.id) && parseWireAddress(entry.address) && Array.isArray(entry.credentials);
-    return isValid ? { ...entry, name } : undefined;
-  } catch {
-    return undefined;
+/** The processes of one directory. */
+export class ProcessList {
+  /** The directory's real path. It is resolved only once, because a deployment may remove a link that leads to it. */
+  readonly directory: string;
+  readonly folder: string;
+  /**
+   * The folders after which sockets are named. On Windows, release 0.7 names its pipes after the path as it was given,
+   * so that spelling is used too.
+   */
+  readonly socketFolders: readonly string[];
+
+  constructor(dataDir: string) {
+    this.directory = realPathOf(dataDir);
+    this.folder = layoutOf(this.directory).processes;
+    const spelled = layoutOf(resolve(dataDir)).processes;
+    const differs = process.platform === "win32" && spelled.toLowerCase() !== this.folder.toLowerCase();
+    this.socketFolders = differs ? [this.folder, spelled] : [this.folder];
+  }
+
+  /** @throws the errors of Node.js */
+  names(): string[] {
+    return listProcesses(this.folder);
+  }
+
+  /** Includes those of processes that have ended. @throws the errors of Node.js */
+  entries(): ProcessEntry[] {
+    return this.names().flatMap((name) => this.entryOf(name) ?? []);
+  }
+
+  entryOf(name: string): ProcessEntry | undefined {
+    return readEntry(this.folder, name);
+  }
+
+  /** How much longer a process may stay silent before it has exceeded its `maxPauseMs`. */
+  remainingPauseMsOf({ name, maxPauseMs }: ProcessEntry): number {
+    return maxPauseMs + heartbeatIntervalMs - (silenceMsOf(this.folder, name) ?? 0);
+  }
+
+  /** Removes the files of a process. If that fails, the next process that finds it ended tries again. */
+  remove(name: string): void {
+    for (const file of filesOf(name)) removeIfPossible(join(this.folder, file));
+  }
+
+  /** The entries of those of these processes that run on this machine. Those that have ended are removed. */
+  async running(names: readonly string[] = this.names()): Promise<ProcessEntry[]> {
+    const entries = await Promise.all(
+      names.map(async (name) => {
+        const verdict = await this.#probe(name);
+        if (verdict === "ended") this.remove(name);
+        return verdict === "ended" || verdict === "elsewhere" ? undefined : this.entryOf(name);
+      }),
+    );
+    return entries.filter((entry) => entry !== undefined);
+  }
+
+  /**
+   * After a reboot, or on a volume that has moved, the entries look like those of another machine. Only a further
+   * heartbeat tells the two apart, so this waits for one if the last is recent. Entries without one are removed.
+   *
+   * @throws Error as a rejection, if another machine uses the directory; the errors of Node.js
+   */
+  async refuseOtherMachines(signal?: AbortSignal): Promise<void> {
+    const watch = async ({ name, pid }: ProcessEntry): Promise<void> => {
+      const before = lastHeartbeatOf(this.folder, name);
+      if ((await this.#probe(name)) !== "elsewhere") return;
+      for (let waitedMs = 0; waitedMs < watchMs; waitedMs += watchStepMs) {
+        await sleep(watchStepMs, undefined, { signal });
+        const last = lastHeartbeatOf(this.folder, name);
+        if (last === undefined) break;
+        if (last !== before) throw otherMachineError(pid);
+      }
+      this.remove(name);
+    };
+    await Promise.all(this.entries().filter(isOfOtherMachine).map(watch));
+  }
+
+  /** Removes what processes have left that were killed before they were listed. @throws the errors of Node.js */
+  removeOrphans(): void {
+    const used = new Set(this.names().flatMap(filesOf));
+    for (const file of readdirSync(this.folder)) {
+      if (!/\.(?:sock|draft|alive)$/.test(file) || used.has(file)) continue;
+      // A result in bigints has its own buffer in Node.js, so it can't break imports: see `removeIfPossible`.
+      const stats = statSync(join(this.folder, file), { bigint: true, throwIfNoEntry: false });
+      const changedAt = stats === undefined ? Date.now() : Math.min(Number(stats.mtimeMs), Number(stats.ctimeMs));
+      if (Date.now() - changedAt > orphanedMs) removeIfPossible(join(this.folder, file));
+    }
+  }
+
+  /**
+   * Connects to a process. Connections pile up at a stalled one until the system takes no more. The listener must not
+   * mistake that for an answer or an exit, so such a connection is tried again.
+   *
+   * @param asker - the name with which to ask for the lock
+   * @returns a function that ends the connection
+   */
+  connect(name: string, listener: ProcessListener, asker?: string): () => void {
+    let timer: NodeJS.Timeout | undefined;
+    let disconnect: () => void;
+    const attempt = (): void => {
+      disconnect = connectTo(this.socketFolders, name, {
+        asker,
+        onAnswer: () => listener.onAnswer?.(),
+        onClose: (end) => {
+          const verdict = this.#verdictOn(name, end);
+          if (verdict !== "stalled") return listener.onClose(verdict === "ended");
+          timer = setTimeout(attempt, reconnectMs);
+          timer.unref?.();
+        },
+      });
+    };
+    attempt();
+    return () => {
+      clearTimeout(timer);
+      disconnect();
+    };
+  }
+
+  #probe(name: string): Promise<Verdict> {
+    return new Promise((resolve) => {
+      const finish = (verdict: Verdict): void => {
+        clearTimeout(timer);
+        disconnect();
+        resolve(verdict);
+      };
+      // If this process has stalled itself, the refusal is waiting to be read, so it gets one more turn.
+      let timer = setTimeout(() => {
+        timer = setTimeout(() => finish("stalled"), watchStepMs);
+      }, refusalMaxMs);
+      const disconnect = connectTo(this.socketFolders, name, {
+        onConnect: () => finish("running"),
+        onClose: (end) => finish(this.#verdictOn(name, end)),
+      });
+    });
+  }
+
+  #verdictOn(name: string, end: SocketEnd): Verdict {
+    if (end === "closed") return "running";
+    if (end === "full") return "stalled";
+    const entry = this.entryOf(name);
+    if (entry === undefined) return "ended";
+    const silenceMs = (): number => silenceMsOf(this.folder, name) ?? Number.POSITIVE_INFINITY;
+    if (isOfOtherMachine(entry)) return silenceMs() < Math.max(watchMs, entry.maxPauseMs) ? "elsewhere" : "ended";
+    // macOS and the BSDs also refuse a connection when the backlog is full.
+    const isAmbiguous = end === "refused" && process.platform !== "linux" && process.platform !== "win32";
+    return isAmbiguous && exists(entry.pid, silenceMs()) ? "stalled" : "ended";
   }
 }
 
-/** Others never see the entry half written. It is not synced, because it ends with the process. @throws the errors of Node.js */
-export function writeEntry(folder: string, { name, ...entry }: ProcessEntry): void {
-  const draft = join(folder, `${name}.draft`);
-  try {
-    writeFileSync(draft, JSON.stringify(entry), { mode: 0o600 });
-    renameSync(draft, join(folder, name + suffix));
-  } finally {
-    rmSync(draft, { force: true });
-  }
+function isOfOtherMachine({ machine = "" }: ProcessEntry): boolean {
+  return machine !== "" && machineId() !== "" && machine !== machineId();
 }
 
-/** Removes the entry and the socket of a process. If that fails, the next process that finds it ended tries again. */
-export function removeProcess(folder: string, name: string): void {
-  for (const file of [name + suffix, socketNameOf(name)]) removeIfPossible(join(folder, file));
-}
-
-/** The entries of those of these processes that still run. The others are removed. */
-export async function runningOf(folder: string, names: readonly string[]): Promise<ProcessEntry[]> {
-  const entries = await Promise.all(
-    names.map(async (name) => ((await hasEnded(folder, name)) ? removeProcess(folder, name) : readEntry(folder, name))),
+function otherMachineError(pid: number): Error {
+  return new Error(
+    `process ${pid} on another machine uses it: give each machine its own directory on a local disk, and connect them with HEARSAY_PEERS. A host and the containers of its Docker Desktop are two machines`,
   );
-  return entries.filter((entry) => entry !== undefined);
 }
 
-/** Removes what processes have left that were killed before they were listed. @throws the errors of Node.js */
-export function removeOrphans(folder: string): void {
-  const used = new Set(listProcesses(folder).map(socketNameOf));
-  for (const file of readdirSync(folder)) {
-    if (!/\.(?:sock|draft)$/.test(file) || used.has(file)) continue;
-    // A result in bigints has its own buffer in Node.js, so it can't break imports: see `removeIfPossible`.
-    const stats = statSync(join(folder, file), { bigint: true, throwIfNoEntry: false });
-    const changedAt = Number(stats?.mtimeMs ?? Date.now());
-    if (Date.now() - changedAt > orphanedMs) removeIfPossible(join(folder, file));
+/** An ID from before the last boot belongs to some other process. This process's own says nothing about a thread. */
+function exists(pid: number, silenceMs: number): boolean {
+  try {
+    // Signal 0 only checks that the process exists.
+    return pid !== process.pid && silenceMs < uptime() * 1_000 && process.kill(pid, 0);
+  } catch {
+    return false;
   }
 }

@@ -9,7 +9,6 @@ import { createHash, randomBytes } from "node:crypto";
 import { closeSync, existsSync, openSync, symlinkSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
-import type { ProcessListener } from "../../api/data-directory.js";
 import { removeIfPossible } from "./layout.js";
 
 /** The path of a socket has at most 103 bytes on macOS, and a longer one is cut off without an error. */
@@ -43,38 +42,44 @@ function pathOf(folder: string, name: string): { readonly path: string; release(
 export interface SocketOwner {
   isHolder(): boolean;
   onAsk(): void;
+  onConnection?(): void;
 }
 
 /** The socket of this process. It never keeps the process running. */
 export class ProcessSocket {
-  readonly #server: Server;
+  readonly #owner: SocketOwner;
+  readonly #servers: Server[] = [];
   /** With what each has sent, which is the name of a process that asks for the lock, and a line break. */
   readonly #connections = new Map<Socket, string>();
 
-  private constructor({ isHolder, onAsk }: SocketOwner) {
-    this.#server = createServer((socket) => {
-      this.#connections.set(socket, "");
-      socket.on("error", () => {}).on("close", () => this.#connections.delete(socket));
-      socket.on("data", (bytes) => {
-        this.#connections.set(socket, `${this.#connections.get(socket)}${bytes}`.slice(0, nameMax));
-        onAsk();
-      });
-      socket.unref().write("\n");
-      if (!isHolder()) socket.end();
-    });
+  constructor(owner: SocketOwner) {
+    this.#owner = owner;
   }
 
-  /** @throws the errors of Node.js as a rejection */
-  static async listen(folder: string, name: string, owner: SocketOwner): Promise<ProcessSocket> {
-    const socket = new ProcessSocket(owner);
-    const server = socket.#server;
-    const { path, release } = pathOf(folder, name);
-    // In a cluster, as under pm2, the primary would otherwise own the socket, and keep it after this process has ended.
-    await new Promise<void>((resolve, reject) =>
-      server.on("error", reject).listen({ path, exclusive: true }, resolve),
-    ).finally(release);
-    server.unref();
-    return socket;
+  /** @param folders - see `ProcessList.socketFolders`. @throws the errors of Node.js as a rejection */
+  async listen(folders: readonly string[], name: string): Promise<void> {
+    for (const folder of folders) {
+      const server = createServer((socket) => this.#accept(socket));
+      const { path, release } = pathOf(folder, name);
+      // In a cluster, as under pm2, the primary would otherwise own the socket, and keep it after this process has ended.
+      await new Promise<void>((resolve, reject) =>
+        server.on("error", reject).listen({ path, exclusive: true }, resolve),
+      ).finally(release);
+      server.unref();
+      this.#servers.push(server);
+    }
+  }
+
+  #accept(socket: Socket): void {
+    this.#connections.set(socket, "");
+    socket.on("error", () => {}).on("close", () => this.#connections.delete(socket));
+    socket.on("data", (bytes) => {
+      this.#connections.set(socket, `${this.#connections.get(socket)}${bytes}`.slice(0, nameMax));
+      this.#owner.onAsk();
+    });
+    socket.unref().write("\n");
+    if (!this.#owner.isHolder()) socket.end();
+    this.#owner.onConnection?.();
   }
 
   /** The processes that ask for the lock. */
@@ -89,7 +94,7 @@ export class ProcessSocket {
 
   /** Open connections stay. */
   stopListening(): void {
-    this.#server.close();
+    for (const server of this.#servers.splice(0)) server.close();
   }
 
   close(): void {
@@ -98,22 +103,46 @@ export class ProcessSocket {
   }
 }
 
-/** Connects to the socket of a process. The listener is called later. @returns a function that ends the connection */
-export function connectTo(
-  folder: string,
-  name: string,
-  listener: ProcessListener & { onConnect?(): void; readonly asker?: string },
-): () => void {
+/** Why a connection is over. `full`: too many others wait to be accepted. `closed` includes errors of this process. */
+export type SocketEnd = "missing" | "refused" | "full" | "closed";
+
+const endsByCode: Readonly<Record<string, SocketEnd>> = {
+  ENOENT: "missing",
+  ECONNREFUSED: "refused",
+  EAGAIN: "full",
+  ETIMEDOUT: "full",
+};
+
+/** What comes of {@link connectTo}. */
+export interface SocketListener {
+  /** The name with which to ask for the lock. */
+  readonly asker?: string | undefined;
+  onConnect?(): void;
+  onAnswer?(): void;
+  onClose(end: SocketEnd): void;
+}
+
+/**
+ * Connects to the socket of a process, in the first of the folders that has one. The listener is called later.
+ *
+ * @returns a function that ends the connection
+ */
+export function connectTo([folder, ...others]: readonly string[], name: string, listener: SocketListener): () => void {
   let isWanted = true;
-  let hasEnded = false;
-  const onError = ({ code }: NodeJS.ErrnoException): void => {
-    hasEnded = code === "ECONNREFUSED" || code === "ENOENT";
+  let end: SocketEnd = "closed";
+  let disconnectNext: (() => void) | undefined;
+  const onError = ({ code = "" }: NodeJS.ErrnoException): void => {
+    end = endsByCode[code] ?? "closed";
   };
-  const onClose = (): void => void (isWanted && listener.onClose(hasEnded));
+  const onClose = (): void => {
+    if (!isWanted) return;
+    if (end === "missing" && others.length > 0) disconnectNext = connectTo(others, name, listener);
+    else listener.onClose(end);
+  };
   let socket: Socket | undefined;
   let short: ReturnType<typeof pathOf> | undefined;
   try {
-    short = pathOf(folder, name);
+    short = pathOf(folder!, name);
     const { path, release } = short;
     socket = connect(path).on("error", onError).once("close", release).once("close", onClose);
     socket.once("connect", () => {
@@ -131,18 +160,6 @@ export function connectTo(
   return () => {
     isWanted = false;
     socket?.destroy();
+    disconnectNext?.();
   };
-}
-
-/** Whether a process has ended. It does not wait for one that is stalled. */
-export function hasEnded(folder: string, name: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const end = connectTo(folder, name, {
-      onConnect() {
-        end();
-        resolve(false);
-      },
-      onClose: resolve,
-    });
-  });
 }

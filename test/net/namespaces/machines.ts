@@ -61,6 +61,15 @@ export class Machine {
     return machine;
   }
 
+  /** Gives a machine a further interface on this one's bridge, without a default route. */
+  attach(machine: Machine, ip: string): void {
+    const cable = `cable${++lastNumber}`;
+    this.run(
+      `ip link add ${cable} type veth peer name ${cable} netns ${machine.#name}; ip link set ${cable} master br0 up`,
+    );
+    machine.run(`ip addr add ${ip}/24 dev ${cable}; ip link set ${cable} up`);
+  }
+
   setIp(ip: string, gateway: string): void {
     this.run(`ip -4 addr flush dev lan; ip addr add ${ip}/24 dev lan; ip route replace default via ${gateway}`);
   }

@@ -1,22 +1,18 @@
 /**
  * Checks the service's environment variables for `hearsay doctor`: its env file, and names that Hearsay does not read.
  */
+
 import { decodeText, readFileBytes } from "../../../net/platform/text-file.js";
+import {
+  closestVariable,
+  knownVariables,
+  settingVariables,
+  unknownVariables,
+  variablePrefix,
+} from "../../../runtime/variable-names.js";
 import { usageFailure } from "../../failure.js";
 import { type Assignment, parseEnvFile } from "./env-file.js";
 import type { Findings } from "./findings.js";
-
-const prefix = "HEARSAY_";
-
-/** The variables that describe a service, without their prefix. */
-const settings: readonly string[] = [
-  ...["DATA_DIR", "SEEDS", "PEERS", "LISTEN", "ADVERTISE", "NETWORK", "MAX_PAUSE_MS", "TLS_CERT", "TLS_KEY", "TLS_CA"],
-  ...["SECRET", "HTTP_TOKEN", "METRICS_TOKEN", "REDIS_PASSWORD"].flatMap((name) => [name, `${name}_FILE`]),
-];
-const known: readonly string[] = [...settings, "DEBUG"].map((name) => prefix + name);
-
-/** Maximum edit distance for a suggestion. At three, the short names would match each other. */
-const distanceMax = 2;
 
 /**
  * Replaces the settings of the shell by those of the file, and reports the lines that may not work as they are meant.
@@ -30,7 +26,7 @@ export async function useEnvFile(path: string, findings: Findings): Promise<bool
   });
   const text = decodeText(bytes);
   const { variables, assignments } = parseEnvFile(bytes);
-  const names = settings.map((name) => prefix + name);
+  const names = settingVariables;
   const ofShell = names.filter((name) => process.env[name] && variables[name] === undefined);
   for (const name of names) {
     if (variables[name] === undefined) delete process.env[name];
@@ -56,20 +52,15 @@ export async function useEnvFile(path: string, findings: Findings): Promise<bool
   return !assignments.some(({ name, actual, mistake }) => names.includes(name) && mistake && actual?.includes("="));
 }
 
-/**
- * Reports misspelled variables of this process. Other unknown names pass, because Kubernetes sets some with our prefix.
- */
+/** Reports misspelled variables of this process. */
 export function checkVariables(findings: Findings): void {
-  for (const [name, value] of Object.entries(process.env)) {
-    const isOfKubernetes = /^(?:tcp|udp):\/\//.test(value!) || /_SERVICE_(?:HOST|PORT)|_PORT_\d+_/.test(name);
-    if (value !== "" && !isOfKubernetes) checkName(name, false, findings);
-  }
+  for (const name of unknownVariables()) checkName(name, false, findings);
 }
 
 /** Values are never printed: a misread one may contain the secret of the next line. */
 function checkAssignment({ name, line, actual, mistake }: Assignment, findings: Findings): void {
-  checkName(name, name.toUpperCase().startsWith(prefix), findings);
-  if (mistake === undefined || !known.includes(name)) return;
+  checkName(name, name.toUpperCase().startsWith(variablePrefix), findings);
+  if (mistake === undefined || !knownVariables.includes(name)) return;
   const [reason, remedy] = mistake;
   const effect = actual === undefined ? "does not set" : "reads a different value for";
   const text = `Node.js ${process.versions.node} ${effect} ${name} (line ${line}): ${reason}`;
@@ -77,35 +68,12 @@ function checkAssignment({ name, line, actual, mistake }: Assignment, findings: 
 }
 
 function checkName(name: string, isOurs: boolean, findings: Findings): void {
-  if (known.includes(name)) return;
-  const meant = closestVariable(name.toUpperCase());
+  if (knownVariables.includes(name)) return;
+  const meant = closestVariable(name);
   if (meant === undefined && !isOurs) return;
   findings.warning("settings", {
     cause: "unknown-variable",
     text: `Hearsay does not read the variable ${name}`,
     remedy: meant === undefined ? "remove it, unless your own code reads it" : `use ${meant}, if that is what you mean`,
   });
-}
-
-/** The known variable that a name resembles. */
-function closestVariable(name: string): string | undefined {
-  const [nearest] = known.toSorted((one, other) => distance(name, one) - distance(name, other));
-  if (distance(name, nearest!) <= distanceMax) return nearest;
-  if (!name.startsWith(prefix)) return undefined;
-  const rest = name.slice(prefix.length);
-  if (rest === "PORT" || rest === "HOST") return `${prefix}LISTEN`;
-  return known.find((one) => name.startsWith(`${one}_`) || one.endsWith(`_${rest}`));
-}
-
-/** The Levenshtein distance. */
-function distance(one: string, other: string): number {
-  let row = Array.from({ length: other.length + 1 }, (_none, index) => index);
-  for (const letter of one) {
-    const next = [row[0]! + 1];
-    for (let at = 0; at < other.length; at++) {
-      next.push(Math.min(next[at]! + 1, row[at + 1]! + 1, row[at]! + (letter === other[at] ? 0 : 1)));
-    }
-    row = next;
-  }
-  return row.at(-1)!;
 }

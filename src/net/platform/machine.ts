@@ -1,0 +1,37 @@
+/** What a process can find out about its machine. Sandboxes hide some of it, and nothing here throws or prompts. */
+import { readFileSync, readlinkSync } from "node:fs";
+import { hostname } from "node:os";
+import { mayReadHostName } from "./permissions.js";
+
+let id: string | undefined;
+
+/** The name of this host or container. Empty if it is hidden. */
+export function hostName(): string {
+  return mayReadHostName() ? hostname() : "";
+}
+
+/**
+ * Identifies the kernel, within which sockets work. Containers have host names of their own, so on Linux this is the
+ * boot ID, which changes at each reboot. Empty if it is hidden.
+ */
+export function machineId(): string {
+  id ??=
+    process.platform === "linux"
+      ? fromProc(() => readFileSync("/proc/sys/kernel/random/boot_id", "latin1").trim())
+      : hostName();
+  return id;
+}
+
+/** Identifies the network namespace. Empty where the system has none, or hides it. */
+export function networkNamespace(): string {
+  return fromProc(() => readlinkSync("/proc/self/ns/net"));
+}
+
+function fromProc(read: () => string): string {
+  try {
+    // Deno would ask for all permissions.
+    return "deno" in process.versions ? "" : read();
+  } catch {
+    return "";
+  }
+}

@@ -1,0 +1,82 @@
+/** Warnings about a setup that starts, but probably does not do what was meant. */
+import { isAbsolute } from "node:path";
+import { mayListVariables } from "../net/platform/permissions.js";
+import { warnOnce } from "../net/platform/process-warning.js";
+import { readVariable } from "../net/platform/read-variable.js";
+import { printable } from "../observe/format.js";
+import type { Logger } from "../observe/logger.js";
+import { logWarning } from "../observe/peer-logger.js";
+import { hasOtherGitIgnore } from "../storage/data-directory/git-ignore.js";
+import { realPathOf } from "../storage/real-path.js";
+import { closestVariable, isMistyped, unknownVariables, variablePrefix } from "./variable-names.js";
+
+/** The options as the application has passed them. They have not been checked yet. */
+interface GivenOptions {
+  readonly dataDir?: string | undefined;
+  readonly logger?: Logger | undefined;
+}
+
+/** A process may start many peers with one logger. */
+const logged = new WeakMap<Logger, Set<string>>();
+
+function warn(message: string, logger: Logger | undefined): void {
+  if (typeof logger?.warn !== "function") warnOnce(printable(message));
+  else if (!logged.get(logger)?.has(message)) {
+    logged.set(logger, (logged.get(logger) ?? new Set<string>()).add(message));
+    logWarning(logger, message);
+  }
+}
+
+/** Says where a new directory is, if that depends on the working directory, and whether Git can see its secret. */
+export function warnOfNewDirectory(path: string, { dataDir = path, logger }: GivenOptions): void {
+  if (!isAbsolute(dataDir)) {
+    warn(
+      `created the data directory ${path} from the relative path ${JSON.stringify(dataDir)}. In production, use an absolute path that no build or deployment replaces`,
+      logger,
+    );
+  }
+  if (hasOtherGitIgnore(path)) {
+    warn(
+      `the data directory ${path} already has a .gitignore, which was left as it is: add secret, hearsay.json, processes, holder and the *.queue files to it, or use a directory of its own`,
+      logger,
+    );
+  }
+}
+
+/** A deployment names its volume in the variable, and jobs that are stored elsewhere end with the container. */
+export function warnOfOverriddenDirectory({ dataDir, logger }: GivenOptions): void {
+  if (typeof dataDir !== "string" || dataDir === "") return;
+  const variable = readVariable("HEARSAY_DATA_DIR")?.trim();
+  if (!variable) return;
+  const [used, ignored] = [realPathOf(dataDir), realPathOf(variable)];
+  if (used === ignored) return;
+  warn(
+    `the option dataDir overrides HEARSAY_DATA_DIR, so jobs are stored in ${used}, and not in ${ignored}: remove the option, or unset the variable`,
+    logger,
+  );
+}
+
+/** Names the variables that resemble one of ours. Their values are never printed, because one may be a secret. */
+export function warnOfMisspelledVariables(options: object, logger?: Logger): void {
+  if (!mayListVariables()) return;
+  for (const name of unknownVariables()) {
+    const meant = closestVariable(name);
+    if (meant !== undefined && !isOfApplication(name, meant, options))
+      warn(`Hearsay does not read the variable ${name}: use ${meant}, if that is what you mean`, logger);
+  }
+}
+
+/** An application may have variables with our prefix, such as `HEARSAY_SECRET_ARN`, and make the setting from them. */
+function isOfApplication(name: string, meant: string, options: object): boolean {
+  const setting = meant.slice(variablePrefix.length).replace(/_FILE$|(?<=^TLS)_.*/, "");
+  const option: unknown = Reflect.get(
+    options,
+    setting.toLowerCase().replace(/_(.)/g, (_all, letter: string) => letter.toUpperCase()),
+  );
+  if ((Array.isArray(option) ? option.join() : option) === process.env[name]) return true;
+  if (isMistyped(name, meant)) return false;
+  // Programs often pass a directory as the fallback for its variable.
+  return (
+    Boolean(process.env[meant] || process.env[`${meant}_FILE`]) || (option !== undefined && setting !== "DATA_DIR")
+  );
+}

@@ -1,0 +1,59 @@
+/** The names of the environment variables that Hearsay reads, and of those that resemble them. */
+
+/** How all of them begin. */
+export const variablePrefix = "HEARSAY_";
+
+/** The variables that describe a service. */
+export const settingVariables: readonly string[] = [
+  ...["DATA_DIR", "SEEDS", "PEERS", "LISTEN", "ADVERTISE", "NETWORK", "MAX_PAUSE_MS", "TLS_CERT", "TLS_KEY", "TLS_CA"],
+  ...["SECRET", "HTTP_TOKEN", "METRICS_TOKEN", "REDIS_PASSWORD"].flatMap((name) => [name, `${name}_FILE`]),
+].map((name) => variablePrefix + name);
+
+/** All variables that Hearsay reads. */
+export const knownVariables: readonly string[] = [...settingVariables, "HEARSAY_DEBUG"];
+
+/** Maximum edit distance for a suggestion. At three, the short names would match each other. */
+const distanceMax = 2;
+
+/** The other variables of this process, except those that Kubernetes sets for services, which may have our prefix. */
+export function unknownVariables(): string[] {
+  return Object.entries(process.env).flatMap(([name, value = ""]) => {
+    const isOfKubernetes = /^(?:tcp|udp):\/\//.test(value) || /_SERVICE_(?:HOST|PORT)|_PORT_\d+_/.test(name);
+    // Windows ignores the case of a name.
+    const isKnown = knownVariables.includes(process.platform === "win32" ? name.toUpperCase() : name);
+    return value === "" || isOfKubernetes || isKnown ? [] : name;
+  });
+}
+
+/** Whether a name differs from a known one only in its case and a letter or two. */
+export function isMistyped(name: string, known: string): boolean {
+  return distance(name.toUpperCase(), known) <= distanceMax;
+}
+
+/** The known variable that a name resembles. */
+export function closestVariable(given: string): string | undefined {
+  const name = given.toUpperCase();
+  // Each start checks all variables, which may be thousands. Two typos leave one of these three parts intact.
+  if (!/HEA|RSA|Y_/.test(name.slice(0, variablePrefix.length + distanceMax))) return undefined;
+  const [nearest] = knownVariables
+    .filter((one) => isMistyped(name, one))
+    .sort((one, other) => distance(name, one) - distance(name, other));
+  if (nearest !== undefined || !name.startsWith(variablePrefix)) return nearest;
+  const rest = name.slice(variablePrefix.length);
+  if (rest === "PORT" || rest === "HOST") return "HEARSAY_LISTEN";
+  if (/^DATA(?:_PATH|_FOLDER|_DIRECTORY)?$/.test(rest)) return "HEARSAY_DATA_DIR";
+  return knownVariables.find((one) => name.startsWith(`${one}_`) || one.endsWith(`_${rest}`));
+}
+
+/** The Levenshtein distance. */
+function distance(one: string, other: string): number {
+  let row = Array.from({ length: other.length + 1 }, (_none, index) => index);
+  for (const letter of one) {
+    const next = [row[0]! + 1];
+    for (let at = 0; at < other.length; at++) {
+      next.push(Math.min(next[at]! + 1, row[at + 1]! + 1, row[at]! + (letter === other[at] ? 0 : 1)));
+    }
+    row = next;
+  }
+  return row.at(-1)!;
+}

@@ -1,0 +1,66 @@
+/**
+ * The files in which the processes of a data directory describe themselves.
+ *
+ * nodemon restarts an application whenever a JSON file appears, unless it is hidden. So an entry's name begins with a
+ * dot. Release 0.7 knows only entries without one: see `Listing`.
+ */
+import { readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { parseWireAddress } from "../../core/model/address.js";
+import { type Contact, parsePeerId } from "../../core/model/identity.js";
+import { removeIfPossible } from "./layout.js";
+
+/** What a process tells the others of itself. */
+export interface ProcessEntry extends Contact {
+  /** See `processName`. */
+  readonly name: string;
+  readonly pid: number;
+  readonly maxPauseMs: number;
+  /** The fingerprints of its secrets, `tls` for certificates, and none for links without encryption. */
+  readonly credentials: readonly string[];
+  /** Whether its secret is the one in the directory. */
+  readonly hasGeneratedSecret: boolean;
+  /** Identifies its network namespace. Empty where the system has none, or hides it. */
+  readonly namespace: string;
+  /** See `machineId`. Only release 0.7 leaves it out. */
+  readonly machine?: string;
+  /** All IPs at which it listens, if its address is a guess among them. */
+  readonly ips?: readonly string[];
+}
+
+/** The name of a process as its hidden entry spells it. */
+export const hiddenNameOf = (name: string): string => `.${name}`;
+
+/** The file name of an entry, for a plain or a hidden name. */
+export const entryFileOf = (name: string): string => `${name}.json`;
+
+/** The names of the listed processes. @throws the errors of Node.js */
+export function listProcesses(folder: string): string[] {
+  return [...new Set(readdirSync(folder).flatMap((file) => /^\.?(.+)\.json$/.exec(file)?.[1] ?? []))];
+}
+
+/** @returns undefined if the process is not listed, or if a power loss has damaged its entry */
+export function readEntry(folder: string, name: string): ProcessEntry | undefined {
+  // A process writes its plain entry before it removes the hidden one, so this order can't miss both.
+  for (const file of [hiddenNameOf(name), name].map(entryFileOf)) {
+    try {
+      const entry: ProcessEntry = JSON.parse(readFileSync(join(folder, file), "utf8"));
+      const hasLists = Array.isArray(entry.credentials) && Array.isArray(entry.ips ?? []);
+      if (parsePeerId(entry.id) && parseWireAddress(entry.address) && hasLists) return { ...entry, name };
+    } catch {
+      // It may have the other name.
+    }
+  }
+  return undefined;
+}
+
+/** Others never see the entry half written. It is not synced, because it ends with the process. @throws the errors of Node.js */
+export function writeEntry(folder: string, { name, ...entry }: ProcessEntry): void {
+  const draft = join(folder, `${name}.draft`);
+  try {
+    writeFileSync(draft, JSON.stringify(entry), { mode: 0o600 });
+    renameSync(draft, join(folder, entryFileOf(name)));
+  } finally {
+    removeIfPossible(draft);
+  }
+}

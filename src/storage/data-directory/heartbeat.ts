@@ -1,0 +1,56 @@
+/**
+ * Shows that a process runs where its socket can't: on another machine, every socket refuses connections.
+ *
+ * Each process regularly touches an empty file. Its change time comes from the file system, so the clocks of two
+ * machines are never compared.
+ */
+import { closeSync, fstatSync, openSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import { utimes } from "node:fs/promises";
+import { join } from "node:path";
+
+/** The time between two heartbeats of a process that does not stall. */
+export const heartbeatIntervalMs = 2_000;
+
+/** The file name of a process's heartbeat. */
+export const heartbeatFileOf = (name: string): string => `.${name}.alive`;
+
+/** Creates the file. @throws the errors of Node.js */
+export function startHeartbeat(folder: string, name: string): void {
+  writeFileSync(join(folder, heartbeatFileOf(name)), "", { mode: 0o600 });
+}
+
+/** It never rejects: the checks of the directory and its queues report a deleted folder or a failing disk. */
+export async function renewHeartbeat(folder: string, name: string): Promise<void> {
+  await utimes(join(folder, heartbeatFileOf(name)), new Date(), new Date()).catch(() => {});
+}
+
+/** The time of the last heartbeat. Undefined if the process has none, as in release 0.7. */
+export function lastHeartbeatOf(folder: string, name: string): number | undefined {
+  try {
+    // NFS answers a plain `stat` from its cache, but asks the server when a file is opened.
+    const descriptor = openSync(join(folder, heartbeatFileOf(name)), "r");
+    try {
+      return fstatSync(descriptor).ctimeMs;
+    } finally {
+      closeSync(descriptor);
+    }
+  } catch {
+    return undefined;
+  }
+}
+
+/** The time since the last heartbeat. Undefined if the process has none. */
+export function silenceMsOf(folder: string, name: string): number | undefined {
+  const last = lastHeartbeatOf(folder, name);
+  return last === undefined ? undefined : Math.max(0, fileSystemTime(folder) - last);
+}
+
+function fileSystemTime(folder: string): number {
+  try {
+    utimesSync(folder, new Date(), new Date());
+    return statSync(folder).ctimeMs;
+  } catch {
+    // The volume may be read-only.
+    return Date.now();
+  }
+}
