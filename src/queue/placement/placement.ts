@@ -37,6 +37,7 @@ export class Placement {
   /** It is cheap if only positions have changed. */
   update(): void {
     const { consensus } = this.#replication;
+    if (this.#revision === consensus.revision) this.voters.advance();
     const isRevised = this.#revision !== consensus.revision;
     while (this.#revision !== consensus.revision) {
       this.#revision = consensus.revision;

@@ -23,9 +23,12 @@ export class RecoveryRequests {
     const { changes, copy } = this.#term;
     const replication = this.#replication;
     const { consensus } = replication;
-    await changes.until(() => replication.isReconciled, holdMs);
+    // Voters that have just ended are still members, so only an answer shows that they are in reach.
+    const round = replication.ask();
+    const isKnown = (): boolean => replication.isReconciled && (replication.lacksReplicas || consensus.hasLedIn(round));
+    await changes.until(isKnown, holdMs);
     if (changes.isEnded) return refusal;
-    if (!replication.isReconciled || copy.journal?.error !== undefined) return this.#unready;
+    if (!isKnown() || copy.journal?.error !== undefined) return this.#unready;
     if (this.#last?.call !== call) {
       if (!replication.lacksReplicas) return { ok: true };
       this.#last = { call, missing: this.#voters.status?.voters.filter(({ isPresent }) => !isPresent) ?? [] };

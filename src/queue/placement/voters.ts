@@ -26,6 +26,8 @@ export class Voters {
   /** Undefined until the leader is elected and has a quorum. */
   #wanted: readonly Voter[] | undefined;
   #isAsWanted = false;
+  /** A change of a binding list that waits until the voters have answered this round. */
+  #proposal: { readonly to: Membership; readonly round: number } | undefined;
 
   constructor(term: Term, replication: Replication) {
     this.#term = term;
@@ -72,6 +74,7 @@ export class Voters {
     const replication = this.#replication;
     const { consensus } = replication;
     this.#isAsWanted = false;
+    this.#proposal = undefined;
     if ([...group.replicas, ...group.stalled].some(knowsNoVoters)) {
       this.#suspend();
       return;
@@ -82,6 +85,20 @@ export class Voters {
       this.recover(undefined);
     if (consensus.needsMajority) this.#reviewBinding();
     else this.#reviewOpen();
+  }
+
+  /**
+   * Makes the proposed change once a majority of its voters has answered. Voters that fail together are declared dead
+   * one by one. Replacing the first would leave a list that can't be confirmed, and that needs one machine more.
+   */
+  advance(): void {
+    if (this.#proposal === undefined) return;
+    const { to, round } = this.#proposal;
+    const answered = to.voters.filter(({ id }) => {
+      const progress = this.#seatOf(id)?.progress;
+      return progress?.isDurable === true && progress.grant.round >= round;
+    });
+    if (answered.length >= majorityOf(to)) this.#change(to);
   }
 
   /** Makes the leader the only voter. The replicas in sight then get their seats as usual. */
@@ -159,7 +176,9 @@ export class Voters {
     const copies = this.#copiesToStore;
     this.#wanted = wantedVoters(list.voters, nominees, copies);
     const voters = isSettled ? nextVoters(list.voters, this.#wanted, nominees) : undefined;
-    this.#isAsWanted = voters !== undefined && !this.#change({ voters, copies });
+    if (voters === undefined) return;
+    this.#isAsWanted = textOf({ voters, copies }) === textOf(list);
+    if (!this.#isAsWanted) this.#proposal = { to: { voters, copies }, round: this.#replication.ask() };
   }
 
   #reviewOpen(): void {
@@ -209,11 +228,8 @@ export class Voters {
     return missing;
   }
 
-  /** @returns whether the membership differs from the stored one */
-  #change(to: Membership): boolean {
-    if (textOf(to) === textOf(this.#replication.consensus.list)) return false;
-    this.#replication.step({ type: "change", to });
-    return true;
+  #change(to: Membership): void {
+    if (textOf(to) !== textOf(this.#replication.consensus.list)) this.#replication.step({ type: "change", to });
   }
 
   #setCopies(copies: number): void {

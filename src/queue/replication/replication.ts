@@ -208,7 +208,7 @@ export class Replication implements Followers, LinkOwner {
     else this.replicaCount.advance(this.links);
     if (this.#revision !== consensus.revision) {
       this.#revision = consensus.revision;
-      this.#twins.find(consensus.self, this.links, () => this.#ask());
+      this.#twins.find(consensus.self, this.links, () => this.ask());
       this.bootClocks.finishUnlessAwaiting(this.seats.map(({ progress }) => progress.copyId));
     }
     this.#twins.separate();
@@ -237,13 +237,20 @@ export class Replication implements Followers, LinkOwner {
     this.#calledAt = this.log.position;
   }
 
+  /** Calls all followers. @returns the round that their replies will grant */
+  ask(): number {
+    this.step({ type: "ask" });
+    this.#term.changed();
+    return this.consensus.round;
+  }
+
   /**
    * A predicate: whether the leader is known to have led at the time of this call or later. Without a lease, this asks
    * the followers.
    */
   checkLead(): () => boolean {
     if (this.holdsLease) return always;
-    const round = this.#ask();
+    const round = this.ask();
     return () => this.consensus.hasLedIn(round);
   }
 
@@ -366,12 +373,6 @@ export class Replication implements Followers, LinkOwner {
     const position = this.log.takeWritten();
     const isDurable = this.#term.copy.journal?.error === undefined;
     if (position !== self.position || isDurable !== self.isDurable) this.step({ type: "written", position, isDurable });
-  }
-
-  #ask(): number {
-    this.step({ type: "ask" });
-    this.#term.changed();
-    return this.consensus.round;
   }
 
   /** The preferred followers that make `copies`, and as many further ones as a majority needs. */
