@@ -3,7 +3,15 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 
-const sources = ["src", "web", "tools/lab", "tools/checker/common", "tools/checker/queues", "tools/checker/directories"]
+const sources = [
+  "src",
+  "web",
+  "tools/lab",
+  "tools/checker/common",
+  "tools/checker/machines",
+  "tools/checker/queues",
+  "tools/checker/directories",
+]
   .flatMap((folder) => readdirSync(folder, { recursive: true, encoding: "utf8" }).map((name) => join(folder, name)))
   .filter((path) => /(?<!\.d|\.config)\.tsx?$/.test(path));
 

@@ -14,6 +14,7 @@ import {
   sumOfJobs,
 } from "./report.js";
 import { shrinkPlan } from "./shrink.js";
+import type { OtherLibrary } from "./simulator.js";
 import type { SimulatorPool } from "./simulator-pool.js";
 
 /**
@@ -24,6 +25,7 @@ export async function runChecks(
   options: Options,
   pool: SimulatorPool,
   limitNames: readonly string[],
+  library?: OtherLibrary,
 ): Promise<boolean> {
   const sought = plantedBugs[options.plant ?? ""]?.violates;
   /** For each rate limit, the number of runs that have exhausted it. */
@@ -41,7 +43,7 @@ export async function runChecks(
   }
   await pool.forEach(untilFound(), async (plan) => {
     if (++total.runs % 100 === 0) console.error(`run ${total.runs} of ${options.runs}`);
-    const { violations, calls, excusedCalls, exhausted, jobs, coverage } = await pool.run(plan, options.trace);
+    const { violations, calls, excusedCalls, exhausted, jobs, coverage } = await pool.run(plan, options.trace, library);
     allJobs = sumOfJobs(allJobs, jobs);
     addCoverage(covered, coverage);
     total.calls += calls;
@@ -51,7 +53,7 @@ export async function runChecks(
     isFound ||= violations.some(({ promise }) => promise === sought);
     if (violations.length === 0) return;
     total.failed++;
-    await reportFailure(options, pool, plan, violations);
+    await reportFailure(options, (smaller) => pool.run(smaller, undefined, library), plan, violations);
   });
   if (options.json) {
     const exhausted = Object.fromEntries(limits);
@@ -61,7 +63,7 @@ export async function runChecks(
         ...total,
         excusedShare: excusedShare(total),
         jobs: allJobs,
-        coverage: allJobs && covered,
+        coverage: allJobs || covered.confirmed > 0 ? covered : undefined,
         exhausted,
       }),
     );
@@ -79,12 +81,12 @@ export async function runChecks(
 
 async function reportFailure(
   { shrink, json }: Options,
-  pool: SimulatorPool,
+  run: (plan: Plan) => Promise<Outcome>,
   plan: Plan,
   violations: Outcome["violations"],
 ): Promise<void> {
   const fails = async (smaller: Plan): Promise<boolean> =>
-    (await pool.run(smaller)).violations.some(({ promise }) => promise === violations[0]!.promise);
+    (await run(smaller)).violations.some(({ promise }) => promise === violations[0]!.promise);
   const shrunk = shrink ? await shrinkPlan(plan, fails) : undefined;
   if (json) console.log(JSON.stringify({ event: "failed", randomSeed: plan.randomSeed, violations, shrunk }));
   else {

@@ -5,8 +5,9 @@ import { join } from "node:path";
 import { exitFailed, exitFine } from "../../src/cli/exit-codes.js";
 import { bundle } from "./bundle.js";
 import { runChecks } from "./check.js";
+import { buildBase } from "./compare/base.js";
 import { runComparison } from "./compare/command.js";
-import { parseOptions } from "./options.js";
+import { parseOptions, refuse } from "./options.js";
 import { plantedBugs } from "./planted-bugs.js";
 import { SimulatorPool } from "./simulator-pool.js";
 
@@ -15,9 +16,17 @@ const folder = mkdtempSync(join(tmpdir(), "hearsay-checker-"));
 process.on("exit", () => rmSync(folder, { recursive: true }));
 const script = join(folder, "thread.mjs");
 const limits = await bundle("tools/checker/thread.ts", script, plantedBugs[options.plant ?? ""]?.edits);
+const release = options.release ?? options.upgradeFrom;
+const base =
+  release === undefined
+    ? undefined
+    : await buildBase(release, folder, ["DirectoryStorage", "VirtualDirectory"]).catch((error: Error) =>
+        refuse(error.message),
+      );
+const library = base && { url: base.url, release, isUpgraded: options.upgradeFrom !== undefined };
 const pool = new SimulatorPool(script, options.threads);
 const hasPassed = await (options.compare === undefined
-  ? runChecks(options, pool, limits)
+  ? runChecks(options, pool, limits, library)
   : runComparison(options, pool, folder));
 await pool.close();
 process.exitCode = hasPassed ? exitFine : exitFailed;

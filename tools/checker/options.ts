@@ -7,6 +7,7 @@ import { countValue } from "../../src/cli/options/values.js";
 import { isBullPlan } from "./bullmq/plan.js";
 import type { Plan } from "./common/plan.js";
 import { isDirectoryPlan } from "./directories/plan.js";
+import { isMachinePlan } from "./machines/plan.js";
 import { plantedBugs } from "./planted-bugs.js";
 import { simulatedWorkloadOption, type Workload, workloads } from "./workloads.js";
 
@@ -20,6 +21,8 @@ export interface Options {
   readonly plan?: string;
   readonly plant?: string;
   readonly compare?: string;
+  readonly release?: string;
+  readonly upgradeFrom?: string;
   readonly trace?: string;
   readonly shrink?: boolean;
   readonly json?: boolean;
@@ -43,6 +46,12 @@ export function parseOptions(): Options {
     .addOption(
       new Option("--compare <commit>", "also run the plans on this commit or release, and compare").conflicts("shrink"),
     )
+    .addOption(new Option("--release <version>", "for machines: run this release instead").choices(["0.7"]))
+    .addOption(
+      new Option("--upgrade-from <version>", "for machines: start with this release")
+        .choices(["0.7"])
+        .conflicts("release"),
+    )
     .option("--shrink", "print a smaller plan for each run that fails")
     .option("--json", "print one JSON object per line")
     .addHelpText("after", "\nExit codes: 0 no failure, 1 a violation or a regression, 2 wrong usage.")
@@ -61,7 +70,8 @@ export function refuse(message: string): never {
 }
 
 /** One plan for each run, except those that can't show the planted bug. A saved plan gets another seed in each run. */
-export function* plansOf({ plan: file, plant, workload, runs, randomSeed, compare }: Options): Iterable<Plan> {
+export function* plansOf(options: Options): Iterable<Plan> {
+  const { plan: file, plant, workload, runs, randomSeed, compare, release, upgradeFrom } = options;
   const bug = plantedBugs[plant ?? ""];
   const saved = file === undefined ? undefined : readPlan(file);
   const firstSeed = randomSeed ?? saved?.randomSeed ?? 1;
@@ -69,6 +79,9 @@ export function* plansOf({ plan: file, plant, workload, runs, randomSeed, compar
     const plan = saved ? { ...saved, randomSeed: seed } : workloads[bug?.workload ?? workload](seed);
     if (compare !== undefined && isBullPlan(plan)) refuse("--compare does not support the workload bullmq");
     if (compare !== undefined && isDirectoryPlan(plan)) refuse("--compare does not support the workload directories");
+    if (compare !== undefined && isMachinePlan(plan)) refuse("--compare does not support the workload machines");
+    if ((release ?? upgradeFrom) && !isMachinePlan(plan))
+      refuse("--release and --upgrade-from need the workload machines");
     if (saved !== undefined || bug?.needs?.(plan) !== false) yield plan;
   }
 }

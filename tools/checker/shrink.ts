@@ -1,5 +1,6 @@
 /** Reduces a failing plan to one that a person can read, by delta debugging (Zeller and Hildebrandt, 2002). */
 import type { Call, Plan, Stages, Step } from "./common/plan.js";
+import { isMachinePlan, type MachinePlan, type Operation } from "./machines/plan.js";
 
 /** The fields that are never removed, because a call or a slot would be invalid or endless without them. */
 const requiredFields: readonly string[] = [
@@ -42,7 +43,17 @@ export async function shrinkPlan(plan: Plan, fails: (plan: Plan) => Promise<bool
   return best;
 }
 
+function simplerMachinePlans(plan: MachinePlan): MachinePlan[] {
+  const withFewerFaults = ({ faults = [], ...rest }: Operation): Operation[] =>
+    faults.map((_fault, index) => ({ ...rest, faults: faults.toSpliced(index, 1) }));
+  return [...withoutOneItem(plan.operations), ...variants(plan.operations, withFewerFaults)].map((operations) => ({
+    ...plan,
+    operations,
+  }));
+}
+
 function simplerPlans(plan: Plan): Plan[] {
+  if (isMachinePlan(plan)) return simplerMachinePlans(plan);
   return [
     ...variants(plan.steps, simplerSteps).map((steps) => ({ ...plan, steps })),
     ...variants(plan.slots, withoutOneField).map((slots) => ({ ...plan, slots })),

@@ -7,6 +7,8 @@ import type { SimulatedReport } from "./common/virtual-cluster.js";
 import { harmOf } from "./compare/harm.js";
 import { isDirectoryPlan } from "./directories/plan.js";
 import { simulateDirectories } from "./directories/simulate.js";
+import { isMachinePlan } from "./machines/plan.js";
+import { simulateMachines } from "./machines/simulate.js";
 import { exhausted } from "./rate-limits.js";
 import { type Outcome, type Tally, writeHistory } from "./report.js";
 import { simulate } from "./simulate.js";
@@ -21,21 +23,26 @@ interface Task {
 const heartbeats: Int32Array = workerData;
 setInterval(() => Atomics.add(heartbeats, 0, 1), 100);
 
+async function run(
+  plan: Plan,
+  library: OtherLibrary | undefined,
+): Promise<Pick<SimulatedReport, "violations" | "history"> & Tally> {
+  if (isBullPlan(plan)) return simulateBullmq(plan);
+  if (isDirectoryPlan(plan)) return simulateDirectories(plan);
+  const other = library && { ...(await import(library.url)), release: library.release };
+  return isMachinePlan(plan) ? simulateMachines(plan, other, library?.isUpgraded) : simulate(plan, other);
+}
+
 parentPort!.on("message", async ({ plan, trace, library }: Task) => {
   exhausted.clear();
-  const other = library && { ...(await import(library.url)), release: library.release };
-  const { violations, history, jobs, coverage, excusedCalls }: SimulatedReport & Tally = await (isBullPlan(plan)
-    ? simulateBullmq(plan)
-    : isDirectoryPlan(plan)
-      ? simulateDirectories(plan)
-      : simulate(plan, other));
+  const { violations, history, jobs, coverage, excusedCalls } = await run(plan, library);
   if (trace !== undefined) writeHistory(trace, history);
   parentPort!.postMessage({
     violations,
     jobs,
     coverage,
     excusedCalls,
-    harm: isBullPlan(plan) || isDirectoryPlan(plan) ? undefined : harmOf(history),
+    harm: isBullPlan(plan) || isDirectoryPlan(plan) || isMachinePlan(plan) ? undefined : harmOf(history),
     calls: history.calls.size,
     exhausted: [...exhausted],
   } satisfies Outcome);

@@ -4,11 +4,12 @@ import { drawBullPlan } from "./bullmq/draw-plan.js";
 import { drawPlan } from "./common/draw-plan.js";
 import type { Plan } from "./common/plan.js";
 import { drawDirectoryPlan } from "./directories/draw-plan.js";
+import { drawMachinePlan } from "./machines/draw-plan.js";
 import { drawQueuePlan } from "./queues/draw-plan.js";
 import { drawStallPlan } from "./queues/draw-stalls.js";
 
 /** A value of `--workload`. */
-export type Workload = "peers" | "queues" | "bullmq" | "stalls" | "directories";
+export type Workload = "peers" | "queues" | "bullmq" | "stalls" | "directories" | "machines";
 
 /** The generator of each workload's plans. */
 export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>> = {
@@ -17,6 +18,7 @@ export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>>
   bullmq: drawBullPlan,
   stalls: drawStallPlan,
   directories: drawDirectoryPlan,
+  machines: drawMachinePlan,
 };
 
 /** `--workload` of the soak, which lacks the other workloads. */
@@ -27,7 +29,7 @@ export const workloadOption: Option = new Option("--workload <name>", "the metho
 /** `--workload` in the simulator. */
 export const simulatedWorkloadOption: Option = new Option(
   "--workload <name>",
-  "the methods of a peer, a durable queue, BullMQ on such a queue, a queue whose replicas stall, or shared data directories",
+  "the methods of a peer, a durable queue, BullMQ on such a queue, a queue whose replicas stall, shared data directories, or machines that an operator changes",
 )
   .choices(Object.keys(workloads))
   .default("peers");

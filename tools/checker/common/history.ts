@@ -160,6 +160,7 @@ export class History {
         process.holdings.push(line);
         break;
       case "disk":
+      case "note":
         break;
       case "outage":
         this.outages.push(line);

@@ -143,6 +143,8 @@ export type Entry =
   /** `drain` or `close` has settled. */
   | { readonly event: "closed"; readonly code: string; readonly text?: string }
   | { readonly event: "exited" }
+  /** What an operator has done or seen, for the reader of a trace. */
+  | { readonly event: "note"; readonly text: string }
   | { readonly event: "outage"; readonly outage: Outage }
   | ({ readonly event: "state" } & Snapshot)
   /** `failure`: an uncaught error or an endless loop. `damage`: a payload or stream differs from what was sent. */

@@ -92,9 +92,8 @@ export class VirtualCluster implements Cluster {
     this.history.add({ at: this.now, peer, ...entry });
   }
 
-  spawn(slot: number, volume: number): void {
+  spawn(slot: number, volume: number, library: Library = this.#library): void {
     const { plan } = this.history;
-    const library = this.#library;
     const { keepsIdentity, isBehindNat, maxPauseMs, isForeign } = plan.slots[slot]!;
     const clockAheadMs = clockAheadMsOf(this.history, slot, this.#outages);
     const epoch = Math.max(this.network.now + clockAheadMs, (this.#epochs.get(slot) ?? 0) + 1);
@@ -177,7 +176,8 @@ export class VirtualCluster implements Cluster {
     }
   }
 
-  async advance(forMs: number): Promise<void> {
+  /** @param isDone - asked after each turn of the processes, and ends the wait early */
+  async advance(forMs: number, isDone?: () => boolean): Promise<void> {
     const { network } = this;
     const end = network.now + forMs;
     try {
@@ -192,6 +192,11 @@ export class VirtualCluster implements Cluster {
         this.#sync();
         for (const host of this.#running) host.endTurn();
         if (network.now >= end) return;
+        if (isDone !== undefined) {
+          if (isDone()) return;
+          // Reading a peer's state counts as activity, and time does not pass while there is any.
+          this.#isActive = false;
+        }
         const dueAt = this.#running.reduce((earliest, host) => Math.min(earliest, host.dueAt), end);
         network.runUntil(() => this.#isActive, Math.max(1, dueAt - network.now));
         if (this.#isActive) await this.#runMicrotasks();
@@ -218,6 +223,7 @@ export class VirtualCluster implements Cluster {
   }
 }
 
-function addressOf(slot: number, ownPort: number): Address {
+/** An address of a slot's machine. Default: the one that others are given. */
+export function addressOf(slot: number, ownPort: number = port): Address {
   return joinAddress(`10.0.0.${slot + 1}`, ownPort)!;
 }

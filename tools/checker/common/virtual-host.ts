@@ -16,6 +16,7 @@ const settleStepMs = 10;
 export interface VirtualHostOptions
   extends Pick<VirtualPeerOptions, "self" | "config" | "makeClassic" | "beginning" | "onActivity" | "clockAheadMs"> {
   readonly dataDirectory?: VirtualPeerOptions["dataDirectory"];
+  readonly hasContacts?: boolean;
   readonly library: Library;
   readonly number: number;
   readonly slot: number;

@@ -35,14 +35,15 @@ export interface Base extends OtherLibrary {
  * Bundles a commit's library into a folder. Its checker and its virtual network are left out: they would not know what
  * today's plans ask for, and a difference between two simulators would look like one between two versions.
  *
+ * @param more - further names to export
  * @throws Error if the commit is unknown, or too old
  */
-export async function buildBase(name: string, folder: string): Promise<Base> {
+export async function buildBase(name: string, folder: string, more: readonly string[] = []): Promise<Base> {
   const { hash, version = "0" } = resolveCommit(name);
   if (!isAtLeast("0.5", version)) throw new Error(`${name} is too old: plans need release 0.5 or later`);
   const exports = Object.entries(files).map(([name, file]) => (file === undefined ? name : { name, file }));
   const script = join(folder, "base.mjs");
-  writeFileSync(script, await bundleCommit(hash, exports));
+  writeFileSync(script, await bundleCommit(hash, [...exports, ...more]));
   // A version with all that plans use is treated as today's, so that equal behavior gives equal runs.
   const release = isAtLeast("0.6", version) ? undefined : version;
   return { name, hash, url: pathToFileURL(script).href, release };

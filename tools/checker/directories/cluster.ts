@@ -17,9 +17,10 @@ import { VirtualHost, type VirtualHostOptions } from "../common/virtual-host.js"
 import { type DirectoryPlan, directoryOf } from "./plan.js";
 
 /** Before a deployment grows, its processes are given no port, and listen on one above this. */
-const ephemeralPortMin = 40_000;
+export const ephemeralPortMin = 40_000;
 
-const hooksOf = (peer: Peer): ExtensionHooks => Reflect.get(peer, extensionKey);
+/** What a peer offers to its queues. */
+export const hooksOf = (peer: Peer): ExtensionHooks => Reflect.get(peer, extensionKey);
 
 /** Each process starts as `createPeer` starts one with `dataDir`. A partition or a disk fault strikes a whole machine. */
 export class DirectoryCluster extends VirtualCluster {

@@ -22,9 +22,11 @@ export function mayActIn({ fromMs, toMs }: Period, { called, settled }: CallReco
 export function resultIn(history: History, period: Period, call: CallRecord): LineOf<"settled"> | undefined {
   const { called, settled } = call;
   if (settled?.code !== "resolved" || !contains(period, called, settled)) return undefined;
-  return isRead(call) && (mayBeAnsweredAlone(history, called, settled) || mayShowUnconfirmed(history, settled))
-    ? undefined
-    : settled;
+  if (!isRead(call)) return settled;
+  const isExcused =
+    period.excusesRead?.(called, settled) ??
+    (mayBeAnsweredAlone(history, called, settled) || mayShowUnconfirmed(history, settled));
+  return isExcused ? undefined : settled;
 }
 
 /**

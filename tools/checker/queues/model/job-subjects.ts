@@ -18,9 +18,9 @@ export const ampleAttempts = 50;
  * The keys that are first used in a period, and the jobs without a key that calls name by their id. What a key holds
  * after a merge is unknown, so a later period does not check it again.
  */
-export function jobSubjects(history: History, period: Period): Subject[] {
+export function jobSubjects(history: History, period: Period, rules: Partial<JobRules> = {}): Subject[] {
   const adds = addsById(history);
-  const model = new JobModel(rulesOf(history, adds));
+  const model = new JobModel({ ...rulesOf(history, adds), ...rules });
   const purges = callsOf(history, "purge");
   return [...groupsOf(history, adds)]
     .filter(([, [first]]) => period.fromMs <= first!.called.at && first!.called.at < period.toMs)

@@ -18,6 +18,8 @@ import { takeoversOf } from "../volumes.js";
 export interface Period {
   readonly fromMs: number;
   readonly toMs: number;
+  /** Replaces the usual rules for the reads that need not follow the model. */
+  excusesRead?(called: LineOf, settled: LineOf): boolean;
 }
 
 /** The time for which the others can't rely on a replica. */

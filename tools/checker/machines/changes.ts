@@ -1,0 +1,147 @@
+/** What operators do on purpose: they add, remove, replace, copy and restart machines. */
+import type { Deployment } from "./deployment.js";
+import { playFaults } from "./faults.js";
+import { expectHealth } from "./health.js";
+import type { Machine } from "./machine.js";
+import type { Fault, Operation, OperationOf, Role } from "./plan.js";
+
+const weekendMs = 2 * 86_400_000;
+/** How long a rollout lets a new machine run before it stops an old one, at least. */
+const readyMs = 1_000;
+
+/** All machines in a random order that begins with this role. */
+export function inTurn(deployment: Deployment, role: Role): Machine[] {
+  const order = [deployment.find(role)];
+  for (const machine of deployment.machines)
+    if (machine !== order[0]) order.splice(deployment.dice.between(1, order.length), 0, machine);
+  return order;
+}
+
+/** A rolling restart on the same disks. */
+export async function restart(deployment: Deployment, { role, gapMs }: Operation): Promise<void> {
+  for (const machine of inTurn(deployment, role)) {
+    await deployment.stop([machine], "drain");
+    await deployment.boot([machine]);
+    await deployment.wait(gapMs);
+  }
+}
+
+/** Adds machines with empty disks. */
+export async function grow(deployment: Deployment, { to, first, gapMs, faults }: OperationOf<"grow">): Promise<void> {
+  const old = deployment.machines;
+  if (to <= old.length) return;
+  const added = deployment.add(to - old.length);
+  if (old.length > 1 || first === "before" || first === "unchanged") {
+    if (old.length === 1 && first === "before") {
+      await deployment.stop(old, "drain");
+      await deployment.boot(old);
+    }
+    for (const [index, machine] of added.entries()) {
+      if (index > 0) await deployment.wait(gapMs);
+      deployment.start(machine);
+    }
+  } else {
+    if (added.length > 1) deployment.excuse("order", "new machines found the queue a second time");
+    await deployment.boot(added, gapMs, { peers: added });
+    await deployment.wait(8_000);
+    if (first === "weekend") await passWeekend(deployment, added);
+    await deployment.stop(old, "drain");
+    deployment.start(old[0]!);
+  }
+  await playFaults(deployment, faults);
+}
+
+/** Two days pass in one step of all clocks, and the new machines get a deployment. */
+async function passWeekend(deployment: Deployment, added: readonly Machine[]): Promise<void> {
+  // The history's time does not jump, so a short delay that spanned the step would look like an early start.
+  deployment.hasLoad = false;
+  await deployment.wait(25_000);
+  await deployment.stop(deployment.machines, "drain");
+  deployment.cluster.begin({ do: "skip", slot: 0, byMs: weekendMs, forMs: 0 })();
+  deployment.hasLoad = true;
+  await deployment.boot(added, 0, { peers: added });
+  await deployment.wait(8_000);
+}
+
+/** Drains machines for good. A fault may keep them from passing their votes on, so they then return and drain again. */
+async function retire(deployment: Deployment, leaving: readonly Machine[], faults?: readonly Fault[]): Promise<void> {
+  const all = deployment.machines;
+  if (faults?.length) {
+    deployment.remove(leaving);
+    for (const machine of leaving) deployment.signal(machine, "drain");
+    await playFaults(deployment, faults);
+    await deployment.stop(leaving, "drain");
+    deployment.machines = all;
+    await deployment.boot(leaving);
+    await expectHealth(deployment);
+  }
+  await deployment.stop(leaving, "drain");
+  deployment.remove(leaving);
+}
+
+/** Removes machines. Only the step to a single one needs a command. */
+export async function shrink(deployment: Deployment, { to, role, faults }: OperationOf<"shrink">): Promise<void> {
+  for (const count of to < 3 ? [3, to] : [to]) {
+    const surplus = deployment.machines.length - count;
+    if (surplus <= 0) continue;
+    await retire(deployment, inTurn(deployment, role).slice(0, surplus), count >= 3 ? faults : []);
+    if (count > to) await expectHealth(deployment);
+    if (count > 1) continue;
+    deployment.excuse("repeats", "the last machine has no majority");
+    await deployment.stop(deployment.machines, "drain");
+    await deployment.boot(deployment.machines);
+    await recover(deployment, deployment.machines[0]!, { copies: 1 });
+  }
+}
+
+/** Runs `recoverQueue`. Release 0.7 continues without it, at the same risk. */
+export async function recover(deployment: Deployment, machine: Machine, options: { copies?: number }): Promise<void> {
+  const { recoverQueue } = deployment.library;
+  deployment.excuse("order", "of a recovery", recoverQueue ? undefined : deployment.healthy.atMs);
+  deployment.excuse("loss", "of a recovery", deployment.healthy.atMs - readyMs);
+  if (recoverQueue === undefined) return;
+  const result = await deployment.ask(machine, (queue) => recoverQueue(queue, options));
+  deployment.note(`the recovery on machine ${machine.slot} gives ${JSON.stringify(result)}`);
+}
+
+/** Replaces each machine by an empty one. Like a rollout, it looks at the processes, and not at the voters. */
+export async function rolling(deployment: Deployment, operation: OperationOf<"rolling">): Promise<void> {
+  const { role, gapMs, stopsFirst, faults } = operation;
+  for (const [index, old] of inTurn(deployment, role).entries()) {
+    if (stopsFirst) await retire(deployment, [old]);
+    const added = deployment.add(1);
+    await deployment.boot(added);
+    if (stopsFirst && index === 0 && faults?.length) {
+      await playFaults(deployment, faults);
+      await expectHealth(deployment);
+    }
+    await deployment.wait(readyMs + gapMs);
+    if (!stopsFirst) await retire(deployment, [old], index === 0 ? faults : []);
+  }
+}
+
+/** Starts as many empty machines again, and then drains all old ones at once. */
+export async function blueGreen(deployment: Deployment, { gapMs, faults }: Operation): Promise<void> {
+  const old = deployment.machines;
+  await deployment.boot(deployment.add(old.length));
+  await deployment.wait(readyMs + gapMs);
+  await retire(deployment, old, faults);
+}
+
+/** Stops all machines, and copies each directory to a machine with another address. */
+export async function move(deployment: Deployment, { role, gapMs }: Operation): Promise<void> {
+  const old = inTurn(deployment, role);
+  await retire(deployment, old);
+  for (const machine of old) deployment.add(1)[0]!.copyFrom(machine);
+  await deployment.boot(deployment.machines, gapMs);
+}
+
+/** Starts a new machine from the image of one that keeps running. */
+export async function clone(deployment: Deployment, { role, gapMs }: Operation): Promise<void> {
+  const original = deployment.find(role);
+  const added = deployment.add(1);
+  deployment.note(`machine ${added[0]!.slot} is a copy of machine ${original.slot}`);
+  added[0]!.copyFrom(original);
+  await deployment.wait(gapMs);
+  await deployment.boot(added);
+}

@@ -1,0 +1,132 @@
+/** The simulator's back end for machines that an operator starts and stops. */
+import { processName } from "../../../src/api/data-directory.js";
+import type { Peer } from "../../../src/api/peer.js";
+import { defaultMaxPauseMs } from "../../../src/sim/data-directory/virtual-directory.js";
+import type { Outage, Slot } from "../common/plan.js";
+import { addressOf, VirtualCluster } from "../common/virtual-cluster.js";
+import { VirtualHost, type VirtualHostOptions } from "../common/virtual-host.js";
+import { ephemeralPortMin, hooksOf } from "../directories/cluster.js";
+import { QueueApp } from "../queues/app.js";
+import { type MachineLibrary, ownMachineLibrary } from "./library.js";
+import { Machine, type MachineProcess } from "./machine.js";
+import type { MachinePlan } from "./plan.js";
+
+/** The name and the interval of a schedule that the application declares at each start. */
+export const weekly = { name: "weekly", everyMs: 7 * 86_400_000 } as const;
+
+/** The code and the environment with which a process starts. */
+export interface Launch {
+  readonly library: MachineLibrary;
+  readonly peers: readonly Machine[];
+  /** Whether it listens on a port that no other machine knows. */
+  readonly lacksPort?: boolean;
+  /** A script has no worker, and passes `copies: 1`. */
+  readonly isScript?: boolean;
+}
+
+/** Runs the application of the workload `queues` with a data directory, and without options. */
+export class MachineCluster extends VirtualCluster {
+  /** All machines so far, including those that were removed. */
+  readonly machines: Machine[] = [];
+  readonly #slots: Slot[];
+  readonly #launches: Launch[] = [];
+  readonly #processes: MachineProcess[] = [];
+  readonly #outages = new Set<Outage>();
+
+  constructor(plan: MachinePlan) {
+    const slots: Slot[] = [];
+    super({ ...plan, slots, queue: { copies: 2 } }, ownMachineLibrary, (peer, host) => this.#startApp(peer, host));
+    this.#slots = slots;
+  }
+
+  addMachine(syncMs: number): Machine {
+    this.machines.push(new Machine(this.#slots.push({ concurrency: 2, store: "file" }) - 1, syncMs));
+    return this.machines.at(-1)!;
+  }
+
+  launch({ slot }: Machine, launch: Launch): MachineProcess {
+    this.#launches.push(launch);
+    this.spawn(slot, slot, launch.library);
+    this.#applyOutages();
+    return this.#processes.at(-1)!;
+  }
+
+  end({ host, directory }: MachineProcess, how: "crash" | "drain"): void {
+    this.record(host.number, { event: "ending", how });
+    if (how === "drain") this.sendCommand(host.number, { do: how });
+    else for (const part of [host, directory]) part.kill();
+  }
+
+  /** Begins an outage. @returns a function that ends it, and puts its actual length in the history */
+  begin(planned: Outage): () => void {
+    const [outage, fromMs] = [{ ...planned }, this.now];
+    this.record(0, { event: "outage", outage });
+    this.#outages.add(outage);
+    this.#applyOutages();
+    return () => {
+      outage.forMs = this.now - fromMs;
+      this.#outages.delete(outage);
+      this.#applyOutages();
+    };
+  }
+
+  protected override createHost(options: VirtualHostOptions): VirtualHost {
+    const { number, slot, self } = options;
+    const { library, peers, lacksPort } = this.#launches[number - 1]!;
+    const machine = this.machines[slot]!;
+    const address = lacksPort ? addressOf(slot, ephemeralPortMin + number) : machine.address;
+    const contact = { id: self.contact.id, address };
+    const directory = new library.VirtualDirectory(
+      machine.volume,
+      processName({ id: contact.id, epoch: self.epoch }),
+      { contact, maxPauseMs: defaultMaxPauseMs, secret: "given" },
+      {
+        sleep: (forMs) => host.sleep(forMs),
+        systemCall: (takesMs) => host.sleep(takesMs),
+        record: (event) => event.did === "write" && machine.noteSync(event.queue),
+        get process() {
+          return host.virtual.process;
+        },
+      },
+    );
+    const others = peers.map((peer) => peer.address).filter((other) => other !== address);
+    const host: VirtualHost = new VirtualHost(this.network, {
+      ...options,
+      dataDirectory: directory,
+      hasContacts: peers.length > 0,
+      self: { ...self, contact, tags: library.ownTags({}, false, defaultMaxPauseMs) },
+      beginning: { seeds: [], peers: others, contacts: directory.enter() },
+      startApp(peer, own) {
+        options.onActivity();
+        library.DirectoryStorage.start(peer, hooksOf(peer), directory.folder);
+        return options.startApp(peer, own);
+      },
+    });
+    hooksOf(host.virtual.peer).schedule.whenEnded(() => directory.close());
+    void directory.watch();
+    this.#processes.push({ record: this.history.processes.at(-1)!, host, directory, library });
+    return host;
+  }
+
+  #startApp(peer: Peer, host: VirtualHost): QueueApp<undefined> {
+    const { library, isScript } = this.#launches[host.number - 1]!;
+    peer.on("queue-trouble", ({ message }) => host.record({ event: "storage", text: message, unsaved: [] }));
+    peer.on("attempt-failed", () => {});
+    const open = async (_peer: Peer, name: string) => {
+      const queue = await library.openQueue(peer, name, isScript ? { copies: 1 } : {});
+      this.#processes[host.number - 1]!.queue = queue;
+      // This times out on a machine that has no majority.
+      queue.schedule(weekly.name, "", { everyMs: weekly.everyMs, waitMs: 10_000 }).catch(() => {});
+      return queue;
+    };
+    const noOptions = { file: undefined, features: undefined };
+    return new QueueApp(peer, host, { concurrency: isScript ? 0 : 2 }, noOptions, { ...library, openQueue: open });
+  }
+
+  #applyOutages(): void {
+    const outages = [...this.#outages];
+    for (const { slot, volume } of this.machines)
+      volume.isFull = outages.some((one) => one.do === "full-disk" && one.slot === slot);
+    this.setOutages(outages);
+  }
+}

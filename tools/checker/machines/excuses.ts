@@ -1,0 +1,46 @@
+/** The times in which a guarantee does not apply. They follow from what the operator did, and not from the queue. */
+import type { Period } from "../queues/model/periods.js";
+
+/** What is excused. */
+export type Excused =
+  /** Copies may diverge, so calls need not follow the model. */
+  | "order"
+  /** One of only two machines answers reads alone. */
+  | "reads"
+  /** A recovery may lose the jobs that were added. */
+  | "loss"
+  /** A job's success may not have been stored. */
+  | "repeats";
+
+/** The excuses of one run. Each lasts until the queue is healthy again. */
+export class Excuses {
+  readonly #all: { readonly what: Excused; readonly fromMs: number; toMs: number }[] = [];
+
+  /** Whether an excuse of this kind has begun, and not ended. */
+  isOpen(what: Excused): boolean {
+    return this.covers(what, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY);
+  }
+
+  begin(what: Excused, fromMs: number): void {
+    this.#all.push({ what, fromMs, toMs: Number.POSITIVE_INFINITY });
+  }
+
+  endAll(atMs: number): void {
+    for (const excuse of this.#all) excuse.toMs = Math.min(excuse.toMs, atMs);
+  }
+
+  /** Whether an excuse applies at any moment between two times. */
+  covers(what: Excused, fromMs: number, toMs: number): boolean {
+    return this.#all.some((one) => one.what === what && one.fromMs <= toMs && fromMs <= one.toMs);
+  }
+
+  /** The periods in which the queue must behave like a single server. */
+  get periods(): Period[] {
+    const gaps = this.#all.filter(({ what }) => what === "order");
+    return [0, ...gaps.map(({ toMs }) => toMs)].map((fromMs, index) => ({
+      fromMs,
+      toMs: gaps[index]?.fromMs ?? Number.POSITIVE_INFINITY,
+      excusesRead: (called, settled) => this.covers("reads", called.at, settled.at),
+    }));
+  }
+}

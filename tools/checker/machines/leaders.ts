@@ -1,0 +1,77 @@
+/** Follows who leads and who votes, so that faults can be aimed, and so that a history shows it. */
+import type { MachineCluster } from "./cluster.js";
+import { type Voter, votersOf } from "./library.js";
+import type { Machine } from "./machine.js";
+
+/** What the leaders of one run have said of themselves. */
+export class Leaders {
+  /** How often a machine has begun to lead, or a leader has changed its voters. */
+  changes = 0;
+  /** The machine that has made the latest change. */
+  latest: Machine | undefined;
+  /** The voters in each change since {@link forgetEarlier}. A voter that no machine has is undefined. */
+  lists: (Machine | undefined)[][] = [];
+  readonly #cluster: MachineCluster;
+  readonly #seen = new Map<Machine, string>();
+  readonly #places = new Map<string, Machine | undefined>();
+  /** The voters that have gone with their disk, although their address is still in use. */
+  readonly #lost = new Set<string>();
+
+  constructor(cluster: MachineCluster) {
+    this.#cluster = cluster;
+  }
+
+  /** Records a line for each change. */
+  observe(): void {
+    for (const machine of this.#cluster.machines) {
+      const { leader, status } = machine.local ?? {};
+      if (leader !== undefined && status === undefined) machine.isNew = false;
+      if (status === undefined) {
+        this.#seen.delete(machine);
+        continue;
+      }
+      const voters = votersOf(status);
+      const list = voters?.map((voter) => this.#machineOf(voter)) ?? this.#keepers();
+      const identity = `${voters?.map(({ id }) => id).sort() ?? list.map((one) => one!.slot)}`;
+      if (this.#seen.get(machine) === identity) continue;
+      this.#seen.set(machine, identity);
+      this.changes++;
+      this.latest = machine;
+      this.lists.push(list);
+      const names = list.map((one, index) => `${one?.slot ?? "gone"}${voters ? `:${voters[index]!.id}` : ""}`);
+      const text = `machine ${machine.slot} leads, with ${voters ? "the voters" : "copies on"} ${names.join(" ")}`;
+      this.#cluster.record(machine.process!.host.number, { event: "note", text });
+    }
+  }
+
+  /** Keeps only the present leader and its voters. Call it when the queue is healthy. */
+  forgetEarlier(): void {
+    this.lists = [];
+    this.#seen.clear();
+    this.observe();
+  }
+
+  /** Whether these machines have a majority, whichever of the lists has come to apply. */
+  isMajority(machines: readonly Machine[]): boolean {
+    const votesIn = (list: (Machine | undefined)[]): number => machines.filter((one) => list.includes(one)).length;
+    return this.lists.every((list) => 2 * votesIn(list) > list.length);
+  }
+
+  /** Notes that a machine's vote has gone with its disk. */
+  loseVote(machine: Machine): void {
+    this.lists = this.lists.map((list) => list.map((one) => (one === machine ? undefined : one)));
+    for (const [id, place] of this.#places) if (place === machine) this.#lost.add(id);
+  }
+
+  #machineOf({ id, address }: Voter): Machine | undefined {
+    if (this.#lost.has(id)) return undefined;
+    const machine = this.#cluster.machines.find((one) => one.address.split(":")[0] === address.split(":")[0]);
+    this.#places.set(id, machine);
+    return machine;
+  }
+
+  /** Release 0.7 has no voters. The closest thing is the machines that keep a copy. */
+  #keepers(): Machine[] {
+    return this.#cluster.machines.filter(({ local }) => local?.role === "leader" || local?.role === "follower");
+  }
+}

@@ -1,0 +1,90 @@
+/** A machine with a data directory, and what can happen to its disk. */
+import type { Address } from "../../../src/core/model/address.js";
+import type { LocalQueue, Queue } from "../../../src/queue/types.js";
+import type { VirtualDirectory } from "../../../src/sim/data-directory/virtual-directory.js";
+import { type Inode, VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.js";
+import type { Dice } from "../common/dice.js";
+import type { ProcessRecord } from "../common/history.js";
+import { addressOf } from "../common/virtual-cluster.js";
+import type { VirtualHost } from "../common/virtual-host.js";
+import type { MachineLibrary } from "./library.js";
+
+/** One start of the application, or of a script. */
+export interface MachineProcess {
+  readonly record: ProcessRecord;
+  readonly host: VirtualHost;
+  readonly directory: VirtualDirectory;
+  readonly library: MachineLibrary;
+  /** Set once it is open. */
+  queue?: Queue;
+}
+
+/** Its number is its slot in the history, and its IP address ends in the next higher number. */
+export class Machine {
+  readonly slot: number;
+  readonly address: Address;
+  volume: VirtualVolume;
+  /** The application's latest process. */
+  process: MachineProcess | undefined;
+  /** Whether no process on this disk has yet known a leader of the queue. */
+  isNew = true;
+  /** How many chunks of a file have been synced. */
+  readonly #synced = new WeakMap<Inode, number>();
+
+  constructor(slot: number, syncMs: number) {
+    this.slot = slot;
+    this.address = addressOf(slot);
+    this.volume = new VirtualVolume("/data", syncMs);
+  }
+
+  /** Whether the application runs, and has not been told to end. */
+  get isUp(): boolean {
+    return this.process !== undefined && this.process.record.ending === undefined;
+  }
+
+  get isDown(): boolean {
+    return this.process?.host.hasExited ?? true;
+  }
+
+  /** What the application knows of the queue, unless it is frozen. This sends nothing, so it wakes no stalled queue. */
+  get local(): LocalQueue | undefined {
+    if (this.isDown || this.process!.host.virtual.process.frozen) return undefined;
+    return this.process!.library.localQueues(this.process!.host.virtual.peer)[0];
+  }
+
+  /** Notes that a queue's file has been synced. */
+  noteSync(queue: string): void {
+    const file = this.volume.files.get(queue);
+    if (file !== undefined) this.#synced.set(file, file.chunks.length);
+  }
+
+  /** Drops what has not been synced, or its end. */
+  losePower(dice: Dice): void {
+    for (const [queue, file] of this.volume.files) {
+      const unsynced = Buffer.concat(file.chunks.splice(this.#synced.get(file) ?? file.chunks.length));
+      if (dice.oneIn(2)) file.chunks.push(unsynced.subarray(0, dice.between(0, unsynced.length)));
+      this.noteSync(queue);
+    }
+  }
+
+  loseDisk(): void {
+    this.volume = new VirtualVolume(this.volume.path, this.volume.syncMs);
+    this.isNew = true;
+  }
+
+  /** Flips a bit in the first half of each file. In the last write, that would look like a power loss. */
+  damageDisk(dice: Dice): void {
+    for (const [queue, { chunks }] of this.volume.files) {
+      const content = Buffer.concat(chunks);
+      content[dice.between(0, content.length >> 1)]! ^= 1 << dice.between(0, 7);
+      this.volume.files.set(queue, { chunks: [content] });
+    }
+  }
+
+  /** Like `cp -r`: it takes all that a directory stores, but nothing of its processes. */
+  copyFrom(other: Machine): void {
+    const { processes: _processes, sockets: _sockets, fileLocks: _fileLocks, ...stored } = other.volume;
+    Object.assign(this.volume, structuredClone(stored));
+    this.isNew = other.isNew;
+  }
+}

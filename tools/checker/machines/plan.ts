@@ -1,0 +1,63 @@
+/**
+ * The plans of the workload `machines`. They have operations instead of timed steps, because an operator waits for one
+ * change before making the next, and because a fault must find whichever machine leads at that moment.
+ */
+import type { Plan } from "../common/plan.js";
+
+/**
+ * Names a running machine by its part in the queue. A `spare` does not vote, the `newest` has just got its vote, and
+ * `previous` is the first machine that the fault before has struck.
+ */
+export type Role = "leader" | "follower" | "spare" | "newest" | "previous";
+
+/** A fault that lasts until the next one of its operation strikes, or else for `forMs`. */
+export interface Fault {
+  /** `partition` puts the machines on one side, and `cut` only drops what the others send to them. */
+  readonly do: "partition" | "cut" | "freeze" | "full-disk" | "power-loss" | "drain";
+  /** One machine for each entry. */
+  readonly roles: readonly Role[];
+  /** Waits until the leader or its voters have changed this many times, and then for `afterMs`. */
+  readonly afterChanges?: number;
+  readonly afterMs?: number;
+  readonly forMs: number;
+}
+
+/** What an operator does or suffers. It is skipped if the number of machines does not allow it, so any subset is valid. */
+export type Operation = {
+  /** The time between two of its steps. */
+  readonly gapMs: number;
+  /** The machine that it is about, or with which it begins. */
+  readonly role: Role;
+  /** They strike while machines are added or removed. */
+  readonly faults?: readonly Fault[];
+} & (
+  | { readonly do: "faults" | "restart" | "blue-green" | "move" | "clone" | "script" | "needless-recovery" }
+  /** `first` says how a lone machine joins: before the new ones, after them, two days later, or without `peers`. */
+  | { readonly do: "grow"; readonly to: number; readonly first: "before" | "after" | "weekend" | "unchanged" }
+  | { readonly do: "shrink"; readonly to: number }
+  | { readonly do: "rolling"; readonly stopsFirst: boolean }
+  | { readonly do: "disk"; readonly how: "lose" | "damage" }
+  /** All machines stop. With `lags`, one follower has missed the last calls. */
+  | { readonly do: "reboot"; readonly how: "power-loss" | "drain"; readonly lags: boolean; readonly losesDisk: boolean }
+  | { readonly do: "no-peers"; readonly keepsPort: boolean }
+  | { readonly do: "clock"; readonly byMs: number; readonly rebootsAll: boolean }
+  /** With `returns`, the machines come back after the recovery. */
+  | { readonly do: "lose-majority"; readonly returns: boolean }
+);
+
+/** The operations of one kind. */
+export type OperationOf<Kind extends Operation["do"]> = Operation & { readonly do: Kind };
+
+/** A plan with one data directory on each machine. Its `slots` and `steps` are empty. */
+export interface MachinePlan extends Plan {
+  /** The number of machines at the start. */
+  readonly machines: number;
+  /** How long a sync takes on the slowest disk. */
+  readonly syncMaxMs: number;
+  readonly operations: readonly Operation[];
+}
+
+/** Whether a plan belongs to this workload. */
+export function isMachinePlan(plan: Plan): plan is MachinePlan {
+  return "machines" in plan;
+}

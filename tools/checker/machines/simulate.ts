@@ -1,0 +1,129 @@
+/** Runs the plans of the workload `machines`. */
+import { callsSettle } from "../common/checks/calls.js";
+import { recordedFailures } from "../common/checks/processes.js";
+import type { Call } from "../common/plan.js";
+import type { CheckReport } from "../common/run.js";
+import { errorsHaveCauses } from "../directories/job-checks.js";
+import { transitMs } from "../queues/conditions.js";
+import { isSuccess } from "../queues/jobs.js";
+import type { Coverage } from "../queues/model/single-server.js";
+import { clock, disk, loseMajority, needlessRecovery, noPeers, reboot, script } from "./accidents.js";
+import { blueGreen, clone, grow, move, restart, rolling, shrink } from "./changes.js";
+import { coverageOf, delayedJobsStay, likeASingleServer, noEarlyStart, noRepeats, owedJobs } from "./checks.js";
+import { weekly } from "./cluster.js";
+import { Deployment, Stalled } from "./deployment.js";
+import { playFaults } from "./faults.js";
+import { checkCopies, expectHealth } from "./health.js";
+import { type MachineLibrary, ownMachineLibrary } from "./library.js";
+import { monthMs, sturdy } from "./load.js";
+import type { MachinePlan, Operation, OperationOf } from "./plan.js";
+
+type Play<Kind extends Operation["do"]> = (deployment: Deployment, operation: OperationOf<Kind>) => Promise<void>;
+
+/** Each operation, with the number of machines that it needs. */
+const operations: { readonly [Kind in Operation["do"]]: readonly [machinesMin: number, play: Play<Kind>] } = {
+  faults: [1, (deployment, { faults }) => playFaults(deployment, faults)],
+  restart: [1, restart],
+  reboot: [1, reboot],
+  grow: [1, grow],
+  move: [1, move],
+  clone: [1, clone],
+  shrink: [2, shrink],
+  script: [2, script],
+  rolling: [3, rolling],
+  "blue-green": [3, blueGreen],
+  disk: [3, disk],
+  "no-peers": [3, noPeers],
+  clock: [3, clock],
+  "lose-majority": [3, loseMajority],
+  "needless-recovery": [3, needlessRecovery],
+};
+
+/**
+ * Runs a plan in the simulator.
+ *
+ * @param upgrades - whether the machines go from `library` to these sources before the plan's operations
+ */
+export async function simulateMachines(
+  plan: MachinePlan,
+  library: MachineLibrary = ownMachineLibrary,
+  upgrades = false,
+): Promise<Pick<CheckReport, "violations" | "history"> & { coverage: Coverage }> {
+  const deployment = new Deployment(plan, library);
+  const { history } = deployment.cluster;
+  try {
+    await found(deployment, plan.machines);
+    const weeklyAt = await nextWeeklyRun(deployment);
+    if (upgrades) await upgrade(deployment);
+    for (const operation of plan.operations) await perform(deployment, operation);
+    await finish(deployment, weeklyAt);
+  } catch (error) {
+    if (!(error instanceof Stalled)) throw error;
+  }
+  const checks = [noEarlyStart, noRepeats, delayedJobsStay, likeASingleServer];
+  const violations =
+    history.failures.length > 0
+      ? [...recordedFailures(history)]
+      : [...checks.flatMap((check) => [...check(deployment)]), ...errorsHaveCauses(history), ...deployment.violations];
+  return { violations, history, coverage: coverageOf(deployment) };
+}
+
+async function found(deployment: Deployment, count: number): Promise<void> {
+  const { dice, load, library } = deployment;
+  if (library.recoverQueue === undefined) deployment.excuse("reads", "a new directory of release 0.7 answers alone");
+  await deployment.boot(deployment.add(count), dice.pick([0, 0, 50, 2_000]));
+  const tick: Call = { kind: "schedule", key: "tick", everyMs: 10_000, ...sturdy };
+  deployment.send(deployment.machines[0]!, [tick, load.job(monthMs)]);
+  await expectHealth(deployment);
+}
+
+/** A rolling upgrade, sometimes of a deployment that has shrunk. It must need no recovery. */
+async function upgrade(deployment: Deployment): Promise<void> {
+  const { dice } = deployment;
+  const common = { role: dice.pick(["leader", "follower"]), gapMs: dice.pick([0, 1_000, 8_000]) };
+  if (dice.oneIn(4)) await perform(deployment, { do: "shrink", to: dice.pick([1, 3]), ...common });
+  deployment.note("the upgrade begins");
+  deployment.library = ownMachineLibrary;
+  await perform(deployment, {
+    do: deployment.machines.length === 3 && dice.oneIn(3) ? "blue-green" : "restart",
+    ...common,
+  });
+}
+
+async function perform(deployment: Deployment, operation: Operation): Promise<void> {
+  const [machinesMin, play] = operations[operation.do];
+  if (deployment.machines.length < machinesMin) return;
+  deployment.note(`operation: ${JSON.stringify(operation)}`);
+  await (play as Play<Operation["do"]>)(deployment, operation);
+  await expectHealth(deployment);
+  checkCopies(deployment);
+}
+
+async function nextWeeklyRun(deployment: Deployment): Promise<number> {
+  const schedules = await deployment.ask(deployment.machines[0]!, (queue) => queue.schedules());
+  return schedules?.find(({ name }) => name === weekly.name)?.nextAt ?? Number.NaN;
+}
+
+/** Waits for the remaining jobs and for a run of the schedule, reads every key, and drains all machines. */
+async function finish(deployment: Deployment, weeklyAt: number): Promise<void> {
+  const { cluster, machines, load } = deployment;
+  const { history, now } = cluster;
+  deployment.hasLoad = false;
+  await deployment.expect("no run skipped", () =>
+    [...history.runs.values()].some(({ began }) => began.due && began.at > now) ? false : "the schedule has stopped",
+  );
+  const due = owedJobs(deployment).filter(({ plan }) => plan.delayMs !== monthMs);
+  await deployment.expect("no job lost", () => {
+    const job = due.find(({ runs }) => !runs.some(isSuccess));
+    return job && `${job.plan.key} was accepted at ${job.settled!.at} ms, and has not succeeded`;
+  });
+  cluster.record(0, { event: "phase", phase: "probe" });
+  deployment.send(machines[0]!, [{ kind: "schedules" }, ...load.keys.map((key): Call => ({ kind: "get", key }))]);
+  const movedMs = (await nextWeeklyRun(deployment)) - weeklyAt;
+  if (Number.isNaN(movedMs)) deployment.report("no run skipped", "the weekly schedule is not listed");
+  else if (Math.abs(movedMs) > transitMs(history))
+    deployment.report("dates are kept", `the weekly schedule has moved by ${movedMs} ms`);
+  await deployment.expect("calls settle", () => [...callsSettle(history)][0]?.message);
+  cluster.record(0, { event: "phase", phase: "shutdown" });
+  await deployment.stop(machines, "drain");
+}
