@@ -88,10 +88,12 @@ export class LocalCopy {
     return this.#clockState === "final";
   }
 
-  /** What this replica contributes to the choice of the clock. */
+  /** What this replica contributes to the choice of the clock. One that is behind the stored jobs is known to be wrong. */
   get clockReading(): Vote["clock"] {
     if (this.isClockFinal) return { now: this.now, isFinal: true };
-    return this.#bootSkewMs === undefined ? undefined : { now: this.#nowWith(this.#bootSkewMs), isFinal: false };
+    if (this.#bootSkewMs === undefined) return undefined;
+    const now = this.#group.schedule.clockMs() + this.#bootSkewMs;
+    return now < this.store.loadedUntil ? undefined : { now, isFinal: false };
   }
 
   /** A time that no step of the machine's clock changes. Virtual time has no steps. */
@@ -144,7 +146,9 @@ export class LocalCopy {
     await this.journal?.open();
     const skewMs = this.journal?.skewMs ?? 0;
     if (this.store.voters.lineage !== "") this.#bootSkewMs = skewMs;
-    this.clock.set(this.#nowWith(skewMs));
+    // The machine's clock may be behind the stored jobs, and the queue's clock then starts at the latest of them. That
+    // difference is not saved, since the machine's clock may be right at the next start.
+    this.clock.set(Math.max(this.#group.schedule.clockMs() + skewMs, this.store.horizon + 1, this.store.loadedUntil));
     this.#isOpen = true;
   }
 
@@ -247,14 +251,6 @@ export class LocalCopy {
       { type: "voters", list },
       { type: "history", spans: seated && isBinding(list) ? unionOf(own.history, other.history) : [] },
     ];
-  }
-
-  /**
-   * The machine's clock may be behind the stored jobs, and the queue's clock then starts at the latest of them. That
-   * difference is not saved, since the machine's clock may be right at the next start.
-   */
-  #nowWith(skewMs: number): number {
-    return Math.max(this.#group.schedule.clockMs() + skewMs, this.store.horizon + 1, this.store.loadedUntil);
   }
 
   /**
