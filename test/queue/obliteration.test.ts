@@ -92,7 +92,7 @@ test("a folder remembers the last 1,000 names, and starts again if their file is
   obliterated.write(names);
   new Obliterations(obliterated).add("last");
   expect(obliterated.read()).toEqual([...names.slice(1), "last"]);
-  writeFileSync(join(path, "obliterated.json"), "{}");
+  writeFileSync(join(path, "hearsay.obliterated"), "{}");
   new Obliterations(obliterated).add("only");
   new Obliterations(obliterated).delete("only");
   expect([readdirSync(path), report.mock.calls]).toEqual([[], []]);

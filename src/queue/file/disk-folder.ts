@@ -10,7 +10,7 @@ import { nameListAt } from "./name-list.js";
 import type { NameList, QueueFolder, StoredFile } from "./queue-folder.js";
 import { readHead } from "./read-head.js";
 
-const copiesFile = "copies";
+const copiesFile = "hearsay.copies";
 
 /** Says whether a folder is a data directory, how it names its files, and where it reports conflicts. */
 export interface FolderOptions {
@@ -30,7 +30,7 @@ export class DiskFolder implements QueueFolder {
   constructor(path: string, options: FolderOptions) {
     this.#path = resolve(path);
     this.#options = options;
-    this.obliterated = nameListAt(join(this.#path, "obliterated.json"), options.report);
+    this.obliterated = nameListAt(join(this.#path, "hearsay.obliterated"), options.report);
   }
 
   queues(): string[] {

@@ -11,6 +11,8 @@ const draft = `.dd${"[0-9a-f]".repeat(10)}`;
 export const gitIgnore: string = `# The files of Hearsay's data directory.
 /.gitignore
 /hearsay.json
+/hearsay.copies
+/hearsay.obliterated
 /secret
 /holder/
 /holder.${"[0-9a-f]".repeat(16)}/
