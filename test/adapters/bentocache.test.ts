@@ -25,7 +25,7 @@ describe("a bus over a peer", () => {
     await buses[2]!.publish("news", "last");
     await expect.poll(() => heard[1]).toEqual([payload, "last"]);
     await expect.poll(() => heard[0]).toEqual(["last"]);
-    expect(heard[2]).toEqual([payload]);
+    await expect.poll(() => heard[2]).toEqual([payload]);
     await Promise.all(buses.map((bus) => bus.disconnect()));
     await here.publish("still", "open");
   });

@@ -76,10 +76,12 @@ describe("the provider", () => {
     await there.publish("qified/news", "not-json{");
     await providerAt(there).publish("news", { ...message, data: { user: "zoe" } });
     await expect.poll(() => heard).toHaveLength(1);
-    expect(warned.mock.calls.map(([text]) => String(text))).toEqual([
-      expect.stringContaining("can't be read: SyntaxError: [payload] is not valid JSON"),
-      expect.stringContaining("it failed for [payload]"),
-    ]);
+    await expect
+      .poll(() => warned.mock.calls.map(([text]) => String(text)))
+      .toEqual([
+        expect.stringContaining("can't be read: SyntaxError: [payload] is not valid JSON"),
+        expect.stringContaining("it failed for [payload]"),
+      ]);
     warned.mockRestore();
   });
 

@@ -115,10 +115,10 @@ test("a huge result is dropped and a huge error is cut, and a full queue evicts 
   await expect.poll(() => dropped).toEqual([expect.stringMatching(/completed without its result.*the limit is/)]);
   await expect(run("error")).rejects.toThrow("ééé");
   for (let count = 0; count < 3; count++) await run("small");
-  expect(store.warnings).toEqual([expect.stringContaining("removeOnComplete")]);
+  await expect.poll(() => store.warnings).toEqual([expect.stringContaining("removeOnComplete")]);
   for (let count = 0; count < 3; count++) await expect(run("error")).rejects.toThrow("ééé");
   expect(await queue.getJobCounts("completed", "failed")).toEqual({ completed: 0, failed: 3 });
-  expect(store.warnings).toEqual([expect.any(String), expect.stringContaining("removeOnFail")]);
+  await expect.poll(() => store.warnings).toEqual([expect.any(String), expect.stringContaining("removeOnFail")]);
   await expect(queue.add("large", huge)).rejects.toMatchObject({ code: "too-large" });
 });
 

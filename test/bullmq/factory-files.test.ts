@@ -78,7 +78,7 @@ test("a failure to close the deleted file of an obliterated queue is reported", 
   await mail.close();
   await until(() => close.mock.calls.length > 0, "the file is closed");
   await peer.close();
-  expect(reports).toEqual([expect.stringMatching(/cannot close .*the disk has failed/)]);
+  await expect.poll(() => reports).toEqual([expect.stringMatching(/cannot close .*the disk has failed/)]);
 });
 
 test("nothing remains of an obliterated queue, and its name can be used again", async () => {

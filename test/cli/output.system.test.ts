@@ -60,7 +60,7 @@ describe("a slow reader", () => {
 describe("publish --lines, with an input that stays open", () => {
   test("ends at the first line that fails", async () => {
     const peer = await startTestPeer({});
-    const publish = workshop.run(["publish", "log", "--lines", "--timeout", "2s", "--peer", peer.address]);
+    const publish = workshop.run(["publish", "log", "--lines", "--peer", peer.address]);
     publish.child.stdin.write("first\n");
     await until(() => publish.stdout() !== "", "the first line is published", publish);
     await peer.close();

@@ -39,9 +39,10 @@ describe("the stream of events", () => {
     const opened = await rest.get("/api/v1/events?types=message");
     await say("one");
     const [, one] = await eventsUntil(opened, (events) => events.length === 2);
+    const arrivals = first.peer.subscribe("news");
     await say("two");
     await say("three");
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    for await (const message of arrivals) if (message.text() === "three") break;
     const headers = { "Last-Event-ID": one!.id! };
     const again = await eventsUntil(
       await rest.get("/api/v1/events?types=message", { headers }),

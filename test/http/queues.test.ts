@@ -51,7 +51,7 @@ test("any peer adds to, pauses and resumes a queue, and shows each change at onc
   queue.work((job) => seen.push([job.id, job.text(), job.headers.tenant]));
   await act("resume");
   await expect.poll(() => seen).toEqual([[id, "now", "a"]]);
-  expect(localQueues(first.peer)).toEqual([]);
+  await expect.poll(() => localQueues(first.peer)).toEqual([]);
 });
 
 test("failed jobs are listed in pages, retried and removed", async () => {

@@ -54,7 +54,7 @@ test("damaged and deleted files are reported and written again", async () => {
   rmSync(file);
   await queue.add("second");
   expect(readFileSync(file, "latin1")).toMatch(/first.*second/s);
-  expect(messages.join()).toMatch(/damaged.*deleted.*written again/);
+  await expect.poll(() => messages.join()).toMatch(/damaged.*deleted.*written again/);
 });
 
 test("an owner in another container loses the file, and acknowledges no further write", async () => {

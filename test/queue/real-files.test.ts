@@ -3,9 +3,11 @@ import { existsSync, readFileSync, realpathSync, renameSync, rmSync, utimesSync,
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createPeer } from "../../src/index.js";
 import { DiskFile } from "../../src/queue/file/disk-file.js";
+import { Journal } from "../../src/queue/file/journal.js";
 import { openQueue } from "../../src/queue/index.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { addBulk, readContent } from "./file-content.js";
@@ -20,6 +22,16 @@ async function start(file: string, kind = "file") {
   const messages: string[] = [];
   peer.on("storage", ({ message }) => messages.push(message));
   return { peer, messages, queue: await openQueue(peer, "mail", kind === "file" ? { copies: 1, file } : {}) };
+}
+
+/** A replica goes on writing after it has confirmed a call, and a write in another thread would land in either version. */
+function watchWrites() {
+  const opened = vi.spyOn(Journal.prototype, "open");
+  onTestFinished(() => opened.mockRestore());
+  return async (change: () => void) => {
+    while (opened.mock.contexts.some((journal) => (journal as Journal).isWriting)) await sleep(1);
+    change();
+  };
 }
 
 const restores: Record<string, (file: string, backup: Buffer) => void> = {
@@ -42,17 +54,18 @@ test.each([
   ["file", "replaced", "idle check"],
 ])("with %s, a file that is %s is noticed by the next %s, and both versions stay", async (kind, how, next) => {
   const file = newFile();
+  const betweenWrites = watchWrites();
   const { peer, queue, messages } = await start(file, kind);
   await queue.add("a");
   const backup = readFileSync(file);
   await queue.add("b");
-  restores[how]!(file, backup);
+  await betweenWrites(() => restores[how]!(file, backup));
   if (next === "add") await queue.add("c");
   if (next === "idle check") await expect.poll(() => messages).not.toEqual([]);
   await peer.close();
   // A write notices the missing lock first, and a close may have a last record to write.
   const cause = how.includes("lock") ? /moved, overwritten|its lock file was deleted/ : /moved, overwritten/;
-  expect(messages[0]).toMatch(cause);
+  await expect.poll(() => messages[0]).toMatch(cause);
   expect([...new Set((await readContent(readFileSync(file))).payloads)].join("")).toBe(next === "add" ? "abc" : "ab");
   if (how !== "moved") expect(readFileSync(`${file}.replaced`)).toEqual(backup);
 });
@@ -132,11 +145,14 @@ test("a file is read in pieces, an unreadable sector costs a few jobs, and the s
 
 test("a file that lacks only the write that lost its lock is not taken for a backup", async () => {
   const file = newFile();
+  const betweenWrites = watchWrites();
   const { queue } = await start(file);
   await queue.add("written");
-  writeFileSync(`${file}.copy`, readFileSync(file));
-  rmSync(`${file}.lock`);
-  renameSync(`${file}.copy`, file);
+  await betweenWrites(() => {
+    writeFileSync(`${file}.copy`, readFileSync(file));
+    rmSync(`${file}.lock`);
+    renameSync(`${file}.copy`, file);
+  });
   await queue.add("unwritten");
   expect([(await queue.counts()).waiting, existsSync(`${file}.replaced`)]).toEqual([2, false]);
 });

@@ -5,6 +5,7 @@ import { type CreateSeedOptions, createSeed } from "../../src/runtime/create-see
 import type { PeerOptions } from "../../src/runtime/peer-options.js";
 import { startTestPeer } from "../support/api/loopback.js";
 import { atEnd, tempFolder } from "../support/cleanup.js";
+import { patienceMs } from "../support/patience.js";
 
 const start = (options: PeerOptions) => startTestPeer({ listen: { host: "127.0.0.1" }, ...options });
 
@@ -49,7 +50,7 @@ test("a peer that keeps its identity is the same one after a restart, in another
   const first = await start(options);
   await elder.ready();
   await first.close();
-  const again = elder.once("join", { signal: AbortSignal.timeout(10_000) });
+  const again = elder.once("join", { signal: AbortSignal.timeout(patienceMs) });
   const second = await start(options);
   expect(second.id).toBe(first.id);
   expect((await again).peer).toMatchObject({ id: first.id, address: second.address, tags: { role: "worker" } });
@@ -102,7 +103,7 @@ test("who listens right after the start hears of all that happened until then, t
   peer.on("link", ({ neighbor }) => heard.push(`link ${neighbor.id}`));
   await elder.publish("news", "by now all is told");
   await peer.subscribe("news").next();
-  expect(heard.sort()).toEqual([`join ${elder.id}`, "joined false", `link ${elder.id}`]);
+  await expect.poll(() => heard.sort()).toEqual([`join ${elder.id}`, "joined false", `link ${elder.id}`]);
 });
 
 test("a start may wait for ever: until somebody is there, or there is nobody to ask", async () => {
@@ -136,7 +137,7 @@ test("a seed that is named as a peer is used as a seed, and a peer that is named
   const second = await start({ peers: [address] });
   const third = await start({ seeds: [first.address] });
   expect(third.isAlone).toBe(false);
-  for (const peer of [first, second, third]) await peer.ready({ atLeast: 3, signal: AbortSignal.timeout(20_000) });
+  for (const peer of [first, second, third]) await peer.ready({ atLeast: 3, signal: AbortSignal.timeout(patienceMs) });
   expect(seed.peers()).toEqual([first.address, second.address]);
 });
 

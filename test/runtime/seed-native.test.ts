@@ -64,7 +64,7 @@ describe("a seed on a real port", () => {
   });
 
   test("is renewed by its peers, tests those that don't renew, and hears of those that leave", async () => {
-    const config = { leaseMs: 3_000, recheckMs: 50, checkTimeoutMs: 300 };
+    const config = { leaseMs: 3_000, recheckMs: 50 };
     const seed = await startSeed({ config });
     const [stays, leaves, dies] = [
       await registering(1, [seed.address]),

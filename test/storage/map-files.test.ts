@@ -103,7 +103,7 @@ test.each([
   await map.ready();
   await expect(save("ours")).rejects.toMatchObject({ code: "storage", message: expect.stringContaining(why) });
   await peer.close();
-  expect(told.map(({ lost }) => lost)).toEqual([undefined, { map: "settings", keys: ["ours"] }]);
+  await expect.poll(() => told.map(({ lost }) => lost)).toEqual([undefined, { map: "settings", keys: ["ours"] }]);
   expect(told.map(({ code }) => code)).toEqual(["file-unusable", "writes-lost"]);
   expect([fs.readFileSync(file), fs.readdirSync(folder)]).toEqual([bytes, ["map"]]);
 });

@@ -61,5 +61,7 @@ test("a folder that is not there is told once, and the map works without it unti
   config.set("color", "blue");
   expect(config.get("color")!.text()).toBe("blue");
   await peer.close();
-  expect(told).toEqual([expect.stringMatching(/^cannot write .*missing/), expect.stringMatching(/"config" are lost/)]);
+  await expect
+    .poll(() => told)
+    .toEqual([expect.stringMatching(/^cannot write .*missing/), expect.stringMatching(/"config" are lost/)]);
 });

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, expect, test, vi } from "vitest";
 import { progressBytes } from "../../../src/core/effects.js";
 import type { Straight } from "../../../src/core/model/message.js";
+import { now } from "../../../src/net/platform/clock.js";
 import { NativeReader } from "../../../src/wire/native.js";
 import { atEnd } from "../../support/cleanup.js";
 import { until } from "../../support/patience.js";
@@ -284,6 +285,8 @@ test("a flooding link does not starve another", async () => {
 test("an overdue timer runs before the core receives delayed messages", async () => {
   const inputs: string[] = [];
   const toy = await startToy({}, (_core, _link, message) => {
+    // A timer that was set before the first message could fire before it.
+    if (inputs.length === 0) toy.core.nextWake = now() + 50;
     if (message.type === "probe") inputs.push(`probe ${message.nonce}`);
     // The first one blocks this process, until the timer is late. The other one waits at its socket.
     if (inputs.length === 1) for (const end = performance.now() + 100; performance.now() < end; );
@@ -295,9 +298,6 @@ test("an overdue timer runs before the core receives delayed messages", async ()
   const wires = [await openWire(toy.port), await openWire(toy.port)];
   for (const wire of wires) wire.say(spoken());
   await until(() => toy.core.told.length === 2, "both are up");
-  toy.driver.call((core, now) => {
-    core.nextWake = now + 50;
-  });
   for (const [index, wire] of wires.entries()) wire.say(spoken(probe(index)).subarray(4));
   await until(() => inputs.length === 3, "all has come");
   expect(inputs).toEqual(["probe 0", "wake", "probe 1"]);

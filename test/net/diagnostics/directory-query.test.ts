@@ -1,5 +1,5 @@
 import { createServer, type Socket } from "node:net";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Address } from "../../../src/core/model/address.js";
 import type { DirectoryEntry, DirectoryPage, Hello, Message } from "../../../src/core/model/message.js";
 import { type DirectoryAnswer, queryDirectory } from "../../../src/net/diagnostics/directory-query.js";
@@ -9,12 +9,16 @@ import { environment } from "../../../src/runtime/environment.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../../src/wire/native.js";
 import { closedAtEnd } from "../../support/cleanup.js";
 import { idOf } from "../../support/numbered.js";
+import { patienceMs } from "../../support/patience.js";
 import { serve } from "../../support/ports.js";
 
-const timeoutMs = 5_000;
-
 function ask(address: string, changes: Partial<Parameters<typeof queryDirectory>[0]> = {}): Promise<DirectoryAnswer> {
-  return queryDirectory({ address: address as Address, network: environment.network, timeoutMs, ...changes });
+  return queryDirectory({
+    address: address as Address,
+    network: environment.network,
+    timeoutMs: patienceMs,
+    ...changes,
+  });
 }
 
 function entryOf(index: number, changes: Partial<DirectoryEntry> = {}): DirectoryEntry {
@@ -92,7 +96,7 @@ describe("asking for the directory", () => {
     const listen = { host: "127.0.0.1" };
     const elder = closedAtEnd(await createPeer({ listen, tags: { role: "elder" } }));
     const other = closedAtEnd(await createPeer({ listen, peers: [elder.address], tags: { role: "other" } }));
-    await elder.ready({ signal: AbortSignal.timeout(5_000) });
+    await elder.ready({ signal: AbortSignal.timeout(patienceMs) });
     const { entries, asked, isSeed } = await ask(elder.address);
     expect({ asked, isSeed }).toEqual({ asked: elder.id, isSeed: false });
     expect(entries.map(({ id, status, tags }) => [id, status, tags.role])).toEqual(
@@ -172,8 +176,14 @@ describe("whoever answers badly", () => {
   });
 
   test("endless directory pages end at the query's timeout", async () => {
-    const one = await liar((count) => [page(false, entryOf(count + 1))]);
-    await expect(ask(one.address, { timeoutMs: 300 })).rejects.toMatchObject({
+    // Time passes only with the pages, or a busy host could use it up before the first one.
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+    onTestFinished(() => void vi.useRealTimers());
+    const one = await liar((count) => {
+      if (vi.isFakeTimers()) vi.advanceTimersByTime(patienceMs / 10);
+      return [page(false, entryOf(count + 1))];
+    });
+    await expect(ask(one.address)).rejects.toMatchObject({
       code: "timeout",
       message: expect.stringMatching(/ has sent \d+ peers so far, and takes too long$/),
     });

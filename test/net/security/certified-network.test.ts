@@ -195,7 +195,7 @@ test("an authority is replaced in three steps: nobody dies, and no message is lo
   publisher.on("turned-away", ({ message }) => refusals.push(message));
   const late = { tls: ours.issue("late"), peers: [publisher.address], joinTimeoutMs: patienceMs };
   await expect(createPeer(late)).rejects.toMatchObject({ code: "wrong-secret" });
-  expect(refusals).toContainEqual(expect.stringMatching(/not signed by a trusted authority/));
+  await expect.poll(() => refusals).toContainEqual(expect.stringMatching(/not signed by a trusted authority/));
   expect(publisher.peers()).toHaveLength(peers.length);
   await startTestPeer({ tls: theirs.issue("new"), peers: [publisher.address] });
 });
