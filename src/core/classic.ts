@@ -18,10 +18,10 @@ export interface Registration {
   readonly address: Address;
 }
 
-/** Seed → peer, the answer to a registration: `a:p,b:p,…,own:p`. The asker comes last. */
+/** Seed → peer, the answer to a registration: `a:p,b:p,…,own:p`. The registering peer comes last. */
 export interface PeerList {
   readonly type: "peer-list";
-  /** Never empty. The last one is the asker, as the seed sees it. */
+  /** Never empty. The last address is that of the registering peer, as the seed sees it. */
   readonly peers: readonly Address[];
 }
 
@@ -41,7 +41,7 @@ export interface LivenessRequest {
   readonly type: "liveness-request";
   /** Seconds since 1970, as text. */
   readonly timestamp: string;
-  /** The asker's IP. */
+  /** The IP of the request's sender. */
   readonly ip: string;
 }
 
@@ -61,7 +61,7 @@ export interface Gossip {
   readonly text: string;
   /** Seconds since 1970, as text. */
   readonly timestamp: string;
-  /** The peer that first sent it. */
+  /** The peer that first sent this gossip. */
   readonly origin: Address;
   /** From the fourth field on: `GOSSIP1` … `GOSSIP10`, or `GOSSIP ` and what a person typed. */
   readonly body: string;
@@ -173,7 +173,7 @@ export interface ClassicSide extends Core<ClassicMessage> {
 export type ClassicSideEvent =
   /** A classic peer's message that is new here. The classic neighbors have it already. */
   | { readonly type: "classic-message"; readonly batch: Batch }
-  /** A classic neighbor is a Hearsay program, and may speak Hearsay's own protocol too. */
+  /** A classic neighbor is a Hearsay program, and may also speak the native protocol. */
   | { readonly type: "may-be-native"; readonly address: Address };
 
 /** What the classic side may use. */
@@ -182,7 +182,7 @@ export interface ClassicIo {
   readonly random: Random;
   /** The Hearsay peers that this one knows: its neighbors and its passive view. */
   hearsayPeers(): Iterable<Address>;
-  /** The living peers in the directory. They get all messages without a classic link. */
+  /** The live peers in the directory. They get all messages without a classic link. */
   members(): Iterable<Address>;
   emit(now: number, event: ClassicSideEvent): void;
 }

@@ -31,9 +31,15 @@ export interface HistoryConfig {
 
 /** Limits on tracking each publisher's received and missing sequence numbers. */
 export interface HistoryLimits {
-  /** Ranges of missing messages tracked per publisher process, at most 255. Beyond it, the lowest counts as lost. */
+  /**
+   * Ranges of missing messages tracked per publisher process, at most 255. Beyond that, the lowest range counts as
+   * lost.
+   */
   readonly holesMax: number;
-  /** Publishers whose sequence numbers are tracked. The least recently active is evicted, and is new if it returns. */
+  /**
+   * Limit for publishers whose sequence numbers are tracked. The least recently active one is evicted, and counts as
+   * new if it returns.
+   */
   readonly originsMax: number;
 }
 
@@ -64,18 +70,18 @@ export interface DirectoryConfig {
   /** Timeout for the dial to a checked peer, and then for its hello. */
   readonly checkTimeoutMs: number;
   /**
-   * Time between two checks of a random peer, ±25 %. They find deaths that no neighbor has seen. The time is four times
-   * as long after 30 s without changes, and among more than 13 peers. In such networks, only one check in four may open
-   * a connection. A peer that witnesses a death runs a few checks at a faster rate.
+   * Time between two health checks of a random peer, ±25 %. These checks find deaths that no neighbor has seen. The
+   * time is four times as long after 30 s without changes, and in networks of more than 13 peers. In such networks,
+   * only one check in four may open a connection. A peer that witnesses a death runs a few checks at a faster rate.
    */
   readonly sweepIntervalMs: number;
   /**
-   * Time to refute for a peer that is accused of refusing connections. The accusation must reach the peer, and its
-   * refutation return, within this time. Up to four times as long if neighbors are far away.
+   * How long a peer has to refute the accusation that it refuses connections. The accusation must reach the peer, and
+   * its refutation return, within this time. Up to four times as long if neighbors are far away.
    */
   readonly refusedGraceMs: number;
   /**
-   * Time to refute for a peer that is accused of silence. To find silent peers dead later, raise this at all peers. A
+   * How long a peer has to refute an accusation of silence. To tolerate longer silences, raise this on all peers. A
    * silent neighbor is dead after about `probeIntervalMs` + `probeTimeoutMs` + `checkTimeoutMs` + this: 3.6 s by
    * default.
    */
@@ -93,7 +99,7 @@ export interface LinkConfig {
   readonly probeIntervalMs: number;
   /** How long an ack may take. After that the next probe is sent. */
   readonly probeTimeoutMs: number;
-  /** The link to a neighbor is given up after this many silent probes in a row. The first one starts a check. */
+  /** The link to a neighbor is dropped after this many unanswered probes in a row. The first starts a health check. */
   readonly silencesMax: number;
   /** How long a neighbor may send messages but answer no probe. Busy links get a probe every 3 × `probeIntervalMs`. */
   readonly unresponsiveMaxMs: number;
@@ -123,7 +129,7 @@ export interface PublishConfig {
   readonly windowMaxBytes: number;
   /** Limit for batches that are sent but not acknowledged. More must wait. */
   readonly windowMax: number;
-  /** Limit for messages that wait. More are refused as `busy`. */
+  /** Limit for messages that wait to be sent. Further ones are rejected as `busy`. */
   readonly waitingMax: number;
 }
 

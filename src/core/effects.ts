@@ -71,8 +71,8 @@ export interface Effects<Message, Event> {
    */
   stalledMs?(): number;
   /**
-   * Data is being sent or received whose sender sizes a window by the timing of its ack. The driver must then measure
-   * stalls through the pauses of the transfer too. It knows that of its own fragments.
+   * Signals a transfer, in either direction, whose sender sizes its window from the timing of acks. The driver must
+   * then keep measuring stalls during the transfer's pauses. For its own fragments, it does so without this call.
    */
   timingAcks?(): void;
   /** Relayed connections. If the driver lacks them, two peers behind NAT can't connect to each other. */

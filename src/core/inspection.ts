@@ -27,7 +27,7 @@ export interface TreeState {
   readonly parent: Contact | undefined;
   /** Neighbors that are sent the messages of this tree. */
   readonly eager: readonly Contact[];
-  /** Neighbors that only get announcements of them. */
+  /** Neighbors that get only announcements of this tree's messages. */
   readonly lazy: readonly Contact[];
   /** When a message last came or was published here, in milliseconds since 1970. Undefined if never. */
   readonly activeAt: number | undefined;
@@ -121,7 +121,7 @@ export class Inspection {
     return this.#components.directory.table.accusationsOf(id);
   }
 
-  /** The peer that sent a batch. Undefined for own batches, those of classic peers, and those that are not kept. */
+  /** The peer that sent a batch to this one. Undefined if the batch is our own, classic, or not retained. */
   bringer(id: MessageId): Contact | undefined {
     const slot = this.#components.history.get(id)?.from;
     if (slot === "origin") return this.#components.directory.table.get(id.origin);

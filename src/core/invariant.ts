@@ -1,5 +1,5 @@
 /**
- * Stops at a state that this code must never reach. No input from another peer may lead here.
+ * Throws in a state that this code must never reach. No input from another peer may lead here.
  *
  * @param invariant - what should have been true
  */

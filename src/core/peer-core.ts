@@ -96,7 +96,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#router.drain(now);
   }
 
-  /** Makes a peer a neighbor that is known to run, but may be in another part of the network. */
+  /** Makes a neighbor of a peer that is known to be running, but may be across a partition. */
   connect(now: number, contact: Contact): void {
     this.#beginInput(now);
     this.#components.overlay.forceNeighbor(now, contact);
@@ -110,7 +110,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#router.drain(now);
   }
 
-  /** Whether some seeds must still be told after {@link leave}. */
+  /** Whether some seeds must still be notified after {@link leave}. */
   get isParting(): boolean {
     return this.#components.registration.all.length > 0;
   }
@@ -245,7 +245,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#components.gaps.isSkippingBacklog;
   }
 
-  /** Whether this peer has got the directory of the network, or has found no other peer. `joined` tells when. */
+  /** Whether this peer has received the directory, or has found no other peer. The `joined` event marks that moment. */
   get isDirectoryKnown(): boolean {
     return this.#components.isDirectoryKnown;
   }

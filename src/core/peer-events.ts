@@ -34,8 +34,8 @@ export interface Gap {
   /** The last missing number. */
   readonly last: number;
   /**
-   * Number of missing messages: `last - first + 1`, or for `retain: false` those of them that were meant for this peer.
-   * 0 if messages may be lost, and no peer knows how many.
+   * Number of missing messages: `last - first + 1`, or for `retain: false` only those that were meant for this peer. 0
+   * if messages may be lost, and no peer knows how many.
    */
   readonly count: number;
 }
@@ -47,8 +47,8 @@ export interface Gap {
 export type PublishFailure = "alone" | "timeout" | "busy" | "left" | "too-large";
 
 /**
- * Why a direct message failed. It may have arrived all the same. `gone`: the receiver is dead, has left, or is unknown.
- * `busy`: too many messages wait for it. `timeout`: it did not confirm in time. `left`: this peer leaves.
+ * Why a direct message failed. The message may still have arrived. `gone`: the receiver is dead, has left, or is
+ * unknown. `busy`: too many messages wait for it. `timeout`: it did not confirm in time. `left`: this peer leaves.
  */
 export type DirectFailure = "gone" | "busy" | "timeout" | "left";
 
@@ -104,9 +104,14 @@ export type PeerEvent =
   | ({ readonly type: "gap" } & Gap)
   /** This peer has no neighbor, and only seeds are left to ask. */
   | { readonly type: "alone"; readonly message: string }
-  /** Another peer can't dial this one's address. This peer stays a full member, on links that it opens itself. Once. */
+  /**
+   * Another peer can't dial this one's address. This peer stays a full member, on links that it opens itself. Emitted
+   * once.
+   */
   | { readonly type: "undialable"; readonly address: Address; readonly message: string }
-  /** Another live process has this peer's id. `address` and `epoch` are that process's. Once for each process. */
+  /**
+   * Another live process has this peer's id. `address` and `epoch` are that process's. Emitted once for each process.
+   */
   | {
       readonly type: "duplicate-identity";
       readonly id: PeerId;
@@ -130,8 +135,8 @@ export type PeerEvent =
 export type PeerEventOf<Type extends PeerEvent["type"]> = Extract<PeerEvent, { readonly type: Type }>;
 
 /**
- * The events that listeners get. The others end in promises, responders and maps. `observe/events.ts` says how each is
- * shown.
+ * The events that listeners get. The other events are consumed by promises, responders and maps. `observe/events.ts`
+ * says how each is shown.
  */
 export const listenedEvents = {
   join: true,
@@ -186,7 +191,7 @@ export interface Beginning {
 export interface PeerCounters {
   /** Messages of other peers. Each counts once. */
   readonly delivered: number;
-  /** Own messages. */
+  /** Messages that this peer has published. */
   readonly published: number;
   /** Batches that arrived again: wasted traffic. */
   readonly duplicates: number;
@@ -195,7 +200,7 @@ export interface PeerCounters {
   // A peer always has the next three. They are optional, so that test doubles written for 0.3 still compile.
   /** Connections dialed to peers and seeds, also those that failed. Classic ones do not count. */
   readonly dials?: number;
-  /** Checks begun of whether another peer is alive. The probes of neighbors do not count. */
+  /** Health checks of other peers that were started. Probes of neighbors do not count. */
   readonly checks?: number;
   /** Repair frames received: batches that this peer had to fetch. */
   readonly repairs?: number;
@@ -205,9 +210,9 @@ export interface PeerCounters {
 export interface CredentialsEvent {
   readonly type: "credentials";
   /**
-   * `unread`: the files have changed but can't be used, so the earlier ones still count. `expiring`: a third of the
-   * certificate's time is left. `expired`: others refuse the certificate. `exposed`: every user of the machine can read
-   * the secret or the private key.
+   * `unread`: the files have changed but can't be used, so the earlier ones stay in use. `expiring`: a third of the
+   * certificate's lifetime is left. `expired`: others refuse the certificate. `exposed`: every user of the machine can
+   * read the secret or the private key.
    */
   readonly state: "unread" | "expiring" | "expired" | "exposed";
   /** What is wrong and what to do, in words. */

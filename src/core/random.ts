@@ -39,7 +39,7 @@ export function seededRandom(randomSeed: number): Random {
   };
 }
 
-/** The pause ±50 %, in whole milliseconds. So peers that start together do not act together. */
+/** The pause ±50 %, in whole milliseconds, so that peers that start together do not act together. */
 export function jittered(random: Random, pauseMs: number): number {
   const half = Math.ceil(pauseMs / 2);
   return half + random.below(half * 2 + 1);

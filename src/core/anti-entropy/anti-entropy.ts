@@ -61,11 +61,11 @@ interface NeighborState {
 }
 
 /**
- * Differences on a link younger than this are examined at once. On an older link they are most likely gossip in flight,
- * so every second one is ignored.
+ * A digest mismatch is most likely gossip in flight, so every other one is ignored. On a link younger than this, each
+ * is examined at once.
  */
 const youngMs = 3_000;
-/** Answers to one neighbor in one interval. A large one counts once more for every `answerBytes`. */
+/** Limit for the replies to one neighbor per interval. A large reply counts once more for every `answerBytes`. */
 const answersMax = 64;
 const answerBytes = 65_536;
 /** A neighbor that has less than this share of the ids gets everything. */
@@ -91,7 +91,7 @@ export class AntiEntropy {
   readonly #io: ComponentContext<AntiEntropyEvent>;
   readonly #timer: Timer;
   readonly #idleDetector = new IdleDetector();
-  /** In round-robin order: a neighbor moves to the end after its turn. */
+  /** The neighbors in round-robin order: each moves to the end after its turn. */
   readonly #neighbors = new Map<Neighbor, NeighborState>();
   readonly #passedOver = new Set<SetName>();
 
@@ -142,7 +142,7 @@ export class AntiEntropy {
     }
   }
 
-  /** Compares with the next neighbor that is not congested. */
+  /** Starts an anti-entropy round with the next neighbor that is not congested. */
   timeout(now: number): void {
     this.#timer.setWithSlack(now, this.#nextTurn(now));
     for (const state of this.#neighbors.values()) state.answersLeft = answersMax;
@@ -293,7 +293,7 @@ function wasSentAll(now: number, { sentAllAt }: NeighborState, set: SetName): bo
   return now - (sentAllAt.get(set) ?? longAgo) < sentAllMs;
 }
 
-/** Whether there are prefixes, all of the same length and without duplicates. */
+/** Whether the list is not empty, and its prefixes are distinct and of the same length. */
 function areAlike(prefixes: readonly string[]): boolean {
   const [first] = prefixes;
   return (

@@ -63,7 +63,7 @@ export class DigestIndex {
     return this.#entries.get(id)?.lower;
   }
 
-  /** In no particular order. */
+  /** The ids that have a digest, in no particular order. */
   ids(): Iterable<PeerId> {
     return this.#entries.keys();
   }

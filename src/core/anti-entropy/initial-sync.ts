@@ -1,5 +1,5 @@
 /**
- * Decides when everything has arrived at a new peer: the directory, the retained messages, or the shared maps.
+ * Decides when a new peer has received a whole set of data: the directory, the retained messages, or the shared maps.
  *
  * Usually a full reply from a neighbor that is already synced is enough. If all peers are new, none is synced, and
  * termination detection takes over. Each newcomer tells its neighbors its *distance*: the hops to the nearest peer that
@@ -30,7 +30,7 @@ export interface SyncRules {
   readonly searchMaxMs: number;
 }
 
-/** The new distance, and whether data is missing that this peer has requested or was told of. */
+/** The new distance, and whether any requested or announced data is still missing. */
 export type Progress = { readonly distance: number; readonly isWaiting: boolean };
 
 /**
@@ -48,7 +48,7 @@ export abstract class InitialSync<Request = unknown> {
   readonly isDone: boolean = false;
   protected distance: number;
   protected hasSearched = false;
-  /** Whether a neighbor that has everything has answered in full. */
+  /** Whether a synced neighbor has sent its full reply. */
   protected isVouchedFor = false;
   /** The neighbors, oldest first, each with its last reported distance and the subclass's state of requests to it. */
   protected readonly sources = new Map<Neighbor, Partial<Request & { distance: number }>>();
@@ -89,7 +89,7 @@ export abstract class InitialSync<Request = unknown> {
     this.sources.delete(neighbor);
   }
 
-  /** There is no other peer, so nothing more will come. */
+  /** Ends the sync because there is no other peer to get data from. */
   alone(now: number): void {
     if (!this.isDone) this.#end(now, true);
   }

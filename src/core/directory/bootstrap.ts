@@ -13,7 +13,7 @@ import type { Neighbor } from "../model/identity.js";
 import { never } from "../timing/timers.js";
 
 const rules: SyncRules = { timer: "check-join", distanceMin: 0, distanceMax: 1, searchMinMs: 0, searchMaxMs: never };
-/** A neighbor whose process is younger than this may still be joining itself, and know only a part. */
+/** A neighbor whose process is younger than this may still be joining itself, and know only part of the directory. */
 const youngMs = 5_000;
 
 /** The directory is known, or there is no other peer. */

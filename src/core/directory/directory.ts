@@ -43,10 +43,13 @@ export type DirectoryEvent =
   | { readonly type: "heard-accusation"; readonly accusation: Accusation; readonly from: Neighbor }
   /** A neighbor that was declared dead says that it is alive. */
   | { readonly type: "returned"; readonly neighbor: Neighbor; readonly record: PeerRecord }
-  /** What this peer knows of others is too old to be trusted. */
+  /** This peer's directory entries are too old to be trusted. */
   | { readonly type: "invalidated" };
 
-/** After this long stopped or without neighbors, a peer empties its directory. Old entries would revive dead peers. */
+/**
+ * Old entries would revive dead peers, so a peer empties its directory after it has been stalled or without neighbors
+ * for this long.
+ */
 const outdatedAfterMs = 300_000;
 
 /**
@@ -75,7 +78,7 @@ export class Directory implements ReplicatedSet {
   #isStopped = true;
   /** The address in an authentic record with this peer's id that is about to be refuted. */
   #rivalAddress: Address | undefined;
-  /** Undefined while this peer can be dialed. */
+  /** This peer's relays. Undefined while it can be dialed directly. */
   #relays: readonly Address[] | undefined;
 
   constructor(
@@ -152,7 +155,7 @@ export class Directory implements ReplicatedSet {
     if (!this.#isStopped) this.#publishOwn(now, record);
   }
 
-  /** Names this peer's relays in its record. Undefined: it can be dialed. */
+  /** Lists this peer's relays in its record. Pass undefined if this peer can be dialed directly. */
   setRelays(now: number, relays: readonly Address[] | undefined): void {
     this.#relays = relays;
     this.change(now, {});
@@ -287,7 +290,7 @@ export class Directory implements ReplicatedSet {
         this.#io.emit(now, { type: "returned", neighbor, record });
         return;
       }
-      // A neighbor that counts as dead itself can't bring others back.
+      // A neighbor that is itself listed as dead cannot revive other peers.
       if (!this.table.isPresent(neighbor.contact.id)) return;
     }
     this.accept(now, record, neighbor, agoMs);

@@ -1,9 +1,10 @@
 /**
  * Limits how many unknown peers each neighbor may add to the directory.
  *
- * An invented peer looks like a real one until somebody dials it. It costs memory at all peers, and dials to an address
- * that the attacker chose. Honest neighbors seldom report many new peers, with two exceptions:
- * - Very many peers join at once. Each of five neighbors then reports some hundreds first. The burst allows for them.
+ * An invented peer looks like a real one until it is dialed. It costs memory at all peers, and dials to an address that
+ * the attacker chose. Honest neighbors seldom report many new peers, with two exceptions:
+ * - Very many peers join at once. Each of five neighbors then is the first to report a few hundred. The burst allows
+ *   for them.
  * - This peer itself is new. Then one neighbor may report all peers of the network.
  *
  * A refused peer is not lost: anti-entropy brings it again.
@@ -13,9 +14,9 @@ import type { Neighbor } from "../model/identity.js";
 import { TokenBucket } from "../timing/rate-limits.js";
 import { longAgo } from "../timing/timers.js";
 
-/** New peers per neighbor and second, on average. */
+/** The average number of new peers that a neighbor may add per second. */
 const perSecond = 20;
-/** New peers per neighbor at once. */
+/** The number of new peers that a neighbor may add in one burst. */
 const burst = 800;
 /** A peer counts as new for this long after it last knew no other peer. */
 const newMs = 10_000;

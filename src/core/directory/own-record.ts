@@ -1,6 +1,6 @@
 /**
- * A peer's own record. If others say something wrong about the peer, it refutes: it renews the record, with a higher
- * incarnation than any that was claimed for it.
+ * A peer's own record. The peer refutes a false claim about itself by renewing the record, with a higher incarnation
+ * than any that was claimed for it.
  */
 
 import type { ComponentSelf } from "../component.js";

@@ -16,7 +16,7 @@ import { TokenBucket } from "../timing/rate-limits.js";
 
 /** Entries read per second on average. This takes a few percent of one CPU core. */
 const entriesPerSecond = 1_000_000;
-/** Entries read at once: enough for all pages of 10,000 peers. */
+/** The entries that may be read in one burst: enough for all pages of 10,000 peers. */
 const burstEntries = 1_000_000;
 /** The fixed cost of a page, in entries. */
 const pageCost = 2_000;

@@ -27,7 +27,7 @@ const freshMs = 3_000;
 const differencesNeeded = 3;
 /** Time for gossip about a new peer to arrive. If only a seed knows the peer after that, a partition is assumed. */
 const newMs = 5_000;
-/** One link heals a partition, so peers spread their dials over this time, and the later ones can be skipped. */
+/** A single link heals a partition, so peers spread their dials over this time, and the later ones can be skipped. */
 const spreadMs = 10_000;
 /** How many peers, on average, dial a peer that a seed lists but the directory lacks. */
 const callersWanted = 3;

@@ -35,7 +35,7 @@ interface StatusEntry {
   readonly isHearsay?: boolean;
 }
 
-/** After {@link DirectoryTable.invalidate}, a peer that nobody mentions for this long is dead. */
+/** After {@link DirectoryTable.invalidate}, a peer that no neighbor mentions for this long is dead. */
 const unconfirmedMaxMs = 15_000;
 /** Tombstones are replicated for at least this long, and longer if messages are retained longer. */
 export const endedMinAgeMs = 600_000;
@@ -60,7 +60,7 @@ export class DirectoryTable implements Members {
   readonly #writable: Writable<DirectoryTable> = this;
   /** Digests of the replicated entries. */
   readonly digests = new DigestIndex();
-  /** How long neighbors are told of a peer that has died or left. */
+  /** How long the tombstone of a peer that has died or left is replicated to neighbors. */
   readonly endedMaxAgeMs: number;
   /** When an entry last changed. A new incarnation without other changes does not count. */
   readonly changedAt: number = longAgo;
@@ -142,7 +142,7 @@ export class DirectoryTable implements Members {
     return this.#records.has(id) && this.#notes.get(id)?.isReplicated !== false;
   }
 
-  /** Milliseconds since a peer died or left. Undefined if it has not, or if neighbors are no longer told of it. */
+  /** Milliseconds since a peer died or left. Undefined if it has not, or if its tombstone is no longer replicated. */
   endedAgo(now: number, id: PeerId): number | undefined {
     const note = this.#notes.get(id);
     if (note === undefined || note.status === "suspect" || !note.isReplicated) return undefined;
@@ -202,7 +202,7 @@ export class DirectoryTable implements Members {
     this.#changed(now, "dead", record);
   }
 
-  /** Adds a peer that died before this directory heard of it. The application is not told. */
+  /** Adds a peer that died before this directory heard of it. The application gets no event. */
   putDead(now: number, record: PeerRecord, accusations: readonly Accusation[], agoMs: number): void {
     if (this.#records.has(record.id) || this.#isFull()) return;
     this.#records.set(record.id, record);
@@ -220,7 +220,7 @@ export class DirectoryTable implements Members {
   }
 
   /**
-   * Forgets all other peers until somebody mentions them again. This peer was away for so long that others may have
+   * Forgets all other peers until a neighbor mentions them again. This peer was away for so long that others may have
    * forgotten the dead, and the old entries would bring them back. See {@link expireUnconfirmed}.
    */
   invalidate(now: number, self: PeerId): void {
@@ -234,7 +234,7 @@ export class DirectoryTable implements Members {
     if (this.#unconfirmed.size > 0) this.#unconfirmedTimer.set(now + unconfirmedMaxMs);
   }
 
-  /** Forgets a peer without telling the application. */
+  /** Forgets a peer without an event for the application. */
   remove(id: PeerId): void {
     const record = this.#records.get(id);
     if (record === undefined) return;
@@ -248,7 +248,7 @@ export class DirectoryTable implements Members {
     this.#cursor = this.#records.values();
   }
 
-  /** Declares peers dead that nobody has mentioned since {@link invalidate}. */
+  /** Declares dead the peers that no neighbor has mentioned since {@link invalidate}. */
   expireUnconfirmed(now: number): void {
     for (const record of this.#unconfirmed.values()) this.#changed(now, "dead", record);
     this.#unconfirmed.clear();

@@ -42,7 +42,7 @@ export class AccusationDamping {
     return this.#mistakes === 0 || now >= this.#mistakenAt + backoffMs(this.#mistakes - 1, muteFirstMs, muteMaxMs);
   }
 
-  /** A peer that this one had accused of silence is alive. */
+  /** Records that a peer that this one had accused of silence is alive. */
   onOwnAccusationRefuted(now: number): void {
     // Several mistakes at the same time have one cause, and count once.
     if (now < this.#mistakenAt + muteFirstMs) return;
@@ -56,7 +56,7 @@ export class AccusationDamping {
     lruSet(this.#refuters, id, now, refutersMax);
   }
 
-  /** The factor by which the time to refute grows. `others`: peers that can be accused. */
+  /** The factor by which a suspect's grace period grows. `others`: the number of peers that can be accused. */
   factor(now: number, isGone: boolean, others: number): number {
     if (isGone) return now - this.#goneRefutedAt <= memoryMs ? goneFactor : 1;
     let refuters = 0;

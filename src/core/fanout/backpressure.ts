@@ -18,10 +18,10 @@ interface Backlog {
 /**
  * Makes the publisher wait for subscribers that are far behind.
  *
- * A subscriber whose acks are late may be frozen, and must not stop the others. It may also be busy, or held up by topics
- * that it doesn't read, and must not lose messages. So there are two limits. A prompt subscriber is waited for at
- * `backlogBytes`, and any other just before its queue overflows. Waiting ends when it can't help: the subscriber has
- * gone silent, or its link is too narrow for the topics that it has asked for.
+ * A subscriber whose acks are late may be frozen, and must not stop the others. It may also be busy, or held up by
+ * topics that it doesn't read, and must not lose messages. So there are two limits. A prompt subscriber is waited for
+ * at `backlogBytes`, and any other just before its queue overflows. Waiting ends when it can't help: the subscriber has
+ * gone silent, or its link is too slow for the topics that it has asked for.
  *
  * Specification: docs/internals/protocol/broadcast.md#acknowledgements-and-backpressure
  */
@@ -31,7 +31,7 @@ export class Backpressure {
   readonly #timer: Timer;
   readonly #backlogs = new Map<BroadcastSender, Backlog>();
 
-  /** @param timer - makes the publisher ask again */
+  /** @param timer - makes the publisher check for capacity again */
   constructor(publishTimeoutMs: number, load: LocalLoad, timer: Timer) {
     this.#silenceMaxMs = Math.floor(silenceShare * publishTimeoutMs);
     this.#load = load;
@@ -66,8 +66,9 @@ export class Backpressure {
     const ackDueAt = Math.max(backlog.since, lane.waitingSince) + ackIntervalMaxMs;
     if (now >= ackDueAt) lane.markLagging();
     if (lane.pace === "prompt") return ackDueAt;
-    // A busy subscriber that is taken for a narrow one loses messages, and the acks of one turn can mislead. So data
-    // must keep moving for a while without a stall, and a later report of one reverses the decision.
+    // A busy subscriber loses messages if its link is mistaken for a slow one, and the acks of a single turn can
+    // mislead. So a link counts as slow only after data has kept moving for a while without a stall, and a stall that
+    // is reported later reverses that decision.
     if (link?.queue.isReceiverBusy) lane.markBusy();
     else if (link !== undefined && link.progressAt >= Math.max(ackDueAt, link.queue.unstalledSince + ackIntervalMaxMs))
       lane.markNarrow();

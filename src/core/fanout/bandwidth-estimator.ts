@@ -41,8 +41,8 @@ interface TreeFallback {
   readonly bytesPerMs: number;
   until: number;
   /**
-   * The uplink's remaining capacity in this period, had all batches been sent directly. Exceeding it extends the
-   * period.
+   * The uplink capacity that would be left in this period if all batches were sent directly. A load that exceeds it
+   * extends the period.
    */
   spareBytes: number;
   /** Whether even a tree needs too many copies, and the bytes acknowledged promptly in this period. */
@@ -181,7 +181,8 @@ export class BandwidthEstimator {
       this.#lateAcks = { since: now, bytes: 0 };
     const forMs = now - this.#lateAcks.since;
     const isLowBandwidth = forMs >= measureMs && this.#lateAcks.bytes < forMs * lowBytesPerMs;
-    // Readers on this machine stall together when it is busy. A tree would add to its load, and spare the uplink nothing.
+    // Readers on this machine stall together when it is busy. A tree would add to its load, and save no uplink
+    // bandwidth.
     if (!isLowBandwidth && Math.min(readers, this.#remotePeers()) <= 2 * this.neighborsMax) return;
     const bytesPerMs = isLowBandwidth
       ? this.#lateAcks.bytes / forMs

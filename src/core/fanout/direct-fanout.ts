@@ -74,7 +74,7 @@ export class DirectFanout {
       acked: this.sender.acked,
       unwanted: this.sender.unwanted,
       interestChanged: (now, { process }) => this.#published.review(now, this.#table.open(process)),
-      // The uplink window also looks slow while the only reader that acknowledges is on a narrow link. The estimator
+      // The uplink window also looks slow while the only reader that acknowledges is on a slow link. The estimator
       // needs late acks from several readers, but these may have stalled together. So both must agree.
       isUplinkFull: (now) => io.admission.uplink.isSlow && this.bandwidth.isFallingBack(now),
       linkLost: (now, session) => this.#stalls.onConnectionLost(now, session),
@@ -154,7 +154,7 @@ export class DirectFanout {
     return count;
   }
 
-  /** Whether a batch that no peer has acknowledged waits for a subscriber, even for one that is stalled. */
+  /** Whether a batch without any ack is still queued for a subscriber, even a stalled one. */
   get hasUnconfirmed(): boolean {
     return [...this.#table.all].some(
       ({ isPresent, broadcastOut, filter }) =>

@@ -15,7 +15,9 @@ import type { Sessions } from "../session/sessions.js";
 const topicsMax = 1_024;
 
 interface PublishedTopic extends Tally {
-  /** The sessions that are sent this topic's messages or, while their process is absent, count them as lost. */
+  /**
+   * The sessions that get this topic's messages. While a session's process is absent, it counts them as lost instead.
+   */
   readers: readonly Session[];
   /** The sessions that were readers of this topic earlier. */
   formerReaders?: WeakSet<Session>;

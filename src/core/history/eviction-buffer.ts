@@ -27,7 +27,7 @@ interface Evicted {
 
 interface OfEpoch<Retained> {
   readonly seqs: SequenceRanges;
-  /** By the number of their first message. */
+  /** The evicted batches, keyed by the sequence number of their first message. */
   readonly batches: Map<number, Retained>;
   droppedAt: number;
 }

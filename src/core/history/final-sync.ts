@@ -22,7 +22,7 @@ export interface FinalSyncSources extends Pick<HistorySources, "fetch" | "gaps">
 /** A sync that has begun. */
 export interface SyncWait {
   isDone(): boolean;
-  /** How long it is worth waiting for. */
+  /** The timeout for this sync. */
   readonly limitMs: number;
 }
 

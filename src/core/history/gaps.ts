@@ -52,7 +52,7 @@ interface Hole {
   /** When `holes` was recorded. */
   since: number;
   holes: Ranges;
-  /** When neighbors were last asked about it. They are asked again once their answers are outdated. */
+  /** When the neighbors were last asked about these holes. They are asked again once their answers are outdated. */
   askedAt: number;
   /** Neighbors that have answered. */
   readonly replied: Set<Neighbor>;
@@ -159,19 +159,22 @@ export class Gaps {
     this.suppress(epoch, seqs);
   }
 
-  /** Reports that an epoch may have had more messages, and that nobody knows how many. */
+  /** Reports that an epoch may have had an unknown number of further messages. */
   reportUncounted(now: number, { origin, epoch }: EpochId): void {
     const last = lastOf(this.#history.seen(origin, epoch));
     this.#io.emit(now, { type: "gap", gap: gapOf(origin, epoch, last + 1, last) });
   }
 
-  /** These numbers need no `gap` event from now on. */
+  /** Suppresses future `gap` events for these sequence numbers. */
   suppress(epoch: EpochId, seqs: Ranges): void {
     this.#settled.set(epochKey(epoch), union(this.settled(epoch), seqs));
     if (this.#settled.size > settledMax) this.#settled.delete(this.#settled.keys().next().value!);
   }
 
-  /** A message has arrived. If it was reported lost, undo that from here on, or real losses would go unreported. */
+  /**
+   * A message has arrived. If it was reported lost, its number and all later ones are open again. Otherwise real losses
+   * would go unreported.
+   */
   arrived(id: MessageId): void {
     if (this.#settled.size === 0) return;
     const settled = this.settled(id);

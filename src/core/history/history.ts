@@ -35,7 +35,7 @@ export interface Retained {
   /** Hops from its origin to this peer. */
   readonly round: number;
   readonly from: BatchSource;
-  /** When it entered the network, as far as this peer knows, in milliseconds since 1970. */
+  /** When the batch entered the network, as far as this peer knows, in milliseconds since 1970. */
   readonly arrivedAt: number;
 }
 
@@ -50,15 +50,15 @@ class EpochLog {
   readonly seen = new SequenceRanges();
   /** The sequence numbers of the retained messages. */
   readonly kept = new SequenceRanges();
-  /** The kept batches, ordered by number. */
+  /** The retained batches, ordered by sequence number. */
   readonly batches: Kept[] = [];
   /** Number of messages in `batches`. */
   count = 0;
   /** The epoch's last batch, if it was exempted from eviction: see `History.#spare`. */
   spared: Kept | undefined = undefined;
-  /** When its last message arrived. */
+  /** When the epoch's last message arrived. */
   heardAt = 0;
-  /** Since when it has had holes, if it has any. */
+  /** Since when the epoch has had holes, if it has any. */
   holedAt = 0;
   /** When a neighbor last got an announcement in place of a batch. */
   announcedAt = Number.NEGATIVE_INFINITY;
@@ -73,7 +73,7 @@ class EpochLog {
 
 interface Kept extends Retained {
   readonly log: EpochLog;
-  /** Counts the batches in order of arrival. */
+  /** The batch's position in the order of arrival. */
   readonly number: number;
 }
 
@@ -128,7 +128,7 @@ export class History {
   readonly #changed = new Set<EpochLog>();
   readonly #expiryTimer: Timer;
   readonly #holeTimer: Timer;
-  /** All kept batches, in order of arrival. */
+  /** All retained batches, in order of arrival. */
   readonly #kept = new Set<Kept>();
   readonly #oldest = new EvictionCursor(this.#kept);
   readonly #stepMs: number;
@@ -170,7 +170,7 @@ export class History {
     return log === undefined ? id.seq <= this.#endOf(id.origin, id.epoch) : log.seen.has(id.seq);
   }
 
-  /** The batch that begins with this message, if it is kept. */
+  /** The batch that begins with this message, if it is retained. */
   get({ origin, epoch, seq }: MessageId): Retained | undefined {
     const kept = this.next(origin, epoch, seq);
     return kept?.batch.seq === seq ? kept : undefined;
@@ -185,7 +185,7 @@ export class History {
     return evicted === undefined || (kept !== undefined && kept.batch.seq < evicted.batch.seq) ? kept : evicted;
   }
 
-  /** The numbers that a neighbor can fetch: the kept ones, and those in the {@link EvictionBuffer}. */
+  /** The sequence numbers that a neighbor can fetch: the retained ones, and those in the {@link EvictionBuffer}. */
   offered(origin: PeerId, epoch: number, neighbor: Pick<Neighbor, "since" | "epoch">): Ranges {
     // Evicted batches are offered only to neighbors that were running at the time. A burst can force a reconnect, so
     // use the start of the process (`epoch`) rather than of the link, unless the neighbor's clock is ahead.
@@ -212,7 +212,7 @@ export class History {
     return this.#origins.get(origin) ?? [];
   }
 
-  /** The numbers of an epoch that were seen or given up. A copy. */
+  /** A copy of an epoch's sequence numbers that were seen or given up. */
   seen(origin: PeerId, epoch: number): Ranges {
     const log = this.#find(origin, epoch);
     if (log !== undefined) return log.seen.bounds.slice();
@@ -230,7 +230,7 @@ export class History {
    *
    * @param round - hops from its origin to this peer
    * @param ageMs - how long ago it entered the network
-   * @returns whether the batch is new. A new batch beyond the retention time is not kept
+   * @returns whether the batch is new. A new batch beyond the retention time is not retained
    */
   add(now: number, batch: Batch, round: number, from: BatchSource, ageMs = 0): boolean {
     const { origin, epoch, seq } = batch;
@@ -272,7 +272,7 @@ export class History {
     if (this.#kept.has(retained as Kept)) this.#drop(now, retained as Kept);
   }
 
-  /** Whether the lowest hole of an epoch must be given up to make room for newer ones. */
+  /** Whether an epoch exceeds the limit for holes, so that its lowest hole must be given up. */
   hasTooManyHoles({ seen }: EpochView): boolean {
     return seen.size - (seen.first === 1 ? 1 : 0) > this.#config.holesMax;
   }
@@ -352,8 +352,8 @@ export class History {
   }
 
   /**
-   * Makes room when an origin begins another epoch. At the limit, the epoch silent for longest is removed, not the
-   * lowest one: clocks can be set back. If more messages of that epoch arrive, it continues at its last number.
+   * Enforces the limit for epochs when an origin begins another one. Clocks can be set back, so the epoch that has been
+   * silent for longest is removed, not the lowest one. If more of its messages arrive, it continues at its last number.
    */
   #limitEpochs(now: number, logs: EpochLog[]): void {
     for (const log of [...logs]) if (log.count === 0 && log.seen.isWhole) this.#end(now, logs, log);

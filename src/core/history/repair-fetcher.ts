@@ -13,8 +13,8 @@ import type { Timing } from "../timing/timing.js";
 import type { History } from "./history.js";
 
 /**
- * How long to wait for an announced batch before asking for it. Less if neighbors are near. More if
- * batches have come late: 1.5 times the longest recent delay.
+ * How long to wait for an announced batch before requesting it. The wait is shorter if neighbors are near. If batches
+ * have been late, it grows to 1.5 times the longest recent delay.
  */
 const waitMs = 300;
 /** Upper limit for {@link waitMs} when batches come late. */
@@ -26,11 +26,11 @@ const retryMaxMs = 5_000;
 /** While data keeps arriving from a neighbor, its request timeout is extended up to this factor. */
 const extensionsMax = 10;
 /**
- * A request moves to a neighbor that has sent this much of what follows it. That is an eighth of the default reorder
- * buffer, which must also take what is still in flight from that neighbor.
+ * A request moves to another neighbor once that one has sent this many bytes of later batches. This is only an eighth
+ * of the default reorder buffer, which must also hold what is still in flight from that neighbor.
  */
 const aheadMaxBytes = 2_097_152;
-/** The reorder buffer also limits the number of messages, so each weighs at least its share of the bytes. */
+/** The reorder buffer also limits the number of messages, so each message counts as at least this size. */
 const messageMinBytes = 1_024;
 /** A neighbor is faster than another if it has lately sent this many times as much, and at least `fasterMinBytes`. */
 const fasterFactor = 4;
@@ -40,20 +40,22 @@ const cancelIntervalMs = 50;
 /** Limit for remembered ranges. Anti-entropy rediscovers whatever is left out. */
 const rangesHeldMax = 100_000;
 
-/** Stands for "no tree". Such batches are announced to all neighbors, and sent to those that ask. */
+/** Stands for "no tree". A batch without a tree is announced to all neighbors, and sent to those that request it. */
 export const noTree = "f".repeat(32) as PeerId;
 
 /** Batches of one publisher process that a neighbor has and this peer lacks. */
 interface Source {
   readonly neighbor: Neighbor;
   seqs: Ranges;
-  /** The tree that should have delivered them. */
+  /** The tree that should have delivered these batches. */
   readonly tree: PeerId;
   readonly knownSince: number;
   /** When to send the request or, once it is sent, when it times out. */
   dueAt: number;
   askedAt: number | undefined;
-  /** Whether the neighbor has skipped them. It does so if its uplink is full and another peer can supply them. */
+  /**
+   * Whether the neighbor has skipped these batches. It does so if its uplink is full and another peer can supply them.
+   */
   isSkipped?: boolean;
   /** Whether a draining peer needs these batches, so that they are requested without waiting for the tree. */
   isUrgent?: boolean;
@@ -71,25 +73,28 @@ interface Missing extends EpochId {
 
 /** The requests to one neighbor. */
 interface Asked {
-  /** The number of its requests that are still incomplete. */
+  /** The number of requests to this neighbor that are still incomplete. */
   open: number;
   /** When the neighbor last sent a requested batch. */
   sentAt: number;
-  /** The size of the requested batches that it had lately sent at `sentAt`: see {@link recentBytesOf}. */
+  /** The recent bytes of requested batches from this neighbor, as of `sentAt`: see {@link recentBytesOf}. */
   recentBytes: number;
-  /** Whether another neighbor has proved much faster. It is then asked last, until it overtakes one itself. */
+  /** Whether another neighbor has proved much faster. A slow neighbor is asked last, until it overtakes another. */
   isSlow: boolean;
-  /** From when a duplicate from it is answered with a cancellation. Undefined until a request to it is withdrawn. */
+  /**
+   * The earliest time at which a duplicate from this neighbor is answered with a cancellation. Undefined until a
+   * request to it is withdrawn.
+   */
   cancelAt?: number;
-  /** When it last sent any other batch. */
+  /** When the neighbor last sent a batch that was not requested from it. */
   otherAt?: number | undefined;
 }
 
 /** What was known of a batch before it arrived. */
 export interface Expected extends Pick<Source, "tree" | "knownSince"> {
-  /** Neighbors that have it. */
+  /** The neighbors that have the batch. */
   readonly holders: readonly Neighbor[];
-  /** Whether a neighbor was asked for it. */
+  /** Whether the batch was requested from a neighbor. */
   readonly isAsked: boolean;
 }
 
@@ -105,9 +110,9 @@ export type IsComing = (id: MessageId, knownSince?: number) => boolean;
  * A source is *waiting*, then *asked*, and is removed when its batches have arrived, its request times out, or its
  * neighbor is lost. A sequence number is requested from only one neighbor at a time.
  *
- * A neighbor on a narrow link keeps sending, so its requests do not time out. They would delay their messages, and the
+ * A neighbor on a slow link keeps sending, so its requests do not time out. They would delay their messages, and the
  * later ones from other neighbors would overflow the reorder buffer. So a source goes back to waiting when another
- * neighbor has *overtaken* it. That takes data from the other neighbor as proof: if this peer's own link is the narrow
+ * neighbor has *overtaken* it. That takes data from the other neighbor as proof: if this peer's own link is the slow
  * one, asking again would only add duplicates.
  *
  * Specification: docs/internals/protocol/anti-entropy.md#message-repair
@@ -260,8 +265,8 @@ export class RepairFetcher {
   }
 
   /**
-   * Moves requests to a neighbor that has proved much faster, if it offers their batches. Unless its own neighbor is
-   * known to be slow, a request first gets its usual time.
+   * Moves requests to a neighbor that has proved much faster, if it offers their batches. A request first gets its
+   * usual time, unless the neighbor that it was sent to is known to be slow.
    */
   #moveToFaster(now: number, missing: Missing): void {
     for (const source of missing.sources) {
@@ -336,9 +341,9 @@ export class RepairFetcher {
   /**
    * Drops the sources that the neighbor no longer retains, so that others are asked immediately.
    *
-   * If only the part that has already arrived is still retained, each neighbor would be asked in turn, and time out. So
-   * a waiting source needs a missing message. An asked one does not, because an inventory overtakes queued repairs.
-   * Nor does any while the trees have a backlog.
+   * Neighbors that retain only messages that have already arrived would each be asked in turn, and time out. So a
+   * waiting source stays only if it retains a missing message. That rule does not apply to a source that was already
+   * asked, because an inventory overtakes queued repairs, or to any source while the trees have a backlog.
    */
   onInventory(now: number, neighbor: Neighbor, { origin, epoch }: EpochId, kept: Ranges): void {
     const missing = this.#missing.get(epochKey({ origin, epoch }));
@@ -460,7 +465,7 @@ function weightOf({ payloadBytes, count }: Batch): number {
   return Math.max(payloadBytes, count * messageMinBytes);
 }
 
-/** The bytes that a neighbor has sent on request, fading over the longest timeout of a request. */
+/** The bytes that a neighbor has sent on request, decaying over the longest timeout of a request. */
 function recentBytesOf(now: number, asked: Asked | undefined): number {
   return asked === undefined ? 0 : asked.recentBytes * Math.exp((asked.sentAt - now) / retryMaxMs);
 }

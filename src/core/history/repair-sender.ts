@@ -30,7 +30,7 @@ interface Requester {
   readonly sent: Map<string, Ranges>;
   /** Limit for the bytes in flight to this neighbor. */
   windowBytes: number;
-  /** The fastest ack so far: about the round-trip time of the link. */
+  /** The delay of the fastest ack so far, which is about the round-trip time of the link. */
   quickestMs: number;
   /** Bytes that the neighbor has not confirmed. */
   openBytes: number;
@@ -76,7 +76,7 @@ export class RepairSender {
   readonly #history: History;
   readonly #io: ComponentContext<RepairSenderEvent>;
   readonly #timer: Timer;
-  /** In round-robin order: a neighbor moves to the end when it is served. */
+  /** The neighbors in round-robin order: each moves to the end when it is served. */
   readonly #requesters = new Map<Neighbor, Requester>();
   readonly #signatures: Signatures;
   readonly #links: ServedLinks | undefined;
@@ -156,7 +156,7 @@ export class RepairSender {
     }
   }
 
-  /** Sends as much as this millisecond allows. Call it again when a congestion ends. */
+  /** Sends as many repairs as this millisecond's limit allows. Call it again when congestion ends. */
   timeout(now: number): void {
     if (now > this.#at) this.#sentBytes = 0;
     this.#at = now;

@@ -1,4 +1,4 @@
-/** Finds kept batches by topic, so that a subscription does not pay for the history of other topics. */
+/** Finds retained batches by topic, so that a subscription does not pay for the history of other topics. */
 
 import { partitionPoint } from "../collections/binary-search.js";
 

@@ -140,7 +140,10 @@ export class Watermarks {
     return latest.map((mark) => watermarkOf(now, mark));
   }
 
-  /** Whether these marks reveal a message, or a loss, that this peer has not heard of and that it was running for. */
+  /**
+   * Whether these watermarks reveal a message or a loss that this peer doesn't know of, although it was running at the
+   * time.
+   */
   revealsMissed(now: number, marks: readonly Watermark[]): boolean {
     return marks.some((mark) => {
       const seen = this.#sources.history.seen(mark.origin, mark.epoch);

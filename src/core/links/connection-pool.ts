@@ -82,7 +82,7 @@ export class ConnectionPool {
   #unwanted = 0;
   #renewal = { upTo: -1, until: 0 };
   #hasLeft = false;
-  /** Whether this peer can't be dialed. Its hellos say so. */
+  /** Whether this peer can't be dialed, as its hellos then state. */
   readonly isUndialable: boolean = false;
 
   constructor(self: HelloSelf, effects: LinkEffects, timing: Timing) {
@@ -455,7 +455,7 @@ export class ConnectionPool {
     return [...connection.channels.values()];
   }
 
-  /** Dials for channels that were not accepted in time, and tells the users of closed or congested connections. */
+  /** Dials for channels that were not accepted in time, and notifies the users of closed or congested connections. */
   #tend(now: number): void {
     for (const [link, target] of this.#mux.opening) {
       const deadline = Math.max(target.deadline, this.lastProgressOn(link) + transferPauseMs);

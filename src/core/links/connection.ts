@@ -58,7 +58,7 @@ export function lastProgressAt({ progressAt, receivingAt }: PooledConnection | C
 export class Connection {
   /** The link ID that the driver assigned. Later connections have higher IDs. */
   readonly link: LinkId;
-  /** Whether this side has opened it. */
+  /** Whether this side has opened the connection. */
   readonly isDialed: boolean;
   /** The peer that a dial is meant for, until the connection is up. */
   readonly dialedFor: PeerId | undefined;
@@ -82,7 +82,7 @@ export class Connection {
   #isDriverCongested = false;
   /** The congestion state last reported to its users. */
   readonly wasCongested: boolean = false;
-  /** When its last frame came. */
+  /** When the last frame arrived on this connection. */
   readonly heardAt: number = Number.NEGATIVE_INFINITY;
   /** When the other side last confirmed receiving our bulk data. Reply timeouts restart from this time. */
   readonly progressAt: number = Number.NEGATIVE_INFINITY;
@@ -112,7 +112,7 @@ export class Connection {
     return this.#isDriverCongested || this.queue.isCongested;
   }
 
-  /** Whether it may get new channels. */
+  /** Whether the connection may get new channels. */
   get isUsable(): boolean {
     return this.liveness === "responsive" && !this.isRetired;
   }
@@ -180,7 +180,7 @@ export class Connection {
     return true;
   }
 
-  /** Records the congestion state that its users are being told. */
+  /** Records the congestion state that is being reported to the connection's users. */
   markCongestionReported(isCongested: boolean): void {
     this.#writable.wasCongested = isCongested;
   }

@@ -44,11 +44,11 @@ export interface Handshake extends Exchange {
   saidAt: number;
   /** How long the last answer took. */
   rttMs: number;
-  /** When it was dialed or accepted. */
+  /** When the link was dialed or accepted. */
   readonly since: number;
 }
 
-/** Why a hello is of no use: it came from another network or version, from this peer itself, or from a seed. */
+/** Why a hello is rejected: it came from another network or version, from this peer itself, or from a seed. */
 export type HelloFailure = "mismatched" | "self" | "seed";
 
 /**

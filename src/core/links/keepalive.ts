@@ -8,7 +8,7 @@ import type { Writable } from "../writable.js";
 import { LinkBarrier } from "./link-barrier.js";
 import { isRoundRobinNonce, noncesMax } from "./probe-nonces.js";
 
-/** Neighbors due within this share of `probeIntervalMs` are probed early, to save wake-ups. */
+/** Neighbors whose probe is due within this share of `probeIntervalMs` are probed early, to save wake-ups. */
 const earlyShare = 0.2;
 /**
  * Data that arrives this long after an unanswered probe suggests that the neighbor sends but does not read. Earlier
@@ -77,7 +77,7 @@ interface Watched {
   /** Whether the neighbor probes round-robin, and when its next probe is overdue. Until then, silence is normal. */
   takesTurns: boolean;
   expectedAt: number;
-  /** Whether, since its last ack, another peer has accused it while it was silent on this link too. */
+  /** Whether another peer has accused the neighbor since its last ack, while it was silent on this link too. */
   isAccused: boolean;
 }
 
@@ -198,7 +198,7 @@ export class Keepalive {
     return this.#all.get(neighbor)?.heardAt ?? longAgo;
   }
 
-  /** Whether none of several neighbors answers. The fault is then most likely this peer's own. */
+  /** Whether there are several neighbors and none of them answers. The fault is then most likely local. */
   get isIsolated(): boolean {
     const since = this.#io.timers.ranAt - this.#config.probeIntervalMs - this.#config.probeTimeoutMs / 2;
     return this.#holdsForAll(({ nonce, heardAt, silences }) => nonce !== 0 && (silences > 0 || heardAt < since));
@@ -221,8 +221,8 @@ export class Keepalive {
   }
 
   /**
-   * Whether some neighbor cannot have dropped this peer as silent yet, because it has answered a recent probe. One probe
-   * timeout is left as a margin for the next frame to reach it.
+   * Whether some neighbor has answered a probe so recently that it cannot have dropped this peer as silent yet. One
+   * probe timeout is left as a margin for the next frame to reach it.
    */
   hasSureNeighbor(now: number): boolean {
     const { probeIntervalMs, probeTimeoutMs, silencesMax } = this.#config;
@@ -422,7 +422,7 @@ export class Keepalive {
     );
   }
 
-  /** Whether all of several neighbors show a fault. This peer itself, or its own network, may then be the cause. */
+  /** Whether there are several neighbors and all show a fault. This peer or its own network may then be the cause. */
   #holdsForAll(hasFault: (watched: Watched) => boolean): boolean {
     return this.#all.size > 1 && [...this.#all.values()].every(hasFault);
   }

@@ -30,7 +30,7 @@ export interface Exchange {
  */
 export abstract class PendingExchanges<One extends Exchange, Event = never, Reason = never> {
   readonly #all: One[] = [];
-  /** Oldest first. */
+  /** The open exchanges, oldest first. */
   readonly all: readonly One[] = this.#all;
   protected readonly self: HelloSelf;
   protected readonly io: ComponentContext<Event>;

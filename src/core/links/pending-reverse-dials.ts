@@ -6,7 +6,7 @@ import type { Target } from "./channel-mux.js";
  * The links to peers that cannot be dialed. Each waits for its peer to connect to us, which `nat/reverse-dials.ts` asks
  * it to do.
  *
- * A link has no connection while it is here. It leaves when it becomes a channel, is dialed after all, fails or is
+ * A link has no connection while it is here. It is removed when it becomes a channel, is dialed after all, fails or is
  * closed.
  *
  * Specification: docs/internals/protocol/connections.md#reverse-dialing

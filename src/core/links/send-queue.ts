@@ -73,14 +73,14 @@ export class SendQueue {
   /** How much of the first entry is written. */
   #offset = 0;
   readonly #unacked = new Queue<{ readonly bytes: number; readonly sentAt: number; readonly ends?: Entry }>();
-  /** The entries of batches that wait, or whose last fragment has no ack. */
+  /** The entries of batches that are still queued, or whose last fragment is unacknowledged. */
   #pending: Map<Batch, Entry> | undefined;
   /** When each batch that had to queue was completely written. */
   #writtenAt: WeakMap<Batch, number> | undefined;
   /** The bytes of unfragmented frames written since the last ack request. */
   #untrackedBytes = 0;
   #untrackedSince = 0;
-  /** The channel and the interest version that the receiver was last told. */
+  /** The channel and the interest version that were last sent to the receiver. */
   #channel = 0;
   #version = 0;
 

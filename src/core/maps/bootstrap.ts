@@ -1,8 +1,8 @@
 /**
  * Fetches the shared maps when a peer starts.
  *
- * Neighbors tell each other how many hops they are from a peer that has all entries. A newcomer copies all from a
- * neighbor at distance 0. From the others it copies only their own writes, whose signatures it need not check. If no
+ * Neighbors tell each other how many hops they are from a peer that has all entries. A newcomer copies all entries from
+ * a neighbor at distance 0. From the others it copies only their own writes, whose signatures it need not check. If no
  * peer has all entries, it copies what all its neighbors have.
  */
 
@@ -32,7 +32,7 @@ export interface MapBootstrapSources {
 }
 
 interface Source {
-  /** The number of entries that it offers. */
+  /** The number of entries that the neighbor offers. */
   count: number;
   /** The scope of the last copy requested from this neighbor: its own writes, or all entries. */
   asked: "own" | "all";
@@ -118,8 +118,8 @@ export class MapBootstrap extends InitialSync<Source> {
   }
 
   /**
-   * Copies a neighbor that is new too, but has more, for example from its file. Meanwhile this peer reports the minimum
-   * distance, so that other newcomers don't finish their sync without those entries.
+   * Copies a neighbor that is also new but has more entries, for example from its file. Meanwhile this peer reports the
+   * minimum distance, so that other newcomers don't finish their sync without those entries.
    */
   #catchUp(): void {
     const countMin = Math.max(this.#maps.count(), this.#aheadCount) * largerFactor;

@@ -91,7 +91,7 @@ export class EntryIndex implements DigestSource {
     });
   }
 
-  /** Stops looking when it has found more than `most`. */
+  /** The entries under a prefix. The search stops once it has found more than `most`. */
   #under(prefix: string, most = Number.POSITIVE_INFINITY): StoredEntry[] {
     const [first, last] = wordsUnder(prefix);
     const found: StoredEntry[] = [];
@@ -113,7 +113,7 @@ function idOf({ entry }: StoredEntry): PeerId {
   return idOfText(nameOf(entry));
 }
 
-/** Salted with the key. Otherwise two keys with the same writer and time would have the same digest. */
+/** Two keys with the same writer and time would have the same digest, so each digest is salted with its key. */
 function digestOf({ entry, word }: StoredEntry): Digest {
   return saltedDigest(hashOf(entry.origin, entry.epoch, [entry.time]), word);
 }

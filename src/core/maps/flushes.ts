@@ -43,7 +43,7 @@ export class Flushes {
   /** This peer's writes that no other peer has confirmed. */
   readonly unconfirmed: ReadonlySet<StoredEntry> = this.#unconfirmed;
   readonly #sources: FlushSources;
-  /** The oldest comes first. */
+  /** The open flushes, oldest first. */
   readonly #open = new Set<Flush>();
   #progressAt = longAgo;
 
@@ -61,7 +61,7 @@ export class Flushes {
     this.#unconfirmed.delete(stored);
   }
 
-  /** Calls `end` when all writes so far are confirmed, or will not be. It may be called before this returns. */
+  /** Calls `end` once all writes so far are confirmed or the flush has failed, possibly before this method returns. */
   begin(now: number, end: Flush["end"]): void {
     const hasKeeper = this.#sources.hasKeeper();
     if (this.#unconfirmed.size === 0) end("confirmed");

@@ -12,15 +12,15 @@ import { isDeletedByRoster } from "./roster.js";
 /** One process, and its presence entries. */
 export interface Owner extends EpochId {
   readonly entries: Set<StoredEntry>;
-  /** Its lists of live presence keys, by id prefix: see `roster.ts`. */
+  /** The owner's lists of live presence keys, by id prefix: see `roster.ts`. */
   readonly rosters: Map<string, Entry>;
   tombstones: number;
   isPresent: boolean;
-  /** Its state when it was last present. */
+  /** The owner's state when it was last present. */
   peer: PeerState | undefined;
   /** Since when the directory has no record of this process; undefined if it has one. */
   unknownSince: number | undefined;
-  /** Whether its entries need another pass, to show, hide or remove them. */
+  /** Whether the owner's entries need another pass, to show, hide or remove them. */
   isStale: boolean;
 }
 

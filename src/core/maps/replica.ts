@@ -38,7 +38,7 @@ export interface ReplicaSources extends EpochId, Pick<OwnerSources, "members" | 
   showing(stored: StoredEntry, next: Entry | undefined, peer: PeerState | undefined): void;
 }
 
-/** Time of a default value, so that all others are newer. */
+/** The timestamp of a default value. It is so low that every regular write is newer. */
 const defaultTime = 1;
 /**
  * Concurrent writers can each stay within the limits, and exceed them together. Rejecting their entries would make
@@ -48,14 +48,14 @@ const othersFactor = 2;
 
 /**
  * Applies local writes and remote entries to the store. A `latest` key never moves back in time, and the watcher is
- * told before a visible value changes. Local writes are signed lazily, but always before they are sent.
+ * notified before a visible value changes. Local writes are signed lazily, but always before they are sent.
  *
  * Specification: docs/internals/protocol/maps.md, "Conflict resolution".
  */
 export class Replica {
   readonly store = new EntryStore();
   readonly owners: Owners;
-  /** Separate by kind, so that heavy presence churn cannot evict the tombstones of `latest` maps. */
+  /** Tombstones are kept per kind, so that heavy presence churn cannot evict the tombstones of `latest` maps. */
   readonly #tombstones = { latest: new Tombstones(), presence: new Tombstones() };
   readonly #sources: ReplicaSources;
   #unsigned: StoredEntry[] = [];
@@ -286,7 +286,9 @@ export class Replica {
   }
 }
 
-/** Whether two different defaults tie. The one from a file must win, so the caller reissues it with the next time. */
+/**
+ * Whether two different defaults tie. The one from a file must win, so the caller reissues it with the next timestamp.
+ */
 function areRivalDefaults(one: Entry, other: Entry): boolean {
   return one.time === defaultTime && other.time === defaultTime && !haveSameValue(one, other);
 }

@@ -363,7 +363,10 @@ export class ReplicatedMaps implements ReplicatedSet {
     this.replica.compact(now, 1);
   }
 
-  /** Runs sooner during the initial sync, which may be waiting for the record of an owner that all have forgotten. */
+  /**
+   * Schedules the next cleanup. It comes sooner during the initial sync, which may be waiting for the record of an
+   * owner that all peers have forgotten.
+   */
   #tidyLater(now: number): void {
     this.#tidyTimer.setBy(now + (this.isKnown ? tidyMs : unknownMaxMs));
   }

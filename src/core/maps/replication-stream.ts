@@ -67,7 +67,7 @@ export class ReplicationStream {
   readonly #slotBit: number;
   readonly #waiting = new Queue<StoredEntry>();
   #position = 0;
-  /** The position after the writes that waited when the link came up. */
+  /** The position after the writes that were already queued when the link came up. */
   readonly #backlogPosition: number;
   #copy: CopySource | undefined;
   #copyAt = longAgo;
@@ -118,7 +118,7 @@ export class ReplicationStream {
     if (isWrite) this.#writable.writtenPosition = this.#position + this.#waiting.size;
   }
 
-  /** The neighbor needs this entry no longer. */
+  /** Skips a queued entry that the neighbor no longer needs. */
   skip(stored: StoredEntry): void {
     stored.queuedSlots &= ~this.#slotBit;
   }

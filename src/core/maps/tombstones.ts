@@ -3,12 +3,12 @@
  * owner has not compacted yet.
  *
  * The invariant: the newest 10,000 tombstones stay, whatever any clock says. Further ones stay for a week, up to a
- * million. Peers with the same tombstones drop the same ones, and do not take them again.
+ * million. Peers with the same tombstones drop the same ones, and do not accept them again.
  */
 import { costs, type Job } from "../timing/work-scheduler.js";
 import type { StoredEntry } from "./entry.js";
 
-/** How long a tombstone stays that is not among the newest. */
+/** How long a tombstone is kept if it is not among the newest. */
 export const tombstoneAgeMs = 604_800_000;
 const keptMin = 10_000;
 const keptMax = 1_000_000;
@@ -22,7 +22,7 @@ const hourMs = 3_600_000;
  */
 export class Tombstones {
   readonly #all = new Set<StoredEntry>();
-  /** The times of the tombstones with the ranks {@link keptMin} and {@link keptMax}, from the newest. */
+  /** The timestamps of the tombstones at positions {@link keptMin} and {@link keptMax}, counted from the newest. */
   #newestFrom = 0;
   #capacityFrom = 0;
   #collectedUpTo = 0;

@@ -1,6 +1,6 @@
 /**
- * Entries that wait for the check of their signature. Checking takes far longer than receiving. So maps take turns, and
- * those that the application waits for go first: a small map does not wait for a large one.
+ * Entries that wait for signature verification, which takes far longer than receiving them. So that a small map does
+ * not wait for a large one, maps take turns, and those that the application waits for go first.
  */
 
 import { Queue } from "../collections/queue.js";
@@ -13,9 +13,9 @@ import { bytesOf } from "./entry.js";
 export interface Arrival {
   readonly entry: Entry;
   readonly from: Neighbor;
-  /** Whether other neighbors may lack it. */
+  /** Whether other neighbors may lack the entry. */
   readonly isNews: boolean;
-  /** Whether it came before the end of the initial sync. */
+  /** Whether the entry arrived before the end of the initial sync. */
   readonly isEarly: boolean;
 }
 
@@ -72,7 +72,7 @@ export class VerificationQueue {
     return arrival;
   }
 
-  /** The entries that wait now. It may leave out those that are taken during the iteration. */
+  /** The queued entries. Those that are taken during the iteration may be left out. */
   *all(): Iterable<Entry> {
     for (const { arrivals } of [...this.#queues.values()]) for (const { entry } of arrivals.toArray()) yield entry;
   }

@@ -22,7 +22,10 @@ export class DuplicateIdentity {
     this.#self = self;
   }
 
-  /** False if this peer has dialed itself, and for a directory query, whose hello has a wildcard address. */
+  /**
+   * Whether a hello proves a duplicate. It does not if this peer has dialed itself, or if it belongs to a directory
+   * query, whose hello has a wildcard address.
+   */
   isProvenBy(hello: Hello): boolean {
     const { contact, epoch, network } = this.#self;
     if (hello.self.id !== contact.id || hello.network !== network || isWildcard(hello.self.address)) return false;

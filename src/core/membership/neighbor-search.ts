@@ -17,8 +17,9 @@ const retryMaxMs = 60_000;
 /** The longest pause between searches of a peer without any neighbor. */
 const retryAloneMaxMs = 2_000;
 /**
- * Rate limit for dials to contacts that are gone. The burst finds a live one after 95 % of all peers have died. The
- * last survivor would otherwise dial the dead several times a second. Seeds and given addresses are not limited.
+ * Rate limit for dials to contacts that are gone, because the last survivor would dial the dead several times a second.
+ * The burst is enough to find a live contact after 95 % of all peers have died. Seeds and configured addresses are not
+ * limited.
  */
 const failedDialsPerSecond = 0.5;
 const failedDialsBurst = 100;
@@ -54,7 +55,7 @@ export class NeighborSearch {
   #successor: Contact | undefined;
   /** Refusals in the current search. */
   #refusals = 0;
-  /** Searches without success, in a row. */
+  /** The number of consecutive searches that have failed. */
   #failedRounds = 0;
 
   constructor(context: OverlayContext, shuffler: Shuffler, owner: SearchOwner) {
@@ -108,8 +109,8 @@ export class NeighborSearch {
   }
 
   /**
-   * Takes the directory's answer to `contacts-needed`. Those contacts are not new, so they extend this round and never
-   * start a new one: that would end in `contacts-needed` again, without a pause.
+   * Takes the directory's answer to `contacts-needed`. Those contacts are not new, so a new round would end in
+   * `contacts-needed` again, without a pause. They therefore only extend the current round.
    */
   fallBackOn(now: number, contacts: readonly Contact[]): void {
     const { views } = this.#context;

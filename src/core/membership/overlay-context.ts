@@ -30,7 +30,7 @@ export type OverlayEvent =
   | { readonly type: "neighbor-down"; readonly neighbor: Neighbor; readonly how: Loss; readonly reason: UnlinkReason }
   /** A dial to a peer that should be alive has failed. */
   | { readonly type: "dial-failed"; readonly contact: Contact; readonly reason: DownReason }
-  /** Nobody was found at an address that was given without an id. */
+  /** No peer was found at an address that was configured without an id. */
   | { readonly type: "address-failed"; readonly address: Address; readonly reason: DownReason }
   /**
    * This peer has no contacts left to ask, and needs new ones from the seeds or the directory. Repeated, with pauses.

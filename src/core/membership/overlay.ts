@@ -26,8 +26,8 @@ import { Shuffler } from "./shuffler.js";
 import { Views } from "./views.js";
 
 /**
- * Rate limit for evicting a neighbor for another peer. Each new neighbor gets a copy of the directory, so the address
- * that a whole fleet starts with would do little else. Beyond the limit it refers newcomers to peers that it knows.
+ * Rate limit for evicting a neighbor for another peer. Each new neighbor gets a copy of the directory, so a peer that a
+ * whole fleet joins through would do little else. Beyond the limit it refers newcomers to peers that it knows.
  */
 const evictionsPerSecond = 2;
 const evictionsBurst = 3;
@@ -60,7 +60,7 @@ export class Overlay {
   readonly #search: NeighborSearch;
   readonly #inbound: InboundDispatcher;
   readonly #evictions = new TokenBucket(evictionsPerSecond, evictionsBurst);
-  /** The neighbor whose eviction of this peer left it without any. Cleared when a new neighbor is found. */
+  /** The last neighbor, if it has evicted this peer and so left it alone. Cleared when a new neighbor is found. */
   #evictor: Contact | undefined;
   /** The active view. Copy it before any call that may change it. */
   readonly neighbors: readonly Neighbor[];
@@ -69,7 +69,7 @@ export class Overlay {
   #isAlone = false;
   #isRunning = false;
   #isJoined = false;
-  /** Peers that the directory has reported so far. */
+  /** The number of joins that the directory has reported so far. */
   #joins = 0;
 
   constructor(self: HelloSelf, config: OverlayConfig, sources: OverlaySources, io: ComponentContext<OverlayEvent>) {
@@ -187,7 +187,9 @@ export class Overlay {
     if (this.#isRunning) dialUnlessLinked(now, this.#context, "call", { id, address });
   }
 
-  /** The directory has changed. It knows more contacts than shuffles bring, and knows sooner which have ended. */
+  /**
+   * The directory has changed. It provides more contacts than shuffles do, and learns sooner which peers have ended.
+   */
   onMemberChanged(now: number, change: string, { id, address }: Contact): void {
     this.#shuffler.markActive(now);
     if (!this.#sources.hasFullDirectory || !this.#isRunning) return;
@@ -401,7 +403,9 @@ export class Overlay {
     this.#views.remember(neighbor.contact);
   }
 
-  /** Says goodbye and closes the link. Without a goodbye the other side would take it for broken, and dial again. */
+  /**
+   * Says goodbye and closes the link. Without a goodbye the other side would consider the link broken, and dial again.
+   */
   #dismiss(now: number, neighbor: Neighbor, reason: UnlinkReason): void {
     this.#io.send(neighbor.link, disconnect);
     this.#io.close(neighbor.link);

@@ -64,7 +64,7 @@ export class Reconnect {
   readonly #sources: ReconnectSources;
   readonly #io: ComponentContext<never>;
   readonly #timer: Timer;
-  /** Oldest first. */
+  /** The addresses to redial, oldest first. */
   readonly #targets = new Map<Address, Target>();
   /** The peer that last answered at each start address. Records can't tell, because the address may be a host name. */
   readonly #sightings = new Map<Address, PeerId>();
@@ -166,7 +166,7 @@ export class Reconnect {
     return Math.min(pauseMaxMs, Math.max(pauseMinMs, startPausePerPeerMs * [...this.#sources.known()].length));
   }
 
-  /** Whether a living peer fits this test. */
+  /** Whether a live peer matches the predicate. */
   isKnown(isIt: (one: Contact) => boolean): boolean {
     for (const one of this.#sources.known()) if (isIt(one)) return true;
     return false;

@@ -90,7 +90,7 @@ export class Registration extends PendingExchanges<SeedRequest, RegistrationEven
   readonly #writable: Writable<Registration> = this;
   /** The last failure of a seed, to be added to an error message. Empty after a seed has answered. */
   readonly failure: string = "";
-  /** In random order. Empty after this peer has left. */
+  /** The seeds, in random order. Empty after this peer has left. */
   #seeds: Seed[] = [];
   /** When {@link askAll} may ask the seeds again, and how often it has asked them. */
   #askAllAt = 0;
@@ -167,7 +167,7 @@ export class Registration extends PendingExchanges<SeedRequest, RegistrationEven
     this.#askAllAt = Math.min(this.#askAllAt, now + retryMinMs);
   }
 
-  /** This peer's hello has changed. The seeds that know it are told at once. */
+  /** Sends this peer's changed hello at once to the seeds that know this peer. */
   renew(now: number): void {
     const greeted = this.all.filter(({ state, isGoodbye }) => state !== "dialing" && !isGoodbye);
     for (const request of greeted) this.close(request);
@@ -312,7 +312,10 @@ export class Registration extends PendingExchanges<SeedRequest, RegistrationEven
     return jittered(this.io.random, backoffMs(seed.repeats, minMs, maxMs));
   }
 
-  /** Two thirds of the lease, and up to a tenth less, so that peers that start together do not renew together. */
+  /**
+   * The time until a lease is renewed: two thirds of it, less up to a tenth, so that peers that start together do not
+   * renew together.
+   */
   #renewalPause(leaseMs: number): number {
     const longest = Math.floor((leaseMs * 2) / 3);
     return longest - this.io.random.below(Math.ceil(longest / 10) + 1);

@@ -7,11 +7,14 @@ import { dialUnlessLinked, type OverlayContext } from "./overlay-context.js";
 
 /** Time between shuffles, ±25 %: how fast views forget dead peers. Four times as long while no peer joins or leaves. */
 const shuffleMs = 10_000;
-/** Time between shuffles while this peer shuffles with all contacts. Leaves room for dials in search of neighbors. */
+/**
+ * Time between shuffles while this peer shuffles with all contacts. It leaves capacity for dials in search of
+ * neighbors.
+ */
 const hurryMs = 250;
 /**
- * After this time, when its views have filled, a new peer replaces one neighbor by a random one: its first neighbors
- * may all be near each other.
+ * A new peer's first neighbors may all be near each other. So after this time, when its views have filled, it replaces
+ * one of them with a random peer.
  */
 const exchangeAfterMs = 5_000;
 
@@ -59,7 +62,7 @@ export class Shuffler {
 
   /** A peer has joined, left or failed somewhere. If nothing had changed for long, the next shuffle comes sooner. */
   markActive(now: number): void {
-    // At a random time, so that peers that start together do not shuffle together.
+    // Choose a random time, so that peers that start together do not shuffle together.
     if (this.#idleDetector.markActive(now)) this.#timer.setBy(now + this.#context.io.random.below(shuffleMs));
   }
 

@@ -3,7 +3,7 @@
  * - The **active view** holds the neighbors: some five, with an open link to each.
  * - The **passive view** holds some thirty contacts in reserve. They replace lost neighbors.
  *
- * Shuffles keep the passive view a random sample of the living peers: two peers send each other some of their contacts.
+ * Shuffles keep the passive view a random sample of the live peers: two peers send each other some of their contacts.
  * Both prefer to forget contacts that they have sent. So contacts move through the network, and do not multiply.
  */
 
@@ -18,7 +18,7 @@ const fairShare = 2;
 const nearerTimes = 2;
 /** A contact replaces a neighbor only if the neighbor's round trip is longer by this much: less does not matter. */
 const nearerMs = 10;
-/** A neighbor is measured this long before a nearer contact may replace it. One slow answer says little. */
+/** One slow reply says little, so a neighbor is measured for this long before a nearer contact may replace it. */
 const measuringMs = 30_000;
 /** This many of the farthest neighbors are not replaced by nearer ones: they connect distant sites. */
 const farKept = 1;
@@ -47,11 +47,11 @@ export class Views {
   readonly #random: Random;
   readonly #isUndialable: (id: PeerId) => boolean;
   readonly #addresses: Address[] = [];
-  /** Addresses where peers should be whose ids are unknown. */
+  /** Addresses at which peers are expected, but whose ids are unknown. */
   readonly addresses: readonly Address[] = this.#addresses;
   /** Contacts and addresses asked in the current search for neighbors. */
   readonly #tried = new Set<PeerId | Address>();
-  /** What {@link rememberUntried} has taken in the current search. */
+  /** The ids and addresses that {@link rememberUntried} has accepted in the current search. */
   readonly #offered = new Set<PeerId | Address>();
   /** Contacts sent in the last shuffle. */
   #lastShuffled: readonly Contact[] = [];
@@ -125,8 +125,8 @@ export class Views {
   }
 
   /**
-   * Adds a contact to the passive view, unless it is a neighbor. It replaces a contact with the same id or address:
-   * only one peer can be at an address, and invented contacts may all have the same one. In a full view it replaces a
+   * Adds a contact to the passive view, unless it is a neighbor. Only one peer can be at an address, but invented
+   * contacts may all share one, so it replaces any contact with the same id or address. In a full view it replaces a
    * contact sent in the last shuffle, or else a random one.
    */
   remember(contact: Contact): void {
@@ -221,9 +221,9 @@ export class Views {
   }
 
   /**
-   * A random contact that was not tried in this search; it counts as tried now. Undefined if there is none. Plain
-   * addresses are used only if neighbors are few, or there are no contacts: thousands of peers may know the same three
-   * addresses.
+   * Picks a random contact that this search has not tried, and marks it as tried. Undefined if there is none. Thousands
+   * of peers may know the same three addresses, so plain addresses are used only if neighbors are few or there are no
+   * contacts.
    */
   tryNext(preferred?: Contact): Contact | Address | undefined {
     const isUntried = (one: Contact | Address) => !this.#tried.has(keyOf(one));

@@ -21,7 +21,7 @@ export interface MessageId extends EpochId {
 export interface Content {
   readonly topic: string;
   readonly payload: Uint8Array;
-  /** One line of ASCII that travels beside the payload, such as headers. */
+  /** One line of ASCII that travels with the payload, such as headers. */
   readonly note?: string | undefined;
 }
 
@@ -50,13 +50,13 @@ export type Opener<Opened> = (
 export interface Sharing {
   /** Larger payloads get a buffer of their own. */
   readonly maxBytes: number;
-  /** Is called with a buffer before it is shared. */
+  /** Called with a buffer before it is shared. */
   protect(memory: ArrayBuffer): void;
 }
 
 /** Messages `seq` to `seq + count - 1` of one epoch of their origin. */
 export interface Batch extends BatchHead {
-  /** At least 1. */
+  /** The number of messages, at least 1. */
   readonly count: number;
   /** The topics of the messages, without duplicates. */
   readonly topics: readonly string[];
@@ -64,7 +64,10 @@ export interface Batch extends BatchHead {
   readonly notes?: readonly string[] | undefined;
   /** Bytes of all payloads and notes together. */
   readonly payloadBytes: number;
-  /** The messages, in order, made anew at each access. Their payloads are read-only, and take one {@link hold}. */
+  /**
+   * The messages in order, created anew on each access. Their payloads are read-only, and each access takes one
+   * {@link hold}.
+   */
   readonly messages: readonly Envelope[];
   /** Copies of the messages, for an application. Without `sharing`, each payload has a buffer of its own. */
   open<Opened>(opener: Opener<Opened>, sharing?: Sharing): Opened[];
@@ -74,8 +77,8 @@ export interface Batch extends BatchHead {
    */
   hold?(): void;
   /**
-   * Releases a reference taken by {@link hold}. A new batch starts with one, which the history releases on eviction.
-   * That of an unretained batch is released after its delivery.
+   * Releases a reference taken by {@link hold}. A new batch starts with one, which the history releases on eviction. An
+   * unretained batch's reference is released after its delivery.
    */
   release?(): void;
 }

@@ -13,13 +13,16 @@ import {
  * Specification: docs/internals/protocol/connections.md#1-hello
  */
 export interface Capabilities {
-  /** It is a peer. Seeds and diagnostic tools also say hello, but receive no bulk data. */
+  /** Whether the process is a peer. Seeds and diagnostic tools also say hello, but receive no bulk data. */
   readonly isPeer: boolean;
-  /** It keeps the connection open, and accepts channels on it. */
+  /** Whether the process keeps the connection open, and accepts channels on it. */
   readonly pooling: boolean;
-  /** The topic table, and the forwarding of direct batches. A peer whose directory has only neighbors lacks both. */
+  /**
+   * Support for the topic table, and for the forwarding of direct batches. A peer whose directory has only neighbors
+   * lacks both.
+   */
   readonly topicTable: boolean;
-  /** Acks that state how long the receiver has delayed them. Releases 0.4 and 0.5 lack them. */
+  /** Support for acks that state how long the receiver has delayed them. Releases 0.4 and 0.5 lack them. */
   readonly timedAcks: boolean;
 }
 

@@ -44,13 +44,13 @@ export interface Neighbor {
   readonly epoch: number;
   /** The capability bits of its hello. Default: none. */
   readonly capabilities?: number;
-  /** When it became a neighbor. */
+  /** When the peer became a neighbor. */
   readonly since: number;
   /** The IP at the other end of the link, or the name that was dialed. The peer itself may claim another address. */
   readonly ip: string;
   /** The fastest recent round trip, in milliseconds. */
   readonly rttMs: number;
-  /** Whether it reads more slowly than this peer sends. Default: false. */
+  /** Whether the neighbor reads more slowly than this peer sends. Default: false. */
   readonly isCongested?: boolean;
 }
 

@@ -75,7 +75,7 @@ export interface NativeGossip {
 
 /** One entry of a lazy push: `count` messages from one publisher process, numbered from `seq` on. */
 export interface Announcement extends MessageId {
-  /** At least 1. */
+  /** The number of messages, at least 1. */
   readonly count: number;
   readonly tree: PeerId;
 }
@@ -105,7 +105,7 @@ export interface Beacons {
 /** Asks for all messages of a tree. */
 export interface Graft {
   readonly type: "graft";
-  /** Undefined for all trees. */
+  /** The root of the tree, or undefined for all trees. */
   readonly tree: PeerId | undefined;
 }
 
@@ -142,7 +142,9 @@ export interface EpochInventory extends EpochId {
   readonly kept: Ranges;
 }
 
-/** The sequence numbers that the sender has, per publisher and epoch. An unknown publisher has epoch 0 and none. */
+/**
+ * The sequence numbers that the sender has, per publisher and epoch. An unknown publisher has epoch 0 and no numbers.
+ */
 export interface InventoryList {
   readonly type: "inventory";
   /** Whether this message and those before it list everything that the sender keeps. */
@@ -152,7 +154,7 @@ export interface InventoryList {
 
 /** Says that an epoch had messages up to `last`, which is no longer retained. */
 export interface Watermark extends EpochId {
-  /** 0: the process went out of reach, and nobody knows what it published after that. */
+  /** The last sequence number. 0 if the process became unreachable, and what it published after that is unknown. */
   readonly last: number;
   /** How long ago that message entered the network, or the process went out of reach. */
   readonly ageMs: number;
@@ -186,7 +188,7 @@ export interface CatchingUp {
 /** The capability bit of a peer that understands {@link WatermarkList} and {@link CatchingUp}. */
 export const historyCapability = 8;
 
-/** Asks for the batches that begin with these numbers. Those that are kept come as repairs. Trees do not change. */
+/** Requests the batches that begin with these numbers. Those still retained are sent as repairs. No tree changes. */
 export interface Want extends EpochId {
   readonly type: "want";
   readonly seqs: Ranges;
@@ -214,7 +216,7 @@ export const directKinds = ["message", "question", "answer", "failure", "no-hand
 export interface Direct {
   readonly type: "direct";
   readonly to: PeerId;
-  /** The epoch of the receiver that it is meant for. A restarted receiver ignores it. */
+  /** The epoch of the intended receiver. A receiver that has restarted ignores the frame. */
   readonly toEpoch: number;
   readonly kind: DirectKind;
   /** The number of the request that this answers; otherwise 0. */
@@ -261,7 +263,7 @@ export interface Channel {
 /** A batch that its origin sends by direct fan-out. */
 export interface Straight {
   readonly type: "straight";
-  /** Grows with each such batch of the sender's process. */
+  /** The frame number, which grows with each fan-out batch of the sender's process. */
   readonly number: number;
   /** The last number that the sender has from the receiver. It serves as an acknowledgement. */
   readonly heard: number;
@@ -355,7 +357,10 @@ export interface Call {
   readonly type: "call";
   readonly to: PeerId;
   readonly from: Contact;
-  /** 32 hex digits: both dial the relay, which joins the connections with this name. Undefined: dial the caller. */
+  /**
+   * The name of a relayed connection, as 32 hex digits: both peers dial the relay, which joins the two connections with
+   * this name. If it is undefined, the target dials the requester directly.
+   */
   readonly meeting: string | undefined;
 }
 
@@ -430,7 +435,7 @@ export interface Registered {
   readonly leaseMs: number;
   /** The IP from which this connection comes, as the seed sees it. */
   readonly observedIp: string;
-  /** Peers that speak this protocol, without the asker. */
+  /** Peers that speak the native protocol, except the one that has registered. */
   readonly contacts: readonly Contact[];
   /** Peers of the classic dialect. */
   readonly classic: readonly Address[];
@@ -470,7 +475,7 @@ export interface TopicEntry {
   readonly value: number;
 }
 
-/** A place in the log of a process: see `topics/topic-table.ts`. */
+/** A position in the log of a process: see `topics/topic-table.ts`. */
 export interface TopicHead {
   readonly id: PeerId;
   readonly epoch: number;
@@ -598,9 +603,9 @@ export interface DirectoryRequest {
 export interface DirectoryEntry
   extends PeerProfile,
     Pick<PeerState, "id" | "address" | "dialect" | "status" | "epoch" | "incarnation"> {
-  /** How long it has been in this state. */
+  /** How long the peer has been in this state. */
   readonly forMs: number;
-  /** How long ago it last showed a sign of life. Undefined if unknown. */
+  /** How long ago the peer last showed a sign of life. Undefined if unknown. */
   readonly seenAgoMs: number | undefined;
   readonly rttMs: number | undefined;
 }

@@ -24,7 +24,8 @@ export type Tags = Readonly<Record<string, string>>;
 export interface PeerProfile {
   readonly tags: Tags;
   /**
-   * The accepted secrets, its own first, at most 4: the first 8 digits of their fingerprints. Empty without a secret.
+   * The secrets that the peer accepts, each as the first 8 digits of its fingerprint. There are at most 4, with the
+   * peer's own first. Empty without a secret.
    */
   readonly secrets: readonly string[];
 }
@@ -59,7 +60,7 @@ export interface PeerRecord extends Contact, PeerProfile {
  * - `replaced`: another peer answers at its address, so the process is gone.
  * - `silent`: nothing comes from it, neither on its link nor on a new one.
  * - `unresponsive`: the peer sends messages, but no answers; or it was active a moment ago, and can't be dialed now.
- *   For a peer that may pause: its machine answers no dial, so this is no pause.
+ *   For a peer that may pause: its machine answers no dial, so this is not a pause.
  */
 export type Evidence = "refused" | "replaced" | "silent" | "unresponsive";
 
@@ -89,14 +90,14 @@ export interface PeerState extends PeerProfile {
   readonly incarnation: number;
   /** Since when the peer is in this state, in milliseconds since 1970. For an alive peer: the start of its process. */
   readonly since: number;
-  /** When this peer itself last heard from it. Undefined if it only heard of the peer from others. */
+  /** When this peer last heard from that one directly. Undefined if it knows that peer only through others. */
   readonly seenAt: number | undefined;
   /** The last round trip to it in milliseconds. Undefined unless it is a neighbor or was checked. */
   readonly rttMs: number | undefined;
   readonly isSelf: boolean;
   /** Whether it was started with `observer: true`, as tools are. Such a peer never owns a key. */
   readonly isObserver?: AddedBoolean;
-  /** False if it has found that others can't dial its address, as behind a NAT. It is a full member all the same. */
+  /** False if the peer has found that others can't dial its address, as behind a NAT. It is still a full member. */
   readonly isDialable?: AddedBoolean;
 }
 

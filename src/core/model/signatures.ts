@@ -28,7 +28,7 @@ export interface Signatures {
    * batches in encoded form. The simulator has none, because it passes batches on as objects.
    */
   seal?(batch: Batch): Batch;
-  /** Takes a tenth of a millisecond, so cheaper checks should come first. */
+  /** Verifies a statement. That takes a tenth of a millisecond, so cheaper checks should come first. */
   verify(statement: Statement): Verdict;
 }
 

@@ -3,8 +3,8 @@
  *
  * The answer depends on who tries: a peer behind the same NAT gets through. So neighbors at several *sites* (subnets)
  * are asked, and any peer that accuses this one. One failure is enough to use relays, which does no harm if it was bad
- * luck. The application is told after the second. The peer that failed, the *witness*, is asked again from time to
- * time. If it is gone, another peer takes its place, or this peer would count as undialable forever.
+ * luck. The application gets an event after the second failure. The peer that failed, the *witness*, is asked again
+ * from time to time. If it is gone, another peer takes its place, or this peer would count as undialable forever.
  */
 
 import type { ComponentContext } from "../component.js";
@@ -40,7 +40,7 @@ interface Test extends Exchange {
   readonly tester: Contact;
 }
 
-/** The limit for a dial to the tester, and then for its report. */
+/** The timeout for a dial to the tester, and then for its report. */
 const timeoutMs = 3_000;
 /** Limit for the subnets from which a neighbor is asked to test. Each test costs both sides a handshake. */
 const sitesMax = 3;
@@ -76,7 +76,7 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
     this.#sources = sources;
   }
 
-  /** Whether nobody is known to have dialed this address. */
+  /** Whether no other peer is known to have dialed this peer's address. */
   get isUntested(): boolean {
     return this.#isOn && !this.#wasDialed;
   }

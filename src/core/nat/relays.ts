@@ -20,7 +20,7 @@ import { isUndialable, relaysMax, siteOf } from "../model/reserved-tags.js";
 import { sample } from "../random.js";
 import { never } from "../timing/timers.js";
 
-/** The record must name other relays. Undefined: this peer can be dialed. */
+/** This peer's record must list new relays. `relays` is undefined if this peer can be dialed. */
 export interface RelaysEvent {
   readonly type: "relays-changed";
   readonly relays: readonly Address[] | undefined;
@@ -40,7 +40,7 @@ interface Greeting extends Exchange {
 const timeoutMs = 3_000;
 /** Directory entries read in one search for candidates. */
 const stepsMax = 32;
-/** A candidate that has failed is left alone for this long. */
+/** A candidate that has failed is not tried again for this long. */
 const shunnedMs = 30_000;
 const shunnedMax = 1_024;
 
@@ -148,7 +148,7 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
     return this.#othersFirst(this.io.neighbors.map(({ contact: { id, address } }) => ({ id, address })));
   }
 
-  /** Neighbors, and then other living peers. */
+  /** The candidates for a relay: neighbors first, and then other live peers. */
   #candidates(now: number): Contact[] {
     const { members } = this.#sources;
     const others: Contact[] = [];

@@ -8,7 +8,7 @@
  * the same subnet, or would avoid proxying, or if all relays have failed. Otherwise it follows the first relay.
  *
  * The components that wait for the link know nothing of this. If no relay has a link to the peer, their dials are
- * `refused`: a living peer would have opened a new one at once.
+ * `refused`: a live peer would have opened a new one at once.
  */
 
 import { lruSet } from "../collections/lru.js";

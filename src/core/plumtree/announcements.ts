@@ -28,7 +28,7 @@ type Entry = { -readonly [Name in keyof Announcement]: Announcement[Name] };
 
 /** Consecutive messages of one epoch, announced together. */
 interface Run extends Entry {
-  /** Neighbors that do not know of it yet, ordered by slot. */
+  /** The neighbors that do not know of this run yet, ordered by slot. */
   recipients: readonly Neighbor[];
   /** When its first message arrived. */
   readonly since: number;
@@ -46,7 +46,7 @@ interface Waiting {
   readonly neighbor: Neighbor;
   /** An upper bound for the number of pending messages. */
   count: number;
-  /** When the first of them began to wait. */
+  /** When the oldest pending announcement was queued. */
   since: number;
   flushAt: number;
   /** True until the first announcement to this neighbor. */

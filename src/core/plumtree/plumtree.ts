@@ -24,7 +24,7 @@ export type PlumtreeEvent =
   | { readonly type: "delivered"; readonly batch: Batch; readonly round: number; readonly arrivedAt: number }
   /** Another copy of a known batch arrived. */
   | { readonly type: "duplicate" }
-  /** A neighbor still serves a request that has moved to another one. It must be told what has arrived. */
+  /** A neighbor still serves a request that has moved to another one. It needs an inventory of what has arrived. */
   | { readonly type: "repair-unwanted"; readonly neighbor: Neighbor; readonly origin: PeerId };
 
 /** After a neighbor is lost, the request to the other neighbors for missed messages is repeated this many times. */

@@ -76,11 +76,11 @@ export interface Tree {
   distance: number;
   /** The next neighbor on the path to the root; undefined for the root itself, or if unknown. */
   parent: Neighbor | undefined;
-  /** When messages may first be published on it. */
+  /** When messages may first be published on this tree. */
   readyAt: number;
-  /** When a message last arrived on it. */
+  /** When a message last arrived on this tree. */
   activeAt: number;
-  /** When this peer last published on it. */
+  /** When this peer last published on this tree. */
   publishedAt: number;
   /** When messages began to be missing, although others arrived. */
   missedAt: number;
@@ -125,7 +125,7 @@ export class Trees {
     this.#pruneTimer = io.timers.add("prune-former-parents", (now) => this.pruneFormerParents(now));
   }
 
-  /** In no particular order. */
+  /** All known trees, in no particular order. */
   all(): Iterable<Readonly<Tree>> {
     return this.#trees.values();
   }
@@ -255,7 +255,7 @@ export class Trees {
 
   /**
    * Whether a tree needs a repair because an announced message has not arrived. One message that was lost while the
-   * tree changed is no reason, if others have arrived since.
+   * tree changed does not count, if others have arrived since.
    *
    * @param announcedAt - when the message was announced
    */
@@ -320,7 +320,7 @@ export class Trees {
 
   /**
    * A new neighbor starts as a lazy link. It may offer shorter paths, so it gets the beacons of the active trees. If it
-   * is our only neighbor, it starts as eager instead, because nobody else can send us messages.
+   * is our only neighbor, it starts as eager instead, because no other peer can send us messages.
    */
   neighborUp(neighbor: Neighbor): void {
     const isFirst = this.#io.neighbors.length === 1;

@@ -40,7 +40,10 @@ export interface PublishRequest {
    * peers that join later.
    */
   readonly allowAlone: boolean;
-  /** Whether the request succeeds only after an acknowledgement. If not: as soon as it is sent. Default: true. */
+  /**
+   * Whether the request succeeds only after an acknowledgement. Otherwise it succeeds as soon as it is sent. Default:
+   * true.
+   */
   readonly ack?: boolean;
   /** Whether all peers get and keep the batch. If not, only those that subscribe to it get it. Default: true. */
   readonly retain?: boolean;
@@ -250,7 +253,7 @@ export class Publisher {
     this.#clearIdleTimer();
   }
 
-  /** All open requests fail. */
+  /** Fails all open requests, because this peer leaves. */
   leave(now: number): void {
     this.#hasLeft = true;
     while (this.#waiting.size > 0) this.#fail(now, this.#takeFirst().request.token, "left");
@@ -405,7 +408,10 @@ export class Publisher {
     else if (readers === undefined && this.#io.neighbors.length > 0) this.#resend(now, sent);
   }
 
-  /** Sends a batch on a tree or, with low bandwidth, to one neighbor that announces it. @returns who was sent it */
+  /**
+   * Sends a batch on a tree or, with low bandwidth, to one neighbor that announces it. @returns the neighbors that it
+   * was sent to
+   */
   #gossip(now: number, batch: Batch): readonly Neighbor[] {
     const { plumtree, fanout } = this.#sources;
     const neighbor = this.#lastAcker ?? this.#io.neighbors[0];

@@ -192,7 +192,7 @@ export class BroadcastSender {
     return this.#losses.pending.size > 0 && this.filter.isInterestKnown;
   }
 
-  /** Whether the reader may lack an unretained message, and has not been told so. */
+  /** Whether the reader may lack an unretained message, and has had no loss report for it. */
   get mayHaveUnreportedLoss(): boolean {
     if (this.#dropped !== undefined || this.relayed > 0 || this.#hasSkipped) return true;
     return this.queue.toArray().some(({ frame }) => !frame.isRetained);
@@ -223,7 +223,8 @@ export class BroadcastSender {
     const { link, reach } = this.remote;
     this.queue.rewind();
     // A full uplink may have caused the stall, and retransmitting would keep it full. Leave retained batches to gossip.
-    // Otherwise a subscriber was only busy or paused, and its queue may hold batches that no history retains.
+    // If the uplink is not full, a subscriber was only busy or paused, and its queue may hold batches that no history
+    // retains.
     const isResent = this.isSubscriber && !this.#context.observer.isUplinkFull(now);
     if (reach === "stalled" && !isResent) this.#discard(({ isRetained }) => isRetained);
     this.#isDropWritten = false;
@@ -451,7 +452,7 @@ export class BroadcastSender {
     this.#writable.pace = "narrow";
   }
 
-  /** After a change of subscriptions, finds out whether the process still reads anything of this publisher. */
+  /** After a change of subscriptions, checks whether the process still subscribes to any topic of this publisher. */
   #reviewSubscribedTopics(): void {
     const isRead = (topics: readonly string[]): boolean => this.filter.reads(topics, true);
     if (this.#subscribedTopics !== undefined && isRead(this.#subscribedTopics)) return;

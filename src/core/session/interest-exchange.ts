@@ -37,7 +37,8 @@ export class InterestExchange {
   /** Whether the process is sent each change of this peer's interest. */
   readonly isWatching: boolean = false;
   /**
-   * The last version of our interest that it has acknowledged, and the last that it was notified of through a relay.
+   * The last version of our interest that the process has acknowledged, and the last one announced to it through a
+   * relay.
    */
   readonly ackedVersion: number = 0;
   readonly warnedVersion: number = 0;

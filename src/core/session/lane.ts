@@ -6,7 +6,7 @@
  * | control | acks, cancellations, credits | never refused: each belongs to a call or a frame that was admitted |
  * | reliable | messages and requests to one peer | the call fails with `busy` |
  * | | replies | an answer is replaced by a short failure |
- * | drop-oldest | broadcasts | the oldest is dropped. Gossip repairs it, or the reader is told of its loss |
+ * | drop-oldest | broadcasts | the oldest is dropped. Gossip repairs it, or the reader gets a loss report |
  *
  * A session also holds one incomplete payload that it receives: see `slicer.ts`.
  * Behind the lanes, a link's write buffer counts as congested from 1 MiB on, and the drop-oldest lane then waits.
@@ -48,9 +48,9 @@ export const broadcastLimits = {
   windowBytes: 4_194_304,
   /** Backpressure starts when this many bytes are queued for a subscriber that acknowledges promptly. */
   backlogBytes: 8_388_608,
-  /** The same for any other subscriber. It leaves capacity for one more batch. */
+  /** The backpressure threshold for any other subscriber. It leaves capacity for one more batch. */
   laggingBytes: 31_457_280,
-  /** Beyond this the oldest batch is dropped. */
+  /** Limit for the queued bytes. Beyond it, the oldest batch is dropped. */
   queueBytes: 33_554_432,
 } as const;
 
@@ -72,7 +72,7 @@ export class Lane<Item extends { readonly bytes: number }> extends Queue<Item> {
     this.#writable.next ??= item;
   }
 
-  /** {@link next} was written. */
+  /** Marks {@link next} as written. */
   advance(): void {
     this.#writable.writtenBytes += (this.next ?? broken("only a queued item is written")).bytes;
     this.#writable.next = ++this.#writable.writtenCount < this.size ? this.at(this.writtenCount) : undefined;

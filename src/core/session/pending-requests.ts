@@ -34,7 +34,7 @@ export class PendingRequests {
     return this.#heap.items[0];
   }
 
-  /** Oldest first. Requests may be deleted during the iteration. */
+  /** All requests, oldest first. They may be deleted during the iteration. */
   all(): Iterable<PendingRequest> {
     return this.#byToken.current.values();
   }

@@ -60,9 +60,9 @@ interface Entry {
   outcome: Outcome | undefined;
   /** Undefined until the first write, which assigns the sequence numbers. */
   batch: Batch | undefined;
-  /** When it entered the slice window, or `never` if it is not paced. */
+  /** When the entry entered the slice window, or `never` if it is not paced. */
   slicedAt: number;
-  /** When it was last written. */
+  /** When the entry was last written. */
   writtenAt: number;
 }
 

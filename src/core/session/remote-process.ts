@@ -50,7 +50,7 @@ export interface LaneContext extends SessionSources {
   send(route: Route, frame: Direct | Receipt): void;
   /** Schedules a check of the drop-oldest lanes for about this time. */
   checkBy(at: number): void;
-  /** Reports the outcome of a request. Without a failure, it is acknowledged. */
+  /** Reports the outcome of a request. No `failure` means that it was acknowledged. */
   settle(now: number, token: number, failure?: DirectFailure): void;
   /** The payload bytes of the replies queued in all sessions. */
   replyBytes(): number;
@@ -91,7 +91,7 @@ export abstract class RemoteProcess {
   readonly reach: Reach = "healthy";
   /** Whether the process has ever been connected to this one, or has sent it a broadcast. */
   readonly wasReached: boolean = false;
-  /** Whether it gets broadcasts: it is alive or suspect, or a neighbor. */
+  /** Whether the process gets broadcasts: it is alive or suspect, or a neighbor. */
   readonly isPresent: boolean;
   /** The number of dials since the last ack, and whether one is in progress. */
   readonly dials: number = 0;

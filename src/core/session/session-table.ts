@@ -149,7 +149,7 @@ export class SessionTable {
   #openExpected(): Set<Session> {
     const { members, topics, self } = this.#context;
     for (const record of this.#hasAll ? members.records() : []) {
-      // A subscriber that counts as dead may return, and must then be told what it has lost.
+      // A subscriber that counts as dead may return, and must then get a loss report.
       const tracksLosses = members.isPresent(record.id) || topics.of(record.id, record.epoch) !== undefined;
       if (tracksLosses && record.id !== self.contact.id) this.open(record).trackLosses();
     }
@@ -163,8 +163,8 @@ export class SessionTable {
   }
 
   #returned(now: number, session: Session): void {
-    // It may have added subscriptions while it considered us dead. Unlike the topic table, direct interest is not
-    // repaired by anti-entropy, so request it again.
+    // The process may have added subscriptions while it considered us dead. Unlike the topic table, direct interest is
+    // not repaired by anti-entropy, so request it again.
     if (session.interest.theirs !== undefined) session.interest.request(now);
     session.broadcastOut.progressed(now);
     this.#context.connect(now, session);

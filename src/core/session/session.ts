@@ -159,7 +159,7 @@ export class Session extends RemoteProcess {
     this.routeChanged(now);
   }
 
-  /** A dial has succeeded. `link` is its connection, unless the pool has not kept that. */
+  /** A dial has succeeded. `link` is its connection, or undefined if the pool has not kept it. */
   dialSucceeded(now: number, link: PooledConnection | undefined): void {
     const isStuck = this.link !== undefined && this.link.link <= this.stuckUpTo;
     this.stuckUpTo = longAgo;

@@ -44,7 +44,7 @@ export type SessionEvent =
 
 /** The rate limit for {@link Sessions.prepareLink}. At this rate, 64 peers spend a tenth of a core on handshakes. */
 const preparationsPerSecond = 0.2;
-/** How long a connection is kept after its last broadcast. Keeping it is free, while a new one costs a handshake. */
+/** How long a connection is kept after its last broadcast. Keeping one is free, while a new one costs a handshake. */
 const broadcastIdleMs = 300_000;
 /** The deadlines of drop-oldest lanes are rounded up to this, so that they share their wake-ups. */
 export const gridMs = 250;

@@ -17,7 +17,10 @@ export const firstWindowBytes = 16_384;
 export const sliceMinBytes = 512;
 /** Frames that fit into one packet count as small. */
 export const packetBytes = 1_400;
-/** Small frames are exempt while less than this is unconfirmed. An ack is requested after each half of it. */
+/**
+ * Small frames are exempt while fewer than this many of their bytes are unconfirmed. An ack is requested whenever half
+ * as many have been written.
+ */
 const smallMaxBytes = 2 * firstWindowBytes;
 /**
  * A measurement of a link's speed is valid for this long. Linux resets the window of an idle connection just as soon.
@@ -98,7 +101,7 @@ export class FlowStartLimiter {
   /** Whether the frame just written must be followed by an ack request, to confirm the small frames of all flows. */
   takeCheckpoint(now: number, flow: InFlight): boolean {
     if (this.#smallBytes - this.#smallRequestedBytes < smallMaxBytes / 2) return false;
-    // A flow with a pending request may lead to a frozen receiver, so the next one is asked.
+    // A flow with a pending request may lead to a frozen receiver, so leave the request to the next flow.
     if (flow.checkpoint !== undefined && flow.trackedBytes > 0) return false;
     this.#smallRequestedBytes = this.#smallBytes;
     flow.checkpoint = { at: now, smallBytes: this.#smallBytes };

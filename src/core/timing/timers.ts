@@ -10,7 +10,8 @@ import { LocalLoad } from "./local-load.js";
  * means that nothing has changed for 30 s.
  */
 const timerNames = [
-  // First, because it detects that this process was stopped, which must be known before any peer is accused.
+  // This timer runs first, because it detects that this process was stopped, which must be known before any peer is
+  // accused.
   "probe-neighbors", // IDLE: after 1 s of silence on a link (`probeIntervalMs`); in large networks one link in turn
 
   // membership/
@@ -125,9 +126,9 @@ class Schedule {
 /** One timer. Times are milliseconds of the core's own clock. */
 class Timer {
   readonly #writable: Writable<Timer> = this;
-  /** When it is due; `Infinity` if it is off. Only this class changes it. */
+  /** When the timer is due; `Infinity` if it is off. Only this class changes it. */
   readonly at: number = never;
-  /** The last time that it was set to. Its handler can tell from this how late it runs. */
+  /** The last due time that was set. From this, the handler can tell how late it runs. */
   readonly dueAt: number = never;
   readonly #schedule: Schedule;
   readonly #place: number;
@@ -217,7 +218,8 @@ export class Timers {
   }
 
   /**
-   * Runs each due timer once. One that a handler makes due runs in this call only if it is later in the order.
+   * Runs each due timer once. If a handler makes another timer due, that one runs in this call only if it is later in
+   * the order.
    *
    * @param afterEach - runs after each handler
    */

@@ -3,7 +3,7 @@
  *
  * What is written can't be overtaken, and kernels and modems buffer many seconds of a slow link. So the unacknowledged
  * bytes of all flows share one window, which follows the queueing delay as in LEDBAT (RFC 6817). Each active flow gets
- * an equal share, and waits only for its own acks. A frozen receiver therefore blocks nobody else.
+ * an equal share, and waits only for its own acks. A frozen receiver therefore blocks no other flow.
  *
  * If only one flow sees a delay, the queue is on that flow's path, so only its own cap is lowered. Time spent waiting
  * for a busy process does not count as link delay: see `ack-delay.ts`.
@@ -136,7 +136,7 @@ export class Flow {
     return this.#isWaitingForProcess;
   }
 
-  /** When the first ack came after the last one whose delay a busy process explained. `never` until there is one. */
+  /** When the first ack arrived since a busy process last delayed one. `never` until such an ack arrives. */
   get unstalledSince(): number {
     return this.#unstalledSince;
   }
@@ -147,7 +147,10 @@ export class Flow {
     return this.usedBytes < limitBytes ? sliceOf(limitBytes) : 0;
   }
 
-  /** Whether a frame may be written unfragmented. Call {@link take} only once they {@link needsAck | need an ack}. */
+  /**
+   * Whether a frame may be written unfragmented. Call {@link take} only once such frames
+   * {@link needsAck | need an ack}.
+   */
   admitWhole(now: number, bytes: number): boolean {
     const isBurst = this.#mayBurst && bytes <= burstBytes;
     const hasRoom = (isBurst && this.usedBytes < burstBytes) || this.usedBytes < this.#limitBytes;

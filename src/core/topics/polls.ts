@@ -2,7 +2,7 @@
  * A poll confirms that gossip has reached all peers, using only the existing links between neighbors.
  *
  * A poll floods the overlay. Each peer sends its ack to the neighbor that brought the poll first, and acks go back
- * along these links (a convergecast). A frozen peer passes no poll on, so it holds up nobody's ack but its own.
+ * along these links (a convergecast). A frozen peer passes no poll on, so it delays only its own ack.
  *
  * Retained messages can be seconds late on their tree, and a draining peer must not leave without them. So each hop
  * delays the ack of a `drain` until it has fetched the acknowledging peer's messages and offered them to the next hop.
@@ -74,7 +74,7 @@ interface Waiter {
 
 /** The callers that share a poll. */
 interface Round {
-  /** The number of its first poll. The acks of later polls count too. */
+  /** The number of the round's first poll. The acks of later polls count too. */
   readonly number: number;
   readonly waiters: Waiter[];
   /** The awaited peers. The value is undefined until the ack, and then the log head that must have been replicated. */
@@ -141,7 +141,7 @@ export class Polls {
     this.#timer = io.timers.add("poll-peers", (now) => this.#timeout(now));
   }
 
-  /** Calls back when all living peers have acknowledged a poll that begins after this call. See {@link PollKind}. */
+  /** Calls back when all live peers have acknowledged a poll that begins after this call. See {@link PollKind}. */
   begin(now: number, kind: PollKind, end: (now: number) => void): void {
     const series = this.#series.get(kind) ?? { kind, waiters: [], rounds: new Set(), polledAt: longAgo, repeats: 0 };
     this.#series.set(kind, series);

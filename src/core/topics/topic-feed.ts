@@ -66,7 +66,7 @@ export class TopicFeed {
   readonly #io: ComponentContext<never>;
   readonly #timer: Timer;
   readonly #throttle = new Throttle(burst);
-  /** Only neighbors that support the topic table. */
+  /** The data queued for each neighbor that supports the topic table. */
   readonly #due = new Map<Neighbor, Due>();
 
   /** The owner must call {@link flush} when the timer `send-topics` fires. */

@@ -32,13 +32,13 @@ interface Log {
   readonly epoch: number;
   /** The pages in consecutive version order, starting with a snapshot. */
   pages: TopicPage[];
-  /** An estimate of its memory. */
+  /** An estimate of the log's memory use. */
   bytes: number;
   /** The entries up to the last complete change. Undefined until the first snapshot is whole. */
   topics: TopicSet | undefined;
   /** The version that `topics` has; 0 before that. */
   version: number;
-  /** Whether it is included in the anti-entropy digest, which it is while its process is present. */
+  /** Whether the log is included in the anti-entropy digest. It is while its process is present. */
   isInDigest: boolean;
 }
 
