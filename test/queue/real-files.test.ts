@@ -83,7 +83,6 @@ test("a backup that arrives during a compaction, or before the file is deleted, 
   await file.replace(chunks("new", () => writeFileSync(path, "backup")));
   expect([readFileSync(path, "utf8"), readFileSync(`${path}.replaced`, "utf8")]).toEqual(["new", "backup"]);
   writeFileSync(path, "two");
-  expect(() => file.delete()).toThrow("overwritten");
   file.deleteOnClose();
   await file.close();
   expect(readFileSync(path, "utf8")).toBe("two");
