@@ -1,10 +1,34 @@
 /** Responders and workers that compute, on the real event loop. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { deferred } from "../../src/api/scheduling/waiting.js";
 import { linkedPeers } from "../support/api/loopback.js";
 import { patienceMs } from "../support/patience.js";
 
 const block = (ms: number) => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+
+/**
+ * Stops the clocks, except for the time that a handler spends in `work`. A request's timeout must be shorter than the
+ * backlog, and a busy host could otherwise use it up.
+ */
+function workClock() {
+  const realNow = performance.now.bind(performance);
+  const origin = Date.now() - realNow();
+  let stoppedAt: number | undefined;
+  let lagMs: number | undefined;
+  const read = () => (lagMs === undefined ? (stoppedAt ?? realNow()) : realNow() - lagMs);
+  vi.spyOn(performance, "now").mockImplementation(read);
+  vi.spyOn(Date, "now").mockImplementation(() => Math.floor(origin + read()));
+  onTestFinished(() => void vi.restoreAllMocks());
+  return {
+    work(ms: number) {
+      stoppedAt = read() + ms;
+      block(ms);
+    },
+    resume() {
+      lagMs = realNow() - read();
+    },
+  };
+}
 
 test.each(["request", "dispatch"] as const)("the event loop turns within a burst of %s", async (call) => {
   const [caller, server] = await linkedPeers(2);
@@ -24,9 +48,10 @@ test.each(["request", "dispatch"] as const)("the event loop turns within a burst
 test("behind a backlog a request is busy or moves, and a cancelled backlog is not begun", async () => {
   const [caller, slow, other] = await linkedPeers(3);
   const measured = deferred();
+  const clock = workClock();
   let runs = 0;
   slow!.answer("t", () => {
-    block(20);
+    clock.work(20);
     if (++runs === 10) measured.resolve();
   });
   const stop = new AbortController();
@@ -39,6 +64,7 @@ test("behind a backlog a request is busy or moves, and a cancelled backlog is no
   await caller!.findPeers({ answers: "t", timeoutMs: patienceMs });
   const keyed = Array.from({ length: 20 }, (_, i) => caller!.request("t", "", { key: `${i}`, timeoutMs: 5_000 }));
   expect(new Set((await Promise.all(keyed)).map(({ peer }) => peer.id))).toEqual(new Set([other!.id]));
+  clock.resume();
   stop.abort();
   await backlog;
   await slow!.drain();
