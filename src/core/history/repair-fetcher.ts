@@ -86,7 +86,7 @@ interface Asked {
    * request to it is withdrawn.
    */
   cancelAt?: number;
-  /** When the neighbor last sent a batch that was not requested from it. */
+  /** When the neighbor last sent a batch other than the missing ones that it had offered. */
   otherAt?: number | undefined;
 }
 

@@ -152,10 +152,7 @@ export class Topics implements ReplicatedSet {
     return this.#fetch.isFetching(id) || this.#table.get(id)?.pages.at(-1)?.isLast === false;
   }
 
-  /**
-   * Whether a peer without the table is in the network, which is one that knows only its neighbors. Peers then ask each
-   * other directly.
-   */
+  /** Whether some peer knows only its neighbors, and so has no topic table. Peers then query each other directly. */
   get isMixed(): boolean {
     return this.#table.isMixed || this.#config.directory !== "full";
   }
@@ -323,7 +320,10 @@ export class Topics implements ReplicatedSet {
     return Math.max(this.#config.newsHoldMs, pausePerPeerMs * this.#members.present);
   }
 
-  /** Each hop takes half a round trip, and a flood among peers with five neighbors has some log₂(n) / 2 + 1 hops. */
+  /**
+   * The time for gossip to reach all peers. Each hop takes half a round trip, and a flood among peers with five
+   * neighbors has some log₂(n) / 2 + 1 hops.
+   */
   get #spreadMs(): number {
     const hops = Math.ceil(Math.log2(this.#members.present) / 2) + 1;
     return this.#io.delays.timeoutMs(undefined, this.#io.timers.ranAt, spreadMinMs, hops);

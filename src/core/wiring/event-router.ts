@@ -30,9 +30,9 @@ export class EventRouter {
   readonly #failure: FailureRoutes;
   readonly #directory: DirectoryRoutes;
   readonly #nat: NatRoutes;
-  /** Events that were taken from the outbox, the next one last. */
+  /** The events taken from the outbox, as a stack: the last one is handled next. */
   readonly #stack: ComponentEvent[] = [];
-  /** For each of them, the length of the chain of events that has led to it. */
+  /** For each event in `#stack`, the length of the chain of events that has led to it. */
   readonly #depths: number[] = [];
 
   constructor(components: Components) {
@@ -49,8 +49,8 @@ export class EventRouter {
    * Handles the events of the outbox in their order, each one's consequences before the next. For example, a batch
    * reaches the sequencer before the history takes the next one.
    *
-   * It always ends. A cycle is a bug: it is reported, and cut by dropping consequences of one type until this call
-   * ends.
+   * A cycle of events is a bug, and must not hang the peer. So it is reported, and broken by dropping consequences of
+   * one type until this call ends.
    */
   drain(now: number): void {
     const { outbox } = this.#components;

@@ -1,10 +1,12 @@
 /**
  * A leaving peer tells its neighbors, and they tell everyone else. But after a pause or an outage, its neighbors may
- * have dropped it, so that nobody would learn that it has left. It would be declared dead, and if a new process replaced
- * it, the others would have to report a loss of unknown size. So such a peer says goodbye on all of its connections.
+ * have dropped it, so that no peer would learn that it has left. It would be declared dead, and if a new process
+ * replaced it, the others would have to report a loss of unknown size. So such a peer says goodbye on all of its
+ * connections.
  *
- * News of a process ends the suspicion that its messages were missed, because it can then be asked. A leaving one
- * cannot, so it lists what it knows, and its goodbye counts only for a peer that has missed none of that.
+ * News of a process normally clears the suspicion that its messages were missed, because it can then be asked for them.
+ * A leaving process cannot be asked, so it lists its watermarks, and a peer accepts the goodbye only if they reveal no
+ * missed message.
  *
  * Specification: docs/internals/protocol/directory.md#leaving-without-a-neighbor
  */
@@ -21,7 +23,7 @@ export function prepareGoodbye(now: number, parts: Parts): (to: Hello) => Goodby
   if (keepalive.hasSureNeighbor(now)) return () => undefined;
   let goodbye: Goodbye | undefined;
   return ({ self, epoch }) => {
-    // Marks do not cover unretained messages.
+    // Watermarks do not cover unretained messages.
     if (sessions.table.find(self.id, epoch)?.broadcastOut.mayHaveUnreportedLoss) return undefined;
     goodbye ??= { type: "goodbye", record: directory.issueLastRecord(), marks: watermarks.lastKnown(now) };
     return goodbye;
