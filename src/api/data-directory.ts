@@ -3,17 +3,20 @@ import { HearsayError } from "./errors.js";
 
 /** Says which process holds the files of a directory. */
 export interface DirectoryLock {
-  /** It is the same for as long as the directory exists, so a change shows that the directory was deleted. */
+  /** Stays the same for as long as the directory exists, so a change shows that the directory was deleted. */
   readonly generation: string;
   /** See {@link processName}. Undefined if the lock is free. */
   readonly holder: string | undefined;
 }
 
-/** What comes of {@link DataDirectory.connect}. */
+/** Receives the events of a connection made by {@link DataDirectory.connect}. */
 export interface ProcessListener {
-  /** The process is not stalled. */
+  /** The other process has answered, and so is not stalled. */
   onAnswer?(): void;
-  /** It does not hold the lock, or no longer. `hasEnded`: the system has confirmed that it no longer runs. */
+  /**
+   * The other process does not hold the lock, or has released it. `hasEnded`: the operating system has confirmed that
+   * it no longer runs.
+   */
   onClose(hasEnded: boolean): void;
 }
 
@@ -22,39 +25,47 @@ export interface DataDirectory {
   readonly path: string;
   /** The name of this process. */
   readonly self: string;
-  /** False while its entry or its socket is deleted. */
+  /** False while this process's entry or socket is missing from the directory. */
   readonly isListed: boolean;
-  /** How often it has listed itself again. */
+  /** How often this process has restored its listing in the directory. */
   readonly restores: number;
   readLock(): DirectoryLock;
   /** Changes the holder atomically. @returns false if the lock has changed since it was read */
   passLock(lock: DirectoryLock, to: string | undefined): boolean;
   /** How long a process of this directory may stall. Undefined if it is not listed there. */
   maxPauseMsOf(process: string): number | undefined;
-  /** Connects to another process, which keeps the connection while it holds the lock. @returns a function that ends it */
+  /**
+   * Connects to another process, which keeps the connection open while it holds the lock.
+   *
+   * @returns a function that closes the connection
+   */
   connect(process: string, listener: ProcessListener): () => void;
-  /** Asks the holder for the lock, which takes it a single turn to hear. @returns a function that withdraws the request */
+  /**
+   * Requests the lock from its holder, which needs only one event loop turn to notice.
+   *
+   * @returns a function that withdraws the request
+   */
   askForLock(holder: string): () => void;
-  /** The processes that ask this one for the lock now. */
+  /** The processes that are currently requesting the lock from this one. */
   readonly askers: readonly string[];
   onAsk(listener: () => void): void;
   /** Ends the connections of the other processes, so that they read the lock again. */
   disconnectAll(): void;
   /** Lists this process again if the directory was deleted, without waiting for the next check. It never rejects. */
   restore(): Promise<void>;
-  /** Whether processes from before this one still run that it can't reach, because they have another secret. */
+  /** Whether older processes are still running, but are unreachable because they have another secret. */
   readonly hasUnreachableElders?: boolean;
-  /** Whether processes from before this one still run, and all have been too busy to let it join. */
+  /** Whether older processes are still running, and all have been too busy to let this one join. */
   readonly hasUnmetElders?: boolean;
-  /** What the next job of this process must wait for, if anything, so that new processes can join it. */
+  /** The pause, if any, that this process must await before its next job, so that new processes can join it. */
   pauseBeforeJob?(): Promise<void> | undefined;
   /** Calls the listener every few seconds, after the directory has been checked and, if it was deleted, restored. */
   onCheck(listener: () => void): void;
 }
 
 /**
- * How a peer begins to hold its directory. The queues set it when they are loaded, because `import "hearsay"` does not
- * include them.
+ * The hook that starts a peer's queue storage in its data directory. `import "hearsay"` does not include the queues, so
+ * they set it when they are loaded.
  */
 export const queueStorage: { start?: (peer: object) => void } = {};
 
@@ -63,7 +74,7 @@ export function processName({ id, epoch }: { readonly id?: string | undefined; r
   return `${id}-${Math.floor(epoch).toString(36)}`;
 }
 
-/** The error for a message that would end with this process: see {@link DataDirectory.hasUnmetElders}. */
+/** The error for a message that would be lost when this process ends: see {@link DataDirectory.hasUnmetElders}. */
 export function unmetError({ path }: DataDirectory): HearsayError {
   return new HearsayError(
     "alone",

@@ -22,7 +22,7 @@ export type HearsayErrorCode =
   | "failed"
   /** The named peer has died or left, or is unknown. */
   | "gone"
-  /** No living peer answers requests on this topic. No responder has begun the request. */
+  /** No live peer answers requests on this topic. No responder has started the request. */
   | "no-responder"
   /** The subscriber was too slow, and its buffer was full. */
   | "overflow"
@@ -102,7 +102,7 @@ function checkedDetail(code: string, data: unknown): ErrorDetail {
   throw new HearsayError("too-large", `the code and data have ${bytes} bytes, and the limit is ${detailMaxBytes}`);
 }
 
-/** The code and data of an {@link AnswerError}. Undefined for all else that can be thrown. */
+/** The code and data of an {@link AnswerError}. Undefined for any other thrown value. */
 export function detailOf(error: unknown): ErrorDetail | undefined {
   return (error as { [detailKey]?: ErrorDetail } | undefined)?.[detailKey];
 }

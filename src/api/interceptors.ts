@@ -33,7 +33,7 @@ export interface Interceptor {
 export class Interceptors {
   #all: readonly Interceptor[] = [];
 
-  /** @returns a function that removes it */
+  /** @returns a function that removes the interceptor */
   add(interceptor: Interceptor): () => void {
     if (typeof interceptor !== "object" || interceptor === null) {
       throw new HearsayError("bad-option", "an interceptor must be an object with sending, handling, or both");

@@ -91,13 +91,13 @@ export interface PeerTraits {
   readonly maxPayloadBytes: number;
   /** `full`: every peer knows all peers. `neighbors`: a peer knows its neighbors only. */
   readonly directory: "full" | "neighbors";
-  /** Whether it never owns a key. Default: false. */
+  /** Whether the peer is an observer, which never owns a key. Default: false. */
   readonly isObserver?: boolean;
-  /** Whether it was given seeds or peers to join through. Default: false. */
+  /** Whether the peer was given seeds or peers to join through. Default: false. */
   readonly hasContacts?: boolean;
   /** How long its process may stall without being declared dead. Default: 0. */
   readonly maxPauseMs?: number;
-  /** Its data directory. Default: none. */
+  /** The peer's data directory. Default: none. */
   readonly dataDirectory?: DataDirectory | undefined;
 }
 
@@ -237,7 +237,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
-   * Asks one living peer that answers the topic, which may be this one. The request moves to another peer only if the
+   * Asks one live peer that answers the topic, which may be this one. The request moves to another peer only if the
    * first has certainly not started it, or with `retry`.
    *
    * ```ts
@@ -376,7 +376,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
-   * The living peers that subscribe to a topic, answer it, or work on it, this one included. It waits for changes that
+   * The live peers that subscribe to a topic, answer it, or work on it, this one included. It waits for changes that
    * are on their way, so the list is up to date.
    *
    * ```ts
@@ -396,8 +396,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
-   * The living peers that may answer a topic, this one included, as far as gossip has told this peer. It sends nothing, so
-   * it may be called for each request. Peers whose responders are not known are listed too.
+   * The live peers that may answer a topic, this one included, as far as gossip has told this peer. It sends nothing,
+   * so it may be called for each request. Peers whose responders are not known are listed too.
    *
    * ```ts
    * const loads = peer.mayAnswer("load").map(({ id }) => peer.ask("load", "", { to: id }));
@@ -411,7 +411,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
-   * Asks all living peers, this one included, what they do with each topic. `missing` has those without an answer.
+   * Asks all live peers, this one included, what they do with each topic. `missing` has those without an answer.
    *
    * @throws HearsayError as a rejection: `bad-option`, `aborted`, `closed`
    */
@@ -444,8 +444,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
-   * The one living peer that owns a key; undefined if no peer can own it. All peers with the same directory name the
-   * same owner, without exchanging messages. Observers own nothing. Until this peer has joined, no key has an owner.
+   * The one live peer that owns a key; undefined if no peer can own it. All peers with the same directory name the same
+   * owner, without exchanging messages. Observers own nothing. Until this peer has joined, no key has an owner.
    *
    * **For a moment, two peers may both own a key**: after a death, until all peers know of it; while the network is
    * split; and while a frozen process does not know that it counts as dead. If something must never happen twice, also
@@ -485,7 +485,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * responders match, the one with the longest topic answers.
    *
    * @param responder - gets the request, and returns the answer, a promise of it, or an async iterable of its chunks.
-   *   If it throws an error, the asking peer gets the error's message; of an `AnswerError` also its code and data
+   *   If it throws an error, the asking peer gets the error's message, and for an `AnswerError` also its code and data
    * @returns a function that removes the responder
    * @throws HearsayError `bad-topic`; `bad-option` if this peer already has a responder for the topic; `closed`
    */
@@ -669,7 +669,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * Waits until this peer has joined, and enough peers are alive, this one included. There is no timeout, unless you
    * pass one: `signal: AbortSignal.timeout(10_000)`.
    *
-   * @returns the living peers
+   * @returns the live peers
    * @throws HearsayError as a rejection: `bad-option`; `aborted`; `closed` if the peer is closed first
    */
   ready(options: ReadyOptions = {}): Promise<PeerState[]> {
@@ -758,9 +758,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
-   * Takes no new requests and jobs, finishes the rest, and closes. Other peers send theirs elsewhere, and none of them
-   * fails. It also waits for this peer's own requests and jobs, and for the handlers of `listen`. Until then the peer
-   * stays usable. Further calls return the same promise.
+   * Stops accepting requests and jobs, finishes those that it has, and closes. Other peers send their calls elsewhere,
+   * so none of them fails. It also waits for this peer's own requests and jobs, and for the handlers of `listen`. Until
+   * then the peer stays usable. Further calls return the same promise.
    *
    * @throws HearsayError as a rejection: `timeout` if work was still unfinished, in which case the peer is closed
    *   anyway; `bad-option`, in which case it stays open
@@ -858,7 +858,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     return this.#isDirectoryKnown ? this.#present() : [];
   }
 
-  /** Whether it is not expected to have company: it has a data directory, and no seeds or peers to look for. */
+  /** Whether this peer may well be alone: it has a data directory, and no seeds or peers to look for. */
   get #isWholeDeployment(): boolean {
     return this.#traits.dataDirectory !== undefined && !this.#traits.hasContacts;
   }

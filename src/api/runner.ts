@@ -76,7 +76,7 @@ export interface PeerRunner {
   readonly cpuMs?: () => number;
   /** The file of a map. Nothing is read or written before its `open`. */
   snapshot(path: string, map: SavedMap): Snapshot;
-  /** Only in a virtual network, where they replace real files. */
+  /** The files of a virtual network, which replace real ones. Undefined on a real network. */
   readonly virtualLogs?: VirtualLogs;
   /** Lets the process end while the core runs. */
   unref(): void;

@@ -15,7 +15,7 @@ import type { Provider, Providers } from "./providers.js";
 /** A request, job or stream that is not finished. */
 export interface OpenCall {
   fail(error: unknown): void;
-  /** Whether it still expects a reply from this peer. */
+  /** Whether the call still expects a reply from this peer. */
   awaits(id: PeerId): boolean;
 }
 
@@ -31,7 +31,7 @@ export interface CallSources extends CallContext {
 
 /** The validated arguments of a request or job. */
 export interface CallRequest extends Omit<Content, "note"> {
-  /** Its metadata, including the call number. */
+  /** The call's metadata, including its number. */
   readonly note: Note & { readonly call: number };
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;

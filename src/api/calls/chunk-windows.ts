@@ -19,7 +19,7 @@ interface Window {
  */
 export class ChunkWindows {
   readonly #schedule: Schedule;
-  /** By reader. A window is removed when it has no bytes in flight. */
+  /** The windows by reader. A window is removed when it has no bytes in flight. */
   readonly #windows = new Map<string, Window>();
 
   constructor(schedule: Schedule) {

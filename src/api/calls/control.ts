@@ -39,11 +39,11 @@ export interface Credit {
 
 /** Selects peers by the topics that they handle. A peer must meet all of the given conditions. */
 export interface Abilities {
-  /** It has a subscription or listener that gets messages on this topic. */
+  /** The peer has a subscription or listener that gets messages on this topic. */
   readonly subscribes?: string | undefined;
-  /** It has a responder for this topic, and does not drain. */
+  /** The peer has a responder for this topic, and is not draining. */
   readonly answers?: string | undefined;
-  /** It has a worker for this topic, and does not drain. */
+  /** The peer has a worker for this topic, and is not draining. */
   readonly works?: string | undefined;
 }
 

@@ -21,7 +21,7 @@ interface Failures {
   count: number;
   /** Probes since the ejection. */
   probes: number;
-  /** When it gets its next probe. Undefined unless it is ejected. */
+  /** When the responder gets its next probe. Undefined unless it is ejected. */
   probeAt: number | undefined;
 }
 
@@ -30,7 +30,7 @@ interface Failures {
  * gets single probe requests with exponential backoff, until one succeeds.
  */
 export class FailureAccrual {
-  /** By the topic or pattern of the responder. */
+  /** The failures, keyed by the responder's topic or pattern. */
   readonly #failures = new Map<string, Failures>();
 
   get isEmpty(): boolean {

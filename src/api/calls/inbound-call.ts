@@ -18,15 +18,16 @@ type WithDrainSignal = Added<{
 /** A call of `ask` or `request`, as a responder receives it. */
 export interface Question<Value = unknown> extends ReceivedMessage<Value>, WithDrainSignal {
   /**
-   * Fires when nobody waits for the answer any more: the asker has died or left, or this peer was closed. For
-   * `request` and `dispatch` also at the caller's timeout or abort. A dispatcher that is only silent gets a minute.
+   * Fires when the answer is no longer needed: the caller has died or left, or this peer was closed. For `request` and
+   * `dispatch`, it also fires when the caller times out or aborts. A dispatcher that is only silent gets a grace period
+   * of a minute.
    */
   readonly signal: AbortSignal;
 }
 
 /** A job, as a worker gets it. */
 export interface Job<Value = unknown> extends Question<Value> {
-  /** 1 at first. Above 1, an earlier worker may have done all or some of it. */
+  /** The attempt number, from 1. Above 1, an earlier worker may have done all or part of the job. */
   readonly attempt: number;
 }
 

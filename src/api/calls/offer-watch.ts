@@ -1,6 +1,7 @@
 /**
- * Asks a peer what it offers, in a network without a complete topic table: see `Topics.isMixed`. A caller keeps one
- * request open at every peer. `own-offers.ts` answers it at the next change.
+ * Long-polls a peer for its *offers*, the responders and workers that it has, in a network without a complete topic
+ * table: see `Topics.isMixed`. A caller keeps one request open at every peer. `own-offers.ts` answers it at the next
+ * change.
  */
 
 import type { PeerId } from "../../core/model/identity.js";
@@ -10,27 +11,27 @@ import type { ReplyHandler } from "../outbound/unicast.js";
 import type { CallContext } from "./context.js";
 import { contentOf, isOfferList, type OfferList, readControl } from "./control.js";
 
-/** The pause before a question that has failed is asked again. */
+/** The delay before a failed request is retried. */
 const againMs = 1_000;
 /** `no-responder` waits this long for a peer to confirm its offers. */
 const checkMaxMs = 250;
 
 /** What a watch needs of its peer. */
 interface WatchSources extends Pick<CallContext, "schedule" | "unicast"> {
-  /** The offers have changed, or the next question is due. The core may call this. */
+  /** The offers have changed, or the next request is due. May be called during a core input. */
   invalidate(): void;
 }
 
-/** The offers of one process. */
+/** Tracks the offers of one remote process. */
 export class OfferWatch {
-  /** Undefined until it has told them. */
+  /** The process's offers. Undefined until its first valid reply. */
   offers: TopicSet | undefined;
-  /** Whether callers without a responder should wait for its offers. */
+  /** Whether callers without a responder should wait for this process's offers. */
   isAwaited = true;
   readonly #id: PeerId;
   readonly #sources: WatchSources;
   #version = 0;
-  /** The token of the open question. */
+  /** The token of the pending request. */
   #asking: number | undefined;
 
   constructor(id: PeerId, sources: WatchSources) {
@@ -38,7 +39,7 @@ export class OfferWatch {
     this.#sources = sources;
   }
 
-  /** Opens the next question, unless one is open. */
+  /** Sends the next request, unless one is pending. */
   renew(): void {
     if (this.#asking === undefined) this.#ask(this.#version);
   }
@@ -79,11 +80,11 @@ export class OfferWatch {
       },
       missing: (reason) => {
         this.isAwaited = false;
-        // The answer could not be delivered, so it is ready for the next request.
+        // `failed` means that the peer had a reply but could not deliver it, so retry at once.
         endAfter(reason === "failed" ? 0 : againMs);
       },
     };
-    // It tells a peer that drains that the earlier requests have come.
+    // With this ordering key, the request shows a draining peer that all our earlier requests have arrived.
     this.#asking = unicast.question(this.#id, "question", content, Number.POSITIVE_INFINITY, asked);
     return this.#asking;
   }

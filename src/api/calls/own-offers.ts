@@ -9,7 +9,7 @@ import type { InboundCall } from "./inbound-call.js";
 
 /** The offers of one peer, and the peers that watch them. */
 export class OwnOffers {
-  /** The open question of each watcher. Undefined from its answer until its next one. */
+  /** The pending request of each watcher. Undefined between a reply and that watcher's next request. */
   readonly #watchers = new Map<PeerId, InboundCall | undefined>();
   readonly #list: () => Omit<OfferList, "version">;
   readonly #reply: (question: InboundCall, list: OfferList) => void;
@@ -23,13 +23,13 @@ export class OwnOffers {
   /**
    * Whether all watchers know the last change. Messages keep their order, so their earlier requests have come too.
    *
-   * @param isWatching - false for a caller that reads the table of topics again, and asks no further questions
+   * @param isWatching - false for a caller that has switched back to the topic table, and no longer polls
    */
   areKnown(isWatching: (id: PeerId) => boolean): boolean {
     return [...this.#watchers].every(([id, question]) => question !== undefined || !isWatching(id));
   }
 
-  /** A peer knows this version, and asks for the next. */
+  /** Handles a watcher's request. If it already has the current version, the reply waits for the next change. */
   asked(question: InboundCall, version: number): void {
     if (version === this.#version) this.#watchers.set(question.origin, question);
     else this.#tell(question);
@@ -40,7 +40,10 @@ export class OwnOffers {
     for (const question of this.#watchers.values()) if (question !== undefined) this.#tell(question);
   }
 
-  /** A watcher has died or left. One that was only taken for dead gets its answer when it is back, and asks again. */
+  /**
+   * Forgets a watcher that has died or left. One that was wrongly declared dead gets its reply when it returns, and
+   * then polls again.
+   */
   forget(id: PeerId, epoch: number, mayReturn: boolean): void {
     const question = this.#watchers.get(id);
     if (question !== undefined && question.epoch > epoch) return;

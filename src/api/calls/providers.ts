@@ -37,7 +37,7 @@ export class Provider {
     this.peer = peer;
   }
 
-  /** Its position in the round robin among equally loaded workers. The lowest is next. */
+  /** The provider's position in the round robin among equally loaded workers. The lowest is next. */
   get turn(): number {
     return this.#turn;
   }
@@ -47,7 +47,7 @@ export class Provider {
     this.#turn ||= -1 - random.below(2 ** 30);
   }
 
-  /** Moves it to the back of the round robin. @param turn - from {@link Providers.nextTurn} */
+  /** Moves the provider to the back of the round robin. @param turn - from {@link Providers.nextTurn} */
   takeTurn(turn: number): void {
     this.#turn = turn;
   }
@@ -56,7 +56,7 @@ export class Provider {
     return (this.handlers?.match("answers", topic) ?? 0) > 0;
   }
 
-  /** How many jobs of a topic it does at a time; 0 if it has no worker. */
+  /** How many jobs of a topic the process runs at a time; 0 if it has no worker for that topic. */
   concurrency(topic: string): number {
     return this.handlers?.match("works", topic) ?? 0;
   }

@@ -20,7 +20,7 @@ import type { Provider } from "./providers.js";
 export interface RequestArguments extends CallRequest {
   readonly key: string | undefined;
   readonly retry: boolean;
-  /** Undefined: all peers are wanted. */
+  /** The filter for responders. Undefined if any peer may answer. */
   readonly isWanted: ((peer: PeerState) => boolean) | undefined;
 }
 

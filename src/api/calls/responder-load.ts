@@ -8,15 +8,15 @@ export class ResponderLoad {
   #inFlight = 0;
   #isRejecting = false;
   #lastLatencyMs = Number.POSITIVE_INFINITY;
-  /** When it last replied, or was sent a request while it had none. */
+  /** When the responder last replied, or was sent a request while it had none in flight. */
   #progressAt = 0;
 
-  /** Number of requests that it has not answered yet. */
+  /** Number of requests that the responder has not answered yet. */
   get inFlight(): number {
     return this.#inFlight;
   }
 
-  /** Whether it has rejected a request as `busy`, and answered none since. */
+  /** Whether the responder has rejected a request as `busy`, and answered none since. */
   get isRejecting(): boolean {
     return this.#isRejecting;
   }

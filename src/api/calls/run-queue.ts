@@ -61,7 +61,7 @@ export interface Task {
   readonly bytes: number;
   /** The caller's timeout. If undefined, the task is exempt from load shedding. */
   readonly timeoutMs: number | undefined;
-  /** @returns `async` if it goes on in microtasks; `skipped` if no handler was called */
+  /** Starts the task. @returns `async` if it continues in microtasks; `skipped` if no handler was called */
   begin(): "done" | "async" | "skipped";
   /** Called in place of `begin` if the answer would come too late. */
   refuse(): void;

@@ -15,7 +15,7 @@ export interface Handler {
   readonly awaitOnDrain?: boolean;
   /** Calls `start` when there is a slot for the job, or `refuse` if it should look for another worker. */
   admit?(job: InboundCall, start: () => void, refuse: () => void): void;
-  /** Called when a run has ended, begun or not. */
+  /** Called when a run has ended, whether or not its handler was called. */
   ended?(job: InboundCall): void;
   /** Called after `ended` for an isolated job, when a crash can no longer destroy its reply. */
   settled?(job: InboundCall): void;

@@ -7,7 +7,7 @@ export interface AttemptFailedEvent {
   readonly queue: string;
   /** The id that `add` has returned. */
   readonly jobId: string;
-  /** Counted from 1. */
+  /** The attempt number, counted from 1. */
   readonly attempt: number;
   /** Whether the job is now listed as failed. Otherwise another attempt follows. */
   readonly isLast: boolean;

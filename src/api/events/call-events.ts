@@ -10,7 +10,10 @@ export interface HandlerErrorEvent {
   readonly topic: string;
   /** Id of the caller. */
   readonly origin: PeerId;
-  /** Set if an attempt of a queue's job has failed. `attempt-failed` reports the same, and only that is logged. */
+  /**
+   * Set if an attempt of a queue's job has failed. `attempt-failed` reports the same failure, and only that event is
+   * logged.
+   */
   readonly jobId?: string | undefined;
   /** What was thrown, with its stack. */
   readonly error: unknown;

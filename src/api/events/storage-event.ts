@@ -37,7 +37,7 @@ export type StorageCode =
   | "record-too-large"
   /** Jobs are only in the memory of a process that may be about to end. */
   | "jobs-at-risk"
-  /** Jobs have ended with their only replica. `lost` lists them. */
+  /** Jobs were lost with their only replica. `lost` lists them. */
   | "jobs-lost"
   /** No running replica has the queue's earlier jobs. */
   | "jobs-missing"

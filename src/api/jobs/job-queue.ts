@@ -17,9 +17,9 @@ const noWorkerMs = 5_000;
 
 /** This queue's view of one worker. */
 interface WorkerState {
-  /** Number of this queue's jobs in flight there. */
+  /** Number of this queue's jobs in flight at the worker. */
   open: number;
-  /** The number of waiting jobs that the worker was told last. */
+  /** The number of waiting jobs that was last reported to the worker. */
   demand: number;
   /** Token of the pending `demand` request. */
   token: number | undefined;

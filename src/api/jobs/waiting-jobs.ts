@@ -7,7 +7,7 @@ import { RetryBreaker } from "./retry-breaker.js";
 export interface WaitingJob {
   /** Earlier jobs have lower numbers. */
   readonly number: number;
-  /** The workers whose handlers have thrown an error for it. */
+  /** The workers whose handlers have thrown an error for this job. */
   readonly failedAt: readonly Provider[];
   readonly isLastAttempt: boolean;
   /** The job's index in its group's heap, or -1 if it is not queued. */
@@ -20,18 +20,21 @@ export interface WaitingJob {
 interface JobGroup extends Pick<WaitingJob, "failedAt" | "isLastAttempt"> {
   /** Ordered by job number, so that a retry goes ahead of newer jobs. */
   readonly jobs: Heap<WaitingJob>;
-  /** Since when it waits for an untried worker. Set on first use, because `add` can't ask the core for the time. */
+  /**
+   * Since when the group has waited for an untried worker. Set on first use, because `add` can't ask the core for the
+   * time.
+   */
   since: number | undefined;
 }
 
 /**
- * The waiting jobs of one queue, each in exactly one group. In all methods, `workers` are the topic's living workers.
+ * The waiting jobs of one queue, each in exactly one group. In all methods, `workers` are the topic's live workers.
  *
  * Specification: docs/internals/scheduling.md, "Retrying a dispatched job".
  */
 export class WaitingJobs {
   #size = 0;
-  /** By {@link groupKeyOf}. None of them is empty. */
+  /** The groups by {@link groupKeyOf}. None of them is empty. */
   readonly #groups = new Map<string, JobGroup>();
   readonly #breakers = new WeakMap<Provider, RetryBreaker>();
 

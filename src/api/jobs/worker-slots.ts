@@ -20,7 +20,7 @@ const lateJobMaxMs = 5_000;
 /** What all workers of one peer share. */
 export interface SharedByWorkers {
   readonly isolation: Isolation;
-  /** The present worker of each topic. */
+  /** The current worker of each topic. */
   readonly workers: ReadonlyMap<string, WorkerSlots>;
   /** The number of running jobs by topic. It includes those of an ended worker, which fill the slots of its successor. */
   readonly running: Map<string, number>;
@@ -52,7 +52,7 @@ interface QueuedDemand {
   credited: number;
   /** Number of credits unanswered after {@link creditHoldMs}. While there are any, this demand gets no new credit. */
   overdue: number;
-  /** The round of its next turn. A credit for n slots costs it n rounds, as in fair queuing. */
+  /** The round of this demand's next turn. A credit for n slots costs it n rounds, as in fair queuing. */
   round: number;
   /** Whether its dispatcher has yet to hear from this worker. */
   isNew: boolean;

@@ -22,7 +22,7 @@ export class OpenMaps<View extends object> {
     this.#make = make;
   }
 
-  /** The map of this name: the same object, as long as anybody holds it. @throws HearsayError `bad-topic` */
+  /** The map with this name. It is the same object for as long as it is referenced. @throws HearsayError `bad-topic` */
   open(name: string): View {
     const known = this.#views.get(name)?.deref();
     if (known !== undefined) return known;

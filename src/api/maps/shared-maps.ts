@@ -63,7 +63,7 @@ export class SharedMaps implements MapSource, MapsWatcher {
   };
   /** The maps that have a file, by name. */
   readonly #persisted = new Map<string, PersistedMap>();
-  /** One for each pending `ready()`. It resolves the promise if its map has been synced and loaded. */
+  /** One check for each pending `ready()`. It resolves the promise if its map has been synced and loaded. */
   readonly #readyChecks = new Set<() => void>();
   readonly #schedule: Schedule;
   readonly #report: (event: CodedStorageEvent) => void;

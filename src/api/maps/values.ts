@@ -9,8 +9,8 @@ import { type Bytes, copyOf, isTransferred, readJson, readText, WithPayload } fr
 const held: unique symbol = Symbol("bytes");
 
 /**
- * Copies `payload` lazily, because most values are read only as text. The getter is defined on each instance, since `{
- * ...value }` would skip a getter on the prototype.
+ * Copies `payload` lazily, because most values are read only as text. The getter is defined on each instance, since
+ * `{ ...value }` would skip a getter on the prototype.
  */
 const payloadProperty: PropertyDescriptor = {
   enumerable: true,
@@ -21,7 +21,10 @@ const payloadProperty: PropertyDescriptor = {
   },
 };
 
-/** The bytes of the map's entry. `bytes` are the same, until the application asks for its copy. */
+/**
+ * A value's bytes. `stored` belongs to the map's entry, and `bytes` is the same array until the application asks for
+ * its copy.
+ */
 interface Held {
   readonly stored: Uint8Array;
   bytes: Uint8Array;
@@ -29,7 +32,7 @@ interface Held {
 }
 
 /**
- * All readers of a map get the same object for a value. If one of them transfers the copy to a worker thread, that
+ * All readers of a map get the same object for a value. If one of them transfers the copy to a worker thread, the copy
  * becomes empty, and the others must get the stored bytes again.
  */
 function bytesOf({ stored, bytes }: Held): Uint8Array {
@@ -43,7 +46,7 @@ export class SharedValue extends WithPayload {
   readonly key: string;
   /** A copy for this application. Writing into it does not change what other peers get. */
   declare readonly payload: Bytes;
-  /** When it was written, in milliseconds since 1970. Always later than the value that it replaced. */
+  /** When the value was written, in milliseconds since 1970. Always later than the value that it replaced. */
   readonly writtenAt: number;
   declare [held]?: Held;
 
@@ -67,7 +70,7 @@ export class SharedValue extends WithPayload {
 
 /** An entry of a presence map: something that is present at one peer. */
 export class Present extends SharedValue {
-  /** The peer where it is present. */
+  /** The peer that tracks this entry. */
   readonly peer: PeerState;
 
   constructor(entry: Entry, peer: PeerState) {

@@ -41,7 +41,7 @@ export class Followers {
     this.#workLater = schedule.once(() => this.#work(), schedule.slices.run.bind(schedule.slices));
   }
 
-  /** Calls the listener now, and at each change of the key's owner. @returns a function that ends it */
+  /** Calls the listener now, and at each change of the key's owner. @returns a function that removes the listener */
   add(key: string, isWanted: Follower["isWanted"], listener: Follower["listener"]): () => void {
     const follower: Follower = { key, isWanted, listener, owner: "unreported" };
     this.#all.add(follower);

@@ -26,7 +26,7 @@ export interface Note {
   readonly partCount?: number | undefined;
   /** In a request or job: the call number, which is unique within the calling process. */
   readonly call?: number | undefined;
-  /** Of a job: the number of this attempt, from 1. */
+  /** In a job: the number of this attempt, from 1. */
   readonly attempt?: number | undefined;
   /**
    * In a job, the kind of credit that it uses: `credited` or `isolated`. In a reply:
@@ -40,9 +40,9 @@ export interface Note {
   readonly position?: number | undefined;
   /** In a request: the caller's remaining timeout. */
   readonly timeoutMs?: number | undefined;
-  /** Of a failure: the topic or pattern of the handler that has thrown, unless there is a `detail`. */
+  /** In a failure: the topic or pattern of the handler that has thrown, unless there is a `detail`. */
   readonly handler?: string | undefined;
-  /** Of a failure: the code and data of an `AnswerError`. */
+  /** In a failure: the code and data of an `AnswerError`. */
   readonly detail?: ErrorDetail | undefined;
 }
 

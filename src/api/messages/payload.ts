@@ -69,7 +69,7 @@ export function json<Value = any>(value: NoInfer<Value>): Json<Value> {
   return encoder.encode(written) as Json<Value>;
 }
 
-/** @throws HearsayError `bad-payload` unless it is text, or bytes that have not been transferred */
+/** @throws HearsayError `bad-payload` unless the payload is a string, or bytes that have not been transferred */
 export function checkPayload(payload: unknown): asserts payload is Uint8Array | string {
   if (typeof payload === "string") return;
   if (isBytes(payload)) {

@@ -73,11 +73,11 @@ export class ReceivedMessage<Value = unknown> extends WithPayload<Value> {
   declare readonly headers: MessageHeaders;
   /** When the message expires, in milliseconds since 1970, by the sender's clock. See `expiresInMs`. */
   declare readonly expiresAt: number | undefined;
-  /** The number of parts in which it has travelled: see `inParts`. Otherwise 1. */
+  /** The number of parts that the message was split into: see `inParts`. 1 if it was not split. */
   declare readonly partCount: number;
 
   static {
-    // Defaults on the prototype save three fields on each message without a note, which most are.
+    // Most messages have no note, so defaults on the prototype save three fields on each of them.
     Object.assign(ReceivedMessage.prototype, { headers: noHeaders, expiresAt: undefined, partCount: 1 });
   }
 

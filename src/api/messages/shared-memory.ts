@@ -8,7 +8,10 @@
  */
 import type { Sharing } from "../../core/model/batch.js";
 
-/** Larger payloads have a buffer of their own. Transferring those is worthwhile, and allocating is cheap next to their copy. */
+/**
+ * Larger payloads have a buffer of their own. Transferring those is worthwhile, and allocating is cheap compared with
+ * copying them.
+ */
 const sharedMaxBytes = 4_095;
 
 /** The globals that are used here. This file also runs in browsers, so it can't import from Node.js. */
@@ -25,7 +28,10 @@ export function sharing(): Sharing {
   return detected;
 }
 
-/** Tries the mark out, because some versions of Bun and Deno have the function but don't implement it. */
+/**
+ * Tests whether `markAsUntransferable` works, because some versions of Bun and Deno have the function but don't
+ * implement it.
+ */
 export function detectSharing(runtime: Runtime): Sharing {
   const memory = new ArrayBuffer(1);
   let protect: Sharing["protect"] | undefined;

@@ -33,7 +33,9 @@ export interface EnqueueOptions extends SendOptions, Pick<PublishOptions, "retai
 export interface RequestOptions extends NoteOptions {
   /** Requests with the same key go to the same responder, from all peers. Default: the less busy of two. */
   readonly key?: string | undefined;
-  /** Whether it goes to another responder if the first dies or leaves. It may then run twice. Default: false. */
+  /**
+   * Whether the request goes to another responder if the first dies or leaves. It may then run twice. Default: false.
+   */
   readonly retry?: boolean | undefined;
   /** Only responders that match this filter, as in `Peer.peers`. Default: all. */
   readonly where?: PeersWhere | undefined;
@@ -123,7 +125,7 @@ export interface AskOptions extends NoteOptions {
 
 /** Options of `Peer.ready`. */
 export interface ReadyOptions {
-  /** Number of living peers to wait for, this one included. Default: 2, or 1 with `dataDir` and no seeds or peers. */
+  /** Number of live peers to wait for, this one included. Default: 2, or 1 with `dataDir` and no seeds or peers. */
   readonly atLeast?: number | undefined;
   /** Ends the wait with an `AbortError`. */
   readonly signal?: AbortSignal | undefined;
@@ -177,7 +179,7 @@ type Known<Options> = { readonly [Name in keyof Required<Options>]: true };
  * twice that, so that such a burst does not overflow it.
  */
 const bufferMaxDefault = 2 * peerDefaults.history.reorderMax;
-/** Twice `reorderMaxBytes`, for the same reason. */
+/** Twice `reorderMaxBytes`, so that a burst from the reorder buffer does not overflow the subscription's. */
 const bufferMaxBytesDefault = 2 * peerDefaults.history.reorderMaxBytes;
 
 /** Fills in the defaults of a subscription. @throws HearsayError `bad-option` */

@@ -55,7 +55,7 @@ export interface AssembledMessage {
   readonly topic: string;
   /** When the first part was published, as estimated on this peer's clock. */
   readonly arrivedAt: number;
-  /** Makes a batch of it, which copies all its bytes. */
+  /** Converts the message to a batch, which copies all its bytes. */
   toBatch(): Batch;
 }
 
@@ -128,7 +128,7 @@ export class MultipartAssembler {
     return undefined;
   }
 
-  /** Drops the messages that have got no part since the last call. Their senders have died or given up. */
+  /** Drops the messages that have received no part since the last call. Their senders have died or given up. */
   sweep(): void {
     for (const [sequenceKey, partial] of this.#partials) {
       if (!partial.isActive) this.#abandon(sequenceKey);

@@ -46,7 +46,7 @@ export class QueueNameHints {
     return { ...event, message: `${event.message}. ${hint}` };
   }
 
-  /** Whether any living peer has this role for a topic. */
+  /** Whether any live peer has this role for a topic. */
   isOffered(role: TopicRole, topic: string): boolean {
     return this.#sources.schedule.runner.call((core) =>
       core.peers().some(({ id, epoch, status, isSelf }) => {

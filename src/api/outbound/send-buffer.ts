@@ -40,9 +40,9 @@ export type Transmit = (content: Content, isPart: boolean, wait: Wait<Published 
 
 /** A message, with one or more parts. */
 export class Outgoing implements Wait<Published | undefined> {
-  /** Called when backpressure on this message ends. Undefined if nobody waits for that. */
+  /** Called when backpressure on this message ends. Undefined if no caller waits for that. */
   onQueued: (() => void) | undefined;
-  /** Its offset in the buffer: the total cost of all messages that were ever added before it. */
+  /** The message's offset in the buffer: the total cost of all messages that were ever added before it. */
   position = 0;
   readonly cost: number;
   readonly #buffer: SendBuffer;
@@ -64,7 +64,7 @@ export class Outgoing implements Wait<Published | undefined> {
     this.cost = this.#partCost * parts.length;
   }
 
-  /** Gives the core its next part. @returns whether that was the last */
+  /** Passes the message's next part to the core. @returns whether that was the last */
   sendPart(): boolean {
     const part = this.#parts[this.#sentParts]!;
     this.#parts[this.#sentParts++] = undefined;
@@ -209,7 +209,7 @@ export class SendBuffer {
     else if (this.#settledCost === this.#added) this.#onEmpty();
   }
 
-  /** All waiting messages fail. */
+  /** Fails all waiting messages. */
   end(error: unknown): void {
     this.#blocked.takeAll();
     for (const message of this.#messages.takeAll()) message.fail(error);

@@ -31,12 +31,15 @@ import type { Unicast } from "./unicast.js";
 export interface Queued {
   /**
    * Settles like the promise of `publish` with `allowAlone`, or of `send`. If you don't read this property, a failure
-   * is the event `unsent`.
+   * is reported as an `unsent` event.
    */
   readonly sent: Promise<void>;
 }
 
-/** Messages of `Peer.enqueue` have failed, and nobody has waited for them. One event for each burst and topic. */
+/**
+ * Messages of `Peer.enqueue` have failed, and the application has not read their `sent`. One event for each burst and
+ * topic.
+ */
 export interface UnsentEvent {
   readonly type: "unsent";
   readonly topic: string;

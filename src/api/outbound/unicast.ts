@@ -73,7 +73,7 @@ export interface MissingAnswer {
 
 /** The result of `Peer.ask`. */
 export interface Answers<Value = unknown> {
-  /** In the order of arrival. */
+  /** The answers, in order of arrival. */
   readonly answers: readonly Answer<Value>[];
   readonly missing: readonly MissingAnswer[];
 }
@@ -96,7 +96,7 @@ export interface ReplyHandler {
    */
   readonly isForApplication?: boolean;
   answered(payload: Bytes, note: Note | undefined): void;
-  /** @param message - for people: what went wrong */
+  /** @param message - a human-readable description of what went wrong */
   missing(reason: NoReplyReason, message: string, note: Note | undefined): void;
 }
 
@@ -104,7 +104,7 @@ interface PendingRequest {
   readonly handler: ReplyHandler;
   readonly to: PeerId;
   readonly isOrdered: boolean;
-  /** Number of its replies that are waiting in the `HandlerQueue`. */
+  /** Number of this request's replies that are waiting in the `HandlerQueue`. */
   queued: number;
 }
 
@@ -207,7 +207,7 @@ export class Unicast {
     return token;
   }
 
-  /** Stops waiting for a reply. The other peer is not told. */
+  /** Stops waiting for a reply. The other peer is not notified. */
   forget(token: number): void {
     if (this.#pending.current.delete(token)) this.#schedule.runner.call((core) => core.questions.delete(token));
   }

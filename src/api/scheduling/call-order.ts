@@ -15,7 +15,9 @@ import { sliceMs } from "./handler-slices.js";
 
 /** What determines the order of a call. */
 export interface OrderedCall {
-  /** The id of the peer that has caused it. A call without one waits for all earlier calls, unless it may pass. */
+  /**
+   * The id of the peer that has caused the call. A call without one waits for all earlier calls, unless it may pass.
+   */
   readonly sender?: string | undefined;
   /**
    * Whether the call may overtake those of other senders. Such a call does not count toward `backlogMax`, so the code
@@ -186,7 +188,9 @@ export class CallOrder<Call extends OrderedCall> {
     if (this.#bySender.get(entry.call.sender!)!.first === entry) this.#passing.push(entry);
   }
 
-  /** The oldest ordered call, or the first call that it waits for. Without any, the oldest call of all. */
+  /**
+   * The oldest ordered call, or the first call that it waits for. If there is no ordered call, the oldest call of all.
+   */
   #nextOrdered(): QueueEntry<Call> | undefined {
     const entry = this.#ordered.first;
     const call = entry?.call;

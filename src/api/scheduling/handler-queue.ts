@@ -7,9 +7,9 @@ import { type HandlerSlices, sliceMs } from "./handler-slices.js";
 
 /** A queued call into the application. */
 export interface QueuedCall extends OrderedCall {
-  /** Payload bytes that it keeps in memory. */
+  /** Payload bytes that the call keeps in memory. */
   readonly bytes: number;
-  /** Whether it stays queued and runs again. Read after {@link run} and its microtasks. */
+  /** Whether the call stays queued and runs again. Read after {@link run} and its microtasks. */
   readonly hasMore?: boolean;
   /** Calls a handler or settles a promise, and never throws. @returns the microtasks that the next call must wait */
   run(): number | undefined;

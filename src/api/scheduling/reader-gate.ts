@@ -11,7 +11,7 @@ import type { Schedule } from "./schedule.js";
 export interface GatedReader {
   /** Whether items may overtake other senders' queued calls during a backlog. Each sender's own order is kept. */
   readonly mayPassBacklog?: boolean;
-  /** Makes the `count` items readable that the iterator has buffered for this burst: see {@link ReaderGate.burstOf}. */
+  /** Makes readable the `count` items that the iterator has buffered for this burst: see {@link ReaderGate.burstOf}. */
   open(count: number, burst: number): void;
   /** Whether a call of `next` waits, although there is an item to read. */
   canWake(): boolean;

@@ -224,7 +224,7 @@ export class GracefulShutdown {
    */
   async #finishListeners(): Promise<void> {
     const { queue, slices } = this.#services.schedule;
-    // In virtual time the queue empties within microtasks, while a timed wait would hang if nobody advances the clock.
+    // In virtual time the queue empties within microtasks, while a timed wait would hang if nothing advances the clock.
     if (!slices.hasClock) return queue.flush();
     const isDone = queue.barrier();
     const waitedMs = await this.#runner.settle(isDone, this.#remainingMs ?? Number.POSITIVE_INFINITY);
@@ -244,7 +244,7 @@ export class GracefulShutdown {
 
   /**
    * In a data directory, `publish` resolves while all other processes are busy, so that an API does not fail with its
-   * worker. The messages then exist only here, and would end with this process.
+   * worker. The messages then exist only here, and would be lost when this process ends.
    */
   get #hasStrandedMessages(): boolean {
     return (

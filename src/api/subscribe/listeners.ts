@@ -35,11 +35,11 @@ export interface Delivery {
 export interface MessageListenOptions {
   /** How the topics are compared. Default: `prefix`. */
   readonly match?: TopicMatch | undefined;
-  /** Whether this peer's own messages come too. Default: true. */
+  /** Whether the listener also gets this peer's own messages. Default: true. */
   readonly echo?: boolean | undefined;
-  /** `retained`: first the messages that the network remembers. Default: `none`. */
+  /** With `retained`, the retained messages are replayed first. Default: `none`. */
   readonly history?: "retained" | "none" | undefined;
-  /** Gets what the handler throws or rejects with. Default: that is an unhandled rejection. */
+  /** Gets what the handler throws or rejects with. By default, the error becomes an unhandled rejection. */
   readonly onError?: ((error: unknown, message: ReceivedMessage) => void) | undefined;
   /** Whether `Peer.drain` waits for the promises of the handler. Default: true. */
   readonly awaitOnDrain?: boolean | undefined;

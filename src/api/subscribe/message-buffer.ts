@@ -59,7 +59,7 @@ export class MessageBuffer {
   #gatedDirects = 0;
   /** The number of messages that have become readable after the last direct one. */
   #sinceDirect = Number.POSITIVE_INFINITY;
-  /** What does not count against the limits: see {@link exempt}. */
+  /** The number and size of the messages that don't count toward the limits: see {@link exempt}. */
   #exempt = 0;
   #exemptBytes = 0;
   #bytes = 0;
@@ -80,7 +80,7 @@ export class MessageBuffer {
     return this.#lost;
   }
 
-  /** Number of waiting messages, with those from history. */
+  /** Number of unread messages, including replayed ones. */
   get size(): number {
     return this.#replayCount + this.#count;
   }

@@ -57,7 +57,7 @@ export class SubscriptionIndex {
     }
   }
 
-  /** Whether anybody reads this topic. */
+  /** Whether any reader matches this topic, including those of admin endpoints. */
   has(topic: string): boolean {
     return this.#readersOf(topic).length > 0;
   }

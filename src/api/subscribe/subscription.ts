@@ -76,7 +76,7 @@ export interface Subscription<Value = unknown>
   /** Number of messages lost because the buffer was full. */
   readonly dropped: number;
   /**
-   * Resolves when all living peers know of this subscription. From then on it gets what they publish with
+   * Resolves when all live peers know of this subscription. From then on it gets what they publish with
    * `retain: false`. Other messages need this wait only at a peer that has just started with `history: "none"`.
    *
    * @throws HearsayError as a rejection: `aborted` by the subscription's signal; `closed` if it ends first
@@ -85,7 +85,7 @@ export interface Subscription<Value = unknown>
   /**
    * The next message, or the end.
    *
-   * @throws HearsayError as a rejection: `aborted`, `overflow`. Once, then the iteration has ended
+   * @throws HearsayError as a rejection: `aborted`, `overflow`. It rejects only once, and the iteration then ends
    */
   next(): Promise<IteratorResult<ReceivedMessage<Value>, undefined>>;
   /** Ends the subscription. Messages in the buffer are lost. */
@@ -129,8 +129,8 @@ type Next = IteratorResult<ReceivedMessage, undefined>;
 type Reader = Wait<Next>;
 
 /**
- * Implements {@link Subscription}. It is receiving, then ended, when its buffer can still be read. `return`, an abort
- * or an overflow error also discards the buffer. An error is thrown by exactly one call of `next`.
+ * Implements {@link Subscription}. It receives messages until it ends, and its buffer can still be read afterwards.
+ * `return`, an abort or an overflow error also discards the buffer. An error is thrown by exactly one call of `next`.
  *
  * Specification: docs/internals/scheduling.md, "Handler order".
  */
@@ -181,9 +181,7 @@ export class LiveSubscription implements Subscription, TopicReader {
     return this.#buffer.lost;
   }
 
-  /**
-   * Unfinished messages up to the last direct one. A drain waits for these, because their senders were acknowledged.
-   */
+  /** Unfinished messages up to the last direct one. A drain waits for these, because their senders got an ack. */
   get directBacklog(): number {
     const inBody = this.#readers.length === 0 ? 1 : 0;
     return this.#isIterated ? this.#buffer.directBacklog(inBody) : 0;

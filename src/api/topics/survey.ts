@@ -15,7 +15,7 @@ import { noCounts, type TopicState } from "./topic-counts.js";
 /** What one peer does with topics. */
 export interface PeerTopics {
   readonly peer: NativePeerState;
-  /** At most 1,000: first those with waiting or lost messages or jobs, then the most used. */
+  /** At most 1,000 topics: first those with waiting or lost messages or jobs, then the most used. */
   readonly topics: readonly TopicState[];
 }
 

@@ -4,31 +4,34 @@ import type { Reader } from "../subscribe/subscription-index.js";
 
 /** How a peer's own calls of `dispatch` have ended. Always set, and 0 for peers before 0.5. */
 interface JobOutcomes {
-  /** Total of its jobs that have succeeded, on whichever attempt. */
+  /** Total of the peer's jobs that have succeeded, on whichever attempt. */
   readonly completedJobs?: number;
-  /** Total of its jobs that have failed permanently, timed out or expired. Aborted jobs do not count. */
+  /** Total of the peer's jobs that have failed permanently, timed out or expired. Aborted jobs do not count. */
   readonly failedJobs?: number;
 }
 
 /** What a peer does with one topic, or with one pattern. Totals count from the start of the peer. */
 export interface TopicState extends Added<JobOutcomes> {
   readonly topic: string;
-  /** Total of messages that it has published, and of their payload bytes. A message in parts counts for each part. */
+  /**
+   * Total of messages that the peer has published, and of their payload bytes. Each part of a multipart message counts
+   * as one.
+   */
   readonly published: number;
   readonly publishedBytes: number;
-  /** Total of its calls of `ask`, `request` and `dispatch`. */
+  /** Total of the peer's calls of `ask`, `request` and `dispatch`. */
   readonly requested: number;
-  /** Total of requests and jobs that its handlers have finished, and of those that ended in an error. */
+  /** Total of requests and jobs that the peer's handlers have finished, and of those that ended in an error. */
   readonly handled: number;
   readonly failed: number;
-  /** Requests and jobs that its handlers are running now. */
+  /** Requests and jobs that the peer's handlers are running now. */
   readonly running: number;
-  /** Its own jobs that wait for a worker. */
+  /** The peer's own jobs that wait for a worker. */
   readonly waitingJobs: number;
-  /** Whether it has a responder, and whether it has a worker. */
+  /** Whether the peer has a responder, and whether it has a worker. */
   readonly answers: boolean;
   readonly works: boolean;
-  /** Its subscriptions and listeners. */
+  /** The number of the peer's subscriptions and listeners. */
   readonly subscriptions: number;
   /** Messages that wait in these subscriptions, and those that they have lost because they were full. */
   readonly buffered: number;

@@ -32,7 +32,10 @@ export type AnswerOf<Entry> = unknown extends Entry
     ? Answered
     : unknown;
 
-/** What carries a value: text for `string`, bytes for `Uint8Array`, nothing for `undefined`, otherwise `json(value)`. */
+/**
+ * The payload type for a value: text for `string`, bytes for `Uint8Array`, nothing for `undefined`, otherwise
+ * `json(value)`.
+ */
 export type PayloadOf<Value> = unknown extends Value
   ? Uint8Array | string
   : [Value] extends [Uint8Array]
