@@ -3,7 +3,8 @@
  * makes liveness tests, and reports deaths to the seeds. It translates messages in both directions.
  *
  * The Hearsay peers are connected by their own overlay. Every classic peer needs a link to them, though each Hearsay
- * peer knows only some of the others, and nothing coordinates them. `candidates` and `rungs` say how.
+ * peer knows only some of the others, and nothing coordinates them. `candidates` and `rungs` decide which peer makes
+ * that link.
  */
 
 import {
@@ -25,13 +26,18 @@ import { fromClassic, gossipOf, type Sha256, toClassic } from "./texts.js";
  * Pauses after refusals are longer than a classic peer's, because a Hearsay peer does not depend on classic neighbors.
  */
 const config: ClassicPeerConfig = { ...classicPeerDefaults, retryMinMs: 1_000, retryMaxMs: 600_000 };
-/** Classic peers that are remembered. The one that no seed has named for longest is forgotten first. */
+/** Limit for remembered classic peers. The one that no seed has named for longest is forgotten first. */
 const knownMax = 256;
 /** Time after which a classic peer is forgotten, if no seed names it again. */
 const knownForMs = 600_000;
-/** Hearsay peers that look for a link to the same classic peer. With two, it stays connected when one of them dies. */
+/**
+ * How many Hearsay peers look for a link to the same classic peer. With two, it stays connected when one of them dies.
+ */
 const callersMax = 2;
-/** Messages published this long before this peer's start still go to classic neighbors: clocks and paths differ. */
+/**
+ * Clocks and path delays differ, so messages from up to this long before this peer's start still go to classic
+ * neighbors.
+ */
 const slackMs = 10_000;
 
 /** Makes bridges that hash classic texts with this function. */
@@ -48,7 +54,10 @@ class ClassicBridge extends ClassicMember implements ClassicSide {
   /** Classic neighbors, as they were when the link began. */
   readonly #linked = new Map<Address, NeighborState>();
   #startedAt = Number.NEGATIVE_INFINITY;
-  /** Whether a classic program was ever named or met. Most peers see none, and their inputs should not pay for this part. */
+  /**
+   * Whether this peer has ever heard of a classic program. Most never do, and their inputs should not pay for the
+   * bridge.
+   */
   #isUsed = false;
 
   constructor(address: Address, io: ClassicIo, sha256: Sha256) {
@@ -127,7 +136,7 @@ class ClassicBridge extends ClassicMember implements ClassicSide {
   }
 
   /**
-   * The classic peers that this one looks for a link to. If it knows no Hearsay peer, these are all.
+   * The classic peers that this peer tries to link to: all of them, if it knows no other Hearsay peer.
    *
    * Original peers that started first wait to be asked, so `callersMax` Hearsay peers ask each of them. If all did, a
    * thousand Hearsay peers would flood three classic ones with requests. A peer that knows 35 others asks one classic
@@ -167,7 +176,7 @@ class ClassicBridge extends ClassicMember implements ClassicSide {
         const neighbor = stateOf(linked);
         this.#linked.set(event.peer, neighbor);
         this.#io.effects.notify({ type: "link", neighbor });
-        // Meanwhile the two have met in Hearsay's own protocol.
+        // The two peers have meanwhile met over the native protocol.
         if (this.#natives().has(event.peer)) this.becameNative(now, event.peer);
         else if (linked.isHearsay) this.#io.emit(now, { type: "may-be-native", address: event.peer });
         break;
@@ -213,7 +222,7 @@ function stateOf({ address, linkedAt: since, rttMs }: Neighbor): NeighborState {
  *
  * Each peer ranks all peers that it knows by a hash of their address and the target's, and the first `most` are
  * responsible (highest random weight hashing, Thaler & Ravishankar 1998). A peer that knows only some of the others may
- * take too many targets. But the first of all is first in every sample, so each target is taken.
+ * take too many targets. But the highest-ranked peer of all also ranks first in every sample, so each target is taken.
  *
  * @param others - known peers that can be responsible as well; may include `own`
  * @param most - number of responsible peers for each target, at least 1

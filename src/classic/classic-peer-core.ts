@@ -10,7 +10,7 @@ import { composeGossip, gossipBytes, gossipMark, maxGossipBytes } from "./texts.
 /** Events of a classic peer. */
 export type ClassicPeerEvent =
   | MemberEvent
-  /** The peer has its first neighbor, or has found none (`alone`). Once. */
+  /** The peer has its first neighbor, or has found none (`alone`). Emitted once. */
   | { readonly type: "joined"; readonly own: Address; readonly alone: boolean };
 
 /** Thrown if a classic peer can't send a text, or not yet. */
@@ -35,7 +35,8 @@ export class ClassicPeerCore extends ClassicMember {
   #sequence = 0;
 
   /**
-   * @param self - the port that it listens on, and the IP where others reach it. Without an IP, the first seed tells it
+   * @param self - the port that it listens on, and the IP where others reach it. Without an IP, the peer learns it from
+   * the first seed
    */
   constructor(
     { port, advertiseIp }: { readonly port: number; readonly advertiseIp?: string },
@@ -102,7 +103,7 @@ export class ClassicPeerCore extends ClassicMember {
     const { own } = this;
     if (own === undefined) return;
     const isLinked = this.links.all.length > 0;
-    // The classic protocol has no history, so messages before the first link would reach nobody.
+    // The classic protocol has no history, so messages before the first link would reach no peer.
     if (isLinked && this.#generated === 0 && this.#config.messages > 0) {
       this.#generateAt = Math.min(this.#generateAt, now);
     }

@@ -15,12 +15,15 @@ import type { DownReason, Effects, LinkId } from "../core/effects.js";
 import type { Address } from "../core/model/address.js";
 import { backoffMs } from "../core/timing/backoff.js";
 
-/** After a timer this late, answers may wait unread. The classic timeouts are otherwise fixed by the protocol. */
+/**
+ * A timer that is this late shows a stall, after which replies may still be unread. The classic timeouts are otherwise
+ * fixed by the protocol.
+ */
 const lateMs = 500;
 
 /** Why an exchange failed. */
 export type Failure =
-  /** Nobody listens there. */
+  /** Nothing listens at that address. */
   | "refused"
   /** Connected, then closed without an answer. After a connect request, this means "no". */
   | "closed"
@@ -33,7 +36,7 @@ export type Failure =
 
 /** How an exchange ended. */
 export type Outcome =
-  /** The answer came. If the message needs none: the network has taken the message. */
+  /** The reply has arrived or, if the message needs none, the network has accepted the message. */
   | { readonly type: "answered"; readonly answer: ClassicMessage | undefined; readonly roundTripMs: number }
   | { readonly type: Failure };
 

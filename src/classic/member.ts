@@ -24,11 +24,11 @@ export type MemberEvent =
   | { readonly type: "gossip"; readonly gossip: Gossip; readonly own: boolean; readonly seen: number }
   /** Messages for a peer or a seed were dropped: too many waited, or it failed too often. */
   | { readonly type: "dropped"; readonly to: Address; readonly count: number }
-  /** A message came that no peer answers. */
+  /** A message has arrived of a type that peers don't answer. */
   | { readonly type: "refused"; readonly remote: Address; readonly what: ClassicMessage["type"] }
   /** A seed knows this peer by another address than the one that it uses. Others will treat it as two peers. */
   | { readonly type: "two-names"; readonly seed: Address; readonly own: Address; readonly also: Address }
-  /** This process was stopped or blocked for that time, and checks its links and registrations. */
+  /** This process has stalled for `lateMs`, and rechecks its links and registrations. */
   | { readonly type: "was-away"; readonly lateMs: number };
 
 /**
@@ -42,7 +42,8 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
   protected readonly links: Neighbors;
   protected readonly registrations: Registrations;
   /**
-   * All seeds: deaths are reported to each of them, because a dead peer may have registered with others than this one.
+   * All seeds. A dead peer may have registered with other seeds than this peer has, so deaths are reported to each of
+   * them.
    */
   protected readonly seeds = new Set<Address>();
   protected hasLeft = false;
@@ -57,10 +58,15 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
   #seenTotal = 0;
   /** Connections that others have opened, with their addresses. */
   readonly #inbound = new Map<LinkId, Address>();
-  /** Connect requests, answered after 1 ms. By then, a Hearsay program has ended its side, and an original has not. */
+  /**
+   * Pending connect requests. Each is answered after 1 ms: by then a Hearsay program has half-closed the connection,
+   * and an original has not.
+   */
   readonly #requests = new Map<LinkId, { readonly from: Address; readonly answerAt: number }>();
 
-  /** @param own - the address that others use to reach this peer. If undefined, the first seed tells it */
+  /**
+   * @param own - the address that others use to reach this peer. If undefined, the peer learns it from the first seed
+   */
   constructor(
     port: number,
     own: Address | undefined,
@@ -82,7 +88,7 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
     this.registrations = new Registrations(this.#exchanges, config, random, ownAddress, on);
   }
 
-  /** This peer's address; undefined until a seed has told it. */
+  /** This peer's address; undefined until a seed has reported it. */
   get own(): Address | undefined {
     return this.#own.values().next().value;
   }
@@ -105,7 +111,7 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
 
   get nextWake(): number {
     if (this.hasLeft) return Number.POSITIVE_INFINITY;
-    // Read after each input, also of peers that never meet a classic program. So empty maps get no iterator.
+    // This is read after every input, even by peers that never meet a classic program, so avoid iterating an empty map.
     const next = Math.min(this.#exchanges.nextWake, this.links.nextWake, this.registrations.nextWake);
     return this.#requests.size === 0 ? next : Math.min(next, this.#requests.values().next().value!.answerAt);
   }

@@ -25,13 +25,13 @@ import type { Exchanges, Outcome } from "./exchange.js";
 
 /** Unanswered tests in a row after which a neighbor is dead: the original's 3. */
 const silencesMax = 3;
-/** Neighbors that a peer looks for. Each peer asks for two, which makes four on average. */
+/** The number of neighbors that a peer looks for. Each peer asks for two, which makes four on average. */
 const neighborsWanted = 2;
 /** Maximum number of neighbors when a peer asks for the first time: the original's 4. */
 const neighborsMax = 4;
 /** Maximum number of neighbors when a peer asks again after a refusal. */
 const inNeedMax = 8;
-/** Maximum number of neighbors, including those that may be dead. Needed because addresses can be made up. */
+/** Maximum number of neighbors, including those that may be dead. It is needed because addresses can be forged. */
 const allMax = 16;
 /** Time for which both sides remember a refusal. */
 const refusalMemoryMs = 30_000;
@@ -39,7 +39,7 @@ const refusalMemoryMs = 30_000;
 const absenceMemoryMs = 8_000;
 /** Maximum number of connect requests to a peer that may have a half-open link, until it gives a clear answer. */
 const questionsMax = 9;
-/** Refused peers that are remembered. A forgotten one has to ask once more. */
+/** Limit for the refused peers that are remembered. One that is forgotten has to ask once more. */
 const refusedMax = 1_000;
 
 /** A peer that this one is linked to. */
@@ -51,15 +51,18 @@ export interface Neighbor {
    * whether the link exists. An original would count one more neighbor each time.
    */
   isHearsay: boolean;
-  /** True if it has answered, and then refused a connection: it has restarted, and does not know this link. */
+  /**
+   * True if the neighbor has answered, and then refused a connection: it has restarted, and does not know this link.
+   */
   hasRefused: boolean;
   /**
-   * When it refused a link, or Infinity. It does not know this link, or died while it was asked: the next test tells.
+   * When the neighbor refused a connect request, or Infinity. Either it does not know this link, or it died during the
+   * request. The next liveness test shows which.
    */
   disownedAt: number;
   /**
-   * When its last connect request was accepted, or -Infinity. It believes in the link from then on, and may never ask
-   * again. So an earlier refusal no longer counts, even if it arrives later.
+   * When the neighbor's last connect request was accepted, or -Infinity. From then on it considers the link
+   * established, and may never ask again. So an earlier refusal no longer counts, even if it arrives later.
    */
   acceptedAt: number;
   /** Time of the next liveness test. */
@@ -72,7 +75,7 @@ export interface Neighbor {
 
 /** The addresses that a peer knows: its own, and those of others. */
 export interface Acquaintances {
-  /** The address that others use to reach this peer. Undefined until a seed has told it. */
+  /** The address that others use to reach this peer. Undefined until a seed has reported it. */
   readonly own: Address | undefined;
   /** The IP of `own`; 0.0.0.0 while that is undefined. */
   readonly ownIp: string;
@@ -80,7 +83,7 @@ export interface Acquaintances {
   isOwn(address: Address): boolean;
   /** Other peers that this one could link to. May include neighbors. */
   candidates(): Address[];
-  /** Other peers. The ladder needs one of them as a neighbor. */
+  /** The peers of which one must be a neighbor to satisfy the ladder rule. */
   rungs(): Address[];
 }
 
@@ -101,10 +104,12 @@ export type NeighborsEvent =
   /** A neighbor is dead. The report goes to every seed. */
   | { readonly type: "dead"; readonly peer: Address; readonly report: DeathReport };
 
-/** A peer that is not asked for a while. */
+/** A peer that gets no connect request for a while. */
 interface Mark {
   readonly until: number;
-  /** Number of refusals. After the first one, it may be asked once more. 0: it could not be reached, or is dead. */
+  /**
+   * How often the peer has refused. After the first refusal, it may be asked once more. 0 if it is unreachable or dead.
+   */
   readonly refusals: number;
   /**
    * Number of connect requests that are still to be sent, even if no neighbor is missing. The peer may believe in a
@@ -124,7 +129,7 @@ export class Neighbors {
   /** Peers with an open request. */
   readonly #asking = new Set<Address>();
   readonly #marks = new Map<Address, Mark>();
-  /** Peers that were refused here. A second request before this time counts as need. */
+  /** The peers that were refused here, each with the time until which its second request counts as urgent (rule 3). */
   readonly #refused = new Map<Address, number>();
   #retryAt = Number.POSITIVE_INFINITY;
   /** Searches in a row without success. Each doubles the pause before the next. */
@@ -167,7 +172,7 @@ export class Neighbors {
     if (neighbor?.silences === 0) neighbor.testAt = now;
   }
 
-  /** Handles a connect request. Returns whether it is accepted. That of a neighbor always is. */
+  /** Handles a connect request, and returns whether it is accepted. A neighbor's request always is. */
   requested(now: number, from: Address, isHearsay: boolean): boolean {
     if (this.#known.isOwn(from)) return false;
     const known = this.#all.get(from);
@@ -186,8 +191,8 @@ export class Neighbors {
       return false;
     }
     this.#add(now, from, false, isHearsay);
-    // A request in return shows the other side that this is a Hearsay program, too. A bridge drops the link to
-    // a native peer at once, and two such bridges would ask each other in return without end.
+    // Send a request in return, to show that this is a Hearsay program too. A bridge drops the link to a native peer at
+    // once, so two bridges would keep requesting each other forever unless it is sent only if the link still exists.
     if (isHearsay && this.#all.has(from)) this.#ask(now, from);
     return true;
   }
@@ -200,9 +205,7 @@ export class Neighbors {
     this.seek(now);
   }
 
-  /**
-   * Looks for neighbors, if some are missing. Without news, a search that waits for its next attempt continues to wait.
-   */
+  /** Looks for neighbors, if some are missing. Unless `isNews`, a search that is backing off keeps waiting. */
   seek(now: number, isNews = true): void {
     if (!isNews && this.#retryAt !== Number.POSITIVE_INFINITY) return;
     this.#retryAt = Number.POSITIVE_INFINITY;
@@ -285,7 +288,10 @@ export class Neighbors {
     neighbor.testAt = now;
   }
 
-  /** Peers that were asked are tested at once, as in the original. Others may be originals that don't listen yet. */
+  /**
+   * Adds a neighbor. If this peer requested the link, the neighbor is tested at once, as in the original. Otherwise the
+   * test waits, because it may be an original that is not listening yet.
+   */
   #add(now: number, peer: Address, asked: boolean, isHearsay: boolean): void {
     const testAt = asked ? now : now + this.#config.probeIntervalMs;
     const acceptedAt = asked ? Number.NEGATIVE_INFINITY : now;
@@ -358,7 +364,7 @@ export class Neighbors {
     this.#fruitless++;
     this.#retryAt = now + retryInMs;
     if (this.#reachable() > 0) return;
-    // Peers that could not be reached may listen by then.
+    // Unreachable peers may be listening by the next search, so let it try them again.
     for (const [address, mark] of this.#marks)
       if (mark.refusals === 0) this.#marks.set(address, { ...mark, until: now });
     this.#emit(now, { type: "alone", retryInMs });

@@ -30,24 +30,24 @@ export type RegistrationsEvent =
     };
 
 /**
- * The first of several peers that start together gets an empty list, and the others may all choose other neighbors. So it
- * asks again while a new neighbor would still send it their first messages.
+ * The first of several peers that start together gets an empty list, and the others may all choose other neighbors. So
+ * it renews its registration this early, while a new neighbor would still send it their first messages.
  */
 const firstRenewalMs = 1_000;
 
 interface Seed {
   readonly address: Address;
-  /** Whether this peer has ever asked it. */
+  /** Whether this peer has ever asked the seed. */
   isChosen: boolean;
-  /** Whether it answered the last request. */
+  /** Whether the seed answered the last request. */
   isRegistered: boolean;
-  /** Whether it closed the connection after its last answer. */
+  /** Whether the seed closed the connection after its last answer. */
   hasHungUp: boolean;
-  /** Whether its last answer was its first, and listed no other peer. */
+  /** Whether the seed's last answer was not to a renewal, and listed no other peer. */
   wasFirst: boolean;
   /** Failures in a row. */
   failures: number;
-  /** Infinity for a seed that is being asked or is not needed, and for an original that has answered. */
+  /** When to ask the seed next. Infinity if it is being asked, is not needed, or is an original that has answered. */
   askAt: number;
   peers: readonly Address[];
 }
@@ -133,7 +133,7 @@ export class Registrations {
     return Math.floor(this.#seeds.size / 2) + 1;
   }
 
-  /** Asks more seeds, until those that have answered or still may are a majority. */
+  /** Asks more seeds, until a majority has answered or may still answer. */
   #choose(now: number): void {
     const hopeful = this.#all.filter((seed) => seed.isRegistered || isFirstAsked(seed)).length;
     const others = this.#all.filter(({ isChosen }) => !isChosen);
@@ -170,7 +170,7 @@ export class Registrations {
       return;
     }
     const { retryMinMs, retryMaxMs, renewIntervalMs } = this.#config;
-    // Never longer than a renewal interval. So a restarted seed knows all its peers after that time.
+    // Cap the backoff at the renewal interval, so that a restarted seed knows all its peers after that time.
     const longestMs = Math.min(retryMaxMs, renewIntervalMs);
     const retryInMs = this.#pause(backoffMs(seed.failures, retryMinMs, longestMs));
     seed.isRegistered = false;

@@ -38,8 +38,8 @@ export function gossipBytes(text: string): number {
 const gossipPattern = /^(\d+(?:\.\d*)?):(\[[^\]]{1,64}\]|[^:[\]]{1,255}):([1-9]\d{0,4}):(GOSSIP.*)$/s;
 
 /**
- * Reads a text that is exactly one classic message. Undefined if it is none or too long, or if readers would take it
- * for several. Texts from classic connections have no frames: `src/wire` reads those.
+ * Reads a text that is exactly one classic message. Undefined if it is not a message or is too long, or if readers
+ * would take it for several. Texts from classic connections have no frames: `src/wire` reads those.
  */
 export function parseGossip(text: string): Gossip | undefined {
   const [, timestamp, ip, port, body] = gossipPattern.exec(text) ?? [];
