@@ -26,20 +26,20 @@ export interface Finding {
 const reportedSilencesMax = 2;
 /** Consecutive timeouts that end a lease without any report. There are pauses between them. */
 const leaseSilencesMax = 3;
-/** Simultaneous test connections. */
+/** Limit for simultaneous test connections. */
 const triesMax = 64;
-/** Peers that are being tested, or wait for a test. */
+/** Limit for the peers that are being tested or wait for a test. */
 const checksMax = 1_000;
-/** Reporters counted for one peer. */
+/** Limit for the reporters that are counted for one peer. */
 const reportersMax = 64;
 
 interface Check {
   readonly peer: Address;
   readonly reporters: Set<string>;
-  /** Before this time, only a report lets a failed test count. */
+  /** Before this time, a failed test counts only if the peer was also reported dead. */
   readonly patientUntil: number;
   silences: number;
-  /** Infinity while a test is under way. */
+  /** When the next test starts. Infinity while one is under way. */
   nextTryAt: number;
 }
 
@@ -52,7 +52,7 @@ export class Checks {
   readonly #onFinding: (now: number, finding: Finding) => void;
   readonly #all = new Map<Address, Check>();
 
-  /** @param ownIp - this seed's IP, as it tells the peers that it tests */
+  /** @param ownIp - this seed's IP, as sent in its liveness requests */
   constructor(
     ownIp: string,
     config: { readonly checkTimeoutMs: number; readonly recheckMs: number },
@@ -86,7 +86,7 @@ export class Checks {
   /**
    * Tests a peer whose lease has ended, unless a test is under way.
    *
-   * @param patienceMs - if the peer fails, it has this time to be reported. Then it is tested for the last time
+   * @param patienceMs - how long to wait for a death report if the peer fails. It is then tested one last time
    */
   testExpired(now: number, peer: Address, patienceMs: number): void {
     this.#checkOf(now, peer, patienceMs);
@@ -99,7 +99,7 @@ export class Checks {
     if (check.nextTryAt !== Number.POSITIVE_INFINITY) check.nextTryAt = now;
   }
 
-  /** The peer has registered again. If it only waits for a report, that ends. */
+  /** The peer has registered again. Cancels its check if that is only waiting for a death report. */
   registered(peer: Address): void {
     const check = this.#all.get(peer);
     if (check?.reporters.size === 0 && check.nextTryAt === check.patientUntil) this.#all.delete(peer);

@@ -48,7 +48,7 @@ export type Outcome =
 /** The registrations of one seed. */
 export class Registry {
   readonly #leaseMs: number;
-  /** In order of arrival. */
+  /** All registrations, in order of arrival. */
   readonly #all = new Map<Address, Registered>();
   readonly #byId = new Map<PeerId, Registered>();
   readonly #natives: Registered[] = [];
@@ -82,12 +82,12 @@ export class Registry {
     return this.#byId.has(id) || this.#all.has(address);
   }
 
-  /** In order of arrival. */
+  /** The registered addresses, in order of arrival. */
   addresses(): Address[] {
     return [...this.#all.keys()];
   }
 
-  /** In order of arrival. */
+  /** Snapshots of the registrations, in order of arrival. */
   *views(): Iterable<RegisteredView> {
     for (const { id, address, epoch, since, renewedAt } of this.#all.values()) {
       yield { id, address, epoch, since, renewedAt };
@@ -102,8 +102,8 @@ export class Registry {
       return added;
     }
     this.renew(now, address);
-    // A native peer may register in both dialects. After a whole lease of classic registrations only, it is another
-    // peer.
+    // A native peer may register in both dialects. But after a whole lease with only classic registrations, another
+    // peer must have this address.
     if (known.nativeUntil < now) this.#setId(known, undefined);
     return renewed;
   }
@@ -111,7 +111,7 @@ export class Registry {
   /** Registers a native peer, or renews its lease. An id has one address, and an address one id: the latest. */
   registerNative(now: number, { id, address }: Contact, epoch: number, isDialable = true): Outcome {
     const before = this.#byId.get(id);
-    // Only one process can listen at an address, so there the epoch does not matter.
+    // Only one process can listen at an address, so epochs are compared only if the address differs.
     const hasMoved = before !== undefined && before.address !== address;
     if (hasMoved && epoch < before.epoch) return stale;
     if (hasMoved) this.remove(before.address);

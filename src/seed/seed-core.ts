@@ -36,7 +36,7 @@ export interface SeedConfig {
   readonly registrationsMax: number;
   /** How long an exchange with a peer may take, from its first bytes to its end. */
   readonly conversationTimeoutMs: number;
-  /** Simultaneous exchanges with peers. More are closed. */
+  /** Limit for simultaneous exchanges with peers. Further connections are closed. */
   readonly conversationsMax: number;
 }
 
@@ -53,11 +53,14 @@ export const seedDefaults: SeedConfig = {
 /** The shortest time between two tests for ended leases. Limits the cost of 10,000 idle registrations. */
 const leaseCheckIntervalMs = 250;
 /**
- * Leases for which a dead classic peer stays, so that the report of its neighbors is what removes it, as in the
- * original. They need up to 42 s: three tests, 13 s apart.
+ * How many leases a dead classic peer stays registered, so that its neighbors' report removes it, as in the original.
+ * They need up to 42 s: three tests, 13 s apart.
  */
 const reportLeases = 2;
-/** Removed peers that are remembered. Each neighbor of a dead peer reports it, and the first report removes it. */
+/**
+ * Limit for the removed peers that are remembered. Each neighbor of a dead peer reports it, so reports keep coming
+ * after the first has removed it.
+ */
 const removedMax = 1_000;
 /** The longest list sent. Original peers read no more than this. */
 const maxListBytes = 10_240;
@@ -66,8 +69,8 @@ const contactsMax = 64;
 /** Classic addresses in an answer to a native peer. A few are enough to reach all classic peers. */
 const classicMax = 32;
 /**
- * Contacts, and classic addresses, for a peer that renews its registration when that is due: it knows other peers. A
- * peer that comes sooner, or has restarted, needs help and gets the full number.
+ * Limit for the contacts, and for the classic addresses, in the reply to a regular renewal, whose peer already knows
+ * others. A peer that renews early or has restarted needs contacts, and gets the full number.
  */
 const renewalMax = 8;
 
@@ -83,7 +86,7 @@ export type SeedEvent =
   | { readonly type: "unregistered"; readonly peer: Address }
   /**
    * A peer was reported dead. `known`: whether it is registered here; if so, it is being tested now. `wasRemoved`: it
-   * is not, because this seed has removed it.
+   * is not registered, because this seed has removed it.
    */
   | {
       readonly type: "reported";
@@ -96,7 +99,7 @@ export type SeedEvent =
   | { readonly type: "removed"; readonly peer: Address; readonly evidence: Evidence; readonly reporters: number }
   /** A reported peer has answered the seed, and stays registered. */
   | { readonly type: "kept"; readonly peer: Address; readonly reporters: number; readonly roundTripMs: number }
-  /** A peer of another network has connected, and was told so. */
+  /** A peer of another network has connected, and was sent this network's name. */
   | { readonly type: "mismatched"; readonly remote: Address; readonly ours: string; readonly theirs: string }
   | CredentialsEvent
   /**
@@ -115,11 +118,11 @@ interface Visitor {
   readonly link: LinkId;
   readonly remote: Address;
   readonly deadline: number;
-  /** Undefined before its hello, and in the classic dialect. */
+  /** The peer's contact. Undefined before its hello, and in the classic dialect. */
   peer: Contact | undefined;
   epoch: number;
   isDialable?: boolean;
-  /** Whether it has registered or left. */
+  /** Whether the peer has registered or left. */
   isDone: boolean;
 }
 
@@ -133,13 +136,13 @@ export class SeedCore implements Core<Message | ClassicMessage> {
   readonly #registry: Registry;
   readonly #checks: Checks;
   readonly #questions = new PageBudget();
-  /** In order of arrival, which is also the order of their deadlines. */
+  /** The connected peers in order of arrival, which is also the order of their deadlines. */
   readonly #visitors = new Map<LinkId, Visitor>();
   readonly #removed = new Map<Address, true>();
-  /** For ids that two processes have registered: the address of the one that lost, until the other is told. */
+  /** For ids that two processes have registered: the address of the one that lost, until it is sent to the other. */
   readonly #displaced = new Map<PeerId, Address>();
   readonly #canTest: boolean;
-  /** Infinity after this seed has left. */
+  /** When leases are checked next. Infinity after this seed has left. */
   #nextLeaseCheckAt = 0;
 
   /**
@@ -168,7 +171,7 @@ export class SeedCore implements Core<Message | ClassicMessage> {
     return this.#registry.addresses();
   }
 
-  /** In order of arrival. */
+  /** The registrations, in order of arrival. */
   registrations(): Iterable<RegisteredView> {
     return this.#registry.views();
   }
@@ -374,7 +377,7 @@ export class SeedCore implements Core<Message | ClassicMessage> {
     }
     // The peer gets a new lease while it is being tested, so that the next one in line gets its turn.
     this.#registry.renew(now, address);
-    // Even if it is alone on this list: its neighbors may have registered with other seeds.
+    // Wait for a report even if the peer is alone on this list, because its neighbors may use other seeds.
     const mayBeReported = this.#registry.isClassic(address);
     this.#checks.testExpired(now, address, mayBeReported ? reportLeases * this.config.leaseMs : 0);
   }
