@@ -58,12 +58,15 @@ function textOf(message: ClassicMessage): string {
   }
 }
 
-/** Fields from a message keep their brackets, and are sent back unchanged. An IP from elsewhere has none. */
+/**
+ * Puts an IPv6 address in brackets, unless it came from a message and has them already. Such a field is sent back
+ * unchanged.
+ */
 function bracketed(ip: string): string {
   return ip.startsWith("[") ? ip : ipField(ip);
 }
 
-/** What the other side may send: gossip and all kinds of requests, one certain answer, or nothing. */
+/** What the other side may send: gossip and all kinds of requests, one specific answer, or nothing. */
 export type ClassicExpectation = "requests" | "peer-list" | "connect-accepted" | "liveness-reply" | "nothing";
 
 /** The answer to a message, on the same connection. */
@@ -131,7 +134,7 @@ export class ClassicReader {
     const messages: ClassicMessage[] = [];
     let taken = 0;
     while (!this.#done && taken < bytes.length) {
-      // At most one byte above the limit, so that the result does not depend on how the stream was cut.
+      // Take at most one byte above the limit, so that the result does not depend on how the stream was cut.
       const piece = bytes.subarray(taken, taken + limit + 1 - this.#held.length);
       this.#held.append(piece);
       taken += piece.length;
@@ -142,12 +145,12 @@ export class ClassicReader {
     return { messages };
   }
 
-  /** Nothing has come for a while: decides what is complete. A possible beginning of a message stays. */
+  /** Called after a silence: parses the complete messages, and keeps bytes that may begin another. */
   quiet(): ClassicReading {
     return this.#done ? { messages: [] } : this.#decide("quiet", []);
   }
 
-  /** The other side has ended: decides everything, and holds nothing afterwards. */
+  /** Called when the other side has ended: parses all remaining bytes, and holds nothing afterwards. */
   end(): ClassicReading {
     if (this.#done) return { messages: [] };
     const reading = this.#decide("ended", []);
@@ -156,7 +159,7 @@ export class ClassicReader {
   }
 
   #decide(moment: Moment, messages: ClassicMessage[], unread: Uint8Array = new Uint8Array(0)): ClassicReading {
-    // A list is decided at its end only. Reading it again at each chunk would take quadratic time.
+    // Parsing a list again at each chunk would take quadratic time, so it is parsed only at its end.
     if (moment === "open" && this.#expects === "peer-list") return { messages };
     const { text, tail } = readUtf8(this.#held.view);
     const reading = this.#readText(text, tail === "ends" ? moment : "open");

@@ -4,12 +4,15 @@
  */
 import { preambleMagic } from "./native/preamble.js";
 
-/** It begins like the native preamble, so it can't be confused with another protocol. */
+/**
+ * The magic bytes of a relayed connection. They begin like the native preamble, so they can't be confused with another
+ * protocol.
+ */
 export const meetingMagic: readonly number[] = [...preambleMagic.slice(0, -1), 0x4d];
 
 const nameBytes = 16;
 
-/** The magic and the name. */
+/** The size of the magic bytes and the name together. */
 export const meetingBytes: number = meetingMagic.length + nameBytes;
 
 /** @param name - 32 hex digits */

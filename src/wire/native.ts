@@ -70,7 +70,7 @@ export class FrameWriter {
   /** Whether unsigned direct messages have their notes as fields, as on a connection. See `encodeBatch`. */
   hasNoteFields = false;
   readonly #to = new ByteWriter();
-  /** A frame of another writer that is all that waits here. It is copied only if another one follows. */
+  /** Another writer's frame, while it is the only one queued here. It is copied only if a second frame follows. */
   #shared: Uint8Array | undefined;
 
   /**
@@ -173,7 +173,7 @@ export class NativeReader {
   readonly #batchFrameMaxBytes: number;
   readonly #from: ByteReader;
   readonly #fragments: NativeReaderOptions["fragments"];
-  /** Reads the bodies of fragments. Made for the first one. */
+  /** The reader for the bodies of fragments, created when the first one arrives. */
   #inner: NativeReader | undefined;
   #part: Part = "preamble";
   /** Size of the current part in bytes. */
@@ -240,7 +240,7 @@ export class NativeReader {
   }
 
   #readHead(bytes: Uint8Array, start: number): void {
-    // With shifts, a length from 2^31 on would be negative.
+    // Multiply the highest byte, because a shift would make lengths from 2^31 on negative.
     const length =
       bytes[start]! * 0x100_0000 + ((bytes[start + 1]! << 16) | (bytes[start + 2]! << 8) | bytes[start + 3]!);
     const code = bytes[start + 4]!;
@@ -284,7 +284,7 @@ export class NativeReader {
     return at + body.length;
   }
 
-  /** `isAlone`: `bytes` has nothing else. */
+  /** Reads a frame's body. `isAlone`: `bytes` holds nothing but that body. */
   #readBody(bytes: Uint8Array, start: number, isAlone: boolean): Message {
     this.#from.begin(bytes, start, start + this.#wanted, isAlone);
     const codec = this.#codec!;

@@ -31,7 +31,7 @@ export interface NativeRefusal {
     | "bad-value"
     | "too-many"
     | "incomplete";
-  /** One sentence for a log. Of what the other side has sent, it contains numbers only. */
+  /** One sentence for a log. It quotes nothing that the other side has sent, except numbers. */
   readonly message: string;
 }
 
@@ -49,7 +49,7 @@ export class Malformed extends Error {
 /** Why classic bytes were not read. Close the connection, and log this. */
 export interface ClassicRefusal {
   /**
-   * - `not-a-message`: no further bytes can make it one.
+   * - `not-a-message`: no further bytes can make it a message.
    * - `ambiguous`: registrations without a separator, which can be split in several ways.
    * - `too-long`: a message of more than `maxClassicMessageBytes`, or a peer list of more than 1 MiB.
    * - `not-utf8`: a byte that belongs to no character.

@@ -10,7 +10,7 @@ export const connectAccepted = "New Connect Accepted";
 /** Beginning of the answer to a liveness request. */
 export const replyHead = "Liveness Reply:";
 
-/** An answer, the reason why the text is none, or `wait` if more bytes are needed. */
+/** An answer, the reason why the text is not one, or `wait` if more bytes are needed. */
 export type AnswerReading = ClassicMessage | TextRefusal | "wait";
 
 /** Reads `New Connect Accepted`. Decides as soon as the text is complete. */
@@ -18,11 +18,11 @@ export function readConnectAccepted(text: string, moment: Moment): AnswerReading
   const answer = text.slice(skipSeparators(text, 0));
   if (answer.startsWith(connectAccepted)) return { type: "connect-accepted" };
   if (!connectAccepted.startsWith(answer)) return "not-a-message";
-  // Closed without any text means refused. That is an answer, but not a message.
+  // A close without any text is a refusal: a valid outcome, but not a message.
   return moment === "ended" && answer !== "" ? "incomplete" : "wait";
 }
 
-/** Reads `Liveness Reply:ts:ip:own-ip`. Decides at the first character of the last field, which nobody uses. */
+/** Reads `Liveness Reply:ts:ip:own-ip`. Decides at the first character of the last field, which is unused. */
 export function readLivenessReply(text: string, moment: Moment): AnswerReading {
   const start = skipSeparators(text, 0);
   let end = start;

@@ -40,12 +40,15 @@ export interface TextReading {
 /** Why a text is not a message. */
 export type TextRefusal = "not-a-message" | "ambiguous" | "incomplete";
 
-/** What decides how a text is read, besides the text itself. */
+/** The context that affects how a text is parsed. */
 export interface RequestsContext {
   readonly moment: Moment;
   /** Source of the connection. Decides how registrations without a separator are split. */
   readonly remoteIp: string;
-  /** True if the connection has carried no message yet. A gossip that stays alone keeps the separators at its end. */
+  /**
+   * True if the connection has carried no message yet. A gossip that is the connection's only message keeps its
+   * trailing separators.
+   */
   readonly first: boolean;
 }
 
@@ -237,9 +240,10 @@ function couldBegin(text: string): boolean {
 }
 
 /**
- * The addresses of registrations without a separator: `127.0.0.1:5001127.0.0.1:5002` is 5001 and 127.0.0.1, or 50011
- * and 27.0.0.1. If there is only one way to split them so that each IP is the connection's source or "any", it wins.
- * Otherwise there must be only one way at all. Pieces between colons are split one by one, not in all combinations.
+ * Splits registrations that have no separator, which can be ambiguous: `127.0.0.1:5001127.0.0.1:5002` is 5001 and
+ * 127.0.0.1, or 50011 and 27.0.0.1. If there is only one way to split them so that each IP is the connection's source
+ * or "any", it wins. Otherwise there must be only one way at all. Pieces between colons are split one by one, not in
+ * all combinations.
  */
 function splitRegistrations(text: string, remoteIp: string): Address[] | "ambiguous" | undefined {
   const [firstIp, ...pieces] = splitFields(text, text.length + 1).map((piece) => piece.trimEnd());

@@ -11,7 +11,7 @@ const ipv6Kind = 6;
 const octets = 4;
 const portBytes = 2;
 
-/** IPv4 addresses with their ports. The same few come with every message. */
+/** Caches IPv4 addresses with their ports, because the same few come with every message. */
 const recentIPv4 = new RecentTexts((bytes) => {
   const [a, b, c, d, high, low] = bytes;
   return joinAddress(`${a}.${b}.${c}.${d}`, high! * 256 + low!) ?? "";

@@ -59,7 +59,10 @@ export function encodeBatch(batch: Batch, mayHaveNoteFields = false): Uint8Array
   return batch.bytes;
 }
 
-/** Returns the signature of these bytes, which has `proofBytes`. It may write it into `room`, and return that. */
+/**
+ * Returns the signature of these bytes, which is `proofBytes` long. It may write the signature into `room`, and return
+ * that.
+ */
 export type Prover = (bytes: Uint8Array, room?: Uint8Array) => Uint8Array;
 
 /**
@@ -188,7 +191,7 @@ export function readBatch(from: ByteReader): ReceivedBatch {
   if (from.at - start > payloadsMaxBytes + batchRoomBytes) from.fail("too-long", `a batch of ${from.at - start} bytes`);
   const topics = lastTopic + 1 === list.length ? list : list.slice(0, lastTopic + 1);
   if (notes !== undefined) {
-    // A batch must have both forms, because a retransmission through a relay is signed.
+    // A retransmission through a relay is signed, so the notes must also fit into the form that signed frames use.
     if (lengthWithNotes(list, notes) > batchTopicsMax) from.fail("too-long", "notes that do not fit into a batch");
     if (payloadBytes > payloadsMaxBytes) from.fail("too-long", `payloads of ${payloadBytes} bytes`);
   } else if (topics !== list) notes = notesIn(list, topics.length, count);

@@ -43,7 +43,7 @@ export class ByteReader {
     this.maxPayloadBytes = maxPayloadBytes;
   }
 
-  /** Begins with the body from `start` up to `end`. `isAlone`: `bytes` has nothing else. */
+  /** Starts reading the body from `start` up to `end`. `isAlone`: `bytes` holds nothing but that body. */
   begin(bytes: Uint8Array, start: number, end: number, isAlone = false): void {
     this.#isAlone = isAlone;
     this.#bytes = bytes;
@@ -82,7 +82,8 @@ export class ByteReader {
       if (shift > 49) this.fail("bad-number", "a number of more than eight bytes");
       if (this.at >= this.#end) this.#truncated();
       const byte = this.#bytes[this.at++]!;
-      // Small numbers stay integers: engines store others in another way, which slows down all objects that hold one.
+      // Keep small numbers as integers. Engines store other numbers differently, which slows down every object that
+      // holds one.
       if (shift < smallBits) value |= (byte & 0x7f) << shift;
       else value += ((byte & 0x7f) << (shift - smallBits)) * 2 ** smallBits;
       if (byte >= 0x80) continue;
@@ -112,7 +113,8 @@ export class ByteReader {
   }
 
   /**
-   * Reads fields that mostly have the bytes that they had last time on this connection, and then returns the same value.
+   * Reads fields that rarely change on a connection. If their bytes are the same as last time, returns the cached
+   * value.
    *
    * @param read - its result must depend on the bytes only, and must not be changed
    */
@@ -138,7 +140,10 @@ export class ByteReader {
     return this.#bytes.subarray(start, this.at);
   }
 
-  /** The bytes from `start` up to here, to be kept. They keep no other received bytes in memory. */
+  /**
+   * The bytes from `start` up to the current position, for the caller to keep. They pin no other received bytes in
+   * memory.
+   */
   keep(start: number): Uint8Array {
     const bytes = this.#bytes.subarray(start, this.at);
     if (this.#isAlone) return bytes;

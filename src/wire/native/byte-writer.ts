@@ -11,7 +11,7 @@ const minBlockBytes = 512;
 const maxBlockBytes = 16_384;
 const shortTextMax = 64;
 
-/** The bytes of recently written ids. At its limit, of some 1 MB, the cache starts again. */
+/** The bytes of recently written ids. At its limit, of some 1 MB, the cache is cleared. */
 const idBytes = new Map<PeerId, Uint8Array>();
 const idBytesMax = 4_096;
 

@@ -19,7 +19,8 @@ import type { ByteReader } from "./byte-reader.js";
 import type { ByteWriter } from "./byte-writer.js";
 
 /**
- * Writes and reads one kind of value. `read` throws what it refuses, `write` a RangeError for what others would refuse.
+ * Writes and reads one kind of value. `read` throws for invalid bytes, and `write` throws a RangeError for a value that
+ * readers would refuse.
  */
 export interface Field<Value> {
   write(to: ByteWriter, value: Value): void;
@@ -41,8 +42,8 @@ export const varint: Field<number> = { write: (to, value) => to.varint(value), r
 export const growingMax = 2 ** 40;
 
 /**
- * A varint that grows each time a peer passes it on: hops, or an age. A number above {@link growingMax} is read as
- * that. Otherwise, it might grow too large to be written, and each peer that passes it on would lose a link.
+ * A varint that grows each time a peer passes it on: hops, or an age. It could grow too large to be written, and each
+ * peer that passes it on would then lose a link. So it is capped at {@link growingMax} when it is read.
  */
 export const growing: Field<number> = {
   write: (to, value) => to.varint(value),
@@ -138,7 +139,7 @@ export function record<Value extends object>(
 ): Field<Value> {
   const names = Object.keys(fields) as (keyof Value)[];
   const row = Object.values(fields) as Field<Value[keyof Value]>[];
-  // Indexes, because iterators are slow in code that runs too seldom to be optimized.
+  // Loop by index, because iterators are slow in code that runs too seldom to be optimized.
   return {
     write(to, value) {
       for (let i = 0; i < row.length; i++) row[i]!.write(to, value[names[i]!]);
@@ -261,7 +262,10 @@ export const beacon: Field<Beacon> = record<Beacon>({ root: peerId, epoch: varin
 /** Maximum number of ranges in {@link Ranges}. */
 export const maxRanges = 256;
 
-/** Ranges: a count, then for each the distance from the last number before to its first, and its length less one. */
+/**
+ * Ranges: a count, and then two numbers per range: the distance from the previous range's end to its start, and its
+ * length minus one.
+ */
 export const bounds: Field<Ranges> = {
   write(to, values) {
     if (values.length % 2 !== 0) throw new RangeError("ranges are pairs of a first and a last number");

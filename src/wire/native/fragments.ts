@@ -5,9 +5,9 @@
 import type { AckTiming } from "../../core/timing/ack-delay.js";
 import { type Field, record, varint } from "./fields.js";
 
-/** The type of a fragment. */
+/** The frame type of a fragment. */
 export const fragmentCode = 139;
-/** The reader of a fragment answers with this type. */
+/** The frame type of a fragment's acknowledgement. */
 export const fragmentAckCode = 142;
 
 /** The fields of an {@link AckTiming}. */

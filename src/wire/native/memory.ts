@@ -6,7 +6,7 @@
  * large payloads. Applications never see this memory: they get copies.
  */
 
-/** Not larger, because one batch that is kept for long keeps its whole segment in memory. */
+/** Segments are small, because one long-lived batch keeps its whole segment in memory. */
 const segmentBytes = 16_384;
 /** Larger batches have a buffer of their own. */
 export const sharedMaxBytes = segmentBytes / 4;
@@ -42,7 +42,7 @@ export function keptMemory(length: number): Uint8Array {
   return new Uint8Array(segment, used - length, length);
 }
 
-/** Gives back memory from this file. The caller must not use any view of it afterwards. */
+/** Returns memory that this module has allocated. The caller must not use any view of it afterwards. */
 export function recycle(bytes: Uint8Array): void {
   if (bytes.length <= sharedMaxBytes || bytes.length > spareMaxBytes) return;
   const size = bytes.buffer.byteLength;

@@ -76,7 +76,7 @@ const watermarks = list(record<Watermark>({ origin: peerId, epoch: varint, last:
 
 /** Every message of the protocol. */
 export const codecs: { readonly [Type in Message["type"]]: Codec<MessageOf<Type>> } = {
-  // Open, because all versions must be able to read what a hello says about versions.
+  // Every version must be able to read a hello's version, so unknown fields may follow the known ones.
   hello: plain(
     "hello",
     1,

@@ -1,10 +1,10 @@
 /**
- * Notes as further entries of a batch's list of topics, which no message names. Broadcasts and signed frames use this
- * form, because it is the only one in which peers of 0.4 to 0.6 read and verify a signature.
+ * Encodes notes as extra entries in a batch's topic list, which no message refers to. Broadcasts and signed frames use
+ * this form, because it is the only one in which peers of 0.4 to 0.6 read and verify a signature.
  */
 import { maxTextBytes } from "./byte-writer.js";
 
-/** The topics, then the notes as lines of one text, cut into pieces that fit the list. */
+/** The topics, then the notes as lines of one string, cut into pieces that fit the list. */
 export function withNotes(topics: readonly string[], notes: readonly string[]): string[] {
   const text = notes.join("\n");
   const list = [...topics];

@@ -1,4 +1,4 @@
-/** The fields of the table of topics. */
+/** The fields of the topic table. */
 import {
   type Poll,
   type PollAck,
