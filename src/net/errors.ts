@@ -87,7 +87,7 @@ export class IdentityError extends Error {
   }
 }
 
-/** The address in words. Without a host, all interfaces are meant. */
+/** Formats a listen address for messages. No host means all interfaces. */
 function formatListen(host: string | undefined, port: number): string {
   if (host === undefined) return `port ${port}`;
   return joinAddress(host, port) ?? `${host}:${port}`;

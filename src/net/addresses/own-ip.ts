@@ -1,8 +1,8 @@
 /**
  * The IP at which others reach a peer that listens on all interfaces: the local end of the route to them.
  *
- * The first connection to another machine shows it. From then on, the system is asked regularly for the route to that
- * machine. Connections with other local ends change nothing, so a machine with several networks keeps one address.
+ * The first connection to another machine reveals that IP. From then on, the system is asked regularly for the route to
+ * that machine. Connections with other local ends change nothing, so a machine with several networks keeps one address.
  */
 
 import { createSocket, type Socket } from "node:dgram";
@@ -40,7 +40,7 @@ export class OwnIp {
   /** The remote IP whose route is watched. Undefined while the local IP is a guess. */
   #reference: string | undefined;
   #hasRoute = false;
-  /** Whether a connection has had this IP. */
+  /** Whether any connection has used this local IP. */
   #isUsed = false;
   #guess: string;
   #polls = 0;

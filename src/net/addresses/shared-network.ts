@@ -25,7 +25,10 @@ export function listeningIps(isIPv4Only: boolean): string[] {
   );
 }
 
-/** Where to dial for an address: on a shared network, if it belongs to one of these processes and is on none. */
+/**
+ * The address to dial. If the given one belongs to one of these processes but is not on a shared network, that
+ * process's address on a shared network replaces it.
+ */
 export function onSharedNetwork(address: Address, processes: () => readonly MultihomedProcess[]): Address {
   const { ip, port } = splitAddress(address);
   if (isLoopback(ip)) return address;

@@ -19,9 +19,9 @@ export function remoteAddress(socket: {
 }
 
 /**
- * An IP of this machine that others can probably reach: IPv4 if there is one, otherwise IPv6, otherwise loopback. Not
- * link-local: in IPv6 these need the interface's name, and clouds give IPv4 ones to machines that have only IPv6.
- * Bridges to containers come last.
+ * An IP of this machine that others can probably reach: IPv4 if there is one, otherwise IPv6, otherwise loopback.
+ * Link-local addresses are skipped: in IPv6 they need the interface's name, and clouds give IPv4 ones to machines that
+ * have only IPv6. Bridges to containers come last.
  */
 export function likelyIp(): string {
   const interfaces = knownInterfaces() ?? {};
@@ -40,7 +40,7 @@ export function isOuter({ internal, address }: NetworkInterfaceInfo): boolean {
 /** The interfaces that Docker, Podman, libvirt, LXC and Kubernetes make. They lead only to this machine's own guests. */
 const bridgeName = /^(docker|br-[0-9a-f]{12}$|podman|cni|virbr|lx[cd]br|kube-)/;
 
-/** Whether an IP of this machine is on such a bridge. Many machines have the same one there. */
+/** Whether an IP of this machine is on a bridge to its own guests. Many machines have the same IP there. */
 export function isBridgeIp(ip: string, interfaces = knownInterfaces() ?? {}): boolean {
   return Object.entries(interfaces).some(
     ([name, all]) => bridgeName.test(name) && all?.some((one) => one.address === ip),
@@ -103,6 +103,6 @@ export function localAddressFor(ip: string, localIp: string | undefined): { read
 export function ownAddress(host: string | undefined, port: number): Address {
   const bound = host === undefined ? undefined : joinAddress(host, port);
   if (bound !== undefined && !isWildcard(bound)) return bound;
-  // Not loopback, even if all given addresses are on this machine: those peers pass this address on to other machines.
+  // Peers pass this address on to other machines, so avoid loopback even if all configured addresses are local.
   return joinAddress(likelyIp(), port)!;
 }

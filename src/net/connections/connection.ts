@@ -51,7 +51,9 @@ export abstract class Connection {
   #link: LinkId;
   #proof: Proof | undefined;
   #isAttached = true;
-  /** This side destroyed the socket during an input. Inputs can't nest, so the core is told when the socket closes. */
+  /**
+   * This side destroyed the socket during an input. Inputs can't nest, so the core is notified when the socket closes.
+   */
   #isAborted = false;
   #failure: DownReason | undefined;
   #isBlocked = false;

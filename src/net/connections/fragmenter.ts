@@ -37,7 +37,7 @@ export class Fragmenter {
     this.#unacked.push(true);
   }
 
-  /** An ack has come. @returns whether the core must be told */
+  /** Records an ack. @returns whether the core is waiting for it */
   acked(): boolean {
     return this.#unacked.shift() === true;
   }

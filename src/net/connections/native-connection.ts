@@ -100,7 +100,7 @@ export class NativeConnection extends Connection {
   #isReadingBulk = false;
   /** The batches that `#writer` has not copied. They are held until the socket no longer needs their bytes. */
   #held: Batch[] = [];
-  /** Sent with the first frames. */
+  /** The preamble, until it is sent with the first frames. */
   #preamble: Uint8Array | undefined = nativePreamble();
   /** Whether the first message has arrived. It says who the other side is. */
   #hasFirstMessage = false;
@@ -160,7 +160,7 @@ export class NativeConnection extends Connection {
     return this.#writer.bytes + this.socket.writableLength;
   }
 
-  /** Whether {@link isCongested} has changed since the last call. The core must be told then. */
+  /** Whether {@link isCongested} has changed since the last call. If so, the core must be notified. */
   takeCongestion(): boolean {
     if (!this.isOpen || this.#isCongested === this.#reportedCongestion) return false;
     this.#reportedCongestion = this.#isCongested;
@@ -207,7 +207,7 @@ export class NativeConnection extends Connection {
 
   /** TLS hands over only whole records, which take seconds on a slow link. @returns whether one is arriving */
   pollPartialRecord(): boolean {
-    // Node.js has no public count of encrypted bytes. Without this one, progress is seen record by record.
+    // Node.js has no public count of encrypted bytes. Without this internal one, progress is seen record by record.
     const bytes = (this.socket as TlsInternals)._handle?._parent?.bytesRead ?? 0;
     const isArriving = bytes > this.#encryptedBytes && !this.#hasReadSincePoll;
     this.#encryptedBytes = bytes;
@@ -254,7 +254,7 @@ export class NativeConnection extends Connection {
     // The port of an incoming connection would not tell an operator which process to upgrade.
     const remote = this.isInbound ? first.self.address : this.remote;
     this.#owner.onRefusal({ remote, why: "retired-release", isDialed: !this.isInbound });
-    // Gossip may list that process as alive. A closed connection fails its health check, so that it does not stay so.
+    // Gossip may list that process as alive. A closed connection fails its health check, which corrects that.
     this.#owner.onDown(this, "closed");
     this.#endSoon();
     return false;
@@ -332,7 +332,7 @@ export class NativeConnection extends Connection {
     return this.#fragmenter;
   }
 
-  /** Whether a message should skip write coalescing, because somebody is probably waiting for it. */
+  /** Whether a message should skip write coalescing, because a caller is probably waiting for it. */
   #isUrgent({ type }: AnyMessage): boolean {
     // These acks reopen the sender's window. A busy process could stall before the coalescing timer fires.
     if (type === "timed-receipt" || (type === "receipt" && this.#isReadingBulk)) return true;

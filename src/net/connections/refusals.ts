@@ -19,7 +19,7 @@ export const nuisances = {
   "took-too-long": "it sent no complete message in time",
   /** Classic connections only. */
   "stayed-too-long": "it stayed open too long",
-  /** Too many bytes were waiting for it. */
+  /** Too many unsent bytes were queued for the other side. */
   "does-not-read": "it does not read its answers",
   unwritable: "this program made a message that can't be encoded, which is a bug",
 };
@@ -34,7 +34,7 @@ const causes = {
   "too-many-handshakes": "too many handshakes from its IP have failed: more are refused for a second",
   "not-encrypted": "it has no secret, and this program has one",
   encrypted: "it has a secret, and this program has none",
-  /** It was not dialed: a program without a secret stays on its own machine. */
+  /** The address was not dialed, because a program without a secret stays on its own machine. */
   "other-machine": "it may be another machine, and this program has no secret",
   impostor: "it does not prove that it is the peer that it claims to be",
   "retired-release": `it runs Hearsay 0.2 or 0.3, whose protocol this release no longer speaks: ${upgradePath}`,
@@ -70,7 +70,7 @@ export function reasonOf({ why, nativeRefusal, refusal }: Refusal): string {
   return why ?? nativeRefusal?.reason ?? refusal?.reason ?? "unknown";
 }
 
-/** The reason, for people. */
+/** A human-readable description of the reason. */
 export function causeOf({ why, nativeRefusal, refusal, error }: Refusal): string {
   if (why === undefined) return nativeRefusal?.message ?? refusal?.preview ?? "unknown";
   if (error === undefined) return causes[why];

@@ -11,7 +11,7 @@ import { sharedLookup } from "../addresses/shared-lookup.js";
 
 /** A meeting is given up if its sockets have not come within this time. */
 const waitMs = 3_000;
-/** Limit for the sockets that wait, and for the meetings that were announced. Beyond it, the oldest goes. */
+/** Limit for the sockets that wait, and for the meetings that were announced. Beyond it, the oldest is dropped. */
 const waitingMax = 256;
 
 /** A socket at this relay that is waiting for its counterpart. */
@@ -32,7 +32,7 @@ interface WaitingSocket {
  */
 export class RelaySockets {
   readonly #sockets = new Set<Socket>();
-  /** Oldest first. */
+  /** The waiting sockets, oldest first. */
   readonly #waiters = new Set<WaitingSocket>();
   /**
    * Meetings that members have requested over established links. Only these are paired, so this is not an open relay.

@@ -16,7 +16,7 @@ import {
   straightCapability,
 } from "../../core/model/message.js";
 
-/** The address in the hello of a diagnostic tool. It is not real, because nobody dials a program that only asks. */
+/** The address in the hello of a diagnostic tool. It is a dummy, because such a tool is never dialed. */
 export const toolAddress: Address = joinAddress("0.0.0.0", 1)!;
 
 /** The capability bits of a diagnostic tool that asks a peer to dial an address, which its hello must then name. */

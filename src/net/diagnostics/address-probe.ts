@@ -20,7 +20,7 @@ export interface ProbeOptions {
   readonly network: string;
   /** Default: plain text. */
   readonly security?: Security | undefined;
-  /** Limit for the dial, and then for the answer. */
+  /** Timeout for the dial, and then for the answer. */
   readonly timeoutMs: number;
 }
 
@@ -30,7 +30,9 @@ export type Probed =
   | { readonly type: "hello"; readonly hello: Hello; readonly localIp: string }
   /** The dial failed with this system error code. `ETIMEDOUT` also stands for the probe's own timeout. */
   | { readonly type: "dial-failed"; readonly code: string }
-  /** It accepts the connection, and then: says nothing; closes before this side has spoken; closes after that. */
+  /**
+   * The other side accepts the connection. It then stays silent, closes before this side's hello, or closes after it.
+   */
   | { readonly type: "mute" | "closes-at-once" | "closes-after-hello" }
   /** Another protocol. `sample`: its first bytes, or the error of TLS. */
   | { readonly type: "foreign"; readonly sample: string }
@@ -39,7 +41,7 @@ export type Probed =
   | { readonly type: "retired-release" }
   /** A peer or seed without encryption, while this side has a secret or certificate. */
   | { readonly type: "plain" }
-  /** It does not accept this side's secret or certificate, or the lack of one. */
+  /** The other side does not accept this side's secret or certificate, or the lack of one. */
   | { readonly type: "refuses-us" }
   /** This side does not accept its certificate. `fingerprint` identifies its secret, if it uses one. */
   | {
@@ -146,7 +148,7 @@ function attempt(
   });
 }
 
-/** @param toDial - goes on after the hellos, and asks for a dial to this address */
+/** @param toDial - if set, the other side is asked to dial this address after the hellos */
 function greet(
   tcp: Socket,
   { network, security }: ProbeOptions,

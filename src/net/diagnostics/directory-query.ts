@@ -29,7 +29,7 @@ import { distrustText, type Proof, type Security } from "../security/security.js
 export interface DirectoryQuery {
   readonly address: Address;
   readonly network: string;
-  /** Limit for the whole query, from the dial to the last page. */
+  /** Timeout for the whole query, from the dial to the last page. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
   /** Encrypts the connection. Default: plain text. */
@@ -44,7 +44,7 @@ export interface DirectoryAnswer {
   readonly isSeed: boolean;
   /** The peer or seed that answered. A peer is in its own directory, too. */
   readonly asked: PeerId;
-  /** In ascending order of ids. Classic peers have none, and come last. */
+  /** The entries in ascending order of ids. Classic peers have no id, and come last. */
   readonly entries: readonly DirectoryEntry[];
 }
 

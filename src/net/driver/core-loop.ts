@@ -51,7 +51,7 @@ export class CoreLoop<C extends Core<AnyMessage> = Core<AnyMessage>> {
   readonly writes: Readonly<WriteCoalescing> = new WriteCoalescing(() => this.flush());
   readonly #sources: CoreLoopSources;
   #isFlushScheduled = false;
-  /** Connections whose congestion has changed since the core was last told. */
+  /** Connections whose congestion has changed since the core was last notified. */
   #congestionChanges: NativeConnection[] = [];
   #timer: NodeJS.Timeout | undefined;
   #timerSetAt = 0;

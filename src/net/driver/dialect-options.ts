@@ -30,7 +30,7 @@ export interface DialectOptions extends DriverOptions {
   readonly undecidedLifeMs?: number;
   /** Limit of inbound connections that have not shown their dialect. Beyond it, the oldest of them is closed. */
   readonly undecidedMax?: number;
-  /** A native link with more unsent bytes than this is congested, until a quarter is left. The core is told. */
+  /** A native link with more unsent bytes than this is congested, until a quarter is left. The core is notified. */
   readonly queueMaxBytes?: number;
   /** A native link with more unsent bytes than this is closed. */
   readonly queueHardMaxBytes?: number;

@@ -13,7 +13,7 @@ export interface DriverOptions {
   readonly wires?: Wires | undefined;
   /** Limit of open inbound connections. Further ones are closed at once. */
   readonly connectionsMax?: number;
-  /** Longest life of a classic connection, and longest time for a dial. */
+  /** The maximum lifetime of a classic connection, and the timeout for a dial. */
   readonly connectionLifeMs?: number;
   /** Classic input that could be a complete message is taken as one after this much silence. */
   readonly settleMs?: number;

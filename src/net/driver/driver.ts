@@ -221,7 +221,7 @@ export class Driver<C extends Core<AnyMessage>, Event> {
     clearTimeout(limit);
   }
 
-  /** Ends like a killed process: closes every socket at once, and tells nobody. */
+  /** Ends like a killed process: closes every socket at once, without a goodbye. */
   crash(): void {
     if (this.#loop.isStopped) return;
     this.#stop();

@@ -70,7 +70,7 @@ export class LinkEvents implements ClassicOwner, NativeOwner {
     return this.publishLoop.isRunning;
   }
 
-  /** Wraps a socket in a connection. The core is not told until the link is up. */
+  /** Wraps a socket in a connection. The core is not notified until the link is up. */
   open(link: LinkId, socket: Socket, remote: Address, dialect: Dialect, isInbound: boolean): Connection {
     const connection =
       dialect === "native"

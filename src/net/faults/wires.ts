@@ -1,8 +1,8 @@
 /**
  * The paths between programs that run in one process. Each path can be cut and repaired, to simulate network failures.
  *
- * Nothing gets through a cut path, in either direction, and neither side is told, as with a pulled cable: sent bytes
- * wait, dials get no answer, and ends and resets are not seen. When the path is repaired, all of this continues.
+ * Nothing gets through a cut path, in either direction, and neither side is notified, as with a pulled cable: sent
+ * bytes wait, dials get no answer, and ends and resets are not seen. When the path is repaired, all of this continues.
  *
  * A program is identified by the port that it listens on. Dialers report which port a connection comes from.
  */

@@ -18,7 +18,7 @@ export class HandshakeDeadlines<Item> {
   readonly #timeoutMs: number;
   readonly #maxMs: number;
   readonly #load: LocalLoad;
-  /** Oldest first. */
+  /** When each item's timeout started, oldest first. */
   readonly #startedAt = new Map<Item, number>();
 
   /** @param maxMs - the longest timeout under overload. Time in which this process was stalled counts toward neither */

@@ -100,7 +100,7 @@ export class ProtocolDetection {
   #refuse(pending: PendingSocket, why: Refusal["why"]): void {
     this.#sockets.stop(pending);
     if (why !== undefined) this.#owner.onRefusal({ remote: pending.remote, why });
-    // Its listeners stay: an 'error' event without a listener would end the process.
+    // Keep the socket's listeners, because an 'error' event without a listener would end the process.
     pending.socket.destroy();
   }
 

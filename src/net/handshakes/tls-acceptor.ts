@@ -13,9 +13,9 @@ import type { Proof, Security } from "../security/security.js";
 import { HandshakeBans, type HandshakeFailure } from "./handshake-bans.js";
 import { HandshakeDeadlines } from "./handshake-deadlines.js";
 
-/** Time for the dialer's part of a handshake: one round trip, with room for retransmissions. */
+/** Timeout for the dialer's part of a handshake: one round trip, plus a margin for retransmissions. */
 const handshakeTimeoutMs = 5_000;
-/** Handshakes that begin in one turn of the event loop: some 5 ms of work. */
+/** Limit for the handshakes that begin in one turn of the event loop: some 5 ms of work. */
 const turnHandshakesMax = 4;
 /** Limit of unfinished handshakes. Beyond it, the oldest is closed: a stranger can start one with a few bytes. */
 const unfinishedMax = 1_024;
@@ -35,7 +35,10 @@ interface PendingHandshake {
   readonly fingerprints: readonly string[];
 }
 
-/** Both ends: all connections through one relay have its address. A closed socket has none any more. */
+/**
+ * Identifies a socket by both of its ends, because all connections through one relay share the remote address. A closed
+ * socket no longer has an address.
+ */
 function keyOf(socket: Socket): string {
   return `${remoteAddress(socket)} ${socket.localPort}`;
 }
@@ -70,7 +73,7 @@ export class TlsAcceptor {
     return this.#deadlines.next;
   }
 
-  /** Closes the handshakes whose time is over. */
+  /** Closes the handshakes that have timed out. */
   expire(at: number): void {
     for (const key of this.#deadlines.takeDue(at)) {
       const socket = this.#pending.get(key)?.socket;
@@ -99,7 +102,8 @@ export class TlsAcceptor {
       this.#refuse(oldest, "rejected", { why: "too-many-silent" });
       silent.destroy();
     }
-    // The server gets it like a new connection. Wrapping the socket by hand accepts any certificate on some runtimes.
+    // Wrapping the socket by hand accepts any certificate on some runtimes, so pass it to the TLS server as a new
+    // connection.
     socket.pause();
     socket.unshift(first);
     socket.on("error", () => {
@@ -110,8 +114,8 @@ export class TlsAcceptor {
   }
 
   /**
-   * A few handshakes in each turn of the event loop. A peer that many dial at once would otherwise leave its probes and
-   * its application's messages unanswered until all of them are done.
+   * A peer that many others dial at once would leave probes and application messages unanswered until all handshakes
+   * are done. So only a few start in each turn of the event loop.
    */
   #answerSome(): void {
     while (this.#queue.length > 0 && this.#begunInTurn < turnHandshakesMax) {

@@ -1,5 +1,5 @@
 /**
- * One TLS handshake at a time with each address, and none is thrown away.
+ * Allows one TLS handshake at a time with each address, and never discards one.
  *
  * The core dials again if a link does not come up soon, because a SYN may be lost. But once TCP is connected, the other
  * side is slow or frozen. More handshakes would make a slow peer slower, until none ends in time and the whole network

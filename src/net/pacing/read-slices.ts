@@ -37,7 +37,10 @@ export class ReadSlices {
     this.#stalls = stalls;
   }
 
-  /** A connection has handled a bulk read since `begunAt`, by `performance.now()`. If the slice is used up, its next one waits. */
+  /**
+   * A connection has handled a bulk read since `begunAt`, by `performance.now()`. If the slice is used up, its next
+   * read waits.
+   */
   handled(connection: Pausable, begunAt: number): void {
     this.#usedMs += performance.now() - begunAt;
     if (this.#usedMs < untimedMs) return;

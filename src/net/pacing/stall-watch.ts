@@ -30,7 +30,7 @@ const unwatchedMs = 3_000;
  */
 export class StallWatch {
   #timer: NodeJS.Timeout | undefined;
-  /** By `performance.now()`. */
+  /** The time of the last tick, by `performance.now()`. */
   #tickedAt = 0;
   /** The last tick before the last bulk data. */
   #watchedAt = 0;

@@ -2,7 +2,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 const lockCodes: readonly (string | undefined)[] = ["EPERM", "EACCES", "EBUSY"];
-/** Missing permissions have the same codes, and delay their error by this long. */
+/**
+ * The timeout for a locked file. Missing permissions have the same error codes, so their error is delayed by this long.
+ */
 const waitMaxMs = 3_000;
 const retryMs = 50;
 

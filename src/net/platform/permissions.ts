@@ -1,6 +1,6 @@
 /**
- * The permission models of Node.js and Deno. Deno throws some denials from its own callbacks, where nobody can catch
- * them, so those permissions are checked in advance.
+ * The permission models of Node.js and Deno. Deno throws some denials from its own callbacks, where they can't be
+ * caught, so those permissions are checked in advance.
  */
 import dns from "node:dns";
 import { existsSync } from "node:fs";
@@ -35,7 +35,10 @@ export function netDenial(ip: string, port: number, need: "required" | "optional
   return Object.assign(new Error(`Deno needs --allow-net for ${host}`), { code: "ERR_ACCESS_DENIED" });
 }
 
-/** Whether a file exists that this process may see. Never throws or prompts: both would show a path that may be a secret. */
+/**
+ * Whether a file exists that this process may see. Never throws or prompts: either would reveal the path, which may be
+ * a secret.
+ */
 export function isVisibleFile(path: string): boolean {
   try {
     return (deno === undefined || deno.querySync({ name: "read", path }).state === "granted") && existsSync(path);

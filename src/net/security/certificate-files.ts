@@ -14,7 +14,7 @@ import { anchorsOf, isIssuedBy } from "./trust-anchors.js";
 /** The end of a connection that a certificate must be good for. Peers dial, so they are clients; seeds are servers. */
 export type TlsRole = "client" | "server";
 
-/** The content of the files, in PEM, and what follows from it. */
+/** The content of the files, in PEM, and the values derived from it. */
 export interface Certificates extends Credentials {
   /**
    * Fingerprints of all authorities: 16 hex digits of each key's hash. The issuer of the local certificate is first.
@@ -26,7 +26,7 @@ export interface Certificates extends Credentials {
   readonly validAt: number;
   /** When the certificate or one of its intermediate ones expires, in milliseconds since 1970. */
   readonly expiresAt: number;
-  /** When it is time to renew the certificate, because a third of its time is left. */
+  /** When it is time to renew the certificate, because a third of its lifetime is left. */
   readonly renewAt: number;
 }
 
@@ -83,7 +83,7 @@ export function checkUsable({ roles, validAt }: Certificates, role: TlsRole): vo
  * reported. It also reports when a third of the certificate's lifetime is left, and when it has expired.
  *
  * @param used - the certificates that were read at the start
- * @returns a function that ends this
+ * @returns a function that stops the polling
  */
 export function followCertificates(
   options: TlsOptions,

@@ -48,7 +48,8 @@ function verify(
 }
 
 /**
- * What the two ends of the connection sign: this end, then the other. It differs, so nobody can send a proof back.
+ * The keying material that each end of the connection signs: this end's, then the other's. The two differ, so that a
+ * proof can't be reflected back.
  *
  * Deno has no `exportKeyingMaterial`. Its `getFinished` returns what these two labels export, so all runtimes use them.
  */

@@ -1,6 +1,6 @@
 /**
- * Safe by default: without a secret, everybody who reaches a peer or seed can join, read and publish. So without one,
- * it stays on its own machine, unless `insecure` allows links without encryption.
+ * Safe by default: without a secret, anyone who reaches a peer or seed can join, read and publish. So without one, it
+ * stays on its own machine, unless `insecure` allows links without encryption.
  */
 import { HearsayError } from "../../api/errors.js";
 import { type Address, isLoopback, splitAddress } from "../../core/model/address.js";
@@ -29,7 +29,7 @@ export function isConfined(options: SecurityOptions): boolean {
   throw new HearsayError("bad-option", `insecure must be true or false, not ${JSON.stringify(insecure)}`);
 }
 
-/** @throws ExposedError if these options don't allow that; HearsayError like {@link isConfined} */
+/** @throws ExposedError if these options don't allow the exposure; HearsayError like {@link isConfined} */
 export function checkExposure(options: SecurityOptions, exposure: Exposure): void {
   const cause = isConfined(options) ? causeOf(exposure) : undefined;
   if (cause === undefined) return;

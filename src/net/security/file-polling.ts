@@ -11,7 +11,7 @@ const pollIntervalMs = 5_000;
  *
  * @param secretFile - the file with the secret or private key
  * @param poll - must not throw
- * @returns a function that ends this
+ * @returns a function that stops the polling
  */
 export function pollCredentials(secretFile: string, security: Security, poll: () => Promise<void>): () => void {
   let isExposureReported = false;

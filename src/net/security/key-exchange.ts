@@ -25,7 +25,7 @@ const supportedGroupsExtension = 10;
 
 /** The allowed groups with X25519 first, as `ecdhCurve`. Undefined if the runtime's own order should stay. */
 export function preferredGroups(context: SecureContext): string | undefined {
-  // The operator has chosen for this process, or the runtime has a TLS library of its own.
+  // The operator has chosen the groups for this process, or the runtime has its own TLS library.
   if (tls.DEFAULT_ECDH_CURVE !== "auto" || "bun" in process.versions || "deno" in process.versions) return undefined;
   return reordered(groupsOf(clientHelloOf(context)));
 }
@@ -51,7 +51,8 @@ export function clientHelloOf(secureContext: SecureContext): Buffer {
 /** The extension `supported_groups` of a ClientHello in its record (RFC 8446, 4.1.2). Empty if there is none. */
 export function groupsOf(hello: Buffer): number[] {
   if (hello.length < 5 || hello.length < 5 + hello.readUInt16BE(3)) return [];
-  // The heads of record and message, the version and the random bytes. Then session id, ciphers and compression.
+  // Skip the record and message headers, the version and the random bytes. Then skip session id, ciphers and
+  // compression.
   let at = 5 + 4 + 2 + 32;
   at += 1 + hello.readUInt8(at);
   at += 2 + hello.readUInt16BE(at);

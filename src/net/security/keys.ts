@@ -11,13 +11,13 @@ export interface Identity {
   readonly id: PeerId;
   /** The 32 bytes of the public key. */
   readonly publicKey: Uint8Array;
-  /** For signing. It never leaves this process and the file that it was loaded from. */
+  /** The key for signing. It never leaves this process and the file that it was loaded from. */
   readonly privateKey: KeyObject;
 }
 
 /** Creates a new, random identity. */
 export function createIdentity(): Identity {
-  // Not by `generateKeyPairSync`: Node.js 20 hangs forever if it collects garbage while it exports such a key.
+  // Avoid `generateKeyPairSync`: Node.js 20 hangs forever if it collects garbage while it exports such a key.
   return identityOf(ed25519KeyOf(randomBytes(32)));
 }
 

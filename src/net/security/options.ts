@@ -17,7 +17,7 @@ import { trustSecrets } from "./secret-trust.js";
 import { hasExpired, Security, type Trust } from "./security.js";
 import type { SecurityOptions, TlsOptions } from "./security-options.js";
 
-/** A start waits this long for a certificate to become valid: the clock of its authority may be a little ahead. */
+/** The authority's clock may be a little ahead, so startup waits up to this long for a certificate to become valid. */
 const validityWaitMaxMs = 5_000;
 
 /**
@@ -123,7 +123,7 @@ async function certifiedSecurity(
  * Reads the secret file again every few seconds. An unreadable or empty file changes nothing, and is reported once.
  *
  * @param used - the current secrets
- * @returns a function that ends this
+ * @returns a function that stops the polling
  */
 function follow(
   file: string,

@@ -11,8 +11,8 @@ export interface PemBlock {
 }
 
 /**
- * The blocks in a text. They may be joined without a line end, be indented, or have spaces or a written `\n` for their
- * line ends. Text between them is ignored.
+ * The blocks in a string. They may be joined without a line end, be indented, or have spaces or a written `\n` for
+ * their line ends. Text between them is ignored.
  */
 export function pemBlocks(text: string): PemBlock[] {
   return text.split(/(?=-----BEGIN )/).flatMap((piece) => {
@@ -23,7 +23,7 @@ export function pemBlocks(text: string): PemBlock[] {
   });
 }
 
-/** The first private key in a text. */
+/** The first private key in a string. */
 export function privateKeyBlock(text: string): PemBlock | undefined {
   return pemBlocks(text).find(({ label }) => label.endsWith("PRIVATE KEY"));
 }

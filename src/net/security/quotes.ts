@@ -6,7 +6,8 @@ export type Warn = (message: string) => void;
 
 /**
  * Warns of quotation marks around a value. Shells, systemd and Node.js remove them from a line of an env file, but
- * `docker run --env-file` and `kubectl --from-env-file` don't. They stay, because a running network may depend on them.
+ * `docker run --env-file` and `kubectl --from-env-file` don't. The marks stay in the value, because a running network
+ * may depend on them.
  */
 export function warnOfQuotes(text: string, place: string, warn: Warn = warnOnce): void {
   if (!/^(?:".*"|'.*'|[“„].*[”“]|‘.*’)$/.test(text.trim())) return;

@@ -5,7 +5,7 @@
 import type { Connection } from "../connections/connection.js";
 import type { Security } from "./security.js";
 
-/** Pause between two links. */
+/** The pause between replacing one link and the next. */
 const pauseMs = 500;
 /** After this time, a link is closed even if it was not replaced. */
 const replacedAfterMaxMs = 5_000;

@@ -5,7 +5,7 @@ import { HearsayError } from "../../api/errors.js";
 import { issueCertificate } from "./certificate.js";
 import { ed25519KeyOf } from "./keys.js";
 
-/** The certificate authority that follows from a secret. */
+/** The certificate authority that is derived from a secret. */
 export interface Authority {
   /** 16 hex digits of the key's hash. They name the secret in logs, without revealing it. */
   readonly fingerprint: string;
@@ -19,7 +19,7 @@ export interface Authority {
 export const secretPrefix = "hs1_";
 const randomLength = 32;
 const checksumLength = 4;
-/** Shortest secret of a person's own choice, in characters. */
+/** Minimum length of a user-chosen secret, in characters. */
 export const secretMinLength = 16;
 /**
  * Anyone who dials a peer sees a signature by the derived key, and can test guesses offline. So each guess must be
@@ -50,7 +50,7 @@ export async function authorityOf(secret: string): Promise<Authority> {
     fingerprint,
     publicKey,
     privateKey,
-    // Handshakes don't need it, so a start does not pay for the signature.
+    // Created lazily: handshakes don't need this certificate, so startup need not pay for its signature.
     get certificate() {
       return issueCertificate({ subject: name, publicKey, issuer: name, issuerKey: privateKey, isAuthority: true });
     },
@@ -71,7 +71,7 @@ export function authorityName(fingerprint: string): string {
 }
 
 async function keySeedOf(text: string): Promise<Buffer> {
-  // Files and variables often end in a line break, which nobody sees.
+  // Files and variables often end in an invisible line break.
   const secret = text.trim();
   if (/\p{Cc}/u.test(secret)) {
     throw new HearsayError("bad-option", "a secret must be one line of UTF-8 text, without control characters");

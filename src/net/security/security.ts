@@ -111,7 +111,7 @@ export class Security {
   #server: Server | undefined;
   /** Called when existing links may no longer be accepted: see {@link accepts}. */
   onRevalidate: (() => void) | undefined;
-  /** Called afterwards if the {@link fingerprints} have changed, to tell other peers. */
+  /** Called after {@link onRevalidate} if the {@link fingerprints} have changed, to tell other peers. */
   onFingerprintsChanged: (() => void) | undefined;
   /** Called if this program's own secret or certificate has a problem. */
   onTrouble: ((event: CredentialsEvent) => void) | undefined;
@@ -145,7 +145,7 @@ export class Security {
   /** Uses another trust from now on. Existing links stay: see {@link accepts}. */
   replace(trust: Trust): void {
     const fingerprints = this.fingerprints.join();
-    // This comes first, because it throws for files that TLS can't use. Then nothing has changed.
+    // Create the context first. It throws for files that TLS can't use, and nothing must have changed by then.
     this.#context = dialContextOf(trust);
     this.#trust = trust;
     this.#server?.setSecureContext(optionsOf(trust));
@@ -158,7 +158,10 @@ export class Security {
     return !hasExpired(expiresAt) && fingerprints.every((fingerprint) => this.fingerprints.includes(fingerprint));
   }
 
-  /** Makes a server for handshakes. Give it each socket as its `connection` event, and limit its time. */
+  /**
+   * Makes a server for handshakes. Give it each socket as its `connection` event, and enforce the handshake timeout
+   * yourself.
+   */
   listen({ secured, failed }: SecurityOwner): Server {
     const server = createServer({
       ...optionsOf(this.#trust),

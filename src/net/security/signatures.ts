@@ -83,7 +83,7 @@ export function signaturesOf(identity: Identity, trustsUnsigned: boolean): Signa
       const { signer, bytes, proof } = signedPartOf(statement);
       if (proof === undefined) return trustsUnsigned ? "believed" : "ignored";
       if (isProven(signer, bytes, proof)) return "believed";
-      // Peers without a secret can't check signatures, and pass everything on. That is not their fault.
+      // Peers without a secret can't check signatures and forward everything, so they are not blamed for a forgery.
       return trustsUnsigned ? "ignored" : "forged";
     },
   };

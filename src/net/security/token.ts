@@ -1,4 +1,4 @@
-/** The token of an admin endpoint: which texts are good enough, and the file that holds one. */
+/** Validates the token of an admin endpoint, and reads the file that holds it. */
 import { HearsayError } from "../../api/errors.js";
 import { readTextFile, readTextFileSync, type TextFileError } from "../platform/text-file.js";
 import { checkCredential } from "./credential.js";
@@ -18,10 +18,10 @@ const remedies: Remedies = {
 };
 
 /**
- * The token in a text.
+ * The token in a string.
  *
  * @param place - its origin in errors, such as a file's name
- * @throws HearsayError `bad-option` for a text that is short, public, or can't be sent in a header
+ * @throws HearsayError `bad-option` for a string that is short, public, or can't be sent in a header
  */
 export function tokenIn(text: string, place: string): string {
   const token = withoutOwnNote(text);
