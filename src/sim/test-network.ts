@@ -17,8 +17,8 @@
  * A plain `await one.publish(…)` would wait forever, because nothing arrives while time stands still. Use
  * {@link TestNetwork.until}, or let time pass with {@link TestNetwork.advance} before you await.
  *
- * Between two events, the code under test runs until it waits for the network. Promises of files, sockets and real
- * timers make no progress here.
+ * Between two events, the code under test runs until it waits for the network, including its callbacks of
+ * `process.nextTick` and `setImmediate`. Virtual time does not wait for files, sockets or real timers.
  */
 
 // biome-ignore lint/style/noRestrictedImports: this file is part of `import "hearsay"`, which loads no package.
@@ -37,6 +37,7 @@ import { SeedCore, type SeedEvent, seedDefaults } from "../seed/seed-core.js";
 import { TestDirectories, TestDirectoryUser } from "./data-directory/test-directories.js";
 import { defaultMaxPauseMs } from "./data-directory/virtual-directory.js";
 import { SimulationError } from "./errors.js";
+import { runHostCallbacks } from "./host-callbacks.js";
 import { messageBytes } from "./message-bytes.js";
 import { VirtualNetwork } from "./network.js";
 import type { LatencyRange } from "./paths.js";
@@ -108,6 +109,11 @@ const networkName = "test";
 const quietTurns = 64;
 /** Maximum number of microtask rounds before time passes. Code that publishes in an endless loop needs this limit. */
 const turnsMax = 100_000;
+/**
+ * Rounds of `process.nextTick` after an event that has not reached the code under test, after one that has, and before
+ * `until` lets any time pass. A framework may then still have to load its plugins, with a few rounds for each.
+ */
+const tickRounds = { idle: 1, active: 4, first: 256 };
 
 /**
  * Makes a network, and lets it run until each peer has joined. Listeners that are added before more time passes get
@@ -140,6 +146,8 @@ export class TestNetwork implements AsyncDisposable {
   /** Number of calls of `advance` and `until` that are in progress. */
   #runs = 0;
   readonly #waits = new Set<Wait>();
+  /** Shared by concurrent calls of `advance` and `until`, so that none lets time pass while another one yields. */
+  #yielding: Promise<void> | undefined;
 
   private constructor(options: TestNetworkOptions) {
     const { randomSeed = 1, latencyMs = [10, 50], lossRate = 0, config, seeds = 0, processors } = options;
@@ -280,6 +288,7 @@ export class TestNetwork implements AsyncDisposable {
     this.#runs++;
     try {
       await this.#letRun();
+      if (!goal.isReached) await this.#letRun(tickRounds.first);
       for (let isLate = false; ; ) {
         if (goal.poll()) {
           // An async condition may need no time to settle.
@@ -403,19 +412,29 @@ export class TestNetwork implements AsyncDisposable {
   }
 
   /** Lets the code under test run until it seems to wait. */
-  async #letRun(): Promise<void> {
+  async #letRun(roundsMin = tickRounds.idle): Promise<void> {
     for (const { events } of this.#held.splice(0)) events.release();
     let turns = 0;
     let seen: number;
     do {
       seen = this.#activity;
       // If nothing was called since the last time, few microtasks can be pending, so a short wait is enough.
-      const count = seen === this.#settledActivity ? 2 : quietTurns;
+      const isIdle = seen === this.#settledActivity;
+      const count = isIdle ? 2 : quietTurns;
       for (let turn = 0; turn < count; turn++) await undefined;
       this.#settledActivity = seen;
       turns += count;
       this.#endWaits();
+      // Ticks run only when no microtask is left, so waiting for one during an endless loop of calls would hang.
+      if (this.#activity === seen) await this.#yield(isIdle ? roundsMin : Math.max(roundsMin, tickRounds.active));
     } while (this.#activity !== seen && turns < turnsMax);
+  }
+
+  #yield(rounds: number): Promise<void> {
+    this.#yielding ??= runHostCallbacks(rounds).then(() => {
+      this.#yielding = undefined;
+    });
+    return this.#yielding;
   }
 
   #endOf(forMs: number): number {

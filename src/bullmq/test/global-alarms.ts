@@ -1,6 +1,7 @@
 /** Runs the timeouts of the API on the global `setTimeout`, so that a test's fake timers control them. */
+
+import { isFake } from "../../api/scheduling/is-fake.js";
 import type { Alarm, Alarms } from "../../core/timing/alarms.js";
-import { isFake } from "../../net/platform/fake-timers.js";
 import type { TestClock } from "../lease.js";
 import { type GlobalClock, timerMaxMs } from "./global-clock.js";
 import type { Turns } from "./turns.js";

@@ -1,4 +1,5 @@
 /** Detects the fake timers of test runners. A peer on real sockets hangs while its timers don't advance. */
+import { isFake } from "../../api/scheduling/is-fake.js";
 import { warnOnce } from "./process-warning.js";
 
 let checkedTimeout: unknown;
@@ -13,15 +14,5 @@ export function warnOfFakeTimers(): void {
   warnOnce(
     "fake timers are installed, so calls of a real peer or seed may hang until the fake clock advances. " +
       "Use createTestNetwork(), which runs peers in virtual time, or fake only Date",
-  );
-}
-
-/**
- * Vitest, Jest, Sinon and Bun give their fakes the property `clock`. Those of `node:test` are bound private methods.
- * Other replacements, such as spies and the wrappers of tracers, still run in real time.
- */
-export function isFake(timer: unknown): boolean {
-  return (
-    typeof timer === "function" && ("clock" in timer || /^bound .*#(?:createTimer|setImmediate)$/.test(timer.name))
   );
 }
