@@ -90,6 +90,16 @@ export class ExtensionHooks {
     else this.#services.events.emit(event.type, event, undefined);
   }
 
+  /** Whether the application listens for an event. */
+  hasListener(type: (AttemptFailedEvent | HandlerErrorEvent)["type"]): boolean {
+    return this.#services.events.has(type);
+  }
+
+  /** Writes to the peer's logger, or else emits a process warning. */
+  warn(message: string): void {
+    this.#services.warn(message);
+  }
+
   /** Makes `close` await the hook first. Its error fails a `drain`. @returns a function that removes the hook */
   onClose(hook: () => Promise<void>): () => void {
     return this.#services.drainHooks.addCloseHook(hook);

@@ -3,13 +3,13 @@ import type { JobJson, WorkerOptions } from "bullmq";
 import { deferred } from "../api/scheduling/waiting.js";
 import { type Claims, type ClaimTerms, checkedKey, type Grant } from "../queue/internal.js";
 import type { Connection } from "./connection.js";
+import type { FailureWarnings, WatchedWorker } from "./failure-warnings.js";
 import { clampedInteger, durationOf, jobJsonOf } from "./translate.js";
 
 /** What the adapter needs of a `Worker`. */
-export interface BullWorker {
+export interface BullWorker extends WatchedWorker {
   readonly closing: Promise<void> | undefined;
   isPaused(): boolean;
-  isRunning(): boolean;
   pause(isImmediate: boolean): Promise<void>;
   close(isForced?: boolean): Promise<void>;
 }
@@ -40,15 +40,22 @@ export class Fetcher {
   readonly #connection: Connection;
   readonly #options: Partial<WorkerOptions>;
   readonly #worker: BullWorker | undefined;
+  readonly #warnings: FailureWarnings;
   /** The number of wake-ups when the last claim found no job. Undefined otherwise, and then no wake-up will come. */
   #emptyAt: number | undefined;
   #isInterrupted = false;
   readonly #errorPauses = new Set<() => void>();
 
-  constructor(connection: Connection, options: Partial<WorkerOptions>, worker: BullWorker | undefined) {
+  constructor(
+    connection: Connection,
+    options: Partial<WorkerOptions>,
+    worker: BullWorker | undefined,
+    warnings: FailureWarnings,
+  ) {
     this.#connection = connection;
     this.#options = options;
     this.#worker = worker;
+    this.#warnings = warnings;
     connection.onClose(() => this.#claims?.close(this));
   }
 
@@ -71,6 +78,9 @@ export class Fetcher {
     this.#connection.lease.testClock?.skipBackoffs(claiming);
     const grant = await claiming;
     this.#emptyAt = grant.emptyAt;
+    // Node.js prints a warning in the next tick, and the job may end the process before that.
+    if (grant.job !== undefined && !grant.isOverCrashLimit && this.#warnings.starting(grant.job))
+      await this.#connection.queue?.endpoint.group.schedule.runner.nextTurn();
     return grant;
   }
 

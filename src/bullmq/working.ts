@@ -13,6 +13,7 @@ import {
 } from "../queue/internal.js";
 import type { Connection } from "./connection.js";
 import { connectionClosedError, mustSucceed } from "./errors.js";
+import { FailureWarnings } from "./failure-warnings.js";
 import { anyToken, type BullWorker, Fetcher, type NextJob, nextJobOf } from "./fetcher.js";
 import { clampedInteger, durationOf } from "./translate.js";
 
@@ -88,7 +89,8 @@ export function working(
   worker: BullWorker | undefined,
   onError: (error: Error) => void,
 ): Pick<IQueueBackend, Methods> {
-  const fetcher = new Fetcher(connection, options, worker);
+  const warnings = new FailureWarnings(connection, worker);
+  const fetcher = new Fetcher(connection, options, worker, warnings);
 
   /**
    * The errors of moves that were given up during a close, by token and job. A replica may still apply such a move, so
@@ -183,7 +185,7 @@ export function working(
       return { result, finishedOn: destination.at };
     },
 
-    async moveToFailed({ id, opts }, failedReason, removal, token, fetchesNext, fields) {
+    async moveToFailed({ id, opts, data }, failedReason, removal, token, fetchesNext, fields) {
       const destination = finished("failed", removal ?? options.removeOnFail, opts.attempts);
       const result = await move(id!, token, {
         operation: "moveToFinished",
@@ -191,6 +193,7 @@ export function working(
         failure: { ...fields, failedReason },
         fetchesNext,
       });
+      warnings.failed(id!, data, failedReason);
       return { result, finishedOn: destination.at };
     },
 

@@ -51,7 +51,8 @@ export function logTo(logger: Logger, peer: Peer, watch: PeerWatch, dataDir?: st
     if (limitOf(level, event.type).admit()) log(level, event.type, warning, eventFields(event));
   });
   // Without a listener the peer warns of these, and the log would have them twice.
-  for (const type of ["storage", "unsent", "duplicate-identity", "queue-trouble"] as const) peer.on(type, () => {});
+  for (const type of ["storage", "unsent", "duplicate-identity", "queue-trouble", "attempt-failed"] as const)
+    peer.on(type, () => {});
   watch.whenEnded(() =>
     queueMicrotask(() => {
       for (const limit of limits.values()) limit.flush();

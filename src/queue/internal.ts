@@ -31,6 +31,7 @@ export { readPages } from "./file/read-pages.js";
 export { factoryFilesAt, folderAt, leadsTo, measureHeap, openOnDisk, storeDirectory } from "./file-storage.js";
 export type { Group } from "./group/group.js";
 export { memberOf, queuePrefix, replicasOf } from "./group/members.js";
+export { repeatedCrashes, warnOfUnheard } from "./group/unheard-failures.js";
 export { checkedJob } from "./handle.js";
 export { LastingTroubles } from "./health/lasting-troubles.js";
 export {
@@ -75,6 +76,7 @@ export {
   placements,
   processOf,
   runKeyOf,
+  runKeyPrefix,
   type StateExtension,
   type StateRecord,
   settingsOf,
@@ -109,3 +111,4 @@ export {
 export { checkedScheduleName, checkedSettings, timingOf } from "./stored-options.js";
 export type { Claims, Grant } from "./worker/claims.js";
 export { JobSnapshot } from "./worker/jobs.js";
+export { messageOf } from "./worker/thrown.js";

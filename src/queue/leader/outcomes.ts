@@ -2,6 +2,7 @@
 
 import { HearsayError } from "../../api/errors.js";
 import { type Random, seededRandom } from "../../core/random.js";
+import { repeatedCrashes, warnOfUnheardAttempt } from "../group/unheard-failures.js";
 import { failureEventOf } from "../model/failure-event.js";
 import { footprintOfText, tierOf } from "../model/footprint.js";
 import type { StoredJob } from "../model/job-index.js";
@@ -104,7 +105,15 @@ export class Outcomes {
     // A worker announces all other failures itself, because only it has the error with its stack.
     if (failure.kind !== "crash") return;
     const attempt = { queue: group.queue, jobId: idOf(state), attempt: state.attempts, isLast };
-    group.hooks.emit(failureEventOf({ ...attempt, error: new HearsayError("gone", failure.error) }, failure.error));
+    const event = failureEventOf({ ...attempt, error: new HearsayError("gone", failure.error) }, failure.error);
+    group.hooks.emit(event);
+    if (isLast) warnOfUnheardAttempt(group, "failure", event.message);
+    else if (state.crashes >= repeatedCrashes)
+      warnOfUnheardAttempt(
+        group,
+        "crash",
+        `${event.message}. The job has lost ${state.crashes} workers, and may be crashing them`,
+      );
   }
 
   /**

@@ -6,6 +6,7 @@ import type { Address } from "../../core/model/address.js";
 import type { PeerId } from "../../core/model/identity.js";
 import type { Client } from "../client/client.js";
 import type { Group } from "../group/group.js";
+import { warnOfUnheardAttempt } from "../group/unheard-failures.js";
 import { failureEventOf } from "../model/failure-event.js";
 import { takePage } from "../model/pages.js";
 import {
@@ -336,7 +337,10 @@ export class Worker {
     if (signal.aborted) return;
     const reason = redactPayload(text, payload);
     const isLast = isLastAttempt(record, attempt.state, kind);
-    hooks.emit(failureEventOf({ queue: topic, jobId: job.id, attempt: job.attempt, isLast, error }, reason));
+    const event = failureEventOf({ queue: topic, jobId: job.id, attempt: job.attempt, isLast, error }, reason);
+    hooks.emit(event);
+    if (isLast && (kind === "fatal" || !hooks.hasListener("handler-error")))
+      warnOfUnheardAttempt(this.#group, "failure", event.message);
     if (kind === "fatal") return;
     const message = `the worker for the queue ${JSON.stringify(topic)} has failed: ${reason}`;
     hooks.emit({ type: "handler-error", kind: "work", topic, origin, jobId: job.id, error, message });

@@ -1,0 +1,65 @@
+/** Warns about a worker's failed and stalled jobs. BullMQ only emits events for them, which may have no listener. */
+import { redactPayload } from "../api/messages/redaction.js";
+import { type Group, type JobView, messageOf, nameOf, repeatedCrashes, warnOfUnheard } from "../queue/internal.js";
+import type { Connection } from "./connection.js";
+
+/** What the warnings need of a `Worker`. */
+export interface WatchedWorker {
+  isRunning(): boolean;
+  listenerCount(event: string): number;
+}
+
+/** The warnings of one `Worker`. */
+export class FailureWarnings {
+  readonly #connection: Connection;
+  readonly #worker: WatchedWorker | undefined;
+
+  constructor(connection: Connection, worker: WatchedWorker | undefined) {
+    this.#connection = connection;
+    this.#worker = worker;
+  }
+
+  /** Called when a job has used up its attempts. */
+  failed(id: string, data: unknown, reason: unknown): void {
+    const group = this.#groupIfUnheard("failed");
+    if (group === undefined) return;
+    warnOfUnheard(group, "failure", () => {
+      const text = withoutData(messageOf(reason), data);
+      return `${this.#title(id)} has failed and will not be retried: ${text}. To see every failure, listen with worker.on("failed")`;
+    });
+  }
+
+  /** Called before a job runs. @returns whether it has warned */
+  starting({ record, state }: JobView): boolean {
+    const crashes = state?.crashes ?? 0;
+    const group = crashes < repeatedCrashes ? undefined : this.#groupIfUnheard("stalled");
+    if (group === undefined) return false;
+    const advice =
+      'so it may be crashing or blocking its process. To see every stall, listen with worker.on("stalled")';
+    return warnOfUnheard(
+      group,
+      "crash",
+      () => `${this.#title(nameOf(record))} has stalled ${crashes} times, ${advice}`,
+    );
+  }
+
+  /** Code that fetches its jobs by hand sees what becomes of them, and unit tests fail jobs on purpose. */
+  #groupIfUnheard(event: string): Group | undefined {
+    const { lease, queue } = this.#connection;
+    const isUnheard = this.#worker?.isRunning() && this.#worker.listenerCount(event) === 0;
+    return isUnheard && lease.testClock === undefined ? queue?.endpoint.group : undefined;
+  }
+
+  #title(id: string): string {
+    return `the job ${JSON.stringify(id)} in the queue ${JSON.stringify(this.#connection.name)}`;
+  }
+}
+
+function withoutData(message: string, data: unknown): string {
+  try {
+    return redactPayload(message, JSON.stringify(data) ?? "");
+  } catch {
+    // The processor has put something into `job.data` that is not JSON.
+    return "[withheld: the message may quote the job's data]";
+  }
+}

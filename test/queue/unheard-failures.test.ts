@@ -1,0 +1,71 @@
+/** The warnings about failing jobs that nothing listens for. */
+import { expect, test, vi } from "vitest";
+import { createTestNetwork } from "../../src/index.js";
+import { openQueue } from "../../src/queue/index.js";
+import { closedAtEnd } from "../support/cleanup.js";
+import { hooksOf } from "./world.js";
+
+async function world() {
+  const network = closedAtEnd(await createTestNetwork({ peers: 2 }));
+  const [peer, other] = network.peers;
+  const warnings: string[] = [];
+  vi.spyOn(hooksOf(peer), "warn").mockImplementation((message) => void warnings.push(message));
+  const open = (name = "mail") => network.until(openQueue(peer, name, { store: true, copies: 1 }));
+  async function fail(queue, attempts = 1) {
+    const stop = queue.work((job) => Promise.reject(new Error(`no mailbox for ${job.text()}`)));
+    await network.until(queue.add("ann@example.com", { attempts, backoff: { initialMs: 10 } }));
+    await network.advance(1_000);
+    stop();
+  }
+  return { network, peer, other, warnings, open, fail };
+}
+
+test("only a job's last attempt warns, without its payload, and once a minute", async () => {
+  const { network, warnings, open, fail } = await world();
+  const queue = await open();
+  for (let count = 0; count < 3; count++) await fail(queue, 2);
+  expect(warnings).toEqual([
+    expect.stringMatching(/last attempt \(2\).*"mail".*no mailbox for \[payload\].*attempt-failed/),
+  ]);
+  await network.advance(60_000);
+  await fail(queue);
+  expect(warnings.slice(1)).toEqual([expect.stringContaining("(2 more since")]);
+});
+
+test("many failing queues of a peer print five warnings a minute", async () => {
+  const { warnings, open, fail } = await world();
+  for (let count = 0; count < 7; count++) await fail(await open(`tenant${count}`));
+  expect(warnings).toHaveLength(5);
+});
+
+test.each(["attempt-failed", "handler-error", "the queue"])("a listener of %s prevents the warning", async (what) => {
+  const { network, peer, other, warnings, open, fail } = await world();
+  const queue = await open();
+  const listener = vi.fn();
+  if (what === "the queue") await network.until((await openQueue(other, "mail")).listen(listener));
+  else peer.on(what, listener);
+  // Another process announces its listener by gossip.
+  await network.advance(1_000);
+  await fail(queue);
+  expect(listener).toHaveBeenCalled();
+  expect(warnings).toEqual([]);
+});
+
+test("the leader warns at a job's second crash and at its last", async () => {
+  const { network, warnings, open } = await world();
+  const queue = await open();
+  await network.until(queue.add("poison", { maxCrashes: 3 }));
+  for (let crashes = 1; crashes <= 3; crashes++) {
+    const peer = network.addPeer();
+    const handler = vi.fn(() => new Promise(() => {}));
+    (await openQueue(peer, "mail")).work(handler);
+    await network.until(() => handler.mock.calls.length > 0);
+    network.crash(peer);
+    await network.until(async () => (await queue.counts()).running === 0);
+    expect(warnings).toHaveLength(crashes - 1);
+  }
+  expect(warnings).toEqual([
+    expect.stringContaining("has lost 2 workers"),
+    expect.stringContaining("last attempt (3)"),
+  ]);
+});
