@@ -1,6 +1,7 @@
 /** The function that BullMQ calls for each of its objects. */
 import type { BackendFactory } from "bullmq";
 import { createBackend } from "./backend.js";
+import { warnOfConnection } from "./connection-warnings.js";
 import { applicationCopy } from "./installed.js";
 import type { Lease } from "./lease.js";
 import { versionError } from "./version.js";
@@ -16,6 +17,9 @@ export function factoryOf(entryPoint: string, acquire: () => Lease): BackendFact
   return function (this: unknown, name, options, { withBlockingConnection = false } = {}) {
     // BullMQ 5 takes a connection class in this argument's place, and so calls the factory with `new`.
     if (new.target !== undefined) throw versionError(entryPoint, applicationCopy()?.version);
-    return createBackend(acquire(), name, options, withBlockingConnection ? { worker: asWorker(this) } : undefined);
+    const lease = acquire();
+    // The application may well run on Redis outside of its unit tests.
+    if (lease.testClock === undefined) warnOfConnection(options.connection);
+    return createBackend(lease, name, options, withBlockingConnection ? { worker: asWorker(this) } : undefined);
   };
 }

@@ -4,6 +4,9 @@ import { applicationCopy, loadedVersions } from "./installed.js";
 
 const majorMin = 6;
 
+/** Without an override, npm keeps another copy for each package that asks for a different version. */
+export const overrideAdvice = 'add "overrides": { "bullmq": "$bullmq" } to package.json, and install again';
+
 /** Whether a version of BullMQ has no backends. */
 export function isTooOld(version: string | undefined): boolean {
   return version !== undefined && Number.parseInt(version, 10) < majorMin;
@@ -17,7 +20,7 @@ export function versionError(entryPoint: string, version: string | undefined): H
   return new HearsayError(
     "bad-option",
     `${entryPoint} needs BullMQ ${majorMin} or newer, but found ${found === undefined ? "an older version" : `version ${found}`}: ` +
-      `run npm install bullmq@${majorMin}`,
+      `run npm install bullmq@${majorMin}. If another package depends on the older one, also ${overrideAdvice}`,
   );
 }
 

@@ -9,10 +9,12 @@
  * is read, before the first object of BullMQ is made.
  */
 import * as bullmq from "bullmq";
+import { HearsayError } from "../../api/errors.js";
 import type { Peer } from "../../api/peer.js";
 import type { PeerOptions } from "../../runtime/peer-options.js";
 import { applicationCopy } from "../installed.js";
 import { versionError } from "../version.js";
+import { noteRegistered } from "./missed-copies.js";
 import { entryPoint, processPeer } from "./process-peer.js";
 
 /**
@@ -37,16 +39,32 @@ export function getPeer(): Promise<Peer> {
   return processPeer().keep();
 }
 
-/** Sets the default factory of one copy of BullMQ. @returns false if that copy is too old to have backends */
-function registerWith(copy: unknown): boolean {
-  const { setDefaultBackendFactory } = copy as Partial<typeof bullmq>;
-  setDefaultBackendFactory?.(processPeer().factory);
-  return setDefaultBackendFactory !== undefined;
+/**
+ * Makes Hearsay the default backend of BullMQ, as loading this module does. A bundler may drop a bare import, but never
+ * a call. Call it before the first `Queue`, `Worker` or `QueueEvents` is made. Calling it again does no harm.
+ *
+ * @param copy - BullMQ's module, or `{ setDefaultBackendFactory }` from it. Only a bundle that contains BullMQ but not
+ *   Hearsay needs it
+ * @throws HearsayError `bad-option` if BullMQ is older than version 6
+ */
+export function registerBackend(copy?: Pick<typeof bullmq, "setDefaultBackendFactory">): void {
+  if (copy !== undefined && !registerWith(copy))
+    throw new HearsayError("bad-option", "registerBackend takes the module of BullMQ 6 or newer, or no argument");
+  // In a bundle, the imported copy is the application's. In a workspace, or with a linked package, the application may
+  // resolve another copy, so both are registered.
+  const isImportedRegistered = registerWith(bullmq);
+  const own = applicationCopy();
+  if (!(own === undefined ? isImportedRegistered : registerWith(own.load())))
+    throw versionError(entryPoint, own?.version);
 }
 
-// In a bundle, the imported copy is the application's. In a workspace, or with a linked package, the application may
-// resolve another copy, so both are registered.
-const isImportedRegistered = registerWith(bullmq);
-const own = applicationCopy();
-if (!(own === undefined ? isImportedRegistered : registerWith(own.load())))
-  throw versionError(entryPoint, own?.version);
+/** Sets the default factory of one copy of BullMQ. @returns false if that copy is too old to have backends */
+function registerWith(copy: unknown): boolean {
+  const { setDefaultBackendFactory }: Partial<typeof bullmq> = Object(copy);
+  if (typeof setDefaultBackendFactory !== "function") return false;
+  setDefaultBackendFactory(processPeer().factory);
+  noteRegistered(setDefaultBackendFactory);
+  return true;
+}
+
+registerBackend();
