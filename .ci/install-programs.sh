@@ -14,6 +14,12 @@ has systemd-analyze || packages+=(systemd)
 # A real Redis, and clients in other languages. Tests start their own servers, so the package with the service is left out.
 has redis-server && /usr/bin/python3 -c 'import redis' 2> /dev/null && ruby -r redis -e '' 2> /dev/null ||
   packages+=(redis-tools python3-redis ruby ruby-redis)
+# The same for PostgreSQL, whose package would otherwise create and start a database.
+if ! compgen -G '/usr/lib/postgresql/*/bin/initdb' > /dev/null; then
+  mkdir -p /etc/postgresql-common/createcluster.d
+  echo 'create_main_cluster = false' > /etc/postgresql-common/createcluster.d/hearsay.conf
+  packages+=(postgresql)
+fi
 
 if [ ${#packages[@]} -gt 0 ] || ! has promtool; then
   apt-get update -q

@@ -23,6 +23,7 @@ import { broadcastCommand } from "./messaging/broadcast.js";
 import { compareCommand } from "./messaging/compare.js";
 import { everydayCommand } from "./messaging/everyday.js";
 import { requestCommand } from "./messaging/request.js";
+import { benchMove, type MoveBenchOptions, moveTable } from "./move.js";
 import { progress, report } from "./output.js";
 import { benchPlayground, playgroundTable } from "./playground.js";
 import { queueTable } from "./queue/rows.js";
@@ -274,6 +275,17 @@ program
   .option("--profile <dir>", "write a CPU profile of each process to this folder")
   .action(async ({ json, ...plan }: QueueFlags) => {
     report(await benchQueue({ ...plan, progress }), queueTable, json);
+  });
+
+program
+  .command("move")
+  .description("moves a BullMQ queue between Redis, Hearsay and PostgreSQL; fails if a job is lost or changed")
+  .option("--jobs <n>", "jobs of 200 bytes", integer(1, 1_000_000), 100_000)
+  .option("--postgres <dir>", "the folder of initdb and postgres, if they are not in PATH")
+  .option("--dir <dir>", "where the systems write their files; use a disk, not tmpfs", tmpdir())
+  .option("--json", "print one JSON object for each figure")
+  .action(async ({ json, ...plan }: Omit<MoveBenchOptions, "progress"> & { json?: boolean }) => {
+    report(await benchMove({ ...plan, progress }), moveTable, json);
   });
 
 program

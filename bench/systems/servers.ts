@@ -2,7 +2,7 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { chownSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { delimiter, join, resolve } from "node:path";
 import { freePorts } from "../harness/ports.js";
 import { killWithParent } from "../harness/watchdog.js";
@@ -34,9 +34,11 @@ export function startRedis(parent: string, appendfsync?: "everysec" | "always"):
   });
 }
 
-/** The folder that has `initdb` and `postgres`: the given one, or else one in PATH. */
+/** The folder that has `initdb` and `postgres`: the given one, or else one in PATH or from Debian's package. */
 export function findPostgres(folder: string | undefined): string | undefined {
-  const candidates = folder === undefined ? (process.env.PATH ?? "").split(delimiter) : [folder];
+  const debian = "/usr/lib/postgresql";
+  const packaged = existsSync(debian) ? readdirSync(debian).map((version) => join(debian, version, "bin")) : [];
+  const candidates = folder === undefined ? [...(process.env.PATH ?? "").split(delimiter), ...packaged] : [folder];
   return candidates.find((one) => ["initdb", "postgres"].every((program) => existsSync(join(one, program))));
 }
 

@@ -16,11 +16,17 @@ type Methods =
   | "getDeduplicationJobId"
   | "getMetrics";
 
+/** A method beyond BullMQ's interface, for `moveQueue`. */
+export interface DueTimes {
+  /** When a job is due, in milliseconds since 1970. Undefined unless it is delayed. */
+  getDueTime(jobId: string): Promise<number | undefined>;
+}
+
 /** Redis keeps these states as lists with the newest job first, and BullMQ reverses them itself for ascending order. */
 const listTypes: ReadonlySet<string> = new Set(["wait", "waiting", "active"]);
 
 /** Builds the methods that read jobs, logs, counts and metrics. Their results have the shapes of Redis's replies. */
-export function reading(connection: Connection): Pick<IQueueBackend, Methods> {
+export function reading(connection: Connection): Pick<IQueueBackend, Methods> & DueTimes {
   const { send, name } = connection;
 
   async function read(jobId: string): Promise<{ job: JobJson; state: string } | undefined> {
@@ -52,6 +58,16 @@ export function reading(connection: Connection): Pick<IQueueBackend, Methods> {
   return {
     getState,
     getJobData: async (jobId) => (await read(jobId))?.job,
+
+    async getDueTime(jobId) {
+      const { value, records } = await send("get", { job: jobId });
+      if (value?.state !== "delayed") return undefined;
+      const view = viewsOf(records)[0]!;
+      const { at = view.record.dueAt } = view.state ?? {};
+      const { timestamp, opts } = jobJsonOf(view, value.state);
+      // The leader counts a first delay from the job's arrival, which is a little later than BullMQ's timestamp.
+      return Math.round(at === view.record.dueAt && opts.delay ? timestamp + Number(opts.delay) : at - value.skewMs);
+    },
 
     async isJobInState(state, jobId) {
       if (!selections.has(state) && state !== "paused" && state !== "waiting-children")

@@ -84,7 +84,10 @@ function dedupeModeOf({
 }
 
 /** The fields of BullMQ's job that {@link recordOf} needs. */
-export type NewJob = Pick<JobJson, "name" | "data" | "opts" | "timestamp" | "parentKey" | "repeatJobKey">;
+export interface NewJob extends Pick<JobJson, "name" | "data" | "opts" | "timestamp" | "parentKey" | "repeatJobKey"> {
+  /** Set for a job from another queue, whose timestamp is not the present although its options have none. */
+  readonly isBackdated?: boolean;
+}
 
 /**
  * A new job as the queue stores it.
@@ -98,11 +101,12 @@ export function recordOf(
   { self, jobMaxBytes }: { self: string; jobMaxBytes: number },
   now: number,
 ): JobRecord {
-  const { name, data, opts, timestamp, parentKey, repeatJobKey } = job;
+  const { name, data, opts, timestamp, parentKey, repeatJobKey, isBackdated } = job;
   if (parentKey) throw flowError();
   const { delay = 0, priority, lifo, deduplication } = opts;
   // A delay counts from the timestamp, which the application may have set.
-  const delayMs = delay > 0 ? durationOf("delay", Number(delay) + (opts.timestamp ? timestamp - now : 0)) : 0;
+  const delayMs =
+    delay > 0 ? durationOf("delay", Number(delay) + (opts.timestamp || isBackdated ? timestamp - now : 0)) : 0;
   const options = {
     delayMs,
     priority: priority || 0,
@@ -113,7 +117,7 @@ export function recordOf(
     label: name,
     createdAt: timestamp,
     dueAt:
-      delayMs > 0 && opts.timestamp && !repeatJobKey
+      delayMs > 0 && (isBackdated || (opts.timestamp && !repeatJobKey))
         ? clampedInteger("timestamp", Number(timestamp) + Number(delay), 0, now + durationMaxMs)
         : undefined,
     schedule: repeatJobKey,

@@ -1,0 +1,45 @@
+/** Lists and reads the jobs that a move takes, in the order in which the target must get them. */
+import type { IQueueBackend, JobJson, JobType } from "bullmq";
+import { readJob } from "./jobs.js";
+
+/** `paused` is the list in which BullMQ 5 kept the waiting jobs of a paused queue. It survives an upgrade. */
+export const movableStates = ["paused", "waiting", "prioritized", "delayed"] as JobType[];
+
+const idsPerPage = 20_000;
+/** The size of jobs is unknown until they are read, so batches begin small, and double while they stay within both limits. */
+const firstBatchJobs = 16;
+const batchMaxJobs = 500;
+const batchMaxBytes = 4 * 2 ** 20;
+
+/** The IDs of the jobs in one state. */
+export async function listIds(backend: IQueueBackend, state: JobType): Promise<string[]> {
+  // Backends return each page of a list with its newest job first.
+  const isList = state !== "prioritized" && state !== "delayed";
+  const ids = new Set<string>();
+  for (let start = 0; ; start += idsPerPage) {
+    const page: string[] = (await backend.getRanges([state], start, start + idsPerPage - 1, true))[0] ?? [];
+    for (const id of isList ? page.reverse() : page) ids.add(id);
+    if (page.length < idsPerPage) return isList ? withLifoReversed(backend, [...ids]) : [...ids];
+  }
+}
+
+/** Reads jobs in batches, without those that have been removed since they were listed. */
+export async function* readBatches(backend: IQueueBackend, ids: readonly string[]): AsyncGenerator<JobJson[]> {
+  for (let start = 0, size = firstBatchJobs; start < ids.length; ) {
+    const read = await Promise.all(ids.slice(start, start + size).map((id) => readJob(backend, id)));
+    const jobs = read.filter((job) => job !== undefined);
+    yield jobs;
+    const bytes = jobs.reduce((sum, { data }) => sum + data.length, 0);
+    start += size;
+    size = Math.min(2 * size, batchMaxJobs, Math.ceil((size * batchMaxBytes) / bytes));
+  }
+}
+
+/** The target puts each job with `lifo` first, so those at the head of the queue keep their order only in reverse. */
+async function withLifoReversed(backend: IQueueBackend, ids: string[]): Promise<string[]> {
+  for await (const jobs of readBatches(backend, ids)) {
+    const firstOther = jobs.find(({ opts }) => !opts.lifo);
+    if (firstOther !== undefined) return ids.splice(0, ids.indexOf(firstOther.id)).reverse().concat(ids);
+  }
+  return ids.reverse();
+}

@@ -1,0 +1,53 @@
+/** The public types of `moveQueue`. */
+import type { IQueueBackend, Queue } from "bullmq";
+
+/** A `Queue` of BullMQ, with any backend and any type of data. */
+export interface MovableQueue extends Pick<Queue, "name" | "waitUntilReady" | "getJobSchedulers"> {
+  getBackend(): IQueueBackend;
+}
+
+/** Options of `moveQueue`. */
+export interface MoveOptions {
+  /** Ends the move after the current batch, so that no job is in both queues. */
+  readonly signal?: AbortSignal | undefined;
+  /** Called after each batch of jobs. If it throws, the move ends with that error. */
+  readonly onProgress?: ((progress: MoveProgress) => unknown) | undefined;
+}
+
+/** How far one call of `moveQueue` has got. */
+export interface MoveProgress {
+  /** The jobs that it has moved. */
+  readonly moved: number;
+  /** The jobs that it has found, including those that it will skip. This grows if producers still add jobs. */
+  readonly total: number;
+}
+
+/** A job or job scheduler that could not be moved. */
+export interface SkippedItem {
+  readonly kind: "job" | "scheduler";
+  readonly id: string;
+  /**
+   * - `flow`: it has a parent or children.
+   * - `id-taken`: the target has another job with its ID.
+   * - `refused`: the target can't store it, for example because of its size.
+   * - `started`: a worker has started it after it was copied, so it runs in both queues.
+   * - `no-next-run`: the scheduler has ended, or its next run was deleted.
+   * - `scheduler`: it is a run of a scheduler that was skipped.
+   */
+  readonly code: "flow" | "id-taken" | "refused" | "started" | "no-next-run" | "scheduler";
+  readonly message: string;
+}
+
+/** What one call of `moveQueue` has done. */
+export interface MoveReport {
+  /** A scheduler's next run moves with it, and is not counted as a job. */
+  readonly moved: { readonly jobs: number; readonly schedulers: number };
+  /** What the source still has: its jobs by state, and its schedulers. */
+  readonly left: Readonly<
+    Record<
+      "waiting" | "prioritized" | "delayed" | "active" | "waiting-children" | "completed" | "failed" | "schedulers",
+      number
+    >
+  >;
+  readonly skipped: readonly SkippedItem[];
+}

@@ -1,0 +1,323 @@
+/** `moveQueue` between Hearsay, a real Redis and a real PostgreSQL. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { tmpdir } from "node:os";
+import { createPostgresBackend, createRedisBackend, FlowProducer } from "bullmq";
+import { beforeAll, describe, expect, test, vi } from "vitest";
+import { findPostgres, startPostgres } from "../../bench/systems/servers.js";
+import { moveQueue } from "../../src/bullmq/index.js";
+import { hasRedisServer, isInstalled, startRedisServer } from "../redis/redis-server.js";
+import { atFileEnd, closedAtEnd, killedAtEnd } from "../support/cleanup.js";
+import { bullProject } from "./project.js";
+import { jobsOf } from "./virtual-world.js";
+import { alone, bullOn, bullPeers } from "./world.js";
+
+const programs = findPostgres(undefined);
+const hasServers = hasRedisServer && isInstalled("postgresql", `${programs}/postgres`, "--version");
+const factories = { Redis: createRedisBackend, PostgreSQL: createPostgresBackend };
+const kinds = ["Hearsay", "Redis", "PostgreSQL"];
+const connections = {};
+const day = 86_400_000;
+const nothing = {
+  waiting: 0,
+  prioritized: 0,
+  delayed: 0,
+  active: 0,
+  "waiting-children": 0,
+  completed: 0,
+  failed: 0,
+  schedulers: 0,
+};
+let queues = 0;
+
+beforeAll(async () => {
+  if (!hasServers) return;
+  const postgres = await startPostgres(tmpdir(), programs);
+  atFileEnd(postgres.stop);
+  connections.PostgreSQL = postgres.connection;
+  connections.Redis = { host: "127.0.0.1", port: (await startRedisServer()).port };
+});
+
+/** A new queue on one backend. `take` starts its next job. */
+async function open(kind: string) {
+  const bull = kind === "Hearsay" ? (await bullPeers(alone))[0] : bullOn(factories[kind], connections[kind]);
+  const queue = bull.queue(`mail${++queues}`);
+  await queue.waitUntilReady();
+  let manual: ReturnType<typeof bull.worker>;
+  return Object.assign(queue, {
+    again: () => bull.queue(queue.name),
+    work: (processor) => bull.worker(processor, {}, queue.name),
+    take() {
+      manual ??= bull.worker(null, { lockDuration: day }, queue.name);
+      return manual.getNextJob("token", { block: false });
+    },
+  });
+}
+
+const listed = (queue) => queue.getJobs(["waiting", "prioritized", "delayed"], 0, -1, true);
+const dataOf = async (queue) => (await listed(queue)).map(({ data }) => data);
+const numbers = (count: number) => Array.from({ length: count }, (_, index) => index);
+const addNumbers = (queue, count: number) => queue.addBulk(numbers(count).map((data) => ({ name: "job", data })));
+const dueBefore = async (queue, at: number) => (await queue.getBackend().getCounts(["delayed"], at))[0];
+
+/** Makes the next call of a backend's method fail, before or after it has taken effect. */
+function breakOnce(queue, method: string, takesEffect: boolean): void {
+  const backend = queue.getBackend();
+  const real = backend[method];
+  backend[method] = async (...args) => {
+    backend[method] = real;
+    if (takesEffect) await real.apply(backend, args);
+    throw new Error("connection lost");
+  };
+}
+
+describe.runIf(hasServers).each(kinds.flatMap((from) => kinds.map((to) => [from, to])))("from %s to %s", (from, to) => {
+  const pair = async () => [await open(from), await open(to)];
+
+  test("jobs keep their order, data, options and timestamps", async () => {
+    const [source, target] = await pair();
+    const options = {
+      attempts: 4,
+      backoff: { type: "exponential", delay: 50 },
+      removeOnComplete: { count: 3 },
+      keepLogs: 2,
+    };
+    await source.add("custom", { to: "Zoë", list: [] }, { ...options, jobId: "order-1" });
+    await addNumbers(source, 40);
+    for (const data of numbers(20)) await source.add("lifo", data, { lifo: true });
+    for (const [data, priority] of [5, 2, 5].entries()) await source.add("prioritized", data, { priority });
+    await source.add("delayed", 0, { delay: day, priority: 3 });
+    await source.setGlobalConcurrency(3);
+    await source.setGlobalRateLimit(5, 1_000);
+    const summary = async (queue) =>
+      (await listed(queue)).map(({ name, data, opts, timestamp, priority }) => ({
+        name,
+        data,
+        opts,
+        timestamp,
+        priority,
+      }));
+    const before = await summary(source);
+    const onProgress = vi.fn();
+    expect(await moveQueue(source, target, { onProgress })).toEqual({
+      moved: { jobs: 65, schedulers: 0 },
+      left: nothing,
+      skipped: [],
+    });
+    expect(await summary(target)).toEqual(before);
+    expect((await target.getJob("order-1")).name).toBe("custom");
+    expect(onProgress).toHaveBeenLastCalledWith({ moved: 65, total: 65 });
+    expect(await target.getMeta()).toMatchObject({ concurrency: 3, max: 5, duration: 1_000 });
+    expect(await source.isPaused()).toBe(false);
+    // The target's own numbers must not collide with those of the moved jobs.
+    await addNumbers(target, 100);
+    expect(await dataOf(target)).toHaveLength(165);
+  });
+
+  test("jobs keep a changed due time or priority, and finished and active jobs stay", async () => {
+    const [source, target] = await pair();
+    const now = Date.now();
+    const timestamp = now - 10 * day;
+    await source.add("backoff", "backoff", { timestamp, attempts: 2, backoff: 2 * day });
+    await addNumbers(source, 3);
+    for (const _ of numbers(2)) await (await source.take()).moveToFailed(new Error("down"), "token");
+    await (await source.take()).moveToCompleted(1, "token", false);
+    await source.take();
+    await (await source.add("job", "changed", { timestamp, delay: 30 * day })).changeDelay(4 * day);
+    await source.add("job", "old", { timestamp, delay: 16 * day });
+    await (await source.add("job", "promoted", { delay: day })).promote();
+    await (await source.add("job", "urgent", { priority: 9 })).changePriority({ priority: 2 });
+    expect((await moveQueue(source, target)).left).toEqual({ ...nothing, active: 1, completed: 1, failed: 1 });
+    expect(await dataOf(target)).toEqual(["promoted", "urgent", "backoff", "changed", "old"]);
+    expect(await Promise.all([1, 3, 5, 7].map((days) => dueBefore(target, now + days * day)))).toEqual([0, 1, 2, 3]);
+    expect((await target.getPrioritized())[0].priority).toBe(2);
+  });
+
+  test("schedulers keep their rule, template and next run, and the target's own definition stays", async () => {
+    const [source, target] = await pair();
+    const template = { name: "report", data: { kind: "sales" }, opts: { attempts: 2, keepLogs: 4 } };
+    await source.upsertJobScheduler("daily", { every: day }, template);
+    await (await source.take()).moveToFailed(new Error("down"), "token");
+    await source.upsertJobScheduler("leap", { pattern: "0 0 29 2 *", tz: "Asia/Tokyo", limit: 5 }, template);
+    const summary = async (queue) =>
+      (await queue.getJobSchedulers()).map(({ iterationCount, startDate, offset, ...rest }) => rest);
+    const before = await summary(source);
+    for (const [data, queue] of [source, target].entries())
+      await queue.upsertJobScheduler("both", { pattern: "0 0 29 2 *" }, { data });
+    expect(await moveQueue(source, target)).toEqual({ moved: { jobs: 1, schedulers: 3 }, left: nothing, skipped: [] });
+    expect((await target.getJobScheduler("both")).template.data).toBe(1);
+    await target.removeJobScheduler("both");
+    // The retry of the first run must not advance its scheduler again.
+    expect(await target.take()).toMatchObject({ name: "report", repeatJobKey: "daily" });
+    expect(await summary(target)).toEqual(before);
+    expect(await target.count()).toBe(2);
+  });
+
+  test("overdue runs happen once, an interval keeps its phase, and a limit counts earlier runs", async () => {
+    const [source, target] = await pair();
+    await source.upsertJobScheduler("limited", { every: 50, limit: 4 });
+    await (await source.take()).moveToCompleted(1, "token", false);
+    await source.upsertJobScheduler("daily", { every: day });
+    await source.upsertJobScheduler("leap", { pattern: "0 0 29 2 *", immediately: true });
+    const { next } = await source.getJobScheduler("daily");
+    expect((await moveQueue(source, target)).left).toEqual({ ...nothing, completed: 1 });
+    const runs = [];
+    target.work(async ({ name }) => runs.push(name));
+    await expect.poll(() => target.getJobCounts()).toMatchObject({ completed: 5, delayed: 2, waiting: 0, active: 0 });
+    expect(runs.sort()).toEqual(["daily", "leap", "limited", "limited", "limited"]);
+    expect((await target.getJobScheduler("daily")).next).toBe(next + day);
+    expect((await moveQueue(target, source)).skipped).toMatchObject([{ id: "limited", code: "no-next-run" }]);
+  });
+
+  test("a move that fails at each of its steps loses and duplicates nothing", async () => {
+    const [source, target] = await pair();
+    await addNumbers(source, 60);
+    await source.upsertJobScheduler("daily", { every: day }, { data: "run" });
+    const steps = [
+      [target, "addJob"],
+      [target, "addJobScheduler"],
+      [source, "removeJobScheduler"],
+      [target, "addJobs"],
+      [source, "remove"],
+      [source, "pause"],
+    ];
+    for (const [queue, method] of steps)
+      for (const takesEffect of [false, true]) {
+        breakOnce(queue, method, takesEffect);
+        await expect(moveQueue(source, target), method).rejects.toThrow("connection lost");
+      }
+    expect(await moveQueue(source, target)).toMatchObject({ left: nothing, skipped: [] });
+    expect(await dataOf(target)).toEqual(["run", ...numbers(60), "run"]);
+    expect(await source.isPaused()).toBe(false);
+  });
+
+  test("an aborted move leaves each job in one queue, and can be reversed", async () => {
+    const [source, target] = await pair();
+    await addNumbers(source, 40);
+    const stop = new AbortController();
+    await expect(
+      moveQueue(source, target, { signal: stop.signal, onProgress: () => stop.abort() }),
+    ).rejects.toMatchObject({ code: "aborted" });
+    expect([...(await dataOf(target)), ...(await dataOf(source))]).toEqual(numbers(40));
+    expect(await source.isPaused()).toBe(true);
+    expect((await moveQueue(target, source)).left).toEqual(nothing);
+    expect((await dataOf(source)).sort((a, b) => a - b)).toEqual(numbers(40));
+    expect([await source.isPaused(), await target.isPaused()]).toEqual([false, false]);
+  });
+
+  test("neither a taken ID nor deduplication drops a job", async () => {
+    const [source, target] = await pair();
+    const deduplicated = (id: string) => ({ delay: day, deduplication: { id, replace: true } });
+    for (const [name, queue] of Object.entries({ source, target })) {
+      await queue.add("job", `${name} id`, { jobId: "same", timestamp: 1 });
+      await queue.add("job", `${name} holder`, deduplicated("both"));
+    }
+    await source.add("job", "former", deduplicated("twice"));
+    await source.removeDeduplicationKey("twice");
+    await source.add("job", "holder", deduplicated("twice"));
+    expect((await moveQueue(source, target)).skipped).toMatchObject([{ kind: "job", id: "same", code: "id-taken" }]);
+    expect(await dataOf(source)).toEqual(["source id"]);
+    expect((await dataOf(target)).sort()).toEqual(["former", "holder", "source holder", "target holder", "target id"]);
+    expect((await target.getJob(await target.getDeduplicationJobId("twice"))).data).toBe("holder");
+  });
+
+  test("each job runs once while both queues have workers", async () => {
+    const [source, target] = await pair();
+    await addNumbers(source, 100);
+    const runs = [];
+    const [old] = [source, target].map((queue) => queue.work(async ({ data }) => runs.push(data)));
+    await once(old, "completed");
+    await moveQueue(source, target);
+    const unfinished = (queue) => queue.getJobCountByTypes("waiting", "active");
+    await expect.poll(() => Promise.all([source, target].map(unfinished))).toEqual([0, 0]);
+    expect(runs.sort((a, b) => a - b)).toEqual(numbers(100));
+  });
+});
+
+describe.runIf(hasServers)("moveQueue", () => {
+  test.each(kinds)("refuses to move a queue of %s onto itself", async (kind) => {
+    const queue = await open(kind);
+    await addNumbers(queue, 2);
+    await expect(moveQueue(queue, queue.again())).rejects.toThrow("are the same queue");
+    expect([await queue.count(), await queue.isPaused()]).toEqual([2, false]);
+  });
+
+  test("rejects invalid arguments", async () => {
+    const [one, other] = [await open("Redis"), await open("Redis")];
+    for (const args of [
+      ["mail", other],
+      [one],
+      ...[null, { signal: 1 }, { onProgress: 1 }, { dryRun: true }].map((bad) => [one, other, bad]),
+    ])
+      await expect(moveQueue(...args)).rejects.toMatchObject({ code: "bad-option" });
+  });
+
+  test.each([
+    ["Hearsay", "x".repeat(2_000_000)],
+    ["PostgreSQL", "\0"],
+  ])("leaves only the job that %s can't store", async (kind, bad) => {
+    const [source, target] = [await open("Redis"), await open(kind)];
+    await source.addBulk([0, 1, bad, 2, 3].map((data) => ({ name: "job", data })));
+    expect(await moveQueue(source, target)).toMatchObject({
+      left: { waiting: 1 },
+      skipped: [{ id: "3", code: "refused" }],
+    });
+    expect(await dataOf(target)).toEqual(numbers(4));
+  });
+
+  test("rejects when Hearsay is full, and keeps the remaining jobs", async () => {
+    const [source, target] = [await open("Redis"), (await bullPeers({ ...alone, maxJobs: 40 }))[0].queue()];
+    await source.addBulk(jobsOf(200));
+    await expect(moveQueue(source, target)).rejects.toMatchObject({ code: "busy" });
+    expect((await source.count()) + (await target.count())).toBe(200);
+  });
+
+  test.each(Object.keys(factories))("leaves the flows of %s whole", async (kind) => {
+    const [source, target] = [await open(kind), await open("Hearsay")];
+    const flows = closedAtEnd(new FlowProducer({ connection: connections[kind] }, factories[kind]));
+    const job = { name: "job", queueName: source.name };
+    for (const _ of numbers(2)) await flows.add({ ...job, children: [job] });
+    await (await source.take()).moveToCompleted(1, "token", false);
+    expect(await moveQueue(source, target)).toMatchObject({
+      left: { waiting: 2, "waiting-children": 1 },
+      skipped: [{ code: "flow" }, { code: "flow" }],
+    });
+  });
+
+  test("takes the jobs that BullMQ 5 has paused, with their IDs, and leaves the source paused", async () => {
+    const [source, target] = [await open("Redis"), await open("Hearsay")];
+    await addNumbers(source, 3);
+    await source.pause();
+    await (await source.getBackend().client).rename(source.toKey("wait"), source.toKey("paused"));
+    await moveQueue(source, target);
+    expect((await listed(target)).map(({ id }) => id)).toEqual(["1", "2", "3"]);
+    expect(await source.isPaused()).toBe(true);
+  });
+
+  test("a script that holds the data directory can be killed in both directions", async () => {
+    const queue = await open("Redis");
+    await addNumbers(queue, 200);
+    const cwd = bullProject({
+      "move.mjs": `
+        import { createRedisBackend, Queue } from "bullmq";
+        import { moveQueue } from "hearsay/bullmq";
+        import { registerBackend } from "hearsay/bullmq/register";
+        registerBackend();
+        const options = ${JSON.stringify({ connection: connections.Redis })};
+        const queues = [new Queue("${queue.name}", options, createRedisBackend), new Queue("mail", options)];
+        if (process.argv[2] === "back") queues.reverse();
+        const backend = queues[0].getBackend(), remove = backend.remove.bind(backend);
+        let left = Number(process.argv[3]);
+        backend.remove = (...args) => (--left === 0 ? process.kill(process.pid, "SIGKILL") : remove(...args));
+        await moveQueue(...queues);
+        await Promise.all(queues.map((one) => one.close()));`,
+    });
+    const env = { ...process.env, HEARSAY_DATA_DIR: `${cwd}/data` };
+    const run = (...args) => once(killedAtEnd(spawn(process.execPath, ["move.mjs", ...args], { cwd, env })), "exit");
+    for (const [direction, inRedis] of Object.entries({ there: [], back: numbers(200) })) {
+      expect(await run(direction, "70")).toEqual([null, "SIGKILL"]);
+      expect(await run(direction)).toEqual([0, null]);
+      expect(await dataOf(queue)).toEqual(inRedis);
+    }
+  });
+});
