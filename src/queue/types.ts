@@ -432,7 +432,7 @@ export interface Queue<Value = unknown> extends AsyncDisposable, QueueAdditions<
   work(handler: JobHandler<Value>, options?: { readonly concurrency?: number | undefined }): () => void;
   /** The failed jobs, oldest failure first. They are fetched in pages as you iterate. */
   failed(options?: FailedOptions): AsyncGenerator<FailedJob<Value>, void, void>;
-  /** Gives a failed or doubtful job, named by its id or key, all its attempts again. @returns false if there is no such failed job */
+  /** Gives a failed or doubtful job, named by its id or key, all its attempts again. A doubtful one keeps its due time. @returns false if there is no such failed job */
   retry(id: JobName, options?: QueueCallOptions): Promise<boolean>;
   /** Deletes a job in any state, by its id or key. If it is running, its signal fires. @returns false if there is no such job */
   remove(id: JobName, options?: QueueCallOptions): Promise<boolean>;

@@ -32,7 +32,9 @@ export interface Moment {
 export function isForStandbys(record: QueueRecord): boolean {
   if (record.type === "entry") return /^(?:setting|schedule|label):/.test(record.name);
   const { type } = record;
-  return type === "pause" || type === "resetValues" || type === "replicaCount" || type === "voters";
+  return (
+    type === "pause" || type === "resetValues" || type === "replicaCount" || type === "voters" || type === "foundings"
+  );
 }
 
 const tombstonesMax = 10_000;

@@ -152,8 +152,9 @@ export class JobIndex {
     const { dedupeKey, key, addedAt } = job.record;
     const state = stateOf(job);
     if (state !== "waiting") job.list = this[state === "detached" ? "running" : state];
-    // No clock is read, so clock skew can't hold back a job without a delay.
-    else job.list = dueAtOf(job) > addedAt ? this.delayed : this.#dueListOf(job);
+    // No clock is read, so clock skew can't hold back a job without a delay. A job that was added by a faster
+    // clock may be delayed to a time before that.
+    else job.list = dueAtOf(job) !== addedAt ? this.delayed : this.#dueListOf(job);
     job.list.add(job);
     if (isEvictableFailure(job)) this.evictable.add(job);
     if (dedupeKey !== "") this.#dedupeMapOf(job)?.add(dedupeKey, job);

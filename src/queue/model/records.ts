@@ -142,7 +142,10 @@ export interface StateRecord extends JobKey {
   readonly crashes: number;
   /** When the job is due, or when it finished. */
   readonly at: number;
-  /** The worker's name while the job runs, and its last error once it has failed. */
+  /**
+   * The worker's name while the job runs, and its last error once it has failed. For a doubtful job, its due time if
+   * that has changed since it was added.
+   */
   readonly detail: string;
   /** The version at which a call has last retried the job. */
   readonly retriedVersion?: number;
@@ -224,6 +227,17 @@ export interface TermSpan {
   readonly confirmed: number;
 }
 
+/** The start of a queue from nothing. Its first term is its ID. See `recovery/foundings.ts`. */
+export interface Founding extends Pick<TermSpan, "term" | "leader"> {
+  /** None of its jobs was added earlier. */
+  readonly at: number;
+  /**
+   * Set while the copy has only some of its jobs: when their merge began. If that has broken off, the founding counts as
+   * seen once the horizon has passed this time, since the copy may then have forgotten those jobs.
+   */
+  readonly partialAt?: number;
+}
+
 /** What a replica must remember of elections, even if it holds no copy. */
 export interface VoteRecord {
   readonly type: "vote";
@@ -291,6 +305,8 @@ export type QueueRecord =
   | { readonly type: "clear" }
   /** Replaces the list of voters. */
   | { readonly type: "voters"; readonly list: VoterList }
+  /** Replaces the foundings whose jobs the copy has. */
+  | { readonly type: "foundings"; readonly list: readonly Founding[] }
   /** See `replica-count.ts`. */
   | { readonly type: "replicaCount"; readonly count: number }
   /** Replaces the history of the copy. */
@@ -342,6 +358,7 @@ export function contentBytes(record: QueueRecord): number {
     case "vote":
       return utf8Bytes(record.leader) + utf8Bytes(record.copyId ?? "");
     case "voters":
+    case "foundings":
       return utf8Bytes(JSON.stringify(record));
     case "history":
       return record.spans.reduce((sum, { leader }) => sum + spanBytes + utf8Bytes(leader), 0);

@@ -13,6 +13,7 @@ import { RangeSet } from "./range-set.js";
 import {
   type AttributeRecord,
   type DoneRecord,
+  type Founding,
   type JobKey,
   type JobRecord,
   keyOf,
@@ -94,6 +95,8 @@ export class Store {
   readonly history: History = [];
   readonly vote: VoteRecord = { type: "vote", term: 0, leader: "", copyId: "" };
   readonly voters: VoterList = noVoters;
+  /** Empty if they are unknown. */
+  readonly foundings: readonly Founding[] = [];
   /** The number of the queue's replicas, according to the last leader. See `replica-count.ts`. */
   readonly replicaCount: number = 0;
   /** An unknown job that was added up to this time may have been completed and forgotten. */
@@ -268,6 +271,10 @@ export class Store {
       case "voters":
         this.#writable.voters = record.list;
         return true;
+      case "foundings":
+        if (JSON.stringify(record.list) === JSON.stringify(this.foundings)) return false;
+        this.#writable.foundings = record.list;
+        return true;
       case "attribute":
         return this.#annotate(record);
       case "entry":
@@ -337,7 +344,7 @@ export class Store {
     if (this.isCleared) for (const producer of this.#idle) producer.doneAt = Math.max(producer.doneAt, now);
   }
 
-  /** The pause, the entries, the results of commands, the number of replicas, and the voters. */
+  /** The pause, the entries, the results of commands, the number of replicas, the voters and the foundings. */
   values(): QueueRecord[] {
     return [
       this.pause,
@@ -345,6 +352,7 @@ export class Store {
       ...this.calls.records(),
       { type: "replicaCount", count: this.replicaCount },
       { type: "voters", list: this.voters },
+      { type: "foundings", list: this.foundings },
     ];
   }
 

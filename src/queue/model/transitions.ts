@@ -196,7 +196,14 @@ export function failed(job: StoredJob, error: string, now: number): StateRecord 
 
 /** The state of a job that is set aside as doubtful, because it may have finished long ago or be a duplicate. */
 export function doubted(job: StoredJob, now: number): StateRecord {
-  return next(job, "doubt", { at: now });
+  const dueAt = stateOf(job) === "waiting" ? dueAtOf(job) : dueAtOnRetry(job, now);
+  const isAsAdded = Math.max(now, dueAt) === Math.max(now, job.record.dueAt);
+  return next(job, "doubt", { at: now, detail: isAsAdded ? "" : String(dueAt) });
+}
+
+/** A reminder that was set aside must not be sent early, so a doubtful job keeps its due time. */
+function dueAtOnRetry({ record, state }: StoredJob, now: number): number {
+  return state?.phase === "doubtful" ? Math.max(now, Number(state.detail) || record.dueAt) : now;
 }
 
 /** The state that lets a finished job run again, by default with all its attempts. */
@@ -212,7 +219,7 @@ export function retried(
     finishedAt: -1,
     ...extended,
   };
-  return next(job, "retry", { retriedVersion: versionOf(job) + 1, at: now, ...counts }, reset);
+  return next(job, "retry", { retriedVersion: versionOf(job) + 1, at: dueAtOnRetry(job, now), ...counts }, reset);
 }
 
 /** Whether the job has been retried since its state had this version. */

@@ -138,7 +138,8 @@ export function encodeInto(records: readonly QueueRecord[], bytes: Buffer, start
       writeFields(to.uint(codes.extendedJob), record).string(record.key);
     else if (record.type === "state" && record.extension !== undefined)
       writeExtension(writeFields(to.uint(codes.extendedState), record), record.extension);
-    else if (record.type === "voters") writeFields(to.uint(codes.result), wrapped(record));
+    else if (record.type === "voters" || record.type === "foundings")
+      writeFields(to.uint(codes.result), wrapped(record));
     else writeFields(to.uint(codes[record.type]), record);
   }
   return to.at;
@@ -166,7 +167,7 @@ function readVote(from: PageReader): QueueRecord {
   return { type: "vote", term, leader, copyId };
 }
 
-function writeFields(to: PageWriter, record: Exclude<QueueRecord, { type: "voters" }>): PageWriter {
+function writeFields(to: PageWriter, record: Exclude<QueueRecord, { type: "voters" | "foundings" }>): PageWriter {
   switch (record.type) {
     case "job":
       to.uint(record.seq)

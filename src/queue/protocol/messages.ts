@@ -3,7 +3,7 @@ import type { OpenLease } from "../consensus/leases.js";
 import type { VoterList } from "../consensus/voter-list.js";
 import type { Allowance } from "../model/heap-share.js";
 import type { History } from "../model/history.js";
-import type { JobKey, QueueRecord } from "../model/records.js";
+import type { Founding, JobKey, QueueRecord } from "../model/records.js";
 import type { RecoveryResult } from "../types.js";
 import type { Packed } from "./batch.js";
 import { decodePage, encodePage } from "./codec.js";
@@ -47,6 +47,7 @@ export interface Vote {
   /** Release 0.7 sends none of the rest. */
   readonly copyId?: string | undefined;
   readonly voters?: VoterList | undefined;
+  readonly foundings?: readonly Founding[] | undefined;
   /** Why the vote is not on disk. */
   readonly reason?: string | undefined;
   /** See `boot-clocks.ts`. Unless it is final, this is the time by the replica's own file and machine. */

@@ -12,7 +12,9 @@ import { stateOf } from "../model/job-life-cycle.js";
 import { JobRevisions, type JobSet } from "../model/job-marks.js";
 import {
   type AttributeRecord,
+  type EntryRecord,
   type EventRecord,
+  type Founding,
   isFinished,
   type JobKey,
   type JobRecord,
@@ -25,8 +27,10 @@ import type { ScheduleEntry } from "../model/schedule-entry.js";
 import { doubted, quarantined, removal } from "../model/transitions.js";
 import type { Vote } from "../protocol/messages.js";
 import { reportDoubts } from "./doubt-report.js";
+import { hasPast, horizonFor, isStranger, type Origin, unitedFoundings } from "./foundings.js";
 import { areSame, type JobSummary, lateJob, mergedJob, recordsOfSummary, summaryOf } from "./merge-job.js";
 import type { MergedLog, MergeTarget } from "./merge-target.js";
+import { Union } from "./union.js";
 
 /** A job in the listing. */
 export interface ListedJob extends JobKey, JobSummary {
@@ -51,6 +55,7 @@ export class Merge {
   readonly #term: MergeTarget;
   readonly #log: MergedLog;
   readonly #history: History;
+  readonly #foundings: readonly Founding[];
   readonly #isOneLog: boolean;
   /** The jobs that the replica has. */
   readonly #held: JobSet;
@@ -61,14 +66,20 @@ export class Merge {
   /** The last job of the listing so far. The next page may have more of its records. */
   #open: ListedJob | undefined;
   #horizon = -1;
+  /** How far the leader's clock is ahead of the replica's. Undefined if the replica knows of no job. */
+  #leadMs: number | undefined;
+  #hasBegun = false;
+  /** Set if the replica's copy is of another founding. */
+  #union: Union | undefined;
   #replicaCount = 0;
   readonly #doubts = { outdated: 0, duplicates: 0 };
 
   /** @param held - gets the jobs that the replica has */
-  constructor(term: MergeTarget, log: MergedLog, { history, voters }: Vote, held: JobSet) {
+  constructor(term: MergeTarget, log: MergedLog, { history, voters, foundings = [] }: Vote, held: JobSet) {
     this.#term = term;
     this.#log = log;
     this.#history = history;
+    this.#foundings = foundings;
     this.#isOneLog = log.isOneWith(voters);
     this.#held = held;
   }
@@ -92,6 +103,16 @@ export class Merge {
     return relation === "ahead" && this.#log.begunAt !== undefined ? "diverged" : relation;
   }
 
+  /** Whether the copies have turned out to be of different foundings. */
+  get isUnion(): boolean {
+    return this.#union !== undefined;
+  }
+
+  /** Takes the replica's time from a reply. The reply that has travelled fastest is the most accurate. */
+  takeClock(now: number): void {
+    this.#leadMs = Math.min(this.#leadMs ?? Number.POSITIVE_INFINITY, this.#term.copy.now - now);
+  }
+
   /** Takes the next record of the listing, which ends with the horizon. */
   take(record: QueueRecord): void {
     if (record.type === "attribute") this.#open?.attributes.push(record);
@@ -104,10 +125,10 @@ export class Merge {
         this.#open = { producer: record.producer, seq: record.seq, state, attributes: [], removal: undefined };
       } else if (record.type === "horizon") this.#horizon = record.at;
       else if (record.type === "event") this.#mergeEvent(record);
-      else if (record.type === "done") this.#term.write(record);
+      else if (record.type === "done") this.#mergeCompletion(record);
       else if (record.type === "replicaCount") this.#replicaCount = record.count;
-      // The consensus has compared the voters, which came with the vote.
-      else if (record.type !== "voters") this.#values.push(record);
+      // The voters and the foundings have come with the vote.
+      else if (record.type !== "voters" && record.type !== "foundings") this.#values.push(record);
     }
   }
 
@@ -127,14 +148,18 @@ export class Merge {
     const term = this.#term;
     const { store } = term.copy;
     if (this.compare(listed)) return;
-    const isLate = this.relation === "behind" && record.addedAt > store.horizon;
+    this.#begin();
+    const horizon = horizonFor(store, this.#origin);
+    const isLate = this.relation === "behind" && record.addedAt > horizon;
     term.atomically(() => {
       term.write(record);
       this.#writeChanges(isLate && scheduleOf(record) === undefined ? lateJob(listed) : listed);
       this.compare(listed);
       const job = store.get(record);
-      if (job !== undefined && record.addedAt <= store.horizon) this.#quarantine(job);
-      else if (job !== undefined && isLate) this.#admitLate(job);
+      if (job === undefined) return;
+      this.#union?.moveJob(job);
+      if (record.addedAt <= horizon) this.#quarantine(job);
+      else if (isLate) this.#admitLate(job);
     });
   }
 
@@ -144,15 +169,18 @@ export class Merge {
     const { store } = term.copy;
     const { relation } = this;
     term.atomically(() => {
+      this.#begin();
+      const horizon = horizonFor(this.#origin, store);
+      term.write({ type: "foundings", list: unitedFoundings(store, this.#origin) });
       for (const [job, listed] of this.#differing) this.#decide(job, listed, relation);
       // Only a later copy or a horizon says anything about the jobs that the replica lacks.
-      const isTelling = relation === "ahead" || this.#horizon >= 0;
+      const isTelling = relation === "ahead" || horizon >= 0;
       const unlisted = isTelling ? store.jobsWhere((job) => !this.#held.has(job)) : [];
-      if (relation === "ahead") this.#resetLateJobs(unlisted);
+      if (relation === "ahead") this.#resetLateJobs(unlisted, horizon);
       this.#mergeValues(relation);
       for (const job of unlisted) {
         if (job.list === undefined) continue;
-        if (job.record.addedAt <= this.#horizon) this.#quarantine(job);
+        if (job.record.addedAt <= horizon) this.#quarantine(job);
         else if (relation === "ahead") this.#admitLate(job);
       }
       for (const job of this.#lateRuns.splice(0)) this.#dropIfUnplanned(job);
@@ -175,6 +203,30 @@ export class Merge {
     this.sharedEvents.clear();
   }
 
+  get #origin(): Origin {
+    const isBlank = this.#leadMs === undefined;
+    return { foundings: this.#foundings, history: this.#history, horizon: this.#horizon, isBlank };
+  }
+
+  /**
+   * Notes the replica's foundings before the first of its jobs. A third copy may be merged
+   * meanwhile, and its horizon must not judge those jobs.
+   */
+  #begin(): void {
+    if (this.#hasBegun) return;
+    this.#hasBegun = true;
+    const { store, now } = this.#term.copy;
+    if (isStranger(store, this.#origin)) this.#union = new Union(this.#term, this.#leadMs ?? 0);
+    this.#term.write({ type: "foundings", list: unitedFoundings(store, this.#origin, now) });
+  }
+
+  /** A completion record gives an empty leader a past, which must not pass for that of a founding of its own. */
+  #mergeCompletion(record: QueueRecord): void {
+    const { store, now } = this.#term.copy;
+    if (!hasPast(store)) this.#term.write({ type: "foundings", list: unitedFoundings(store, this.#origin, now) });
+    this.#term.write(record);
+  }
+
   #decide(job: StoredJob, listed: JobSummary, relation: Relation): void {
     const { record } = job;
     if (this.#term.copy.store.getEvenRemoved(record) !== job) return;
@@ -184,9 +236,9 @@ export class Merge {
   }
 
   /** Undoes the unconfirmed changes of the jobs that only the leader has, when its own copy is the superseded one. */
-  #resetLateJobs(unlisted: readonly StoredJob[]): void {
+  #resetLateJobs(unlisted: readonly StoredJob[], horizon: number): void {
     for (const job of unlisted) {
-      const isLate = job.record.addedAt > this.#horizon;
+      const isLate = job.record.addedAt > horizon;
       if (isLate && scheduleOf(job.record) === undefined) this.#reset(job, lateJob(summaryOf(job)));
     }
   }
@@ -209,14 +261,16 @@ export class Merge {
   #mergeValues(relation: Relation): void {
     const term = this.#term;
     const { entries } = term.copy.store;
-    const ownOf = (record: QueueRecord): QueueRecord | undefined =>
+    const ownOf = (record: QueueRecord): EntryRecord | undefined =>
       record.type === "entry" && record.name.startsWith("schedule:")
         ? entries.record("schedule", record.name.slice("schedule:".length))
         : undefined;
     const pairs = this.#values.map((other) => ({ other, own: ownOf(other) }));
     if (relation === "ahead") term.write({ type: "resetValues" });
     for (const { own, other } of pairs) {
-      if (relation !== "behind" || isFurtherRun(other, own))
+      if (this.#union !== undefined && relation === "diverged" && other.type === "entry")
+        this.#union.mergeEntry(own, other);
+      else if (relation !== "behind" || isFurtherRun(other, own))
         term.write(own !== undefined && isFurtherRun(own, other) ? own : other);
     }
   }

@@ -5,8 +5,10 @@
  * replicas' readings. Of two that disagree it takes the earlier, which starts no job early, and asks the next replica
  * that returns.
  */
+
 import type { Consensus } from "../consensus/consensus.js";
 import type { Vote } from "../protocol/messages.js";
+import { isStranger } from "../recovery/foundings.js";
 import type { Term } from "./term.js";
 
 /** Machines with correct clocks differ by less. */
@@ -33,9 +35,11 @@ export class BootClocks {
   }
 
   /** Takes the reading of a vote. A replica that has kept running, or has followed such a leader, knows the time. */
-  take({ copyId, voters, clock }: Vote): void {
+  take({ copyId, voters, clock, history, foundings = [] }: Vote): void {
     const { copy } = this.#term;
     if (!this.isOpen || clock === undefined || voters?.lineage !== this.#consensus.list.lineage) return;
+    // The clock of another founding says nothing about the dates of this copy's jobs.
+    if (isStranger(copy.store, { foundings, history, horizon: -1, isBlank: false })) return;
     const { monotonicMs, clockReading: own } = copy;
     this.#offsetsMs.set(copyId, clock.now - monotonicMs);
     const others = Array.from(this.#offsetsMs.values(), (offsetMs) => monotonicMs + offsetMs);

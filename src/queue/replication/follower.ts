@@ -139,9 +139,9 @@ export class Follower {
     if (verdict === "granted") copy.apply({ type: "vote", term, leader, copyId });
     this.#begin(session);
     if (!(await this.#group.changes.until(copy.flush()))) return refusal;
-    const { history, voters } = store;
+    const { history, voters, foundings } = store;
     const reason = copy.journal?.error?.message;
-    return { ok: true, history, leases: this.leases(), copyId, voters, reason, clock: copy.clockReading };
+    return { ok: true, history, leases: this.leases(), copyId, voters, foundings, reason, clock: copy.clockReading };
   }
 
   #list(session: Session, { op, lacksFrom, records = [] }: Request<"open" | "list" | "fetch">): Reply<"list"> {

@@ -12,6 +12,7 @@ import { Store } from "../model/store.js";
 import { quarantined } from "../model/transitions.js";
 import type { ReplicaSettings } from "../options.js";
 import type { Vote } from "../protocol/messages.js";
+import { horizonFor, unitedFoundings } from "../recovery/foundings.js";
 import { mergedJob, recordsOfSummary, summaryOf } from "../recovery/merge-job.js";
 import { nextRunsAfter } from "../schedules/next-runs.js";
 import { Holdings } from "./holdings.js";
@@ -217,9 +218,11 @@ export class LocalCopy {
   absorb(other: Store): void {
     const { store } = this;
     const votes = this.#votesWith(other);
+    const foundings = unitedFoundings(store, other);
+    const [ownHorizon, otherHorizon] = [horizonFor(store, other), horizonFor(other, store)];
     const doubtful = [
-      ...store.jobs().filter(({ record }) => record.addedAt <= other.horizon && !other.knows(record)),
-      ...other.jobs().filter(({ record }) => record.addedAt <= store.horizon && !store.knows(record)),
+      ...store.jobs().filter(({ record }) => record.addedAt <= otherHorizon && !other.knows(record)),
+      ...other.jobs().filter(({ record }) => record.addedAt <= ownHorizon && !store.knows(record)),
     ];
     for (const job of other.jobsEvenRemoved()) {
       const own = store.getEvenRemoved(job.record);
@@ -232,6 +235,7 @@ export class LocalCopy {
     const count = Math.max(store.replicaCount, other.replicaCount);
     for (const record of other.snapshot(() => [])) store.apply(record);
     store.apply({ type: "replicaCount", count });
+    store.apply({ type: "foundings", list: foundings });
     for (const job of doubtful.flatMap(({ record }) => store.get(record) ?? []))
       store.apply(quarantined(job, this.now));
     for (const record of votes) store.apply(record);

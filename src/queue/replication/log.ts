@@ -7,6 +7,7 @@
  * - Nothing is confirmed before the leader is elected, so an unelected one never supersedes another copy.
  * - A removal gets its completion record only when it is confirmed, because a merge can't take that record back.
  */
+
 import { Queue } from "../../core/collections/queue.js";
 import { broken } from "../../core/invariant.js";
 import type { Writable } from "../../core/writable.js";
@@ -17,6 +18,7 @@ import { isForStandbys } from "../model/entries.js";
 import { type History, shareOneLog, unionOf } from "../model/history.js";
 import type { StoredJob } from "../model/job-index.js";
 import type { QueueRecord, RemovalRecord } from "../model/records.js";
+import { hasPast } from "../recovery/foundings.js";
 import type { Term } from "./term.js";
 
 /** The limit for the removals that get their completion records in one turn of the event loop. */
@@ -126,10 +128,13 @@ export class Log {
     const { copy, group, number } = this.#term;
     if (this.begunAt !== undefined || number <= copy.store.term)
       broken("a term begins once, and follows all merged ones");
-    const span = { term: number, leader: group.self, position: this.position + 2, confirmed: 0 };
+    const { store, now } = copy;
     this.atomically(() => {
+      if (store.foundings.length === 0 && !store.isCleared && !hasPast(store))
+        this.write({ type: "foundings", list: [{ term: number, leader: group.self, at: now }] });
+      const span = { term: number, leader: group.self, position: this.position + 2, confirmed: 0 };
       this.write({ type: "voters", list });
-      this.write({ type: "history", spans: unionOf(copy.store.history, [span]) });
+      this.write({ type: "history", spans: unionOf(store.history, [span]) });
     });
     this.#writable.begunAt = this.position;
   }

@@ -204,7 +204,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
     const { adoptions } = owner;
     this.#holding.some.clear();
     const merge = new Merge(this.term, owner.log, vote, this.#holding.some);
-    this.#writable.hasCopy = await this.#read("open", [], (record) => merge.take(record));
+    this.#writable.hasCopy = await this.#read(merge, "open", [], (record) => merge.take(record));
     await this.#fetch(merge);
     // The copy that is furthest on goes first, and the others then have nothing to add.
     await this.until(() => compareHistories(history, owner.log.history) <= 0 || !owner.hasEarlierSource(this));
@@ -238,7 +238,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
           const listed = wanted.shift()!;
           if (!merge.compare(listed)) byId.set(idOf(listed), listed);
         }
-        await this.#read("fetch", [...byId.values()], (record) => {
+        await this.#read(merge, "fetch", [...byId.values()], (record) => {
           if (record.type === "job") merge.restore(record, byId.get(idOf(record))!);
         });
       }
@@ -246,7 +246,12 @@ export class ReplicaLink extends Link<ReplicaMember> {
   }
 
   /** Reads all pages of a reply. @returns whether the replica has a copy */
-  async #read(op: "open" | "fetch", keys: readonly JobKey[], take: (record: QueueRecord) => void): Promise<boolean> {
+  async #read(
+    merge: Merge,
+    op: "open" | "fetch",
+    keys: readonly JobKey[],
+    take: (record: QueueRecord) => void,
+  ): Promise<boolean> {
     const { copy } = this.term;
     for (let isFirst = true; ; isFirst = false) {
       const lacking = keys.find((key) => !copy.store.knows(key));
@@ -257,6 +262,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
         (page) => {
           this.#compareClocks(page);
           if (page.now !== undefined && copy.store.isBlank) copy.setClock(page.now);
+          if (page.now !== undefined) merge.takeClock(page.now);
           for (const record of page.records ?? []) take(record);
         },
       );

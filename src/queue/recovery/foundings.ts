@@ -1,0 +1,80 @@
+/**
+ * Tells an outdated copy of a queue from a queue of the same name that has started by itself.
+ *
+ * A copy takes an unknown job from before its horizon for one that it has completed and forgotten. But if new machines
+ * have run without the old one, they have never seen its jobs. So each copy lists the foundings whose jobs it has, and
+ * its horizon judges only those.
+ */
+import type { History } from "../model/history.js";
+import type { Founding } from "../model/records.js";
+
+/** Where the jobs of a copy come from. A `Store` is one. */
+export interface Origin {
+  readonly foundings: readonly Founding[];
+  readonly history: History;
+  readonly horizon: number;
+  readonly isBlank: boolean;
+}
+
+const foundingsMax = 16;
+
+/** Stands for foundings of which there is no record. Release 0.7 writes none, and drops them from a file. */
+const unnamed: Founding = { term: 0, leader: "", at: 0 };
+
+const isSame = (one: Pick<Founding, "term" | "leader">, other: Founding): boolean =>
+  one.term === other.term && one.leader === other.leader;
+
+const foundingsOf = ({ foundings }: Origin): readonly Founding[] => (foundings.length > 0 ? foundings : [unnamed]);
+
+/** Whether a copy knows of any job, or has forgotten one. */
+export function hasPast({ isBlank, horizon }: Origin): boolean {
+  return !isBlank || horizon >= 0;
+}
+
+/** A history rules a founding out only if it reaches back that far, and lacks its term. */
+function mayStemFrom(history: History, founding: Founding): boolean {
+  const earlier = history.filter(({ term }) => term > 0 && term <= founding.term);
+  return earlier.length === 0 || earlier.some((span) => isSame(span, founding));
+}
+
+/** The foundings of the other copy whose jobs this one has not seen, or not all. */
+function unseenBy(own: Origin, other: Origin): Founding[] {
+  const seen = foundingsOf(own).filter(({ partialAt = -1 }) => partialAt <= own.horizon);
+  return foundingsOf(other).filter((founding) => {
+    if (seen.some((one) => isSame(one, founding))) return false;
+    if (other.foundings.every((one) => isSame(one, unnamed))) return !seen.some((one) => mayStemFrom(other.history, one));
+    return !(seen.some((one) => isSame(one, unnamed)) && mayStemFrom(own.history, founding));
+  });
+}
+
+function hasSeenNone(own: Origin, other: Origin): boolean {
+  return unseenBy(own, other).length === foundingsOf(other).length;
+}
+
+/** Whether the first copy has seen none of the other's foundings, and is not just a part of that copy either. */
+export function isStranger(own: Origin, other: Origin): boolean {
+  return hasPast(own) && hasPast(other) && hasSeenNone(own, other) && unseenBy(other, own).length > 0;
+}
+
+/**
+ * The part of a copy's horizon that applies to the jobs of another. A job does not name its founding, but can't belong
+ * to one that came after it.
+ */
+export function horizonFor(own: Origin, other: Origin): number {
+  if (own.horizon < 0 || hasSeenNone(own, other)) return -1;
+  return Math.min(own.horizon, ...unseenBy(own, other).map(({ at }) => at - 1));
+}
+
+/** The foundings of a copy that has merged another. @param partialAt - the time, if that merge has only begun */
+export function unitedFoundings(own: Origin, other: Origin, partialAt?: number): readonly Founding[] {
+  const marked = (one: Founding): Founding => (partialAt === undefined ? one : { ...one, partialAt });
+  if (!hasPast(other)) return hasPast(own) || own.foundings.length > 0 ? own.foundings : other.foundings;
+  if (!hasPast(own)) return foundingsOf(other).map(marked);
+  const unseen = unseenBy(own, other);
+  if (unseen.length === 0) return own.foundings;
+  const all = [
+    ...foundingsOf(own).filter((one) => !unseen.some((same) => isSame(same, one))),
+    ...unseen.map(marked),
+  ].sort((a, b) => a.term - b.term);
+  return all.length > foundingsMax ? [unnamed, ...all.slice(1 - foundingsMax)] : all;
+}

@@ -1,0 +1,99 @@
+/** Keeps the dates of delays and schedules when a leader merges a copy of another founding. */
+import { dueAtOf, type StoredJob } from "../model/job-index.js";
+import { stateOf } from "../model/job-life-cycle.js";
+import type { EntryRecord } from "../model/records.js";
+import type { ScheduleEntry } from "../model/schedule-entry.js";
+import { removal } from "../model/transitions.js";
+import { isAsPlanned, retimed } from "../schedules/schedule-runs.js";
+import type { MergeTarget } from "./merge-target.js";
+
+/** A smaller difference between two clocks may be the time that a reply has taken. */
+const toleranceMs = 1_000;
+
+/** The fields of a BullMQ scheduler that matter here. `ic` counts its runs, and `previousAt` is the time of the last. */
+interface SchedulerFields {
+  readonly every?: number;
+  readonly offset?: number;
+  readonly ic?: number;
+  readonly previousAt?: number;
+}
+
+/** One copy's version of a schedule, whose next run has yet to start. */
+interface Pending {
+  readonly entry: EntryRecord;
+  readonly schedule: ScheduleEntry;
+  readonly fields: SchedulerFields;
+  readonly run: StoredJob;
+}
+
+/** What the application has declared. BullMQ's template and some of its fields change with each run. */
+function definitionOf({ schedule: { timing, template }, fields }: Pending): string {
+  if (timing !== undefined) return JSON.stringify([timing, template]);
+  return JSON.stringify([{ ...fields, offset: undefined, ic: undefined, previousAt: undefined }, template.base64]);
+}
+
+/** Whether a run of BullMQ is one that the other side has had: the same time of a pattern, or an interval's first. */
+function repeats({ fields, schedule }: Pending, { fields: { previousAt } }: Pending): boolean {
+  if (previousAt === undefined) return false;
+  return fields.every ? fields.previousAt === undefined : schedule.nextAt <= previousAt;
+}
+
+/** Moves the other copy's times to the leader's clock, and decides between equal schedules. */
+export class Union {
+  readonly #term: MergeTarget;
+  readonly #shiftMs: number;
+
+  /** @param leadMs - how far the leader's clock is ahead of the other copy's */
+  constructor(term: MergeTarget, leadMs: number) {
+    this.#term = term;
+    this.#shiftMs = Math.abs(leadMs) < toleranceMs ? 0 : leadMs;
+  }
+
+  /** Leaves a job of the other copy the rest of its delay. */
+  moveJob(job: StoredJob): void {
+    if (this.#shiftMs !== 0 && stateOf(job) === "waiting" && dueAtOf(job) !== job.record.addedAt)
+      this.#term.write(retimed(job, dueAtOf(job) + this.#shiftMs));
+  }
+
+  /**
+   * Merges an entry of the other copy. Applications declare their schedules at each start, so the later definition
+   * would restart an interval that has nearly passed.
+   *
+   * @param own - the leader's entry, if both have a schedule of this name
+   */
+  mergeEntry(own: EntryRecord | undefined, listed: EntryRecord): void {
+    const term = this.#term;
+    const other = this.#moved(listed);
+    term.write(other);
+    if (own === undefined) return;
+    const [first, second] = [own, other]
+      .flatMap((entry) => this.#pendingOf(entry) ?? [])
+      .sort((a, b) => dueAtOf(a.run) - dueAtOf(b.run));
+    if (!first || !second || first.run === second.run || definitionOf(first) !== definitionOf(second)) return;
+    const [kept, dropped] = repeats(first, second) ? [second, first] : [first, second];
+    // A replica that is away may return with either entry, so this one outranks both.
+    term.write({ ...kept.entry, at: Math.max(own.at, other.at) + 1 });
+    if (isAsPlanned(dropped.run)) term.write(removal(dropped.run.record, term.copy.now));
+  }
+
+  /** Windows and intervals are on the queue's clock, and other schedules on the machine's. */
+  #moved(entry: EntryRecord): EntryRecord {
+    const shiftMs = this.#shiftMs;
+    const step = entry.step + 1;
+    if (shiftMs === 0) return entry;
+    if (entry.expiresAt !== 0) return { ...entry, step, expiresAt: entry.expiresAt + shiftMs };
+    if (!entry.name.startsWith("schedule:") || entry.value === "") return entry;
+    const schedule: ScheduleEntry = JSON.parse(entry.value);
+    if (schedule.timing === undefined || "cron" in schedule.timing) return entry;
+    return { ...entry, step, value: JSON.stringify({ ...schedule, nextAt: schedule.nextAt + shiftMs }) };
+  }
+
+  /** Cron schedules are left out: both sides have the same times, and `isMissedRun` keeps an overdue run. */
+  #pendingOf(entry: EntryRecord): Pending | undefined {
+    if (entry.value === "") return undefined;
+    const schedule: ScheduleEntry = JSON.parse(entry.value);
+    const run = this.#term.copy.store.get(schedule.run);
+    if (run === undefined || stateOf(run) !== "waiting" || "cron" in (schedule.timing ?? {})) return undefined;
+    return { entry, schedule, fields: schedule.adapter ?? {}, run };
+  }
+}
