@@ -99,7 +99,7 @@ export async function clock(deployment: Deployment, operation: OperationOf<"cloc
 export async function loseMajority(deployment: Deployment, operation: OperationOf<"lose-majority">): Promise<void> {
   const { cluster, leaders, library } = deployment;
   const survivor = deployment.find(operation.role);
-  const lost = deployment.machines.filter((one) => one !== survivor && leaders.lists.at(-1)!.includes(one));
+  const lost = deployment.machines.filter((one) => one !== survivor && leaders.voters.includes(one));
   await deployment.stop(lost, "power-loss");
   deployment.remove(lost);
   await deployment.wait(operation.gapMs);

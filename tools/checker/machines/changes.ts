@@ -37,7 +37,8 @@ export async function grow(deployment: Deployment, { to, first, gapMs, faults }:
       await deployment.boot(old);
     }
     for (const [index, machine] of added.entries()) {
-      if (index > 0) await deployment.wait(gapMs);
+      // With a gap, the voters would have changed before a fault waits for that.
+      if (index > 0 && !faults?.length) await deployment.wait(gapMs);
       deployment.start(machine);
     }
   } else {
@@ -108,10 +109,11 @@ export async function recover(deployment: Deployment, machine: Machine, options:
 export async function rolling(deployment: Deployment, operation: OperationOf<"rolling">): Promise<void> {
   const { role, gapMs, stopsFirst, faults } = operation;
   for (const [index, old] of inTurn(deployment, role).entries()) {
-    if (stopsFirst) await retire(deployment, [old]);
-    const added = deployment.add(1);
-    await deployment.boot(added);
-    if (stopsFirst && index === 0 && faults?.length) {
+    // With a spare machine, the vote moves during the drain. Otherwise it moves when the new machine has started.
+    const hasSpare = deployment.machines.length > 3;
+    if (stopsFirst) await retire(deployment, [old], index === 0 && hasSpare ? faults : []);
+    await deployment.boot(deployment.add(1));
+    if (stopsFirst && !hasSpare && index === 0 && faults?.length) {
       await playFaults(deployment, faults);
       await expectHealth(deployment);
     }

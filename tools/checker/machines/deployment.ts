@@ -78,8 +78,8 @@ export class Deployment {
 
   /** A machine with this role, or any if none has it. */
   find(role: Role, among: readonly Machine[] = this.machines): Machine {
-    const { latest, lists } = this.leaders;
-    const isVoter = (one: Machine): boolean => lists.at(-1)?.includes(one) ?? false;
+    const { latest, voters, lists } = this.leaders;
+    const isVoter = (one: Machine): boolean => voters.includes(one);
     const wasVoter = (one: Machine): boolean => lists[0]?.includes(one) ?? false;
     const fitting = {
       leader: among.filter((one) => one === latest),

@@ -2,7 +2,6 @@
 import { repairMs } from "../queues/conditions.js";
 import { isSuccess } from "../queues/jobs.js";
 import { type Deployment, stallMs } from "./deployment.js";
-import { votersOf } from "./library.js";
 import type { Machine } from "./machine.js";
 
 /** Each of these machines must get a job confirmed, and that job must run. */
@@ -44,7 +43,7 @@ function problemOf({ machines, library }: Deployment, wanted: number): string | 
   if (status.missingCopies > 0) return `${status.missingCopies} copies are missing`;
   if (locals.some((local) => local?.fileError)) return "a file is still not written";
   if (library.recoverQueue === undefined) return undefined;
-  const voters = votersOf(status) ?? [];
+  const voters = status.voting?.voters ?? [];
   const present = machines.filter(({ address }) => voters.some((one) => one.isPresent && one.address === address));
   if (voters.length === wanted && present.length === Math.min(wanted, machines.length)) return undefined;
   return `${machines.length} machines have the voters ${JSON.stringify(voters)}`;

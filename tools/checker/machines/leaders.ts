@@ -1,6 +1,6 @@
 /** Follows who leads and who votes, so that faults can be aimed, and so that a history shows it. */
+import type { VoterStatus } from "../../../src/queue/index.js";
 import type { MachineCluster } from "./cluster.js";
-import { type Voter, votersOf } from "./library.js";
 import type { Machine } from "./machine.js";
 
 /** What the leaders of one run have said of themselves. */
@@ -9,6 +9,8 @@ export class Leaders {
   changes = 0;
   /** The machine that has made the latest change. */
   latest: Machine | undefined;
+  /** Its voters. */
+  voters: readonly (Machine | undefined)[] = [];
   /** The voters in each change since {@link forgetEarlier}. A voter that no machine has is undefined. */
   lists: (Machine | undefined)[][] = [];
   readonly #cluster: MachineCluster;
@@ -30,16 +32,22 @@ export class Leaders {
         this.#seen.delete(machine);
         continue;
       }
-      const voters = votersOf(status);
+      const voters = status.voting?.voters;
       const list = voters?.map((voter) => this.#machineOf(voter)) ?? this.#keepers();
-      const identity = `${voters?.map(({ id }) => id).sort() ?? list.map((one) => one!.slot)}`;
+      // A candidate has a status too. Faults must not take it for a leader before it has found its majority.
+      const leads = status.voting?.hasMajority ?? true;
+      const identity = `${leads} ${voters?.map(({ id }) => id).sort() ?? list.map((one) => one!.slot)}`;
       if (this.#seen.get(machine) === identity) continue;
       this.#seen.set(machine, identity);
-      this.changes++;
-      this.latest = machine;
+      if (leads) {
+this.changes++;
+this.latest = machine;
+this.voters = list;
+}
       this.lists.push(list);
-      const names = list.map((one, index) => `${one?.slot ?? "gone"}${voters ? `:${voters[index]!.id}` : ""}`);
-      const text = `machine ${machine.slot} leads, with ${voters ? "the voters" : "copies on"} ${names.join(" ")}`;
+      const names = list.map((one, index) => `${one?.slot ?? "gone"}${voters ? `:${voters[index]!.id.slice(0, 8)}` : ""}`);
+      const does = leads ? "leads" : "lacks a majority";
+      const text = `machine ${machine.slot} ${does}, with ${voters ? "the voters" : "copies on"} ${names.join(" ")}`;
       this.#cluster.record(machine.process!.host.number, { event: "note", text });
     }
   }
@@ -63,7 +71,7 @@ export class Leaders {
     for (const [id, place] of this.#places) if (place === machine) this.#lost.add(id);
   }
 
-  #machineOf({ id, address }: Voter): Machine | undefined {
+  #machineOf({ id, address }: VoterStatus): Machine | undefined {
     if (this.#lost.has(id)) return undefined;
     const machine = this.#cluster.machines.find((one) => one.address.split(":")[0] === address.split(":")[0]);
     this.#places.set(id, machine);
