@@ -8,19 +8,38 @@
 
 /** Smaller differences between the two clocks are rounding, or time that passed between reading one and the other. */
 const stepMinMs = 50;
+/** The error of a comparison. Two of them must not add up to a step. */
+const comparisonMaxMs = 10;
+/** An application's tests may replace `performance.now()` with a clock that jumps at every reading. */
+const triesMax = 10;
 
-/** `Date.now()` minus `performance.now()`, when they were last compared. */
-let wallAheadMs = Date.now() - performance.now();
+/**
+ * `Date.now()` minus `performance.now()`. A process can be preempted between two readings, and that time would look
+ * like a step. So a comparison counts only if `performance.now()` has hardly moved during it.
+ */
+function compareClocks(): number {
+  for (let tries = 1; ; tries++) {
+    const beforeMs = performance.now();
+    const differenceMs = Date.now() - beforeMs;
+    if (performance.now() - beforeMs < comparisonMaxMs || tries === triesMax) return differenceMs;
+  }
+}
+
+/** The result of the last comparison. */
+let wallAheadMs = compareClocks();
 /** This clock minus `performance.now()`. */
 let aheadMs = wallAheadMs;
+
+function followStep(): void {
+  const stepMs = compareClocks() - wallAheadMs;
+  if (Math.abs(stepMs) < stepMinMs) return;
+  wallAheadMs += stepMs;
+  aheadMs += Math.max(0, stepMs);
+}
 
 /** Integer milliseconds since 1970. Never goes back, so it is ahead of the system's clock after that was set back. */
 export function now(): number {
   const elapsedMs = performance.now();
-  const stepMs = Date.now() - elapsedMs - wallAheadMs;
-  if (Math.abs(stepMs) >= stepMinMs) {
-    wallAheadMs += stepMs;
-    aheadMs += Math.max(0, stepMs);
-  }
+  if (Math.abs(Date.now() - elapsedMs - wallAheadMs) >= stepMinMs) followStep();
   return Math.floor(aheadMs + elapsedMs);
 }

@@ -46,3 +46,17 @@ test("the clock never goes back, and does not run ahead of the machine's", async
   expect(last).toBeGreaterThan(wall - 2);
   expect(last).toBeLessThanOrEqual(wall);
 });
+
+test.each(["before", "after"])("a preemption %s a reading of the system's clock is not a step", async (when) => {
+  const preemptOnce = () =>
+    vi.mocked(Date.now).mockImplementationOnce(() => {
+      run(200);
+      return when === "before" ? wall : wall - 200;
+    });
+  const { now } = await import("../../../src/net/platform/clock.js");
+  for (const preemptions of [1, 2, 3]) {
+    for (let i = 0; i < preemptions; i++) preemptOnce();
+    for (let i = 0; i < preemptions; i++) now();
+    expect(now()).toBe(wall);
+  }
+});
