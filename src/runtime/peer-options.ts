@@ -4,7 +4,7 @@ import { ownTags } from "../api/membership/peer-filter.js";
 import { checkNames, choice } from "../api/options/option-names.js";
 import { userConfig } from "../api/options/tunable-warnings.js";
 import { type PeerConfig, type PeerTuning, type PresetName, presetNames, withPreset } from "../core/config.js";
-import { type Address, parseAddress } from "../core/model/address.js";
+import { type Address, parseConfiguredAddress } from "../core/model/address.js";
 import type { Tags } from "../core/model/record.js";
 import { interfaceFor } from "../net/security/exposure.js";
 import { quotedUnlessKey } from "../net/security/key-text.js";
@@ -216,7 +216,7 @@ function addressesOf(name: string, texts: readonly string[] = []): Address[] {
 }
 
 function addressOf(text: string): Address {
-  const address = typeof text === "string" ? parseAddress(text) : undefined;
+  const address = typeof text === "string" ? parseConfiguredAddress(text) : undefined;
   if (address !== undefined) return address;
   throw new HearsayError(
     "bad-option",

@@ -1,5 +1,5 @@
 /** Finds a seed's address among the columns of a line, with or without a header that names them. */
-import { type Address, parseAddress, splitAddress } from "../core/model/address.js";
+import { type Address, parseConfiguredAddress, splitAddress } from "../core/model/address.js";
 
 /** Where the rows under a header have their address. Columns count from 0. */
 export interface Columns {
@@ -44,7 +44,7 @@ export function addressInRow(row: string, { separator, count, host, port, hasExt
   if (cells.length === 1) return addressInLine(row);
   // A surplus cell may be a second seed, or may have moved another value into the column of the port.
   const isAligned = cells.slice(count).every((cell) => cell === "");
-  const address = parseAddress(port === undefined ? (cells[host] ?? "") : `${cells[host] ?? ""}:${cells[port] ?? ""}`);
+  const address = port === undefined ? parseConfiguredAddress(cells[host] ?? "") : addressOf(cells[host], cells[port]);
   if (isAligned && address !== undefined) return address;
   // With extra columns, skipping an empty cell would take an ID for the port, or a label for the host.
   return hasExtras ? undefined : addressInLine(row);
@@ -56,9 +56,9 @@ export function addressInLine(line: string): Address | undefined {
     .split(/[\s,;]+/)
     .filter((field) => field !== "")
     .map(unquoted);
-  const whole = parseAddress(fields[0] ?? "");
+  const whole = parseConfiguredAddress(fields[0] ?? "");
   // An IPv6 host ends in something that looks like a port, so two fields are tried first.
-  const joined = fields.length > 1 ? parseAddress(`${fields[0]}:${fields[1]}`) : undefined;
+  const joined = addressOf(fields[0], fields[1]);
   const address = joined ?? whole;
   if (address === undefined) return undefined;
   const extras = fields.slice(joined === undefined ? 1 : 2);
@@ -70,6 +70,10 @@ export function addressInLine(line: string): Address | undefined {
   if (joined !== undefined && !isLikelyPort && /[,;]\s*[,;]\s*"?\d/.test(line)) return undefined;
   // "Seeds 3" is more likely a title than port 3 of the machine "seeds".
   return isLikelyHost || isLikelyPort ? address : undefined;
+}
+
+function addressOf(host = "", port = ""): Address | undefined {
+  return parseConfiguredAddress(`${host}:${port.replace(/^0+/, "")}`);
 }
 
 /** Whether a field may be a part of a second address, which must not be dropped in silence. */

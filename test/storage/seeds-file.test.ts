@@ -212,3 +212,17 @@ function failureOf(attempt: () => unknown): [code: string, message: string] {
   }
   throw new Error("it was taken");
 }
+
+test.each([
+  ["127.0.0.1:0801", "127.0.0.1:801"],
+  ["127.0.0.1,005001\n127.0.0.1 5001", "127.0.0.1:5001"],
+  ["IP;Port;ID\n::1;0801;007", "[::1]:801"],
+  ["[::1]:0801", "[::1]:801"],
+  ["seed.example.:0801", "seed.example.:801"],
+])("a port may have leading zeros: %j", (text, address) => {
+  expect(parseSeeds(text, "config.txt")).toEqual([address]);
+});
+
+test.each(["127.0.0.1:000", "127.0.0.1:065536", "2001:db8::1:0370"])("leading zeros do not make %s a seed", (text) => {
+  expect(() => parseSeeds(text, "config.txt")).toThrow("is not a seed address");
+});

@@ -3,7 +3,7 @@ import { InvalidArgumentError } from "commander";
 import ms from "ms";
 import { HearsayError } from "../../api/errors.js";
 import { checkTopic, topicBytesMax } from "../../api/topics/topic.js";
-import { type Address, canonicalIp, isWildcard, parseAddress } from "../../core/model/address.js";
+import { type Address, canonicalIp, isWildcard, parseConfiguredAddress } from "../../core/model/address.js";
 import { type Tags, tagsFault } from "../../core/model/record.js";
 import { maxNetworkBytes, readAdvertised, readListenPlace } from "../../runtime/environment.js";
 import type { HttpAddress } from "./http-options.js";
@@ -131,7 +131,7 @@ export function advertiseValue(text: string): string {
 
 /** Parses an address that can be dialed. */
 export function addressValue(text: string): Address {
-  const address = parseAddress(text);
+  const address = parseConfiguredAddress(text);
   if (address === undefined || isWildcard(address)) {
     throw new InvalidArgumentError("Expected ip:port, [ipv6]:port or name:port.");
   }

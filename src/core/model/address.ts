@@ -41,6 +41,14 @@ export function parseAddress(text: string): Address | undefined {
   return text.includes(".:") ? (address?.replace(":", ".:") as Address | undefined) : address;
 }
 
+/**
+ * Like {@link parseAddress}, for an address that a person has written. Its port may have leading zeros, except after
+ * IPv6 without brackets, where such a number is more likely the last group of an address without a port.
+ */
+export function parseConfiguredAddress(text: string): Address | undefined {
+  return parseAddress(text.replace(/^([^:]*|\[.*\]):0+/, "$1:"));
+}
+
 /** Like {@link parseAddress}, without the root dot: addresses that peers tell each other have one spelling. */
 export function parseWireAddress(text: string): Address | undefined {
   const colon = text.lastIndexOf(":");
