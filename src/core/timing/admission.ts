@@ -76,9 +76,10 @@ export class Admission {
    * must process the batch. So without this pause, many publishers could queue minutes of work within seconds.
    */
   publishPauseMs(now: number): number {
-    const excessMs = this.#delays.queueingMs - targetDelayMs;
+    const excessMs = this.#delays.standingQueueMs - targetDelayMs;
     if (excessMs <= 0 || this.#peerCount() <= smallNetworkMax || this.#unpaced.take(now, 0)) return 0;
     const leftMs = this.#publishedAt + Math.min(pauseMaxMs, pausePerDelay * excessMs) - now;
-    return Math.max(0, Math.min(leftMs, pauseStepMs));
+    // After a stall, the first late replies start an overload while the others are about to arrive. So steps begin short.
+    return Math.max(0, Math.min(leftMs, pauseStepMs, this.#load.overloadedForMs(now)));
   }
 }

@@ -71,6 +71,11 @@ export class LocalLoad {
     return this.#now < this.#overloadedUntil;
   }
 
+  /** How long the current overload has lasted. */
+  overloadedForMs(now: number): number {
+    return this.isOverloaded ? now - this.#overloadedSince : 0;
+  }
+
   wasOverloadedSince(since: number): boolean {
     return since < this.#overloadedUntil;
   }

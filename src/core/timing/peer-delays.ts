@@ -213,11 +213,23 @@ export class PeerDelays {
 
   /** How long a frame queues at one hop of an overloaded network. Otherwise 0. */
   get queueingMs(): number {
+    return this.#longestQueueMs(() => true);
+  }
+
+  /**
+   * Like {@link queueingMs}, but only for queues that are known to last. One late reply may also come from a stall that
+   * is over, so it counts only if the reply before it was late too.
+   */
+  get standingQueueMs(): number {
+    return this.#longestQueueMs(({ previousMs, baseMs }) => isLate(previousMs, baseMs));
+  }
+
+  #longestQueueMs(countsLastReply: (peer: RoundTrip) => boolean): number {
     if (!this.#load.isOverloaded) return 0;
     const now = this.#timers.ranAt;
     let longestMs = this.tree.delayMs(now) / hopsMean;
     for (const one of this.#peers.values()) {
-      if (isFresh(now, one)) longestMs = Math.max(longestMs, one.lastMs - one.baseMs);
+      if (isFresh(now, one) && countsLastReply(one)) longestMs = Math.max(longestMs, one.lastMs - one.baseMs);
       longestMs = Math.max(longestMs, now - (one.probedAt ?? now) - one.baseMs);
     }
     return Math.ceil(longestMs);

@@ -20,12 +20,14 @@ export class RoundTrip {
   /** The round trip without queueing. */
   readonly baseMs: number;
   readonly lastMs: number;
+  /** The sample before the last. */
+  readonly previousMs: number;
   readonly measuredAt: number;
   /** When the oldest unanswered probe was sent. */
   readonly probedAt: number | undefined = undefined;
 
   constructor(now: number, firstMs: number) {
-    this.srttMs = this.baseMs = this.lastMs = firstMs;
+    this.srttMs = this.baseMs = this.lastMs = this.previousMs = firstMs;
     this.rttvarMs = firstMs / 2;
     this.measuredAt = now;
   }
@@ -41,6 +43,7 @@ export class RoundTrip {
       this.#writable.srttMs += alpha * (rttMs - this.srttMs);
     }
     this.#writable.baseMs = Math.min(rttMs, this.baseMs + baseGain * (rttMs - this.baseMs));
+    this.#writable.previousMs = this.lastMs;
     this.#writable.lastMs = rttMs;
     this.#writable.probedAt = undefined;
     this.#writable.measuredAt = now;
