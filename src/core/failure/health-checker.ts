@@ -32,7 +32,7 @@ import { type IdleDetector, idleFactor } from "../timing/idle-detector.js";
 import { TokenBucket } from "../timing/rate-limits.js";
 import { never, type Timer } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
-import type { Suspicion, SuspicionSources } from "./suspicion.js";
+import { type Suspicion, type SuspicionSources, suspicionMaxMs } from "./suspicion.js";
 
 /** A checked peer sent the digest of its directory. */
 export interface HealthCheckEvent {
@@ -363,7 +363,8 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     const isHurried = this.#hurried > 0;
     if (isHurried) this.#hurried--;
     this.#sweepTimer.setWithSlack(now, now + this.#sweepPauseMs(now));
-    this.#sources.untested.expire(now);
+    // A suspicion can begin long after the stall that causes it, and must still see that the peer was new.
+    this.#sources.untested.expire(now - suspicionMaxMs);
     const record = this.#nextInSweep();
     if (record === undefined || !(isHurried || this.#isAffordable(record.id))) return;
     // `#begin` clears `isRoutine` on a running check. A repeated sweep is no evidence of failure, so preserve it.
@@ -465,7 +466,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
 
   #onCheckFailed(now: number, check: Check, evidence: Evidence): void {
     const { record, isUrgent, isRoutine, wasActive, isUnreachable, state, begunAt } = check;
-    const { members, suspicion, keepalive, links } = this.#sources;
+    const { members, suspicion, keepalive, links, untested } = this.#sources;
     const { id, address, epoch } = record;
     const current = members.get(id);
     if (current?.address !== address || current.epoch !== epoch) return;
@@ -481,7 +482,8 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     // If all neighbors are silent, the fault is probably local, so this peer normally accuses nobody. The exception is
     // a peer that has declared pauses, because messages are kept for it only while it is a suspect. A paused peer's
     // machine still accepts connections, unless it is behind NAT.
-    const mayBePaused = maxPauseMsOf(current) > 0 && (!isUnreachable || isUndialable(current));
+    const mayBePaused =
+      maxPauseMsOf(current) > 0 && (!isUnreachable || isUndialable(current) || untested.hasFailed(id));
     if (evidence !== "silent") this.#accuse(now, current, evidence, isUrgent);
     else if (suspicion.damping.mayAccuse(now) && (mayBePaused || !keepalive.isIsolated)) {
       const neighbor = this.#neighbor(id);

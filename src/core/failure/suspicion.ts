@@ -59,6 +59,8 @@ interface Case {
   readonly maxPauseMs: number;
   /** Whether the accused, unlike this peer, was too new to have tested for NAT when it was first accused. */
   readonly isUntested: boolean;
+  /** Whether the accused may have begun a declared pause before it could announce that it is behind NAT. */
+  readonly mayHideNat: boolean;
   /** One per accuser. */
   readonly accusations: Accusation[];
   /** Time of the latest accusation, once there are enough accusers. Undefined while there are too few. */
@@ -300,6 +302,7 @@ export class Suspicion {
         since: now,
         maxPauseMs,
         isUntested: now < untested.until(subject) && now >= untested.until(this.#self.contact.id),
+        mayHideNat: maxPauseMs > 0 && now < untested.until(subject) + suspicionMaxMs,
         ...unagreed,
         checkAt,
         repeatAt: now + repeatAfterMs,
@@ -312,6 +315,8 @@ export class Suspicion {
     const own = accusations.findIndex((other) => other.accuser === accuser);
     if (own < 0 && accusations.length < accusersMax) accusations.push(accusation);
     else {
+      // The `silent` of the peer that knows of the NAT must stay in the list: see `decisive`.
+      if (own < 0 && one.mayHideNat && !saysGone(accusation)) return undefined;
       // Stronger evidence replaces weaker even when the list is full, as when a frozen process is killed.
       const index = own >= 0 ? own : accusations.findIndex((other) => outweighs(accusation, other));
       if (index < 0 || !outweighs(accusation, accusations[index]!)) return undefined;
@@ -485,8 +490,15 @@ export class Suspicion {
   }
 }
 
-/** The accusations that count at once. If the suspect has declared that it may pause, silence does not. */
-function decisive({ accusations, maxPauseMs }: Case): readonly Accusation[] {
+/**
+ * The accusations that count at once. If the suspect has declared that it may pause, silence does not.
+ *
+ * Unanswered dials normally show that its machine is lost. But a newcomer may stall before it has learned that it is
+ * behind NAT. Only the peer that has tested its address knows that, and reports mere silence. So for a newcomer,
+ * unanswered dials count only if all accusers agree.
+ */
+function decisive({ accusations, maxPauseMs, mayHideNat }: Case): readonly Accusation[] {
+  if (mayHideNat && accusations.some(({ evidence }) => evidence === "silent")) return accusations.filter(saysGone);
   return maxPauseMs === 0 ? accusations : accusations.filter(({ evidence }) => evidence !== "silent");
 }
 

@@ -10,6 +10,7 @@ const rememberedMax = 4_096;
 export class UntestedPeers {
   /** When each peer's grace period for detecting a NAT ends. Oldest first. */
   readonly #times = new Map<PeerId, { readonly until: number; readonly unloadedUntil: number }>();
+  readonly #failed = new Map<PeerId, true>();
 
   /** @param unloadedUntil - like `until`, without the allowance for load */
   add(id: PeerId, until: number, unloadedUntil: number = until): void {
@@ -26,10 +27,25 @@ export class UntestedPeers {
     return this.#times.get(id)?.unloadedUntil ?? longAgo;
   }
 
-  /** Frees the entries that have expired. */
-  expire(now: number): void {
+  /** This peer has tested another's address at its request, and no dial was answered. */
+  markFailed(id: PeerId): void {
+    lruSet(this.#failed, id, true, rememberedMax);
+  }
+
+  /** A test has passed, or the peer's record has changed in a way that outdates the result. */
+  clearFailure(id: PeerId): void {
+    this.#failed.delete(id);
+  }
+
+  /** Whether dials to a peer went unanswered even while it was running. It may not have read that result yet. */
+  hasFailed(id: PeerId): boolean {
+    return this.#failed.has(id);
+  }
+
+  /** Frees the entries whose grace period had ended by this time. */
+  expire(endedBy: number): void {
     for (const [id, { until }] of this.#times) {
-      if (until > now) break;
+      if (until > endedBy) break;
       this.#times.delete(id);
     }
   }

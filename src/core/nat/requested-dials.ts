@@ -26,6 +26,11 @@ export interface RequestedDialsSources {
   readonly checkTimeoutMs: number;
 }
 
+/** Where the results of tests go, for the health checks. */
+interface TestResults {
+  readonly untested: { markFailed(id: PeerId): void; clearFailure(id: PeerId): void };
+}
+
 interface RequestedDial extends Exchange {
   readonly asker: PeerId;
   readonly address: Address;
@@ -52,13 +57,13 @@ const dialsMax = 128;
  * Specification: docs/internals/protocol/connections.md, "NAT traversal".
  */
 export class RequestedDials extends PendingExchanges<RequestedDial> {
-  readonly #sources: RequestedDialsSources;
+  readonly #sources: RequestedDialsSources & TestResults;
   /** Rate limits for requested dials, because a malicious member could advertise a victim's address. */
   readonly #tests = new TokenBucket(10, 100);
   readonly #reverseDials = new TokenBucket(100, 1_000);
   #hasLeft = false;
 
-  constructor(self: HelloSelf, sources: RequestedDialsSources, io: ComponentContext<never>) {
+  constructor(self: HelloSelf, sources: RequestedDialsSources & TestResults, io: ComponentContext<never>) {
     super("expire-requested-dials", callTimeoutMs, self, io);
     this.#sources = sources;
   }
@@ -141,8 +146,11 @@ export class RequestedDials extends PendingExchanges<RequestedDial> {
   }
 
   #report({ reportTo, address }: Pick<RequestedDial, "reportTo" | "address">, outcome: DialOutcome): void {
-    if (reportTo !== undefined)
-      this.#sources.links.sendOnConnection(reportTo, { type: "dial-report", address, outcome });
+    if (reportTo === undefined) return;
+    const { id } = reportTo.hello.self;
+    if (outcome === "silent" || outcome === "unreachable") this.#sources.untested.markFailed(id);
+    else this.#sources.untested.clearFailure(id);
+    this.#sources.links.sendOnConnection(reportTo, { type: "dial-report", address, outcome });
   }
 }
 

@@ -140,6 +140,7 @@ export class Components {
   readonly maps: ReplicatedMaps;
   readonly suspicion: Suspicion;
   readonly healthChecker: HealthChecker;
+  readonly untested: UntestedPeers = new UntestedPeers();
   readonly flapDamping: FlapDamping;
   readonly own: OwnEpoch;
   readonly effects: PeerEffects;
@@ -253,12 +254,12 @@ export class Components {
     );
     const sets = { directory: this.directory, messages: this.inventory, entries: this.maps, topics: this.topics };
     this.antiEntropy = new AntiEntropy(config.reconcile.reconcileIntervalMs, sets, io);
-    const detection = { ...shared, untested: new UntestedPeers() };
+    const detection = { ...shared, untested: this.untested };
     this.suspicion = new Suspicion(self, config.directory, detection, io);
     this.healthChecker = new HealthChecker(config.directory, self, { ...detection, suspicion: this.suspicion }, io);
     const dialing = { ...shared, checkTimeoutMs: config.directory.checkTimeoutMs, meetings: effects.meetings };
     this.reverseDials = new ReverseDials(self, { ...dialing, isUntested: () => this.dialability.isUntested }, io);
-    this.requestedDials = new RequestedDials(self, dialing, io);
+    this.requestedDials = new RequestedDials(self, { ...dialing, untested: this.untested }, io);
     this.relays = new Relays(self, { members, isObserver, probeIntervalMs: config.links.probeIntervalMs }, io);
     const anyRelay = () => this.relays.first;
     this.dialability = new Dialability(self, self.testsAddress ?? false, { ...shared, anyRelay }, io);

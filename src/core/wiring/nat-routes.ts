@@ -4,7 +4,7 @@ import type { Components, EventOf } from "./components.js";
 
 type Targets = Pick<
   Components,
-  "healthChecker" | "directory" | "links" | "overlay" | "registration" | "relays" | "reverseDials"
+  "healthChecker" | "directory" | "links" | "overlay" | "registration" | "relays" | "reverseDials" | "untested"
 >;
 
 /** Routes the events that change how this peer or another one is reached through NAT. */
@@ -44,12 +44,14 @@ export class NatRoutes {
 
   /** A new record may have another address or other relays, which makes pending dials obsolete. */
   onRecordRenewed(now: number, { record, before, hasRestarted }: EventOf<"renewed">): void {
-    const { links, healthChecker, reverseDials, relays } = this.#components;
+    const { links, healthChecker, reverseDials, relays, untested } = this.#components;
     const { id, epoch, address } = record;
     const hasMoved = !hasRestarted && before!.address !== address;
     if (hasMoved) links.cutFrom(id, epoch, before!.address);
     if (hasMoved || hasRestarted) healthChecker.onPeerAppeared(now, record);
-    if (before?.tags[relaysTag] === record.tags[relaysTag] && !hasMoved) return;
+    const hasNewRoute = hasMoved || before?.tags[relaysTag] !== record.tags[relaysTag];
+    if (hasNewRoute || (hasRestarted && before !== undefined)) untested.clearFailure(id);
+    if (!hasNewRoute) return;
     relays.recheck(now, id);
     reverseDials.restart(now, id);
     if (relaysOf(record).length > 0) links.switchToReverseDial(id);

@@ -150,3 +150,31 @@ test("an observer's own stall does not use up an announced pause", async () => {
   await network.advance(5_000);
   expect([statuses(), deaths]).toEqual([["alive"], []]);
 });
+
+for (const peers of [2, 5, 12, 20]) {
+  seededRuns(
+    `among ${peers} peers, a newcomer may pause before it knows that it is behind NAT`,
+    3,
+    async (randomSeed) => {
+      const { network, others, statuses } = await started(randomSeed, peers - 1);
+      const deaths = [];
+      for (const peer of others) peer.on("dead", (event) => deaths.push(event.peer.address));
+      const newcomer = network.addPeer({ maxPauseMs, dialable: false });
+      await network.advance(500);
+      network.freeze(newcomer);
+      await network.advance(maxPauseMs);
+      network.thaw(newcomer);
+      await network.advance(15_000);
+      expect([statuses(newcomer), deaths]).toEqual([["alive"], []]);
+    },
+  );
+
+  seededRuns(`among ${peers} peers, a newcomer's lost machine is not waited for`, 3, async (randomSeed) => {
+    const { network, statuses } = await started(randomSeed, peers - 1);
+    const newcomer = network.addPeer({ maxPauseMs });
+    await network.advance(500);
+    network.partition([newcomer]);
+    await network.advance(maxPauseMs);
+    expect(statuses(newcomer)).toEqual(["dead"]);
+  });
+}

@@ -1,6 +1,7 @@
 /** Which dials a member may ask for. The dials are only recorded. */
 import { expect, test } from "vitest";
 import type { ComponentContext } from "../../../src/core/component.js";
+import { UntestedPeers } from "../../../src/core/failure/untested-peers.js";
 import type { PooledConnection } from "../../../src/core/links/connection.js";
 import { helloOf } from "../../../src/core/links/hello.js";
 import { type Address, parseAddress } from "../../../src/core/model/address.js";
@@ -27,6 +28,7 @@ function asked(remote: string, inHello: string) {
     links,
     members: { get: () => ({ address: at("10.0.0.22") }) },
     checkTimeoutMs: 1,
+    untested: new UntestedPeers(),
   };
   const io = { dial, timers: { add: () => ({ set() {} }) } };
   const part = new RequestedDials(
