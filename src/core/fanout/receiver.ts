@@ -94,7 +94,7 @@ export class FanoutReceiver {
               isForAll: (frame.audience | 0) === this.#table.audience,
             });
             if (forward !== undefined) this.#io.emit(now, relayEventOf(batch, forward));
-          } else this.#io.emit(now, { type: "unretained", batch, arrivedAt: now - ageMs });
+          } else this.#io.emit(now, { type: "unretained", batch, arrivedAt: broadcastIn.dateUnretained(now - ageMs) });
         }
         if (ownInterest.changed.size > 0) {
           this.#sources.rounds.sendChangesBy(now + holdMs);
@@ -140,7 +140,8 @@ export class FanoutReceiver {
         break;
       case "relayed-batch": {
         const batch = session.broadcastIn.receiveRelayed(subject.seq, frame.batch);
-        if (batch !== undefined) this.#io.emit(now, { type: "unretained", batch, arrivedAt: now });
+        if (batch !== undefined)
+          this.#io.emit(now, { type: "unretained", batch, arrivedAt: session.broadcastIn.dateUnretained(now) });
         break;
       }
     }

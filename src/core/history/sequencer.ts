@@ -12,7 +12,7 @@ import { epochKey, type Ranges } from "../model/message.js";
 import type { Timer, Timers } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
 import { evictionGraceMs } from "./eviction-buffer.js";
-import type { History, Retained } from "./history.js";
+import type { EpochView, History, Retained } from "./history.js";
 
 /** Callbacks of a {@link Sequencer}. */
 export interface SequencerOwner {
@@ -53,6 +53,8 @@ export class Sequencer {
   readonly #owner: SequencerOwner;
   /** The epoch that has waited for longest comes first. */
   readonly #waiting = new Map<string, Waiting>();
+  /** The `arrivedAt` of the last batch that each epoch has released. */
+  readonly #lastTimes = new WeakMap<EpochView, number>();
   readonly #timer: Timer | undefined;
   /** When the last batch arrived, or the last slice began. */
   #now = 0;
@@ -83,9 +85,19 @@ export class Sequencer {
     if (seq > frontier) this.#hold(now, waiting, { batch, arrivedAt });
     else if (waiting !== undefined && waiting.lowest < seq) this.#put(waiting, { batch, arrivedAt });
     else {
-      this.#owner.ordered(batch, arrivedAt);
+      this.#deliver(batch, arrivedAt);
       if (waiting !== undefined) this.#release(waiting, frontier);
     }
+  }
+
+  /**
+   * Corrects the time at which an unreleased batch entered the network. Such an estimate is late by the batch's time in
+   * transit, so a batch can seem older than the one before it. A new reader skips all that seems older than itself, and
+   * would get a sequence with a hole. So the times of an epoch never decrease.
+   */
+  timeOf({ origin, epoch }: Batch, arrivedAt: number): number {
+    const log = this.#history.epoch(origin, epoch);
+    return Math.max(arrivedAt, (log && this.#lastTimes.get(log)) ?? arrivedAt);
   }
 
   /** Missing messages were declared lost. Delivers the batches that waited behind them, up to `frontier`. */
@@ -113,6 +125,13 @@ export class Sequencer {
     this.#now = now;
     this.#sliceShare = 0;
     for (const { origin, epoch } of [...this.#waiting.values()]) this.skipped(origin, epoch);
+  }
+
+  #deliver(batch: Batch, arrivedAt: number): void {
+    const log = this.#history.epoch(batch.origin, batch.epoch);
+    const time = this.timeOf(batch, arrivedAt);
+    if (log !== undefined) this.#lastTimes.set(log, time);
+    this.#owner.ordered(batch, time);
   }
 
   #hold(now: number, known: Waiting | undefined, held: Held): void {
@@ -196,7 +215,7 @@ export class Sequencer {
       const { batch, arrivedAt } = held.get(seq)!;
       held.delete(seq);
       this.#account(waiting, batch, -1);
-      this.#owner.ordered(batch, arrivedAt);
+      this.#deliver(batch, arrivedAt);
       batch.release?.();
     }
   }

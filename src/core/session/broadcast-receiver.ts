@@ -63,6 +63,7 @@ export class BroadcastReceiver {
   #accountedSeq = unretainedSeqMin - 1;
   /** All losses up to this sequence number have been reported. */
   #reportedSeq = unretainedSeqMin - 1;
+  #unretainedAt = longAgo;
 
   constructor(remote: RemoteProcess, interest: InterestExchange, context: LaneContext) {
     this.#remote = remote;
@@ -97,6 +98,12 @@ export class BroadcastReceiver {
   receiveRelayed(seq: number, { origin, epoch, publishedAt, address, messages }: Batch): Batch | undefined {
     const original = new NewBatch({ origin, epoch, seq, publishedAt, address }, messages);
     return this.#acceptUnretained(original) ? original : undefined;
+  }
+
+  /** Records when the next unretained batch entered the network. As in `Sequencer.timeOf`, these times never decrease. */
+  dateUnretained(estimate: number): number {
+    this.#unretainedAt = Math.max(this.#unretainedAt, estimate);
+    return this.#unretainedAt;
   }
 
   /** The publisher has dropped batches for this peer. @returns the gap, if any of their messages never arrived */

@@ -35,7 +35,7 @@ export class DeliveryRoutes {
     if (own.has(batch)) counters.published += batch.count;
     else counters.delivered += batch.count;
     classic.spread(now, batch, now - arrivedAt);
-    effects.arrived(batch, round, arrivedAt);
+    effects.arrived(batch, round, sequencer.timeOf(batch, arrivedAt));
     gaps.arrived(batch);
     if (!catchUp.isDone) catchUp.arrived(batch);
     sequencer.arrived(now, batch, arrivedAt);

@@ -10,6 +10,7 @@ import { Presence } from "../../../../src/api/maps/views.js";
 import { Peer } from "../../../../src/api/peer.js";
 import { Absence } from "../../../../src/core/history/absence.js";
 import { FinalSync } from "../../../../src/core/history/final-sync.js";
+import { Sequencer } from "../../../../src/core/history/sequencer.js";
 import { broadcastLimits } from "../../../../src/core/session/lane.js";
 import { drawPlan } from "../../../../tools/checker/common/draw-plan.js";
 import { type Call, isSubscribed, type Plan } from "../../../../tools/checker/common/plan.js";
@@ -287,4 +288,27 @@ test("it is a violation if a freeze just after a restart causes a gap", async ()
   expect(await violated()).toEqual([]);
   vi.spyOn(Absence.prototype, "unwitnessed").mockReturnValue([]);
   expect(await violated()).toEqual(["no false gap"]);
+});
+
+test("it is a violation if a new listener begins early, and then skips a message", async () => {
+  const newcomers = Array.from({ length: 2 }, (_, index) => ({ concurrency: 0, startMs: 3_000 + 50 * index }));
+  const plan: Plan = {
+    randomSeed: 1,
+    latencyMaxMs: 40,
+    seeds: 0,
+    contacts: 1,
+    slots: [{ concurrency: 0 }, { concurrency: 0 }, ...newcomers],
+    steps: numbers.map((number) => ({
+      atMs: 2_900 + 4 * number,
+      slot: 0,
+      do: "calls",
+      stages: [[{ kind: "publish" }]],
+    })),
+  };
+  expect((await simulatePeers(plan)).violations).toEqual([]);
+  // Every second message gets its true time, so only messages from before the listener's start are skipped.
+  vi.spyOn(Sequencer.prototype, "timeOf").mockImplementation(({ seq, publishedAt }, estimate) =>
+    seq % 2 === 0 ? publishedAt : estimate,
+  );
+  expect((await simulatePeers(plan)).violations).toContainEqual(expect.objectContaining({ promise: "no silent loss" }));
 });

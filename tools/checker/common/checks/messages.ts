@@ -162,8 +162,18 @@ function drainsAfter(history: History, { plan, caller, called, settled }: CallRe
  * subscriber asks for a replay of earlier ones.
  */
 function owesRetained(call: CallRecord, process: ProcessRecord, reader: Reader): boolean {
-  if (reader === "listener" && !isBefore(process.started, call.called)) return false;
+  if (reader === "listener" && !isBefore(process.started, call.called) && !hasBegunBefore(call, process)) return false;
   return call.caller.ending === undefined || call.runs.some((run) => run.process.ending === undefined);
+}
+
+/** Whether a listener has got an earlier message of the same sequence. Before 0.8, a hole could follow it. */
+function hasBegunBefore({ caller, plan, called }: CallRecord, process: ProcessRecord): boolean {
+  const isEarlier = ({ call, began }: HandlerRun): boolean =>
+    began.reader === "listener" &&
+    call.caller === caller &&
+    call.plan.kind === plan.kind &&
+    isBefore(call.called, called);
+  return areAtLeast("0.8", process) && process.runs.some(isEarlier);
 }
 
 /** Whether a process must get an unretained message or a gap. The publisher must reach it again to report a loss. */
