@@ -191,8 +191,8 @@ export class Neighbors {
       return false;
     }
     this.#add(now, from, false, isHearsay);
-    // Send a request in return, to show that this is a Hearsay program too. A bridge drops the link to a native peer at
-    // once, so two bridges would keep requesting each other forever unless it is sent only if the link still exists.
+    // A request in return shows that this is a Hearsay program too. But a bridge drops the link to a native peer at
+    // once, and two bridges would exchange requests forever. So send one only if the link still exists.
     if (isHearsay && this.#all.has(from)) this.#ask(now, from);
     return true;
   }

@@ -68,7 +68,7 @@ interface Check extends Exchange {
   isComparing: boolean;
   /** Whether only the sweep has asked for this check, without any sign of failure. */
   isRoutine: boolean;
-  /** Whether its machine has left all dials unanswered. */
+  /** Whether the checked peer's machine has left all dials unanswered. */
   isUnreachable: boolean;
   /** Connections that the other side has closed before its hello. */
   hangUps: number;
@@ -84,7 +84,7 @@ const checkTrips = 6;
 const callFactor = 3;
 /** Size limit for the caches of successful checks and of dialed addresses. */
 const sightingsMax = 4_096;
-/** A peer gets this many times `checkTimeoutMs` to find out that its address can't be dialed, and to say so. */
+/** A peer gets this many times `checkTimeoutMs` to find out that its address can't be dialed, and to announce that. */
 const untestedFactor = 3;
 /** If a connection closes before the hello, the redial waits for this fraction of `checkTimeoutMs`. */
 const hangUpShare = 1 / 8;
@@ -101,7 +101,7 @@ const turnsPerDial = 4;
 const hurryShare = 1 / 8;
 /** Timeout factor for a check that no missed probe precedes, to make up for the probe's time: 1.8 s by default. */
 const unprobedFactor = 1.5;
-/** Without any sign of trouble, a check of the sweep waits this many times as long. A busy peer is slow to accept. */
+/** A busy peer is slow to accept connections, so a routine check of the sweep waits this many times as long. */
 const routineFactor = 4;
 /** Directory entries that one step of the sweep may skip. */
 const stepsMax = 64;
@@ -262,7 +262,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     this.rescheduleSweep(now);
   }
 
-  /** Something has changed after a quiet time: the next sweep comes sooner. */
+  /** Brings the next sweep step forward, because something has changed after an idle period. */
   rescheduleSweep(now: number): void {
     if (this.#sweepTimer.isOn) this.#sweepTimer.setBy(now + this.#sweepPauseMs(now));
   }
@@ -477,7 +477,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     // Without a neighbor no gossip comes, so only the sweep can find further deaths.
     const isGone = evidence === "refused" || (isUnreachable && isUndialable(current));
     if (isGone && this.io.neighbors.length === 0) this.speedUpSweep(now);
-    // A peer that sends anything is not silent, but behind with its reading. Keepalive finds one that never catches up.
+    // A peer that still sends data is only behind with its reading. If it never catches up, keepalive detects that.
     const wasHeard = links.wasHeardSince(id, begunAt);
     // If all neighbors are silent, the fault is probably local, so this peer normally accuses nobody. The exception is
     // a peer that has declared pauses, because messages are kept for it only while it is a suspect. A paused peer's

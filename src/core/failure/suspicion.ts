@@ -61,11 +61,11 @@ interface Case {
   readonly isUntested: boolean;
   /** Whether the accused may have begun a declared pause before it could announce that it is behind NAT. */
   readonly mayHideNat: boolean;
-  /** One per accuser. */
+  /** The accusations of this suspect, one per accuser. */
   readonly accusations: Accusation[];
   /** Time of the latest accusation, once there are enough accusers. Undefined while there are too few. */
   agreedAt: number | undefined;
-  /** When there first were enough accusers. */
+  /** When the accusers first reached a quorum. */
   firstAgreedAt: number;
   /** When this peer checks the accused itself. */
   checkAt: number;
@@ -162,7 +162,7 @@ export class Suspicion {
     this.#timer = io.timers.add("judge-suspects", (now) => this.timeout(now));
   }
 
-  /** Whether there is a suspect that nobody has found gone. */
+  /** Whether there is a suspect whose process no accuser has found gone. */
   get hasSilentSuspect(): boolean {
     for (const { accusations } of this.#cases.values()) if (!accusations.some(saysGone)) return true;
     return false;
@@ -189,7 +189,7 @@ export class Suspicion {
     return one.agreedAt === undefined && now >= one.since + one.maxPauseMs && this.connectivity.isCutOff(now);
   }
 
-  /** A neighbor is silent or lost. If all of them are, the seeds are probed, even before anybody is accused. */
+  /** A neighbor is silent or lost. If all of them are, the seeds are probed, even before any peer is accused. */
   scheduleSeedProbe(now: number): void {
     this.#timer.setBy(Math.max(now, this.connectivity.seedProbeAt));
   }
@@ -396,7 +396,8 @@ export class Suspicion {
   #mustCheck(now: number, one: Case): boolean {
     const { accusations, agreedAt, since, hearingSince } = one;
     const { possibleAccusers } = this.#sources.members;
-    // Neither refuted nor confirmed for so long: the accusation may have reached only some peers, and not the accused.
+    // After so long without a refutation or a quorum, the accusation may have reached only some peers, and not the
+    // accused.
     const isStale = agreedAt === undefined && now - since >= this.#unconfirmedMs(one) / 2;
     if (isStale && hearingSince < now) return true;
     if (this.#isGone(now, accusations) && this.damping.factor(now, true, possibleAccusers) > 1) return true;
@@ -416,7 +417,7 @@ export class Suspicion {
     }
   }
 
-  /** Whether all accusers have died or left. Nobody forwards their accusations, so the suspect could never refute. */
+  /** Whether all accusers have died or left. No peer forwards their accusations, so the suspect could never refute. */
   #hasLostAccusers({ accusations, agreedAt }: Case): boolean {
     return agreedAt === undefined && !accusations.some(({ accuser }) => this.#sources.members.isPresent(accuser));
   }

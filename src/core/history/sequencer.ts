@@ -26,7 +26,7 @@ type Held = Pick<Retained, "batch" | "arrivedAt">;
 
 interface Waiting extends EpochId {
   readonly held: Map<number, Held>;
-  /** The messages and the memory of the held batches. */
+  /** The message count and the memory size of the buffered batches. */
   count: number;
   bytes: number;
   lowest: number;
@@ -51,7 +51,7 @@ export class Sequencer {
   readonly #config: HistoryConfig;
   readonly #history: History;
   readonly #owner: SequencerOwner;
-  /** The epoch that has waited for longest comes first. */
+  /** The epochs with buffered batches, longest waiting first. */
   readonly #waiting = new Map<string, Waiting>();
   /** The `arrivedAt` of the last batch that each epoch has released. */
   readonly #lastTimes = new WeakMap<EpochView, number>();
@@ -169,7 +169,7 @@ export class Sequencer {
     this.#owner.giveUp(now, largest, hole);
   }
 
-  /** Of equally large epochs, returns the one that has waited for longest. The buffer must not be empty. */
+  /** The epoch that takes the most space; in a tie, the one that has waited longest. The buffer must not be empty. */
   #largestBy(measure: "count" | "bytes"): Waiting {
     let [largest] = this.#waiting.values();
     for (const one of this.#waiting.values()) if (one[measure] > largest![measure]) largest = one;
@@ -224,7 +224,7 @@ export class Sequencer {
 /**
  * Sorts the batches of each epoch by number. Each epoch keeps the positions that its batches had in the list.
  *
- * @param arrived - batches in order of arrival. A late repair stands behind batches with higher numbers
+ * @param arrived - batches in order of arrival. A late repair comes after batches with higher numbers
  */
 export function inReleaseOrder(arrived: readonly Batch[]): Batch[] {
   const byEpoch = new Map<string, Batch[]>();

@@ -82,7 +82,7 @@ export function withIp(address: Address, ip: string): Address | undefined {
   return joinAddress(ip, splitAddress(address).port);
 }
 
-/** Whether the IP is `0.0.0.0` or `::`. A process can listen there, but nobody can dial it. */
+/** Whether the IP is `0.0.0.0` or `::`. A process can listen there, but it cannot be dialed. */
 export function isWildcard(address: Address): boolean {
   return address.startsWith("0.0.0.0:") || address.startsWith("[::]:");
 }

@@ -15,9 +15,7 @@ const stallsMax = 64;
 /** Event loop turns that a reply may need: four round trips on a new connection, with stalls on both sides. */
 const replyTurns = 8;
 
-/**
- * Each this much mean timer lateness adds a point to the load score. An unloaded machine's timers are 1 to 2 ms late.
- */
+/** The mean timer lateness that adds one point to the load score. An unloaded machine's timers are 1 to 2 ms late. */
 const pointMs = 10;
 const busyScore = 1;
 const overloadedScore = 5;
@@ -40,7 +38,7 @@ interface Stall {
 }
 
 /**
- * The load of one process. Only `src/core/timing/` may read its state; other code asks for a time.
+ * The load of one process. Only `src/core/timing/` may read its state; other code asks it for a deadline or a duration.
  *
  * The process is calm, busy (it skips optional work) or overloaded (it also extends timeouts). Late timers and late
  * peers raise the score, which decays by one point per second.
@@ -58,7 +56,7 @@ export class LocalLoad {
   #overloadedUntil = Number.NEGATIVE_INFINITY;
   /** The first sign of overload since the process was last calm. */
   #firstSignAt: number | undefined;
-  /** Oldest first. */
+  /** The recent stalls, oldest first. */
   readonly #stalls: Stall[] = [];
 
   /** Whether the process is competing for CPU, and should skip optional work. */

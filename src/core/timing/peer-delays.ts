@@ -22,7 +22,7 @@ const capFactor = 4;
  * TCP's minimum retransmission timeout.
  */
 const jitterMaxMs = 150;
-/** This many late peers show an overload. One may be slow by itself, and two may share a bad path. */
+/** This many late peers indicate overload. Fewer do not: one may just be slow, and two may share a bad path. */
 const latePeersMin = 3;
 /** How long a round-trip sample stays valid: one round-robin probe cycle. */
 const freshMs = 5_000;
@@ -240,7 +240,7 @@ export class PeerDelays {
     return this.queueingMs > longQueueMs;
   }
 
-  /** The median, so that one slow peer does not lengthen the timeouts of others. */
+  /** The median of all peers' estimates, so that one slow peer does not lengthen the timeouts of others. */
   get #typical(): Estimate {
     const all = [...this.#peers.values()].sort((one, other) => one.srttMs - other.srttMs);
     return all[(all.length - 1) >> 1] ?? { srttMs: 0, rttvarMs: 0 };
@@ -251,7 +251,7 @@ function bounded(estimateMs: number, floorMs: number): number {
   return Math.ceil(Math.min(capFactor * floorMs, Math.max(floorMs, estimateMs)));
 }
 
-/** Rises at once, and falls gradually. */
+/** The next value of a peak that rises at once, and falls gradually. */
 function decayingPeak(peakMs: number, sampleMs: number): number {
   return Math.max(sampleMs, (7 * peakMs + sampleMs) / 8);
 }

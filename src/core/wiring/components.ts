@@ -149,7 +149,7 @@ export class Components {
   readonly classic: ClassicSide;
   readonly registration: Registration;
   readonly publisher: Publisher;
-  /** All components share its contact, and so follow a change of the address. */
+  /** This peer's identity. All components share its contact object, and so see a change of the address. */
   readonly self: ComponentSelf & { readonly contact: { address: Address } };
   readonly config: PeerConfig;
   readonly counters = { delivered: 0, published: 0, duplicates: 0, gaps: 0, repairs: 0 };
@@ -302,7 +302,7 @@ export class Components {
     });
   }
 
-  /** Whether this peer has got the directory of the network, or has found no other peer. */
+  /** Whether this peer has received the directory of the network, or has found no other peer. */
   get isDirectoryKnown(): boolean {
     return this.directoryBootstrap?.isDone ?? true;
   }

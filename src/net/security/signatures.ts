@@ -83,7 +83,8 @@ export function signaturesOf(identity: Identity, trustsUnsigned: boolean): Signa
       const { signer, bytes, proof } = signedPartOf(statement);
       if (proof === undefined) return trustsUnsigned ? "believed" : "ignored";
       if (isProven(signer, bytes, proof)) return "believed";
-      // Peers without a secret can't check signatures and forward everything, so they are not blamed for a forgery.
+      // Peers without a secret forward everything, because they can't check signatures. So don't blame them for a
+      // forgery.
       return trustsUnsigned ? "ignored" : "forged";
     },
   };

@@ -42,7 +42,7 @@ export function keptMemory(length: number): Uint8Array {
   return new Uint8Array(segment, used - length, length);
 }
 
-/** Returns memory that this module has allocated. The caller must not use any view of it afterwards. */
+/** Recycles memory that this module has allocated. The caller must not use any view of it afterwards. */
 export function recycle(bytes: Uint8Array): void {
   if (bytes.length <= sharedMaxBytes || bytes.length > spareMaxBytes) return;
   const size = bytes.buffer.byteLength;
