@@ -74,6 +74,12 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The queue {{ $labels.queue }} has too few replicas to accept jobs"
+      - alert: HearsayQueueVoterMissing
+        expr: max by (job, queue) (hearsay_queue_missing_voters and hearsay_queue_needs_majority == 1) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The queue {{ $labels.queue }} lacks {{ $value }} of its voters"
       - alert: HearsayQueueBacklog
         expr: >-
           max by (job, queue) (hearsay_queue_oldest_waiting_seconds) > 600

@@ -4,7 +4,8 @@
  */
 import { type Aggregator, Counter, Gauge, type Metric } from "prom-client";
 import { usageOf } from "../observe/queue-survey.js";
-import type { LocalQueue, QueueStatus, QueueTotals } from "../queue/index.js";
+import { missingVoters } from "../observe/queue-voters.js";
+import type { LocalQueue, QueueStatus, QueueTotals, VotingStatus } from "../queue/index.js";
 
 const totals: Readonly<Record<keyof QueueTotals, string>> = {
   added: "Jobs accepted while this process led the queue.",
@@ -31,6 +32,13 @@ const leaderGauges: readonly (readonly [name: string, help: string, read: (statu
   ["workers", "Processes that can be given jobs.", ({ workers }) => workers],
   ["replicas", "Running replicas, including standbys.", ({ replicas }) => replicas.length],
   ["missing_copies", "Further replicas that the queue needs to accept jobs.", ({ missingCopies }) => missingCopies],
+];
+
+const votingGauges: readonly (readonly [name: string, help: string, read: (voting: VotingStatus) => number])[] = [
+  ["voters", "Copies whose votes count, including missing ones.", ({ voters }) => voters.length],
+  ["missing_voters", "Voters that are absent, or cannot store the queue.", (voting) => missingVoters(voting).length],
+  ["needs_majority", "1 if the queue waits without a majority, else 0.", (voting) => Number(voting.needsMajority)],
+  ["failures_tolerated", "Further replicas that can fail at once.", ({ failuresTolerated }) => failuresTolerated],
 ];
 
 /** The metrics by name, in no registry yet. `read` is called at each scrape. */
@@ -76,6 +84,11 @@ export function queueMetrics(read: () => readonly LocalQueue[]): Map<string, Met
   for (const [suffix, help, valueFor] of leaderGauges) {
     gauge(suffix, help, "max", (metric, { name: queue, status }) => {
       if (status !== undefined) metric.set({ queue }, valueFor(status));
+    });
+  }
+  for (const [suffix, help, valueFor] of votingGauges) {
+    gauge(suffix, help, "max", (metric, { name: queue, status }) => {
+      if (status?.voting !== undefined) metric.set({ queue }, valueFor(status.voting));
     });
   }
   gauge("has_leader", "1 if this process knows a leader, else 0.", "min", (metric, { name: queue, leader }) => {

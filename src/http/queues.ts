@@ -165,6 +165,7 @@ export function statusAnswerOf({ at, status }: QueueSample, previous: QueueSampl
     usage: usageOf(status),
     copies,
     missingCopies,
+    voting: status.voting,
     workers,
     replicas: status.replicas.map(({ id, address, ...replica }) => ({ peer: { id, name: null, address }, ...replica })),
   };

@@ -18,6 +18,7 @@ import {
   type Trouble,
   troublesOf,
 } from "../queue/internal.js";
+import { missingVoterOf } from "./queue-voters.js";
 
 export { usageOf } from "../queue/internal.js";
 
@@ -25,7 +26,7 @@ export { usageOf } from "../queue/internal.js";
 export const confirmationMs = 4_000;
 
 /** A trouble as it is seen from outside, where the leader may also be silent. */
-export type SurveyedTrouble = Trouble<QueueTroubleCause | "no-answer" | "damaged-file">;
+export type SurveyedTrouble = Trouble<QueueTroubleCause | "no-answer" | "damaged-file" | "missing-voter">;
 
 /** One queue, with its leader's status or the reason why there is none. */
 export type SurveyedQueue = QueueListing &
@@ -110,8 +111,8 @@ export function surveyedTroubles(peer: Peer, { name, replicas, status, error }: 
   const hooks: ExtensionHooks = Reflect.get(peer, extensionKey);
   if (status !== null) {
     const troubles = troublesOf(status, () => hooks.hasTopicWorker(name));
-    const damage = damageOf(status);
-    return [...withDisagreement(peer, name, troubles), ...(damage ? [damage] : [])];
+    const others = [missingVoterOf(status), damageOf(status)].filter((trouble) => trouble !== undefined);
+    return [...withDisagreement(peer, name, troubles), ...others];
   }
   const remedy = "check that its replicas are neither frozen nor cut off, and read their logs";
   return [shortageOf(replicas, 1) ?? { cause: "no-answer", text: `does not respond (${error})`, remedy }];

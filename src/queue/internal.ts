@@ -16,6 +16,7 @@ export {
   sweep,
 } from "./client/paging.js";
 export { Transfer } from "./client/transfer.js";
+export { isBinding, type VoterList } from "./consensus/voter-list.js";
 export type { Endpoint } from "./endpoint.js";
 export { DiskBytes } from "./file/disk-bytes.js";
 export { DiskFile } from "./file/disk-file.js";
@@ -32,6 +33,7 @@ export { factoryFilesAt, folderAt, leadsTo, measureHeap, openOnDisk, storeDirect
 export type { Group } from "./group/group.js";
 export { memberOf, queuePrefix, replicasOf } from "./group/members.js";
 export { repeatedCrashes, warnOfUnheard } from "./group/unheard-failures.js";
+export { describeShortage, voterShortageOf } from "./group/voter-shortage.js";
 export { checkedJob } from "./handle.js";
 export { LastingTroubles } from "./health/lasting-troubles.js";
 export {

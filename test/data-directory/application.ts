@@ -21,6 +21,14 @@ export interface Role {
   readonly blockMs?: number;
   /** A copy of `memberProgram` that imports another release. */
   readonly program?: string;
+  /** It first adds a job that is not due before the test ends. */
+  readonly parks?: boolean;
+  /** It does the same with a queue of BullMQ. */
+  readonly usesBullmq?: boolean;
+  /** The time between two of its jobs. */
+  readonly pauseMs?: number;
+  /** The entry of an earlier release that it runs. */
+  readonly release?: string | undefined;
   readonly options?: object;
   /** It runs there, in a PID namespace of its own. */
   readonly container?: Machine;
@@ -37,13 +45,11 @@ export class Application {
     writeFileSync(this.#log, "");
   }
 
-  setupOf({ adds, works, blockMs, options }: Role) {
+  setupOf({ container, options, ...role }: Role) {
     return {
       name: `p${++this.#count}`,
       log: this.#log,
-      adds,
-      works,
-      blockMs,
+      ...role,
       options: { dataDir: this.dataDir, ...options },
     };
   }

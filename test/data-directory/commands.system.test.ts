@@ -27,7 +27,7 @@ test("a backup is made with and without the application, and is restored into a 
     stdout: expect.stringContaining("ann"),
   });
   await peer.drain();
-  expect(await hearsay(dataDir, ["queue", "add", "mail", "bob"])).toMatchObject({ code: 0, stderr: "" });
+  expect(await hearsay(dataDir, ["queue", "add", "mail", "bob", "--json"])).toMatchObject({ code: 0, stderr: "" });
   const backup = await hearsay(dataDir, ["queue", "export", "mail"]);
   expect((await hearsay(restored, ["queue", "import", "mail"], backup.stdout)).code).toBe(0);
   expect(JSON.parse((await hearsay(restored, ["queue", "list", "--json"])).stdout)).toMatchObject({
@@ -111,15 +111,19 @@ test("reading the damaged file of a stopped replica warns, and changes nothing",
   expect([readdirSync(folder), readFileSync(file)]).toEqual([["mail.queue"], bytes]);
 });
 
-/** The directories of three machines with ten jobs, in the order in which they were stopped. */
+/**
+ * The directories of three machines with ten jobs, in the order in which they were stopped. Replicas with `file` have
+ * written them, so they need no majority, like those that release 0.7 leaves.
+ */
 async function stoppedMachines({ hasSchedule = false } = {}): Promise<string[]> {
   const directories = [tempFolder(), tempFolder(), tempFolder()];
   const shared = { network: randomUUID(), secret: randomUUID(), listen: { host: "127.0.0.1" } };
   const peers: Peer[] = [];
   const queues = [];
   for (const dataDir of directories) {
-    peers.push(closedAtEnd(await createPeer({ ...shared, dataDir, peers: peers.map(({ address }) => address) })));
-    queues.push(await openQueue(peers.at(-1)!, "mail", { copies: 2 }));
+    await (await createPeer({ ...shared, dataDir })).close();
+    peers.push(closedAtEnd(await createPeer({ ...shared, peers: peers.map(({ address }) => address) })));
+    queues.push(await openQueue(peers.at(-1)!, "mail", { file: join(dataDir, "mail.queue") }));
   }
   const queue = queues[0]!;
   for (let job = 0; job < 10; job++) await queue.add(`job ${job}`);

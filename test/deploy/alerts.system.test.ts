@@ -131,6 +131,24 @@ const cases: readonly (readonly [
     "HearsayQueueUnavailable",
     [2],
   ],
+  [
+    "a voter stays away",
+    { [queue("missing_voters")]: always(1), [queue("needs_majority")]: always(1) },
+    "HearsayQueueVoterMissing",
+    [10, 20],
+  ],
+  [
+    "a voter reboots",
+    { [queue("missing_voters")]: "1+0x5 0+0x20", [queue("needs_majority")]: always(1) },
+    undefined,
+    [5, 11],
+  ],
+  [
+    "a queue that needs no majority is scaled down",
+    { [queue("missing_voters")]: always(1), [queue("needs_majority")]: always(0) },
+    undefined,
+    [20],
+  ],
   ["a replica restarts", { [queue("missing_copies")]: "0 1 0+0x20" }, undefined, [1, 3]],
   [
     "a backlog outlasts a leader",

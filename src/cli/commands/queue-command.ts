@@ -23,7 +23,7 @@ const positive = countValue(1, 1e12);
 export function queueCommand(): Command {
   const commands = [
     clientCommand("list", "list the queues of a network").action(lazyAction(async () => (await inspect()).runList)),
-    namedCommand("status", "print a queue's job counts, oldest job, replicas and settings")
+    namedCommand("status", "print a queue's job counts, oldest job, replicas, voters and settings")
       .alias("counts")
       .action(lazyAction(async () => (await inspect()).runStatus)),
     addCommand(),
@@ -82,6 +82,11 @@ export function queueCommand(): Command {
       .option("--new-ids", "give the jobs new ids, to restore jobs that this queue has completed or removed")
       .option("--allow-incomplete", "accept an export that is cut off, or from which jobs were deleted")
       .action(lazyAction(async () => (await import("./queue/run-import.js")).runImport)),
+    clientCommand("recover", "continue without voters that are gone for good; what only they had is lost")
+      .argument("[queue]", "name of the queue (default: all that wait for their voters)")
+      .option("--copies <count>", "copies from now on; 1 continues on one machine", positive)
+      .option("--yes", "do not ask for confirmation in a terminal")
+      .action(lazyAction(async () => (await import("./queue/run-recover.js")).runRecover)),
     replicaCommand(),
   ];
   const queue = new Command("queue")
@@ -175,4 +180,5 @@ Examples:
   hearsay queue purge mail completed --older-than 24h
   hearsay queue export mail mail.jsonl
   hearsay queue import newsletter mail.jsonl
+  hearsay queue recover --copies 1 --data-dir data
   hearsay queue replica mail reports --data-dir /var/lib/hearsay`;

@@ -19,6 +19,20 @@ const state = z.enum(["waiting", "delayed", "running", "completed", "failed", "d
 const queue = boundedName.describe("name of the queue");
 const perS = z.number().min(0).nullable();
 
+const voterSchema = z.object({
+  id: z.string().describe("id of the copy, which outlasts restarts and changes of address"),
+  address: z.string().describe("where it runs, or was last seen"),
+  isPresent: z.boolean(),
+  error: z.string().optional().describe("why it can't store the queue, although it runs"),
+});
+
+const votingSchema = z.object({
+  voters: z.array(voterSchema).readonly(),
+  needsMajority: z.boolean().describe("three or more voters are data directories, so it waits without a majority"),
+  hasMajority: z.boolean(),
+  failuresTolerated: count.describe("how many more replicas can fail at once without stopping the queue"),
+});
+
 /** A queue as its leader sees it. */
 export const queueStatusSchema = z
   .object({
@@ -37,6 +51,7 @@ export const queueStatusSchema = z
     usage: z.number().min(0).describe("the share of the capacity that no eviction can free"),
     copies: count.describe("replicas that must have a job before it is accepted"),
     missingCopies: count.describe("above 0, the queue accepts no jobs"),
+    voting: votingSchema.optional().describe("absent before the first election, and while a replica runs release 0.7"),
     workers: count.describe("processes that can be given jobs"),
     replicas: z.array(
       z.object({
@@ -64,7 +79,15 @@ export const queueSchema = z
     troubles: z
       .array(
         z.object({
-          cause: z.enum(["missing-copies", "no-worker", "nearly-full", "paused", "no-answer", "damaged-file"]),
+          cause: z.enum([
+            "missing-copies",
+            "no-worker",
+            "nearly-full",
+            "paused",
+            "no-answer",
+            "damaged-file",
+            "missing-voter",
+          ]),
           text: z.string().describe("for people; it continues the words “the queue”"),
           remedy: z.string(),
         }),

@@ -25,6 +25,8 @@ export class Transfer {
   readonly imported: ImportCounts = emptyImportCounts();
   readonly #group: Group;
   readonly #send: Send;
+  /** Uses the lane that a leader answers without a quorum. */
+  readonly #sendUnconfirmed: Send;
   readonly #skewMs: number;
 
   /**
@@ -36,14 +38,21 @@ export class Transfer {
       name,
     )!;
     const send: Send = (command, args, records) => client.command(group, command, args, { waitMs, records });
-    return new Transfer(group, send, (await send("status", {})).value!);
+    const sendUnconfirmed: Send = (command, args) => client.command(group, command, args, { waitMs, lane: "status" });
+    return new Transfer(group, send, sendUnconfirmed, (await send("status", {})).value!);
   }
 
-  private constructor(group: Group, send: Send, { status, now }: { status: QueueStatus; now: number }) {
+  private constructor(
+    group: Group,
+    send: Send,
+    sendUnconfirmed: Send,
+    { status, now }: { status: QueueStatus; now: number },
+  ) {
     const skewMs = Math.round(now - group.schedule.clockMs());
     this.status = status;
     this.#group = group;
     this.#send = send;
+    this.#sendUnconfirmed = sendUnconfirmed;
     this.#skewMs = Math.abs(skewMs) < skewMinMs ? 0 : skewMs;
   }
 
@@ -61,12 +70,14 @@ export class Transfer {
    * All entries and jobs, a page at a time. Each has the state that it had when its page was read.
    *
    * @param onGap - is called before each page whose leader may lack jobs, and may throw to end the export
+   * @param isUnconfirmed - reads what the leader has, without waiting for a quorum
    */
-  async *read(onGap?: (gap: Gap) => void): AsyncGenerator<Item[], void, void> {
+  async *read(onGap?: (gap: Gap) => void, isUnconfirmed = false): AsyncGenerator<Item[], void, void> {
+    const send = isUnconfirmed ? this.#sendUnconfirmed : this.#send;
     const assembler = new ExportAssembler();
     let after: ExportCursor | undefined;
     do {
-      const { value, records = [] } = await this.#send("export", { after });
+      const { value, records = [] } = await send("export", { after });
       const { cursor, gap } = value!;
       if (gap !== undefined) onGap?.(gap);
       yield Array.from(assembler.take(records, cursor === undefined), (item) => shifted(item, -this.#skewMs));

@@ -7,6 +7,7 @@ import { queueLink } from "../place.js";
 import { isRetrying, LatestFailures } from "./latest-failures.js";
 import { queues, queuesAnswer, queuesFailure } from "./queue-state.js";
 import { QueueTroubles } from "./queue-troubles.js";
+import { missingVoterCount } from "./queue-voters.js";
 
 /** Whether all queues are known to be fine. Until they have answered, the page must not say that all is well. */
 export const areQueuesFine = computed(
@@ -17,7 +18,8 @@ export const areQueuesFine = computed(
 );
 
 function isFine(status: QueueStatusAnswer): boolean {
-  return status.missingCopies === 0 && status.counts.failed === 0 && !status.doubtfulJobs && !isRetrying(status);
+  if (status.missingCopies > 0 || missingVoterCount(status) > 0) return false;
+  return status.counts.failed === 0 && !status.doubtfulJobs && !isRetrying(status);
 }
 
 /** The queues' part of the Incidents page: failed and doubtful jobs, the latest errors, and lasting troubles. */

@@ -13,6 +13,7 @@ import { PeerLink } from "./peer-link.js";
 import { QueueChart } from "./queue-chart.js";
 import { isCurrent, leaderOf, localNameOf, type QueueProps, queues, queuesAnswer } from "./queue-state.js";
 import { QueueTroubles } from "./queue-troubles.js";
+import { QueueVoters } from "./queue-voters.js";
 import { QueueWarnings } from "./queue-warnings.js";
 
 /** One queue: its figures, its chart, its replicas and its jobs. */
@@ -60,6 +61,7 @@ export function QueuePage(props: QueueProps) {
           <Figures status={status} />
           <QueueChart {...props} />
           <Replicas {...props} status={status} />
+          {status?.voting !== undefined && isCurrent.value ? <QueueVoters voting={status.voting} /> : null}
           <JobList {...props} status={lastStatus.current} />
         </>
       )}

@@ -2,7 +2,15 @@ import { printableText } from "../escapes.js";
 import { queueLink } from "../place.js";
 import { queueTroubles } from "./queue-state.js";
 
-const byUrgency = ["damaged-file", "missing-copies", "no-answer", "nearly-full", "no-worker", "paused"];
+const byUrgency = [
+  "damaged-file",
+  "missing-copies",
+  "no-answer",
+  "missing-voter",
+  "nearly-full",
+  "no-worker",
+  "paused",
+];
 
 interface TroublesProps {
   /** The queue whose page this is. */

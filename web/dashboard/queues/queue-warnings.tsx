@@ -1,6 +1,7 @@
 import type { QueueAnswer, QueueStatusAnswer } from "../../../src/http/schemas.js";
 import { printableText } from "../escapes.js";
 import { counted } from "../format.js";
+import { missingVoterCount } from "./queue-voters.js";
 
 /** As in the alert HearsayQueueAlmostFull. */
 const almostFull = 0.8;
@@ -19,9 +20,13 @@ export function QueueWarnings({ queue: { status, error } }: { readonly queue: Qu
   );
 }
 
-function warningsOf({ missingCopies, isPaused, workers, usage, replicas, doubtfulJobs }: QueueStatusAnswer): string[] {
+function warningsOf(status: QueueStatusAnswer): string[] {
+  const { missingCopies, isPaused, workers, usage, replicas, doubtfulJobs, voting } = status;
+  const missingVoters = missingVoterCount(status);
   const warnings: string[] = [];
-  if (missingCopies > 0) warnings.push(`Unavailable: needs ${counted(missingCopies, "more replica")}`);
+  if (voting?.needsMajority && !voting.hasMajority) warnings.push("Unavailable: no majority");
+  else if (missingCopies > 0) warnings.push(`Unavailable: needs ${counted(missingCopies, "more replica")}`);
+  if (missingVoters > 0) warnings.push(`${counted(missingVoters, "voter")} missing`);
   if (replicas.some(({ damagedFiles = [] }) => damagedFiles.length > 0)) warnings.push("Damaged file");
   if (doubtfulJobs) warnings.push(counted(doubtfulJobs, "doubtful job"));
   if (isPaused) warnings.push("Paused");

@@ -1,4 +1,5 @@
 /** Checks the queues' files in a data directory. It only reads them, one at a time, and takes no lock. */
+import { addressesOf } from "../../../observe/queue-voters.js";
 import {
   DiskBytes,
   DiskFolder,
@@ -6,16 +7,20 @@ import {
   type FileBytes,
   type Gap,
   gapOf,
+  isBinding,
   readHead,
   readPages,
   recordsInPage,
   Store,
+  type VoterList,
   whyForeign,
 } from "../../../queue/internal.js";
 import { fileTrouble } from "../../../storage/file-trouble.js";
 import { damagedCopiesOf, siblingsOf, targetOf } from "../../../storage/whole-file.js";
 import type { Findings } from "./findings.js";
 import { reportGap } from "./gaps.js";
+
+const gapRecords = new Set(["clear", "horizon", "replicaCount", "vote", "voters"]);
 
 /** The service that uses a directory. */
 export interface DirectoryUse {
@@ -24,12 +29,13 @@ export interface DirectoryUse {
   readonly isAlone: boolean;
 }
 
-/** Reports damaged files, and for a service that is alone, queues that have left their jobs to other replicas. */
+/** Reports damaged files, and for a service that is alone, queues that need other replicas. */
 export async function checkFiles(directory: string, use: DirectoryUse, findings: Findings): Promise<void> {
   const folder = new DiskFolder(directory, { report() {} });
   const remedy = use.isRunning
     ? "check the disk, and run hearsay queue export before the next restart, while the jobs are still in memory"
     : "check the disk. Restore a backup, or start the service, which keeps the readable jobs and sets the file aside";
+  const voterTexts = new Set<string>();
   for (const queue of folder.queues()) {
     const path = targetOf(folder.pathOf(queue));
     const report = (text: string, remedy: string): void =>
@@ -39,9 +45,11 @@ export async function checkFiles(directory: string, use: DirectoryUse, findings:
     if (earlier !== undefined) report(earlier.text, earlier.remedy);
     try {
       const file = await DiskBytes.open(path);
-      const { isDamaged, gap } = await examine(file, queue, use.isAlone).finally(() => file.close());
+      const { isDamaged, gap, list } = await examine(file, queue, !use.isRunning).finally(() => file.close());
       if (isDamaged) report(`has a damaged file (${path})`, remedy);
-      if (gap !== undefined) reportGap(queue, gap, findings);
+      if (list !== undefined && isBinding(list))
+        voterTexts.add(`${list.voters.length} voters (last seen at ${addressesOf(list.voters)})`);
+      else if (gap !== undefined && use.isAlone) reportGap(queue, gap, findings);
     } catch (error) {
       // The holder deletes the file of an obliterated queue.
       if ((error as NodeJS.ErrnoException).code === "ENOENT") continue;
@@ -51,6 +59,16 @@ export async function checkFiles(directory: string, use: DirectoryUse, findings:
       );
     }
   }
+  for (const voters of voterTexts) reportStoredVoters(voters, use, findings);
+}
+
+function reportStoredVoters(voters: string, { isAlone }: DirectoryUse, findings: Findings): void {
+  const text = `queues of this directory need a majority of ${voters}`;
+  const remedy =
+    "set HEARSAY_PEERS or HEARSAY_SEEDS, HEARSAY_LISTEN and the secret as on the other machines. If those are gone for good, run: hearsay queue recover --copies 1";
+  if (isAlone)
+    findings.problem("queues", { cause: "missing-copies", text: `${text}, but it has no seeds or peers`, remedy });
+  else findings.skipped("queues", `${text}, and hearsay queue status shows which of them are in reach`);
 }
 
 /** This command may share a small container with the service, so it keeps only the records that decide about a gap. */
@@ -58,16 +76,14 @@ async function examine(
   file: FileBytes,
   queue: string,
   seeksGap: boolean,
-): Promise<{ readonly isDamaged: boolean; readonly gap?: Gap | undefined }> {
+): Promise<{ readonly isDamaged: boolean; readonly gap?: Gap | undefined; readonly list?: VoterList }> {
   const head = await readHead(file);
   if (whyForeign(head, queue) !== undefined) return { isDamaged: false };
   const store = new Store();
   const condition = await readPages(file, head.marker, (page) => {
     for (const record of seeksGap ? recordsInPage(page, head) : []) {
-      const { type } = record;
-      if (type === "job" ? store.isCleared : type === "clear" || type === "horizon" || type === "replicaCount")
-        store.apply(record);
+      if (record.type === "job" ? store.isCleared : gapRecords.has(record.type)) store.apply(record);
     }
   });
-  return { isDamaged: condition === "damaged", gap: gapOf(store, 1, 1) };
+  return { isDamaged: condition === "damaged", gap: gapOf(store, 1, 1), list: store.voters };
 }

@@ -52,6 +52,7 @@ export type Cause =
   | "missing-copies"
   | "handed-over"
   | "outdated"
+  | "missing-voter"
   | "damaged-file"
   | "no-worker"
   | "nearly-full"

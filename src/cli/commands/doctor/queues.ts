@@ -4,7 +4,8 @@ import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
 import { counted } from "../../../observe/format.js";
 import { confirmationMs, knownQueues, surveyedTroubles, surveyQueue } from "../../../observe/queue-survey.js";
-import type { QueueListing } from "../../../queue/index.js";
+import { addressesOf, missingVoters, toleranceText } from "../../../observe/queue-voters.js";
+import type { QueueListing, VotingStatus } from "../../../queue/index.js";
 import type { Findings } from "./findings.js";
 import { gapAtLeader, reportGap } from "./gaps.js";
 
@@ -17,7 +18,10 @@ export async function checkQueues(peer: Peer, timeoutMs: number, findings: Findi
       // A queue that lacks copies is reported anyway, and with the same remedy.
       const gap = queue.status?.missingCopies === 0 ? await gapAtLeader(peer, queue.name, timeoutMs) : undefined;
       const leader = queue.status?.replicas.find(({ role }) => role === "leader")?.address;
-      return [queue.name, { troubles: surveyedTroubles(peer, queue), gap, leader }] as const;
+      return [
+        queue.name,
+        { troubles: surveyedTroubles(peer, queue), gap, leader, voting: queue.status?.voting },
+      ] as const;
     };
     return new Map(await Promise.all(listings.map(examine)));
   };
@@ -36,13 +40,29 @@ export async function checkQueues(peer: Peer, timeoutMs: number, findings: Findi
       for (const { cause, text, remedy, isShared } of lasting) {
         if (isShared && reportedHeaps.has(leader)) continue;
         if (isShared) reportedHeaps.add(leader);
-        const status = cause === "paused" || cause === "nearly-full" ? "warning" : "problem";
+        const status =
+          cause === "paused" || cause === "nearly-full" || cause === "missing-voter" ? "warning" : "problem";
         findings[status]("queues", { cause, text: `the queue ${JSON.stringify(name)} ${text}`, remedy });
       }
     }
     if (healthy > 0) findings.ok("queues", `${healthy} of ${counted(second.size, "queue")} can accept and run jobs`);
+    reportVoters(
+      [...second.values()].flatMap(({ voting }) => voting ?? []),
+      findings,
+    );
   } catch (error) {
     if (!(error instanceof HearsayError) || error.code === "closed") throw error;
     findings.skipped("queues", error.message);
   }
+}
+
+/** Names the voters of replicated queues that have all of theirs. Queues with the same voters are one finding. */
+function reportVoters(votings: readonly VotingStatus[], findings: Findings): void {
+  const counts = new Map<string, number>();
+  for (const voting of votings) {
+    if (voting.voters.length < 2 || missingVoters(voting).length > 0) continue;
+    const text = `can survive ${toleranceText(voting)}, with voters at ${addressesOf(voting.voters)}`;
+    counts.set(text, (counts.get(text) ?? 0) + 1);
+  }
+  for (const [text, count] of counts) findings.ok("queues", `${counted(count, "queue")} ${text}`);
 }

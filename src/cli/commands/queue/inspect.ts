@@ -3,12 +3,20 @@
 import { counted, printable } from "../../../observe/format.js";
 import { settingsAtLeader } from "../../../observe/queue-pages.js";
 import { knownQueues, surveyQueue, usageOf } from "../../../observe/queue-survey.js";
-import type { QueueSettings, QueueStatus, ReplicaStatus, Retention } from "../../../queue/index.js";
+import { lostMajorityText, missingVoterOf, toleranceText } from "../../../observe/queue-voters.js";
+import type {
+  QueueSettings,
+  QueueStatus,
+  ReplicaStatus,
+  Retention,
+  VoterStatus,
+  VotingStatus,
+} from "../../../queue/index.js";
 import { damageOf } from "../../../queue/internal.js";
 import { exitFine, exitTimeout } from "../../exit-codes.js";
 import type { ObserverOptions } from "../../observer.js";
 import { payloadFields } from "../../terminal/message-print.js";
-import { withProgress } from "../../terminal/output.js";
+import { type Output, withProgress } from "../../terminal/output.js";
 import { tableLines } from "../../terminal/table.js";
 import { doubtText, previewOf } from "./job-print.js";
 import { readObserverQueue } from "./observer-queue.js";
@@ -46,6 +54,7 @@ export function runList(options: ObserverOptions): Promise<number> {
         if (status === null) output.warning(`${name}: ${error}`);
         const damage = status && damageOf(status);
         if (damage) output.warning(`the queue ${JSON.stringify(name)} ${damage.text}`);
+        if (status !== null) warnOfVoters(status, output);
       }
       return queues.every(({ status }) => status !== null) ? exitFine : exitTimeout;
     },
@@ -62,6 +71,8 @@ export function runStatus(name: string, options: ObserverOptions): Promise<numbe
     for (const replica of status.replicas) field("", replicaText(replica));
     for (const { address, damagedFiles = [] } of status.replicas)
       for (const path of damagedFiles) field("damaged", printable(`${path} at ${address}`));
+    if (status.voting !== undefined) field("voters", votingText(status.voting));
+    for (const voter of status.voting?.voters ?? []) field("", voterText(voter));
     field("completed", status.completedJobs!);
     if (status.doubtfulJobs) field("doubtful", status.doubtfulJobs);
     field("copies", `${status.copies} required, ${status.missingCopies} missing`);
@@ -69,6 +80,7 @@ export function runStatus(name: string, options: ObserverOptions): Promise<numbe
     field("usage", `${Math.floor(100 * usageOf(status))}% of the limit, ${counted(status.bytes, "byte")}`);
     for (const [index, text] of settingsText(settings).entries()) field(index === 0 ? "settings" : "", text);
     output.jsonLine({ ...status, settings });
+    warnOfVoters(status, output);
     return exitFine;
   });
 }
@@ -111,6 +123,23 @@ function replicaText({ address, role, hasFile, isSynced, isDraining }: ReplicaSt
   if (!isSynced && role !== "standby") traits.push("not synced");
   if (isDraining) traits.push("draining");
   return printable(`${address}  ${traits.join(", ")}`);
+}
+
+function votingText(voting: VotingStatus): string {
+  const { voters, needsMajority, hasMajority } = voting;
+  const margin = needsMajority && !hasMajority ? "no majority" : `survives ${toleranceText(voting)}`;
+  return `${voters.filter(({ isPresent }) => isPresent).length} of ${voters.length} present, ${margin}`;
+}
+
+function voterText({ address, isPresent, error }: VoterStatus): string {
+  const failure = error === undefined ? "" : `, but failing: ${error}`;
+  return printable(`${address}  ${isPresent ? "present" : "missing"}${failure}`);
+}
+
+function warnOfVoters(status: QueueStatus, output: Output): void {
+  const missing = missingVoterOf(status);
+  const text = missing ? `the queue ${JSON.stringify(status.name)} ${missing.text}` : lostMajorityText(status);
+  if (text !== undefined) output.warning(text);
 }
 
 function settingsText({ concurrency, rateLimit, keepCompleted, keepFailed }: QueueSettings): string[] {

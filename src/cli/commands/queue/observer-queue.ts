@@ -4,25 +4,27 @@ import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
 import { knownQueues, withQueue } from "../../../observe/queue-survey.js";
 import { openQueue, type Queue, type QueueListing } from "../../../queue/index.js";
-import { checkName, DirectoryStorage } from "../../../queue/internal.js";
+import { checkName, DirectoryStorage, type Endpoint, registryOf } from "../../../queue/internal.js";
 import { exitAlone, exitFailed } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import type { ObserverOptions } from "../../observer.js";
 import { type Output, withProgress } from "../../terminal/output.js";
 import { withQueueObserver } from "./queue-observer.js";
 
+const explainIntervalMs = 1_000;
+
 /**
  * Joins, opens the queue, and resolves with the exit code of `work`. With `--json`, an error of the queue is also
  * printed as a result.
  *
  * @param command - `add` and `import` create the queue in a data directory if it is missing. `export`, `import`,
- * `purge` and `deletion` print their own progress. `read` stands for the other commands that change nothing
+ * `purge`, `deletion` and `recovery` print their own progress. `read` stands for the other commands that change nothing
  */
 export function withObserverQueue(
   name: string,
   options: ObserverOptions,
   work: (queue: Queue, output: Output, peer: Peer) => Promise<number>,
-  command?: "read" | "add" | "export" | "import" | "purge" | "deletion",
+  command?: "read" | "add" | "export" | "import" | "purge" | "deletion" | "recovery",
 ): Promise<number> {
   checkName(name);
   const longWork = command === "add" || command === "read" ? undefined : command;
@@ -33,6 +35,8 @@ export function withObserverQueue(
     options,
     { access, name, unfinished: `stopped before ${unfinished}` },
     async (peer, output) => {
+      // These two say themselves what the queue lacks.
+      const timer = command === "export" || command === "recovery" ? undefined : explainWait(peer, name, output);
       try {
         if (creates && DirectoryStorage.of(peer)?.hasFile(name) === false)
           await createQueue(peer, name, options.timeout, output);
@@ -45,9 +49,24 @@ export function withObserverQueue(
         const similar = similarName(name, await knownQueues(peer, options.timeout));
         const hint = similar === undefined ? "" : `, but there is a queue ${JSON.stringify(similar)}`;
         throw new Failure(`${error.message}${hint}; see hearsay queue list`, exitAlone, error);
+      } finally {
+        clearInterval(timer);
       }
     },
   );
+}
+
+/** Warns once if the queue lacks replicas, which the user would otherwise learn only from the timeout. */
+function explainWait(peer: Peer, name: string, output: Output): NodeJS.Timeout {
+  const timer = setInterval(() => {
+    const group = registryOf<Endpoint>(peer).byName.get(name)?.group;
+    if (group?.leader === undefined) return;
+    const { shortage, copies } = group.leader.replica;
+    if (shortage === undefined && group.replicas.length >= copies) return;
+    output.warning(`the queue ${JSON.stringify(name)} is unavailable: ${group.explain(undefined)}`);
+    clearInterval(timer);
+  }, explainIntervalMs);
+  return timer.unref();
 }
 
 /** Like {@link withObserverQueue}, for a command that changes nothing. */

@@ -1,6 +1,6 @@
 /** `hearsay queue delete`: says what a queue holds, asks for confirmation, and deletes it. */
 import type { Peer } from "../../../api/peer.js";
-import { counted, printable } from "../../../observe/format.js";
+import { counted } from "../../../observe/format.js";
 import { checkDeletable, deleteQueue } from "../../../observe/queue-actions.js";
 import type { Queue } from "../../../queue/index.js";
 import { storedJobsOf } from "../../../queue/internal.js";
@@ -9,6 +9,7 @@ import { Failure, usageFailure } from "../../failure.js";
 import type { ObserverOptions } from "../../observer.js";
 import { type Output, withProgress } from "../../terminal/output.js";
 import { StandardInput } from "../../terminal/standard-input.js";
+import { isConfirmed } from "./confirm.js";
 import { withObserverQueue } from "./observer-queue.js";
 
 /** Deletes a queue. Resolves with the exit code. */
@@ -33,8 +34,5 @@ export function runDelete(name: string, options: ObserverOptions & { readonly ye
 
 async function confirm(input: StandardInput, what: string): Promise<void> {
   if (!process.stdin.isTTY) throw usageFailure(`this would delete ${what}; pass --yes to confirm`);
-  process.stderr.write(`Delete ${printable(what)}? This can't be undone. [y/N] `);
-  const answer = await input.next();
-  if (typeof answer !== "string" || !/^y(es)?$/i.test(answer.trim()))
-    throw new Failure("nothing was deleted", exitFailed);
+  if (!(await isConfirmed(input, `Delete ${what}?`))) throw new Failure("nothing was deleted", exitFailed);
 }

@@ -3,6 +3,7 @@ import { type FileHandle, open, rename, stat } from "node:fs/promises";
 import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
 import { counted } from "../../../observe/format.js";
+import { lostMajorityText } from "../../../observe/queue-voters.js";
 import { type Gap, isJob, storedJobsOf, Transfer } from "../../../queue/internal.js";
 import type { Queue } from "../../../queue/types.js";
 import { removeDrafts, targetOf, writeWhole } from "../../../storage/whole-file.js";
@@ -25,16 +26,21 @@ export function runExport(name: string, given: string | undefined, options: Expo
   const file = given === "-" ? undefined : given;
   const work = async (_queue: Queue, output: Output, peer: Peer): Promise<number> => {
     const transfer = await withProgress(output, "waiting for the queue", Transfer.begin(peer, name, options.timeout));
-    const { isPaused } = transfer.status;
+    const { isPaused, missingCopies } = transfer.status;
+    const lostMajority = lostMajorityText(transfer.status);
+    if (lostMajority !== undefined && !options.allowIncomplete)
+      throw new HearsayError("storage", `the export may be outdated, so it needs --allow-incomplete: ${lostMajority}`);
+    if (lostMajority !== undefined) output.warning(`the export may be outdated: ${lostMajority}`);
     const total = storedJobsOf(transfer.status) + (transfer.status.completedJobs ?? 0);
-    const onGap = gapHandler(name, transfer.status.leader === peer.id, options, output);
+    const isUnconfirmed = options.allowIncomplete === true && missingCopies > 0;
+    const onGap = lostMajority ? undefined : gapHandler(name, transfer.status.leader === peer.id, options, output);
     let jobs = 0;
     let attributes = 0;
     let entries = 0;
     async function* lines(): AsyncIterable<string> {
       // The header waits for the first page, so that a refused export prints nothing.
       let header = headerLine({ queue: name, exportedAt: Date.now(), isPaused, network: peer.network });
-      for await (const page of transfer.read(onGap)) {
+      for await (const page of transfer.read(onGap, isUnconfirmed)) {
         yield header + page.map(itemLines).join("");
         header = "";
         const wholeJobs = page.filter(isJob);

@@ -1,0 +1,47 @@
+/** The words in which the command line and the admin endpoint describe a queue's voters. */
+import type { QueueStatus, VoterStatus, VotingStatus } from "../queue/index.js";
+import { describeShortage, type Trouble, voterShortageOf } from "../queue/internal.js";
+import { counted } from "./format.js";
+
+/** The voters that are absent, or can't store the queue. */
+export function missingVoters({ voters }: VotingStatus): VoterStatus[] {
+  return voters.filter(({ isPresent, error }) => !isPresent || error !== undefined);
+}
+
+/** Where voters run, or were last seen. It is sorted, so that queues with the same voters get the same text. */
+export function addressesOf(voters: readonly Pick<VoterStatus, "address">[]): string {
+  return voters
+    .map(({ address }) => address)
+    .sort()
+    .join(", ");
+}
+
+/** Continues "the queue survives …". */
+export function toleranceText({ failuresTolerated }: VotingStatus): string {
+  return failuresTolerated === 0 ? "no further failure" : counted(failuresTolerated, "more failure");
+}
+
+/** Says that a queue waits for its voters, and what to do. Undefined if it does not. */
+export function lostMajorityText({ name, voting }: QueueStatus): string | undefined {
+  const shortage = voterShortageOf(voting);
+  if (shortage === undefined) return undefined;
+  const { text, remedy } = describeShortage(name, shortage);
+  return `the queue ${JSON.stringify(name)} ${text}: ${remedy}`;
+}
+
+/**
+ * The trouble of a queue that has its majority, but not all of its voters. A queue that needs no majority never has it,
+ * because its replicas may have been scaled down on purpose, and nothing would end the report.
+ */
+export function missingVoterOf({ voting }: QueueStatus): Trouble<"missing-voter"> | undefined {
+  if (!voting?.needsMajority || !voting.hasMajority) return undefined;
+  const missing = missingVoters(voting);
+  if (missing.length === 0) return undefined;
+  return {
+    cause: "missing-voter",
+    text: `runs without ${missing.length} of its ${voting.voters.length} voters (last seen at ${addressesOf(missing)}), and survives ${toleranceText(voting)}`,
+    remedy: missing.some(({ isPresent }) => isPresent)
+      ? "look for full disks in the voters' logs, and start any machine that is down"
+      : "start each missing machine again, or start a new one with an empty data directory, which takes its place",
+  };
+}

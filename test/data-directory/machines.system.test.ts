@@ -1,0 +1,102 @@
+/** The steps of docs/operate/machines.md, in real processes under load. */
+import { beforeAll, describe, expect, test } from "vitest";
+import { buildRelease, hasRelease, releases } from "../../tools/build/release.js";
+import { tempFolder } from "../support/cleanup.js";
+import { Fleet } from "./fleet.js";
+
+test("one machine grows to three and five, shrinks to three, and is replaced twice, without a command", async () => {
+  const fleet = await Fleet.create({ usesBullmq: true });
+  await fleet.start("a", { isAlone: true });
+  await fleet.works();
+  await fleet.start("bc");
+  await fleet.works();
+  await fleet.end("a");
+  await fleet.start("a");
+  await fleet.settles(3);
+
+  await fleet.start("de");
+  await fleet.settles(3);
+  await fleet.end("ab");
+  await fleet.settles(3);
+
+  for (const [old, empty] of ["cf", "dg", "eh"]) {
+    await fleet.end(old!);
+    await fleet.start(empty!);
+    await fleet.settles(3);
+  }
+
+  await fleet.start("ijk");
+  await fleet.settles(3);
+  await fleet.end("fgh");
+  await fleet.settles(3);
+  await fleet.expectNoLoss("i");
+});
+
+test("a recovery continues after the loss of two machines, and another one shrinks three to one", async () => {
+  const fleet = await Fleet.create({ usesBullmq: true });
+  await fleet.start("abc");
+  await fleet.settles(3);
+  // Two that fail at the same moment may take confirmed jobs with them.
+  await fleet.end("a", "kill");
+  await fleet.works();
+  await fleet.end("b", "kill");
+  await fleet.start("de");
+  await fleet.losesMajority();
+  const recovered = { isRecovered: true, missing: [{ isPresent: false }, { isPresent: false }] };
+  expect(await fleet.command("c", "recover")).toMatchObject(Array(2).fill({ ...recovered, copies: 2 }));
+  await fleet.settles(3);
+
+  await fleet.end("c");
+  await fleet.end("d");
+  await fleet.losesMajority();
+  expect(await fleet.command("e", "recover", "--copies", "1")).toMatchObject(
+    Array(2).fill({ ...recovered, copies: 1 }),
+  );
+  await fleet.settles(1);
+  await fleet.end("e");
+  await fleet.start("e", { isAlone: true });
+  await fleet.works();
+  await fleet.expectNoLoss("e");
+});
+
+describe.runIf(process.env.CI || hasRelease(releases["0.7"]))("without a recovery, release 0.7", () => {
+  let release: string;
+  beforeAll(async () => {
+    release = await buildRelease(releases["0.7"], tempFolder());
+  });
+
+  async function roll(fleet: Fleet, to: string | undefined): Promise<void> {
+    for (const machine of "abc") {
+      await fleet.end(machine);
+      await fleet.start(machine, { release: to });
+      await fleet.settles(to === undefined && machine === "c" ? 3 : 0);
+    }
+  }
+
+  test("is upgraded on three machines, rolled back, and upgraded again", async () => {
+    const fleet = await Fleet.create();
+    await fleet.start("abc", { release });
+    await fleet.settles(0);
+    for (const to of [undefined, release, undefined]) await roll(fleet, to);
+    await fleet.end("a", "kill");
+    await fleet.works();
+    await fleet.expectNoLoss("b");
+  });
+
+  test.each(["never", "once"])("is upgraded after it has shrunk to one machine that %s had voters", async (when) => {
+    const fleet = await Fleet.create();
+    await fleet.start("abc", when === "never" ? { release } : {});
+    await fleet.settles(when === "never" ? 0 : 3);
+    if (when === "once") await roll(fleet, release);
+    await fleet.end("a");
+    await fleet.works();
+    await fleet.end("bc", "kill");
+    await fleet.start("c", { release, isAlone: true });
+    await fleet.works();
+    await fleet.end("c");
+    await fleet.start("c", { isAlone: true });
+    await fleet.works();
+    await fleet.expectNoLoss("c");
+    expect(await fleet.command("c", "add", "new")).toHaveLength(1);
+  });
+});

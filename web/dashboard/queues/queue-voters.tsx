@@ -1,0 +1,35 @@
+import type { QueueStatusAnswer } from "../../../src/http/schemas.js";
+import { printableText } from "../escapes.js";
+import { counted } from "../format.js";
+
+type Voting = NonNullable<QueueStatusAnswer["voting"]>;
+
+/** How many voters a queue that needs their majority has to do without. */
+export function missingVoterCount({ voting }: QueueStatusAnswer): number {
+  if (!voting?.needsMajority) return 0;
+  return voting.voters.filter(({ isPresent, error }) => !isPresent || error !== undefined).length;
+}
+
+/** Who votes, who is missing, and how many more failures the queue survives. */
+export function QueueVoters({ voting }: { readonly voting: Voting }) {
+  return (
+    <div class="replicas">
+      <ul aria-label="Voters">
+        <li>
+          {counted(voting.voters.length, "voter")}, {marginOf(voting)}:
+        </li>
+        {voting.voters.map(({ id, address, isPresent, error }) => (
+          <li key={id} class={isPresent && error === undefined ? undefined : "bad"}>
+            {printableText(address)} {isPresent ? "present" : "missing"}
+            {error === undefined ? "" : `, but failing: ${printableText(error)}`}
+          </li>
+        ))}
+      </ul>
+    </div>
+  );
+}
+
+function marginOf({ needsMajority, hasMajority, failuresTolerated }: Voting): string {
+  if (needsMajority && !hasMajority) return "no majority";
+  return `survives ${failuresTolerated === 0 ? "no further failure" : counted(failuresTolerated, "more failure")}`;
+}
