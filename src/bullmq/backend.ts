@@ -8,7 +8,7 @@ import { Connection } from "./connection.js";
 import { EventStream, emitEvent } from "./events.js";
 import type { BullWorker } from "./fetcher.js";
 import { flows } from "./flows.js";
-import type { Lease } from "./lease.js";
+import type { PeerLease } from "./lease.js";
 import { failFastOf } from "./outage.js";
 import type { Queues } from "./queues.js";
 import { reading } from "./reading.js";
@@ -136,7 +136,7 @@ class BackendBase extends EventEmitter {
 }
 
 function assemble(
-  lease: Lease,
+  lease: PeerLease,
   name: string,
   options: Options,
   work: Work | undefined,
@@ -179,7 +179,7 @@ function closeWithPeer(worker: BullWorker, backend: IQueueBackend, connection: C
 }
 
 /** Makes a backend, and begins to open its queue. @throws HearsayError `bad-option` for a worker on an observer */
-export function createBackend(lease: Lease, name: string, options: Options, work: Work | undefined): IQueueBackend {
+export function createBackend(lease: PeerLease, name: string, options: Options, work: Work | undefined): IQueueBackend {
   if (work !== undefined && lease.queues?.hooks.peer(lease.queues.peer.id)?.isObserver)
     throw new HearsayError("bad-option", "an observer can't run a worker");
   const { backend, connection } = assemble(lease, name, options, work);

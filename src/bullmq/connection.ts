@@ -7,7 +7,7 @@ import { lanes, queuePrefix, type Send } from "../queue/internal.js";
 import { Clock } from "./clock.js";
 import { CloseDeadline } from "./close-deadline.js";
 import { connectionClosedError } from "./errors.js";
-import type { Lease } from "./lease.js";
+import type { PeerLease } from "./lease.js";
 import { type FailFast, needs, Outage } from "./outage.js";
 import type { OpenQueue, Queues } from "./queues.js";
 
@@ -26,7 +26,7 @@ const processClock = new Clock(undefined);
 export class Connection {
   /** BullMQ's prefix, a colon, and its name for the queue. */
   readonly name: string;
-  readonly lease: Lease;
+  readonly lease: PeerLease;
   /** For calls of the application, with the usual timeout. */
   readonly send: Send = (name, args, records) =>
     this.#call(lanes[name] === "read" ? this.#reads : this.#changes, ({ endpoint }, owner) =>
@@ -59,7 +59,7 @@ export class Connection {
   #onIdle: (() => void) | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(lease: Lease, name: string, failFast: FailFast) {
+  constructor(lease: PeerLease, name: string, failFast: FailFast) {
     this.#failFast = failFast;
     this.lease = lease;
     this.name = name;

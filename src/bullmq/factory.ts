@@ -3,7 +3,7 @@ import type { BackendFactory } from "bullmq";
 import { createBackend } from "./backend.js";
 import { warnOfConnection } from "./connection-warnings.js";
 import { applicationCopy } from "./installed.js";
-import type { Lease } from "./lease.js";
+import type { PeerLease } from "./lease.js";
 import { versionError } from "./version.js";
 import { asWorker } from "./working.js";
 
@@ -12,7 +12,7 @@ import { asWorker } from "./working.js";
  *
  * @param entryPoint - the module that errors name, such as `hearsay/bullmq`
  */
-export function factoryOf(entryPoint: string, acquire: () => Lease): BackendFactory {
+export function factoryOf(entryPoint: string, acquire: () => PeerLease): BackendFactory {
   // BullMQ calls the factory as a method, which is the only way to learn which worker a drain must close.
   return function (this: unknown, name, options, { withBlockingConnection = false } = {}) {
     // BullMQ 5 takes a connection class in this argument's place, and so calls the factory with `new`.

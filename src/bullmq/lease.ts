@@ -10,7 +10,7 @@ export interface TestClock {
 }
 
 /** One backend's use of a peer, from its creation until {@link release}. */
-export interface Lease {
+export interface PeerLease {
   /** Undefined while the peer has not started. */
   readonly queues: Queues | undefined;
   readonly testClock?: TestClock;
@@ -21,7 +21,7 @@ export interface Lease {
 }
 
 /** A lease on a running peer that outlives its backends. */
-export function leaseOn(queues: Queues): Lease {
+export function leaseOn(queues: Queues): PeerLease {
   return { queues, start: async () => queues, release: async () => {} };
 }
 
@@ -29,7 +29,7 @@ export function leaseOn(queues: Queues): Lease {
  * Makes leases on the application's own peer. The process may end as soon as the last one is released, so that release
  * waits for {@link Queues.secure}.
  */
-export function leasesOn(queues: Queues): () => Lease {
+export function leasesOn(queues: Queues): () => PeerLease {
   let leases = 0;
   const release = async (isForced: boolean): Promise<void> => {
     if (--leases === 0) await queues.secure(isForced);

@@ -154,7 +154,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#router.drain(now);
   }
 
-  /** See `Admission.publishPauseMs`. */
+  /** See `WorkAdmission.publishPauseMs`. */
   publishPauseMs(now: number): number {
     return this.#components.timing.admission.publishPauseMs(now);
   }
@@ -250,7 +250,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#components.isDirectoryKnown;
   }
 
-  /** Whether the current load allows this kind of work. See `Admission.permits`. */
+  /** Whether the current load allows this kind of work. See `WorkAdmission.permits`. */
   permits(work: SheddableWork): boolean {
     return this.#components.timing.admission.permits(work);
   }

@@ -19,7 +19,7 @@ export interface JournalFormatter<Event> {
 }
 
 /** The journal of one seed or peer. */
-export class Journal<Event> implements DriverOwner<Event> {
+export class EventJournal<Event> implements DriverOwner<Event> {
   readonly #options: JournalOptions<Event>;
   readonly #formatter: JournalFormatter<Event>;
   readonly #warnings: Warnings;

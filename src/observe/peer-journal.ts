@@ -1,13 +1,13 @@
 /** The journal of a native peer: its events as log lines and warnings. */
 import type { Peer } from "../api/peer.js";
 import { type LoggedEvent, type Reported, textsOf, watchEvents } from "./events.js";
-import { Journal, type JournalFormatter } from "./journal.js";
+import { EventJournal, type JournalFormatter } from "./journal.js";
 import type { JournalOptions } from "./journal-options.js";
 import { isCausedByObserver } from "./observers.js";
 
 /** Writes the journal of a peer from now on. */
-export function journalOf(peer: Peer, options: JournalOptions<LoggedEvent>): Journal<LoggedEvent> {
-  const journal = new Journal<LoggedEvent>(options, formatterOf(peer));
+export function journalOf(peer: Peer, options: JournalOptions<LoggedEvent>): EventJournal<LoggedEvent> {
+  const journal = new EventJournal<LoggedEvent>(options, formatterOf(peer));
   watchEvents(peer, (event) => journal.event(event));
   return journal;
 }

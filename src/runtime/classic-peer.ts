@@ -15,7 +15,7 @@ import { Driver } from "../net/driver/driver.js";
 import type { DriverOptions } from "../net/driver/driver-options.js";
 import { ListenError } from "../net/errors.js";
 import { systemRandom } from "../net/platform/random.js";
-import { Journal } from "../observe/journal.js";
+import { EventJournal } from "../observe/journal.js";
 import type { JournalOptions } from "../observe/journal-options.js";
 import { PeerLines, peerWarning } from "../observe/log-lines.js";
 import { ClassicReader, encodeClassic } from "../wire/classic.js";
@@ -55,9 +55,9 @@ const optionNames: OptionNames<ClassicPeerOptions> = {
 /** A running classic peer. */
 export class ClassicPeer {
   readonly #driver: Driver<ClassicPeerCore, ClassicPeerEvent>;
-  readonly #journal: Journal<ClassicPeerEvent>;
+  readonly #journal: EventJournal<ClassicPeerEvent>;
 
-  private constructor(driver: Driver<ClassicPeerCore, ClassicPeerEvent>, journal: Journal<ClassicPeerEvent>) {
+  private constructor(driver: Driver<ClassicPeerCore, ClassicPeerEvent>, journal: EventJournal<ClassicPeerEvent>) {
     this.#driver = driver;
     this.#journal = journal;
   }
@@ -70,7 +70,7 @@ export class ClassicPeer {
   static async start(options: ClassicPeerOptions): Promise<ClassicPeer> {
     const lines = new PeerLines();
     const words = { linesOf: (event: ClassicPeerEvent) => lines.of(event), warningOf: peerWarning };
-    const journal = new Journal<ClassicPeerEvent>(options, words);
+    const journal = new EventJournal<ClassicPeerEvent>(options, words);
     warnOfUnknown("ClassicPeer.start", options, optionNames, options.onWarning);
     warnOfTunables("classic peer", options, classicPeerDefaults, retiredOfClassicPeer);
     const config = { ...classicPeerDefaults, ...options.config };

@@ -22,7 +22,7 @@ import { createIdentity } from "../net/security/keys.js";
 import { securityOf } from "../net/security/options.js";
 import type { Security } from "../net/security/security.js";
 import type { SecurityOptions } from "../net/security/security-options.js";
-import { Journal } from "../observe/journal.js";
+import { EventJournal } from "../observe/journal.js";
 import type { JournalOptions } from "../observe/journal-options.js";
 import { seedLines, seedWarning } from "../observe/log-lines.js";
 import { type RegisteredView, SeedCore, type SeedEvent, seedDefaults } from "../seed/seed-core.js";
@@ -108,13 +108,13 @@ export const sharedLogName = "seedlog.txt";
 /** A running seed. */
 export class Seed {
   readonly #driver: Driver<SeedCore, SeedEvent>;
-  readonly #journal: Journal<SeedEvent>;
+  readonly #journal: EventJournal<SeedEvent>;
   readonly #security: Security | undefined;
   readonly #refusals: Refusals;
 
   private constructor(
     driver: Driver<SeedCore, SeedEvent>,
-    journal: Journal<SeedEvent>,
+    journal: EventJournal<SeedEvent>,
     security: Security | undefined,
     refusals: Refusals,
   ) {
@@ -136,7 +136,7 @@ export class Seed {
     checkNetwork(network);
     checkPort(options.port);
     const host = interfaceFor(options, { host: options.host });
-    const journal = new Journal<SeedEvent>(options, { linesOf: seedLines, warningOf: seedWarning });
+    const journal = new EventJournal<SeedEvent>(options, { linesOf: seedLines, warningOf: seedWarning });
     const refusals = new Refusals();
     warnOfTunables("seed", options, seedDefaults, retiredOfSeed);
     const config = { ...seedDefaults, ...options.config };

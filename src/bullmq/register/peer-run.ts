@@ -2,7 +2,7 @@
 import { HearsayError } from "../../api/errors.js";
 import { createPeer } from "../../runtime/create-peer.js";
 import type { PeerOptions } from "../../runtime/peer-options.js";
-import type { Lease } from "../lease.js";
+import type { PeerLease } from "../lease.js";
 import { Queues } from "../queues.js";
 
 /** After a forced close, the drain only has to hand back the abandoned jobs. Any that it misses count as stalled. */
@@ -34,7 +34,7 @@ export class PeerRun {
     return this.#ending !== undefined || this.#queues?.hooks.schedule.isEnded === true;
   }
 
-  acquire(): Lease {
+  acquire(): PeerLease {
     this.#leases++;
     return {
       queues: this.#queues,

@@ -5,7 +5,7 @@ import type { Peer } from "../../api/peer.js";
 import { readVariable } from "../../net/platform/read-variable.js";
 import type { PeerOptions } from "../../runtime/peer-options.js";
 import { factoryOf } from "../factory.js";
-import type { Lease } from "../lease.js";
+import type { PeerLease } from "../lease.js";
 import { PeerRun } from "./peer-run.js";
 
 /** The module that errors name. */
@@ -46,7 +46,7 @@ export class ProcessPeer {
     }
   }
 
-  #acquire(): Lease {
+  #acquire(): PeerLease {
     if (this.#run === undefined || this.#run.isOver) {
       checkStorage(this.#options);
       this.#run = new PeerRun(this.#options, this.#run?.ended());

@@ -1,5 +1,5 @@
 /** The in-memory store behind `createTestBackendFactory`. */
-import { type Lease, leaseOn } from "../lease.js";
+import { leaseOn, type PeerLease } from "../lease.js";
 import { Queues } from "../queues.js";
 import { GlobalAlarms } from "./global-alarms.js";
 import { GlobalClock } from "./global-clock.js";
@@ -23,7 +23,7 @@ export class TestStore {
     this.#queues = new Queues(peer, { store: true, copies: 1 });
   }
 
-  acquire(): Lease {
+  acquire(): PeerLease {
     if (++this.#leases === 1) this.#alarms.setEnabled(true);
     return {
       ...leaseOn(this.#queues),

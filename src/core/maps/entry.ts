@@ -9,7 +9,8 @@ export type ProofState = "unsigned" | "signed";
  * The slot of one key. It stays the same object while its entry changes.
  *
  * `EntryStore` owns the entry and its flags. To save memory, three other classes each keep one field of their own here:
- * `Replica` has `shown`, the API's `SharedMaps` has `view`, and each `ReplicationStream` has one bit of `queuedSlots`.
+ * `MapReplica` has `shown`, the API's `SharedMaps` has `view`, and each `ReplicationStream` has one bit of
+ * `queuedSlots`.
  */
 export class StoredEntry {
   readonly entry: Entry;

@@ -52,7 +52,7 @@ const othersFactor = 2;
  *
  * Specification: docs/internals/protocol/maps.md, "Conflict resolution".
  */
-export class Replica {
+export class MapReplica {
   readonly store = new EntryStore();
   readonly owners: Owners;
   /** Tombstones are kept per kind, so that heavy presence churn cannot evict the tombstones of `latest` maps. */

@@ -19,7 +19,7 @@ import { MapBootstrap } from "./bootstrap.js";
 import { rosterMap, type StoredEntry } from "./entry.js";
 import { Flushes } from "./flushes.js";
 import { unknownMaxMs } from "./owners.js";
-import { type Cause, type EntryRequest, Replica, type ReplicaSources } from "./replica.js";
+import { type Cause, type EntryRequest, MapReplica, type ReplicaSources } from "./replica.js";
 import { type CopySource, ReplicationStream } from "./replication-stream.js";
 import type { StoreLimit } from "./store.js";
 import { type Arrival, VerificationQueue } from "./verification-queue.js";
@@ -64,7 +64,7 @@ const lastCostMax = 8_000;
  */
 export class ReplicatedMaps implements ReplicatedSet {
   readonly #writable: Writable<ReplicatedMaps> = this;
-  readonly replica: Replica;
+  readonly replica: MapReplica;
   readonly flushes: Flushes;
   #watcher: MapsWatcher | undefined;
   /** Whether this peer has received all entries that existed when it joined. */
@@ -97,7 +97,7 @@ export class ReplicatedMaps implements ReplicatedSet {
     const workTimer = addTimer("work-on-entries", (now) => this.#scheduler.work(now));
     const flushTimer = addTimer("expire-flushes", (now) => this.flushes.timeout(now));
     this.#scheduler = new WorkScheduler(sources.workLater ?? ((now) => workTimer.set(now + 1)));
-    this.replica = new Replica({
+    this.replica = new MapReplica({
       ...sources,
       origin: contact.id,
       epoch,

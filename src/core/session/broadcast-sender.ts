@@ -6,7 +6,7 @@ import { never } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
 import { ackDelayMs, ackEveryBytes, type BroadcastReceiver, retainedAckDelayMs } from "./broadcast-receiver.js";
 import type { InterestExchange } from "./interest-exchange.js";
-import { Lane, broadcastLimits as limits } from "./lane.js";
+import { LaneQueue, broadcastLimits as limits } from "./lane.js";
 import type { LossReporter } from "./loss-reporter.js";
 import type { ReliableSender } from "./reliable-sender.js";
 import type { LaneContext, RemoteProcess } from "./remote-process.js";
@@ -90,7 +90,7 @@ const heldMaxBytes = 65_536;
  * Specification: docs/internals/protocol/broadcast.md#direct-fan-out
  */
 export class BroadcastSender {
-  readonly queue = new Lane<OutboundBatch>();
+  readonly queue = new LaneQueue<OutboundBatch>();
   /** Since when an ack is expected, and how long the process may delay it. */
   readonly waitingSince: number = never;
   readonly expectedDelayMs: number = 0;

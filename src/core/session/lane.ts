@@ -58,13 +58,13 @@ export const broadcastLimits = {
 export const transitLimits = { frames: 64, frameBytes: 4_096 } as const;
 
 /** A go-back-N send queue. Items stay until a cumulative ack covers them, and written items precede unwritten ones. */
-export class Lane<Item extends { readonly bytes: number }> extends Queue<Item> {
+export class LaneQueue<Item extends { readonly bytes: number }> extends Queue<Item> {
   readonly bytes: number = 0;
   readonly writtenCount: number = 0;
   readonly writtenBytes: number = 0;
   /** The oldest item that is not written. */
   readonly next: Item | undefined = undefined;
-  readonly #writable: Writable<Lane<Item>> = this;
+  readonly #writable: Writable<LaneQueue<Item>> = this;
 
   override push(item: Item): void {
     super.push(item);

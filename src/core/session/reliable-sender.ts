@@ -10,7 +10,7 @@ import { MinRttEstimator } from "../timing/min-rtt.js";
 import { longAgo, never } from "../timing/timers.js";
 import type { Flow } from "../timing/uplink-window.js";
 import type { Writable } from "../writable.js";
-import { Lane, reliableLimits as limits } from "./lane.js";
+import { LaneQueue, reliableLimits as limits } from "./lane.js";
 import type { LaneContext, RemoteProcess, Route } from "./remote-process.js";
 import { sliceOf } from "./slicer.js";
 import { isReply } from "./subject.js";
@@ -143,7 +143,7 @@ export class ReliableSender {
   #timedAt = never;
   readonly #remote: SessionParts;
   readonly #context: LaneContext;
-  readonly #queue = new Lane<Entry>();
+  readonly #queue = new LaneQueue<Entry>();
   /** Large entries that wait for the slice window, and the entries that must not overtake them. */
   readonly #bulk = new Queue<Entry>();
   readonly #lastOfKey = new Map<OrderingKey, Entry>();

@@ -38,7 +38,7 @@ const unpacedBurst = 8;
  *
  * Specification: docs/internals/protocol/timing.md, "Admission".
  */
-export class Admission {
+export class WorkAdmission {
   readonly dials: DialQueue;
   readonly uplink: UplinkWindow;
   readonly #load: LocalLoad;

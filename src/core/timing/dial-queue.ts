@@ -20,7 +20,7 @@ const quickDialMs = 1_000;
 /** A handshake takes this many round trips. */
 const dialTrips = 4;
 
-interface Lane {
+interface DialLane {
   readonly waiting: Map<unknown, { readonly start: DialStart; readonly notBefore: number }>;
   readonly throttle: Throttle;
   readonly pauseMs: () => number;
@@ -37,8 +37,8 @@ interface Lane {
  * Specification: docs/internals/protocol/timing.md, "Dials".
  */
 export class DialQueue {
-  readonly #lanes: Readonly<Record<DialPriority, Lane>>;
-  readonly #byUrgency: readonly Lane[];
+  readonly #lanes: Readonly<Record<DialPriority, DialLane>>;
+  readonly #byUrgency: readonly DialLane[];
   readonly #timers: Timers;
   readonly #delays: PeerDelays;
   readonly #timer: Timer;
@@ -101,7 +101,7 @@ export class DialQueue {
     this.#setTimer(now);
   }
 
-  #start(now: number, lane: Lane, key: unknown, start: DialStart): void {
+  #start(now: number, lane: DialLane, key: unknown, start: DialStart): void {
     lane.waiting.delete(key);
     if (!start(now)) return;
     lane.running.set(key, now);
@@ -116,7 +116,7 @@ export class DialQueue {
     this.#timer.set(next);
   }
 
-  #permitAt(lane: Lane, now: number): number {
+  #permitAt(lane: DialLane, now: number): number {
     if (lane.running.size >= lane.runningMax) return never;
     let at = lane.throttle.nextAt(now);
     if (lane !== this.#lanes.maintenance) return at;
@@ -131,13 +131,13 @@ export class DialQueue {
   }
 }
 
-function firstDueAt({ waiting }: Lane): number {
+function firstDueAt({ waiting }: DialLane): number {
   let first = never;
   for (const { notBefore } of waiting.values()) first = Math.min(first, notBefore);
   return first;
 }
 
-function laneOf(runningMax: number, burst: number, pauseMs: () => number): Lane {
+function laneOf(runningMax: number, burst: number, pauseMs: () => number): DialLane {
   const throttle = new Throttle(burst);
   return { waiting: new Map(), running: new Map(), throttle, pauseMs, runningMax };
 }

@@ -3,7 +3,7 @@
  * deadline or a permit. `tools/build/timing.grit` enforces that.
  */
 
-import { Admission } from "./admission.js";
+import { WorkAdmission } from "./admission.js";
 import type { InputClock } from "./input-clock.js";
 import type { LocalLoad } from "./local-load.js";
 import { PeerDelays } from "./peer-delays.js";
@@ -15,7 +15,7 @@ export interface Timing {
   readonly timers: Timers;
   readonly load: LocalLoad;
   readonly delays: PeerDelays;
-  readonly admission: Admission;
+  readonly admission: WorkAdmission;
 }
 
 /** Makes the timing model of a peer. `peerCount` returns the size of its network. */
@@ -26,6 +26,6 @@ export function createTiming(timers: Timers = new Timers(), peerCount: () => num
     timers,
     load: timers.load,
     delays,
-    admission: new Admission(timers, delays, peerCount),
+    admission: new WorkAdmission(timers, delays, peerCount),
   };
 }

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
 import type { Change, Latest, Present, SharedValue } from "../../../src/api/maps/shared-maps.js";
 import { Flushes } from "../../../src/core/maps/flushes.js";
-import { Replica } from "../../../src/core/maps/replica.js";
+import { MapReplica } from "../../../src/core/maps/replica.js";
 import { ReplicatedMaps } from "../../../src/core/maps/replicated-maps.js";
 import { ApiWorld } from "../../support/api/api-world.js";
 import { seededRuns } from "../../support/seeded.js";
@@ -200,13 +200,13 @@ seededRuns("maps larger than a link's queue end like the model too", 1, (seed) =
   fc.assert(agreement(seed, true), { seed, numRuns: 1, endOnFailure: true }),
 );
 
-const { restore } = Replica.prototype;
+const { restore } = MapReplica.prototype;
 const planted = {
   "a flush that does not wait": () =>
     vi.spyOn(Flushes.prototype, "begin").mockImplementation((_now, end) => end("confirmed")),
   "a map that is ready too early": () => vi.spyOn(ReplicatedMaps.prototype, "isReady").mockReturnValue(true),
   "saved values that expire": () =>
-    vi.spyOn(Replica.prototype, "restore").mockImplementation(function (this: Replica, now, saved) {
+    vi.spyOn(MapReplica.prototype, "restore").mockImplementation(function (this: MapReplica, now, saved) {
       if (now - saved.time < 7 * dayMs) restore.call(this, now, saved);
     }),
 };

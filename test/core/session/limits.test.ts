@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { NewBatch } from "../../../src/core/model/batch.js";
-import { Lane, reliableLimits } from "../../../src/core/session/lane.js";
+import { LaneQueue, reliableLimits } from "../../../src/core/session/lane.js";
 import { sliceOf } from "../../../src/core/session/slicer.js";
 import { processOf, sessionsWith } from "./scene.js";
 
@@ -10,9 +10,9 @@ const message = { to: other.id, kind: "message", orderingKey: "message", about: 
 const toSelf = { to: processOf(1).id, toEpoch: 1 };
 
 test("a lane stops at a broken invariant, and names it", () => {
-  expect(() => new Lane().advance()).toThrow("broken invariant: only a queued item is written");
-  expect(() => new Lane().shift()).toThrow("broken invariant: only a queued item is removed");
-  const [lane, item] = [new Lane(), { bytes: 2 }];
+  expect(() => new LaneQueue().advance()).toThrow("broken invariant: only a queued item is written");
+  expect(() => new LaneQueue().shift()).toThrow("broken invariant: only a queued item is removed");
+  const [lane, item] = [new LaneQueue(), { bytes: 2 }];
   lane.push(item);
   item.bytes = 1;
   expect(() => lane.shift()).toThrow("broken invariant: an empty lane has no bytes");

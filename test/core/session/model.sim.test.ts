@@ -2,7 +2,7 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { seededRandom } from "../../../src/core/random.js";
 import { BroadcastSender } from "../../../src/core/session/broadcast-sender.js";
-import { Lane } from "../../../src/core/session/lane.js";
+import { LaneQueue } from "../../../src/core/session/lane.js";
 import { ReliableReceiver } from "../../../src/core/session/reliable-receiver.js";
 import { RemoteProcess } from "../../../src/core/session/remote-process.js";
 import { ApiWorld } from "../../support/api/api-world.js";
@@ -127,7 +127,7 @@ const { receive } = ReliableReceiver.prototype;
 test.each([
   [
     "a new route gets only new frames",
-    () => vi.spyOn(Lane.prototype, "rewind").mockReturnValue(),
+    () => vi.spyOn(LaneQueue.prototype, "rewind").mockReturnValue(),
     /without a fault|loss/,
   ],
   ["no neighbor relays", () => vi.spyOn(RemoteProcess.prototype, "reroute").mockReturnValue(false), /without a fault/],
