@@ -6,17 +6,14 @@ import type { Peer } from "../api/peer.js";
 import { Client } from "./client/client.js";
 import { Listeners } from "./client/listeners.js";
 import { keepSender, takeSender } from "./client/sender.js";
-import { placeOf } from "./file/locked-storage.js";
-import type { StoredFile } from "./file/queue-folder.js";
 import { Group, type GroupListener } from "./group/group.js";
 import { isSelfSufficient } from "./group/standing.js";
 import { TroubleWatch } from "./health/trouble-watch.js";
+import { type HostedReplica, ReplicaSlot } from "./host/replica-slot.js";
 import { isBullmqName, Requests } from "./host/requests.js";
 import { noteWorker, registryOf } from "./local-queues.js";
 import { idOf } from "./model/records.js";
-import type { ReplicaSettings } from "./options.js";
 import { type Reply, type Request, refusal } from "./protocol/messages.js";
-import { Replica } from "./replica.js";
 import type { Totals } from "./replication/term.js";
 import type { JobHandler, LocalQueue } from "./types.js";
 import { JobStarter, type LocalReplica } from "./worker/job-starter.js";
@@ -38,16 +35,12 @@ export class Endpoint implements GroupListener {
   readonly client: Client;
   readonly worker: Worker;
   readonly listeners: Listeners;
-  /** Set while this process runs its replica only for other processes. See {@link startReplica}. */
-  onReplicaTaken: (() => void) | undefined;
+  readonly slot: ReplicaSlot;
   readonly #peer: Peer;
   readonly #isObserver: boolean;
   readonly #totals: Totals = { added: 0, completed: 0, retried: 0, failed: 0, evicted: { completed: 0, failed: 0 } };
   readonly #troubles: TroubleWatch;
   readonly #cleanUps: (() => void)[];
-  #replica: Replica | undefined;
-  /** The replica that is reading its file. If it is to replace another replica, `#replica` is still that other one. */
-  #starting: { readonly replica: Replica; readonly opened: Promise<void> } | undefined;
   #workCall: WorkCall | undefined;
   #handles = 0;
 
@@ -79,6 +72,7 @@ export class Endpoint implements GroupListener {
     this.#peer = peer;
     this.#isObserver = isObserver === true;
     this.group = new Group(peer, hooks, { queue, self: sender.name }, this);
+    this.slot = new ReplicaSlot(peer, this.group, this.#totals);
     this.client = new Client(this.group, sender, (at) => this.#replica?.follower.reaches(at) ?? false);
     this.listeners = new Listeners(this.group);
     this.worker = new Worker(this.group, this.client, Endpoint.#starterOf(peer, hooks));
@@ -104,64 +98,8 @@ export class Endpoint implements GroupListener {
     if (--this.#handles === 0) await this.#end();
   }
 
-  get hasReplica(): boolean {
-    return this.#replica !== undefined;
-  }
-
-  /**
-   * Makes this process a replica. If it runs a replica only for other processes, the new one replaces that and keeps
-   * its jobs.
-   *
-   * @param onTaken - marks the new replica as one that runs only for other processes, and is called when it is replaced
-   */
-  async startReplica(settings: ReplicaSettings, onTaken?: () => void): Promise<Replica> {
-    while (this.onReplicaTaken !== undefined && this.#starting !== undefined)
-      await this.#starting.opened.catch(() => {});
-    const before = this.#replica;
-    const giveWay = this.onReplicaTaken;
-    if (before !== undefined && giveWay === undefined) {
-      throw new HearsayError(
-        "bad-option",
-        `this peer already stores the queue ${JSON.stringify(this.group.queue)}: open further handles without store`,
-      );
-    }
-    this.onReplicaTaken = onTaken;
-    const { storage } = settings;
-    if (before !== undefined && (storage === undefined || placeOf(storage) === placeOf(before.settings.storage))) {
-      giveWay!();
-      (before.settings.storage as StoredFile | undefined)?.setSpare?.(false);
-      before.configure(settings);
-      return before;
-    }
-    const replica = new Replica(this.group, settings, this.#totals);
-    const replace = (): Replica => {
-      this.#replica = replica;
-      giveWay!();
-      return before!;
-    };
-    this.#replica ??= replica;
-    try {
-      this.#starting = { replica, opened: replica.open(before && replace) };
-      await this.#starting.opened;
-    } catch (error) {
-      this.#replica = before;
-      this.onReplicaTaken = giveWay;
-      throw error;
-    } finally {
-      this.#starting = undefined;
-    }
-    if (this.#peer.isDraining) this.#peer.onDrain(() => replica.handOver(this.group.hooks.drainDeadline));
-    return replica;
-  }
-
-  /** Ends a replica, unless another has replaced it. @throws HearsayError `storage` if jobs end with the replica */
-  async endReplica(replica: Replica): Promise<void> {
-    while (this.#starting !== undefined) await this.#starting.opened.catch(() => {});
-    if (this.#replica !== replica) return;
-    const ending = this.#replica?.end();
-    this.#replica = this.onReplicaTaken = undefined;
-    this.group.announce({ replica: undefined });
-    await ending;
+  get #replica(): HostedReplica | undefined {
+    return this.slot.replica;
   }
 
   /** @returns a function that stops the worker */
@@ -223,7 +161,7 @@ export class Endpoint implements GroupListener {
    */
   #reportSelfSufficiency(): void {
     const { queue, replicas, hooks } = this.group;
-    if (!this.hasReplica && !this.#isObserver && isBullmqName(queue) && isSelfSufficient(replicas))
+    if (this.#replica === undefined && !this.#isObserver && isBullmqName(queue) && isSelfSufficient(replicas))
       Requests.of(this.#peer, hooks).set(queue, this, { wasSelfSufficient: true });
   }
 
@@ -260,7 +198,7 @@ export class Endpoint implements GroupListener {
     deadline,
   }: {
     owner?: object;
-    replica: Replica | undefined;
+    replica: HostedReplica | undefined;
     works: boolean;
     deadline: number;
   }): Promise<void> {
@@ -277,7 +215,7 @@ export class Endpoint implements GroupListener {
    * Hands the replica over. While no other replica takes the jobs and no file keeps them, this process's worker runs as
    * many as it can.
    */
-  async #handOver(replica: Replica, deadline: number, call: WorkCall | undefined): Promise<void> {
+  async #handOver(replica: HostedReplica, deadline: number, call: WorkCall | undefined): Promise<void> {
     const { changes } = this.group;
     let isOver = false;
     const handover = replica.handOver(deadline).finally(() => {
@@ -312,9 +250,7 @@ export class Endpoint implements GroupListener {
   async #end(): Promise<void> {
     if (this.group.changes.isEnded) return;
     for (const cleanUp of this.#cleanUps) cleanUp();
-    const successor = this.#starting?.replica === this.#replica ? undefined : this.#starting?.replica;
-    const ending =
-      successor === undefined ? this.#replica?.end() : Promise.all([this.#replica?.end(), successor.end()]);
+    const ending = this.slot.end();
     this.group.end();
     this.client.abort();
     this.worker.claims.stop();

@@ -11,6 +11,7 @@ import { extraRunOf } from "./client/extra-run.js";
 import { readLog, readSchedules, type Send, sweep } from "./client/paging.js";
 import { deliverTo } from "./client/queue-events.js";
 import type { Endpoint } from "./endpoint.js";
+import type { ReplicaHold } from "./host/replica-slot.js";
 import { attributeRecords } from "./model/attributes.js";
 import { durationMaxMs, type EntryRecord, type JobRecord, type StateRecord } from "./model/records.js";
 import type { ScheduleEntry } from "./model/schedule-entry.js";
@@ -28,7 +29,6 @@ import {
 } from "./options.js";
 import type { Cursor, FailedCursor, OfJob } from "./protocol/commands.js";
 import { recoverKey } from "./recover-queue.js";
-import type { Replica } from "./replica.js";
 import { checkedScheduleName, checkedSettings, timingOf } from "./stored-options.js";
 import type {
   AddOptions,
@@ -73,7 +73,7 @@ export function checkedJob(job: JobName): OfJob {
 export class QueueHandle<Value> implements Queue<Value> {
   readonly name: string;
   readonly #endpoint: Endpoint;
-  readonly #replica: Replica | undefined;
+  readonly #hold: ReplicaHold | undefined;
   readonly #defaults: JobDefaults | undefined;
   readonly #onClose: () => void;
   readonly #stopListeners = new Set<() => void>();
@@ -84,7 +84,7 @@ export class QueueHandle<Value> implements Queue<Value> {
 
   constructor(
     endpoint: Endpoint,
-    replica: Replica | undefined,
+    hold: ReplicaHold | undefined,
     defaults: JobDefaults | undefined,
     onClose: () => void,
   ) {
@@ -92,7 +92,7 @@ export class QueueHandle<Value> implements Queue<Value> {
     this.#defaults = defaults;
     this.name = endpoint.group.queue;
     this.#endpoint = endpoint;
-    this.#replica = replica;
+    this.#hold = hold;
     this.#declared = new DeclaredSchedules(endpoint.group, endpoint.client);
   }
 
@@ -305,7 +305,8 @@ export class QueueHandle<Value> implements Queue<Value> {
     const { changes, schedule } = endpoint.group;
     const works = this.#stopWorker !== undefined;
     let isFinished = false;
-    void endpoint.finish({ owner: this, replica: this.#replica, works, deadline: schedule.now + waitMs }).then(() => {
+    const replica = this.#hold?.replica;
+    void endpoint.finish({ owner: this, replica, works, deadline: schedule.now + waitMs }).then(() => {
       isFinished = true;
       changes.notify();
     });
@@ -319,7 +320,7 @@ export class QueueHandle<Value> implements Queue<Value> {
     // If the worker is active, another handle has started it meanwhile, and it must keep running.
     if (isLate && works && !endpoint.worker.isActive) await endpoint.worker.leave();
     try {
-      if (this.#replica !== undefined) await endpoint.endReplica(this.#replica);
+      if (this.#hold !== undefined) await this.#hold.release();
     } finally {
       this.#onClose();
       await endpoint.release();

@@ -85,7 +85,6 @@ export {
 } from "./model/records.js";
 export type { ScheduleEntry } from "./model/schedule-entry.js";
 export { Store } from "./model/store.js";
-export { nextDueAt } from "./model/timing.js";
 export { extensionOf } from "./model/transitions.js";
 export { truncate } from "./model/truncate.js";
 export { type JobView, viewsOf } from "./model/views.js";
@@ -110,6 +109,7 @@ export {
   type ResultOf,
   type Selection,
 } from "./protocol/commands.js";
+export { nextDueAt } from "./schedules/timing.js";
 export { checkedScheduleName, checkedSettings, timingOf } from "./stored-options.js";
 export type { Claims, Grant } from "./worker/claims.js";
 export { JobSnapshot } from "./worker/jobs.js";

@@ -58,9 +58,8 @@ export async function openQueue<Value = unknown>(
   if (role !== "visitor") requests.set(name, owner, { ...asked, use: isDeclined ? "declined" : "wanted", isBullmq });
   try {
     if (directory !== undefined) await endpoint.holdDrain(directory.store(name));
-    const replica =
-      directory === undefined && settings !== undefined ? await endpoint.startReplica(settings) : undefined;
-    return new QueueHandle<Value>(endpoint, replica, defaults, withdraw);
+    const hold = directory === undefined && settings !== undefined ? await endpoint.slot.hold(settings) : undefined;
+    return new QueueHandle<Value>(endpoint, hold, defaults, withdraw);
   } catch (error) {
     withdraw();
     await endpoint.release();

@@ -2,9 +2,10 @@
 import { HearsayError } from "../api/errors.js";
 import { checkNames } from "../api/options/option-names.js";
 import { durationMaxMs } from "./model/records.js";
-import { offsetMsAt } from "./model/time-zone.js";
-import { nextDueAt, type Timing } from "./model/timing.js";
+import type { Timing } from "./model/schedule-entry.js";
 import { badOption, checkedKey, integer } from "./options.js";
+import { offsetMsAt } from "./schedules/time-zone.js";
+import { nextDueAt } from "./schedules/timing.js";
 import type { QueueSettings, QueueSettingsChanges, RateLimit, Retention, ScheduleOptions } from "./types.js";
 
 /** The key of a run contains the schedule's name, and a key has at most 1,024 bytes. */

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { cronTimesOf, nextDueAt } from "../../src/queue/model/timing.js";
+import { cronTimesOf, nextDueAt } from "../../src/queue/schedules/timing.js";
 
 const minuteMs = 60_000;
 const dayMs = 86_400_000;

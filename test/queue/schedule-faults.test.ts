@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Peer } from "../../src/index.js";
 import { openQueue, type Queue, type QueueOptions } from "../../src/queue/index.js";
-import type { CronSchedule } from "../../src/queue/model/schedule-entry.js";
-import { nextDueAt, type Timing } from "../../src/queue/model/timing.js";
+import type { CronSchedule, Timing } from "../../src/queue/model/schedule-entry.js";
 import { planAfterRun, planForClock } from "../../src/queue/schedules/cron-plan.js";
+import { nextDueAt } from "../../src/queue/schedules/timing.js";
 import { listed, queueWorld, scheduleOf, TestDisk } from "./world.js";
 
 const minuteMs = 60_000;

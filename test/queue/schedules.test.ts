@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { nextDueAt } from "../../src/queue/model/timing.js";
+import { nextDueAt } from "../../src/queue/schedules/timing.js";
 import { empty, listed, numbers, queueWorld, sleep, TestDisk } from "./world.js";
 
 test("a schedule runs once per interval through failovers, however often it is set", async () => {

@@ -312,7 +312,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     ...queueBug(
       "no run skipped",
       2,
-      "leader/schedules",
+      "schedules/schedules",
       "nextDueAt(timing, old.nextAt, now)",
       "nextDueAt(timing, old.run.seq === 2 ? nextDueAt(timing, old.nextAt, now) : old.nextAt, now)",
     ),
@@ -322,7 +322,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     ...queueBug(
       "no run doubled",
       95,
-      "leader/schedules",
+      "schedules/schedules",
       "this.#compute(name, old, ",
       "old.run.seq === 2 ? { nextAt: old.nextAt } : this.#compute(name, old, ",
     ),

@@ -9,7 +9,7 @@ import { inUseMessage, type QueueFolder, type StoredFile } from "../file/queue-f
 import type { Standing } from "../group/members.js";
 import { HeapShare } from "../model/heap-share.js";
 import { checkName, type ReplicaSettings, replicaSettingsOf, sharedLimitsOf } from "../options.js";
-import type { Replica } from "../replica.js";
+import type { HostedReplica, ReplicaHold } from "./replica-slot.js";
 import type { ReplicaOptions, Requests } from "./requests.js";
 
 /**
@@ -40,9 +40,7 @@ export class StoredQueue {
   standing: Standing = "volunteer";
   readonly #context: StorageContext;
   readonly #wasObliterated: () => boolean;
-  #running:
-    | { readonly endpoint: Endpoint; readonly replica: Replica; readonly file: StoredFile | undefined }
-    | undefined;
+  #running: (ReplicaHold & { readonly endpoint: Endpoint; readonly file: StoredFile | undefined }) | undefined;
   #options: ReplicaOptions = {};
   #isAskedFor = false;
   /** Set as soon as the application asks, because an earlier step may still wait for its turn to read the file. */
@@ -59,7 +57,7 @@ export class StoredQueue {
     this.#wasObliterated = wasObliterated;
   }
 
-  get replica(): Replica | undefined {
+  get replica(): HostedReplica | undefined {
     return this.#running?.replica;
   }
 
@@ -182,23 +180,23 @@ export class StoredQueue {
     if (this.#running !== undefined) {
       this.#running.replica.configure(this.#settings(this.#running.file));
       if (!isBinding) return;
-      this.#running.endpoint.onReplicaTaken = undefined;
+      this.#running.endpoint.slot.keep();
       return this.#running.file?.setSpare?.(false);
     }
     checkName(this.name);
     const endpoint = Endpoint.acquire(peer, hooks, this.name);
     try {
-      const mayTake = this.#isAskedFor && endpoint.onReplicaTaken !== undefined;
-      if (endpoint.hasReplica && !mayTake) return await endpoint.release();
+      const mayTake = this.#isAskedFor && endpoint.slot.isSpare;
+      if (endpoint.slot.replica !== undefined && !mayTake) return await endpoint.release();
       // The file object is kept between tries, because only repeated checks show that a lock of another host was
       // abandoned.
       const file = this.#unopened ?? folder?.fileOf(this.name);
       this.#unopened = file;
       file?.setSpare?.(this.#context.isBullmq && !this.#isAskedFor);
       const onTaken = (): void => void this.#giveWay();
-      const replica = await endpoint.startReplica(this.#settings(file), this.#isAskedFor ? undefined : onTaken);
+      const hold = await endpoint.slot.hold(this.#settings(file), this.#isAskedFor ? undefined : onTaken);
       this.#unopened = undefined;
-      this.#running = { endpoint, replica, file: replica.settings.storage as StoredFile | undefined };
+      this.#running = { ...hold, endpoint, file: hold.replica.settings.storage as StoredFile | undefined };
     } catch (error) {
       await endpoint.release();
       throw error;
@@ -211,7 +209,7 @@ export class StoredQueue {
     this.#running = this.#failure = undefined;
     this.publish();
     // No caller could take an error. Both calls emit `storage` for unsaved jobs or results before they throw.
-    await running?.endpoint.endReplica(running.replica).catch(() => {});
+    await running?.release().catch(() => {});
     await running?.endpoint.release().catch(() => {});
   }
 

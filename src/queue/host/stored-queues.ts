@@ -3,8 +3,8 @@
 import { lruSet } from "../../core/collections/lru.js";
 import { isBinding } from "../consensus/voter-list.js";
 import type { Standing } from "../group/members.js";
-import type { Replica } from "../replica.js";
 import { Obliterations } from "./obliterations.js";
+import type { HostedReplica } from "./replica-slot.js";
 import type { Published, QueueRequest, ReplicaOptions } from "./requests.js";
 import { type StorageContext, StoredQueue } from "./stored-queue.js";
 
@@ -89,7 +89,7 @@ export class StoredQueues {
     this.#reviewLater();
   }
 
-  get replicas(): Replica[] {
+  get replicas(): HostedReplica[] {
     return [...this.#queues.values()].flatMap(({ replica }) => replica ?? []);
   }
 

@@ -2,13 +2,13 @@
 
 import type { StoredJob } from "../model/job-index.js";
 import type { Term } from "../replication/term.js";
+import type { Schedules } from "../schedules/schedules.js";
 import type { Admission } from "./admission.js";
 import type { Capacity } from "./capacity.js";
 import type { LeaderClaims } from "./commands/leader-claims.js";
 import type { Ranges } from "./commands/ranges.js";
 import type { JobWriter } from "./job-writer.js";
 import type { Limits } from "./limits.js";
-import type { Schedules } from "./schedules.js";
 
 /** The parts of a leader that decide about jobs. They last for one term. */
 export interface LeaderParts {

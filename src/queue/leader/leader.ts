@@ -13,6 +13,7 @@ import { resolveKeyConflicts } from "../recovery/key-conflicts.js";
 import type { LocalCopy } from "../replication/local-copy.js";
 import { Replication } from "../replication/replication.js";
 import type { OwnReplica, Term, Totals } from "../replication/term.js";
+import { Schedules } from "../schedules/schedules.js";
 import type { QueueStatus, ReplicaStatus, VotingStatus } from "../types.js";
 import { ActivityLog } from "./activity-log.js";
 import { Admission } from "./admission.js";
@@ -32,7 +33,6 @@ import { JobWriter } from "./job-writer.js";
 import { Limits } from "./limits.js";
 import { Retainer } from "./retention.js";
 import { Scheduler } from "./scheduler.js";
-import { Schedules } from "./schedules.js";
 
 /** Creates the parts of a leader for one term, and passes requests and changes on to them. */
 export class Leader implements Term {

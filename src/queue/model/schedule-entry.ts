@@ -1,6 +1,14 @@
 /** A schedule as it is stored. It describes its next run completely, so any leader creates the same job from it. */
 import type { JobKey, JobRecord } from "./records.js";
-import type { CronTiming, Timing } from "./timing.js";
+
+/** A cron expression names times of day, so it uses the clock of the leader's machine. */
+export interface CronTiming {
+  readonly cron: string;
+  readonly timeZone: string;
+}
+
+/** An interval counts on the queue's clock. */
+export type Timing = { readonly everyMs: number } | CronTiming;
 
 /** The parts of a job that a schedule repeats. */
 export interface JobTemplate {

@@ -7,7 +7,7 @@ import type { Activity } from "../model/activity.js";
 import type { Footprint } from "../model/footprint.js";
 import type { Gap } from "../model/gap.js";
 import type { JobKey, QueueRecord } from "../model/records.js";
-import type { Timing } from "../model/timing.js";
+import type { Timing } from "../model/schedule-entry.js";
 import type { JobListState, QueueSettings, QueueStatus, RateLimit, Retention } from "../types.js";
 
 /** Some of the jobs in one state. */

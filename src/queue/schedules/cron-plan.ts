@@ -6,7 +6,7 @@
  * tells them apart: the times from then up to the run are taken, and earlier ones are free unless the history has them.
  */
 import type { CronSchedule, ScheduleEntry, Span } from "../model/schedule-entry.js";
-import { type CronTimes, cronTimesOf } from "../model/timing.js";
+import { type CronTimes, cronTimesOf } from "./timing.js";
 
 /** The fields of an entry that say which run is next. */
 export type Plan = Pick<ScheduleEntry, "nextAt" | "history">;

@@ -3,9 +3,9 @@
 import { dueAtOf, type StoredJob } from "../model/job-index.js";
 import type { StateRecord } from "../model/records.js";
 import { isCronSchedule, type ScheduleEntry, templateOf } from "../model/schedule-entry.js";
-import { cronTimesOf } from "../model/timing.js";
 import { next, versionOf } from "../model/transitions.js";
 import { hasRunFor, mayHaveRunFor } from "./cron-plan.js";
+import { cronTimesOf } from "./timing.js";
 
 /** The time in a run's key. */
 function timeOf({ record: { key = "" } }: StoredJob): number {

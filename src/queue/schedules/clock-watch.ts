@@ -3,19 +3,19 @@
  * leader would sleep through the times that the new clock brings. So it compares the two clocks while it has cron
  * schedules, which sends no message.
  */
-import type { JobWriter } from "./job-writer.js";
+import type { RunWriter } from "./run-writer.js";
 
 /** The resolution of a cron expression. */
 const checkIntervalMs = 1_000;
 
 /** Checks every second whether the skew between the two clocks has changed, and then wakes the leader. */
 export class ClockWatch {
-  readonly #writer: JobWriter;
+  readonly #writer: RunWriter;
   /** The skew that the runs are planned for. Undefined while there is nothing to watch. */
   #skewMs: number | undefined;
   #hasTimer = false;
 
-  constructor(writer: JobWriter) {
+  constructor(writer: RunWriter) {
     this.#writer = writer;
   }
 

@@ -23,15 +23,20 @@ import {
   scheduleOf,
   settingsOf,
 } from "../model/records.js";
-import { type CronSchedule, isCronSchedule, type ScheduleEntry, templateOf } from "../model/schedule-entry.js";
-import { nextDueAt, type Timing } from "../model/timing.js";
+import {
+  type CronSchedule,
+  isCronSchedule,
+  type ScheduleEntry,
+  type Timing,
+  templateOf,
+} from "../model/schedule-entry.js";
 import { versionOf } from "../model/transitions.js";
 import type { ArgsOf, ResultOf } from "../protocol/commands.js";
-import { type Plan, planAfterRun, planForClock, planForNewRun } from "../schedules/cron-plan.js";
-import { isAsPlanned, isMissedRun, isRetimedAhead, isUnused, retimed } from "../schedules/schedule-runs.js";
-import type { Capacity } from "./capacity.js";
 import { ClockWatch } from "./clock-watch.js";
-import type { JobWriter } from "./job-writer.js";
+import { type Plan, planAfterRun, planForClock, planForNewRun } from "./cron-plan.js";
+import type { RunSpace, RunWriter } from "./run-writer.js";
+import { isAsPlanned, isMissedRun, isRetimedAhead, isUnused, retimed } from "./schedule-runs.js";
+import { nextDueAt } from "./timing.js";
 
 /** The clocks of two leaders always differ a little. A run that is off by less is moved only if it would be early. */
 const driftMaxMs = 500;
@@ -50,11 +55,11 @@ function whyNotComputable(timing: Timing | undefined, error: unknown): string {
 
 /** Defines, advances and repairs the schedules of a queue, for one leader. */
 export class Schedules {
-  readonly #writer: JobWriter;
-  readonly #capacity: Capacity;
+  readonly #writer: RunWriter;
+  readonly #capacity: RunSpace;
   readonly #watch: ClockWatch;
 
-  constructor(writer: JobWriter, capacity: Capacity) {
+  constructor(writer: RunWriter, capacity: RunSpace) {
     this.#writer = writer;
     this.#capacity = capacity;
     this.#watch = new ClockWatch(writer);

@@ -8,17 +8,10 @@
  * Croner's own rule differs for ranges with a step, for a wildcard in the seconds, and for a gap that ends on the next
  * day. So Croner only finds the local times, which are written here as if they were UTC.
  */
+
 import { Cron } from "croner";
+import type { CronTiming, Timing } from "../model/schedule-entry.js";
 import { offsetChangeIn, offsetMsAt } from "./time-zone.js";
-
-/** A cron expression names times of day, so it uses the clock of the leader's machine. */
-export interface CronTiming {
-  readonly cron: string;
-  readonly timeZone: string;
-}
-
-/** An interval counts on the queue's clock. */
-export type Timing = { readonly everyMs: number } | CronTiming;
 
 /** The first time of a cron expression after an instant. Infinity if there is none. */
 export type CronTimes = (after: number) => number;
