@@ -17,7 +17,6 @@ export const gitIgnore: string = `# The files of Hearsay's data directory.
 /holder/
 /holder.${"[0-9a-f]".repeat(16)}/
 /processes/
-/queues/
 /*.queue
 /*.queue.lock
 /*.queue.damaged*
