@@ -1,7 +1,7 @@
 /** Which processes of a data directory count as present: busy ones, those of other containers and of other machines. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readdirSync } from "node:fs";
+import { chmodSync, existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -9,7 +9,7 @@ import { describe, expect, test } from "vitest";
 import { createPeer } from "../../src/index.js";
 import { openQueue } from "../../src/queue/index.js";
 import { writeEntry } from "../../src/storage/data-directory/entries.js";
-import { renewHeartbeat, startHeartbeat } from "../../src/storage/data-directory/heartbeat.js";
+import { heartbeatFileOf, renewHeartbeat, startHeartbeat } from "../../src/storage/data-directory/heartbeat.js";
 import { passLock, readLock } from "../../src/storage/data-directory/lock.js";
 import { ProcessList } from "../../src/storage/data-directory/processes.js";
 import { Machine } from "../net/namespaces/machines.js";
@@ -140,7 +140,11 @@ describe("the holder of another machine", () => {
   });
 
   test("is replaced after a reboot or a move of the volume", async () => {
-    const { dataDir } = await heldElsewhere();
+    const { dataDir, name } = await heldElsewhere();
+    // Kubernetes sets the modes of a volume's files for each pod that mounts it.
+    const file = join(dataDir, "processes", heartbeatFileOf(name));
+    const mounts = setInterval(() => existsSync(file) && chmodSync(file, 0o660), 200);
+    atEnd(() => clearInterval(mounts));
     await expect(createPeer({ dataDir, signal: AbortSignal.timeout(200) })).rejects.toMatchObject({ code: "aborted" });
     const peer = closedAtEnd(await createPeer({ dataDir }));
     expect(await listed(await openQueue(peer, "mail"), "waiting")).toEqual(["kept"]);

@@ -4,7 +4,7 @@
  * Each process regularly touches an empty file. Its change time comes from the file system, so the clocks of two
  * machines are never compared.
  */
-import { closeSync, fstatSync, openSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import { closeSync, fstatSync, openSync, type Stats, statSync, utimesSync, writeFileSync } from "node:fs";
 import { utimes } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -24,13 +24,20 @@ export async function renewHeartbeat(folder: string, name: string): Promise<void
   await utimes(join(folder, heartbeatFileOf(name)), new Date(), new Date()).catch(() => {});
 }
 
-/** The time of the last heartbeat. Undefined if the process has none, as in release 0.7. */
+/**
+ * A value that only a heartbeat changes. The change time would not do: it also moves when Kubernetes sets the owner of
+ * a volume's files. Undefined if the process has no heartbeat, as in release 0.7.
+ */
 export function lastHeartbeatOf(folder: string, name: string): number | undefined {
+  return statsOf(folder, name)?.mtimeMs;
+}
+
+function statsOf(folder: string, name: string): Stats | undefined {
   try {
     // NFS answers a plain `stat` from its cache, but asks the server when a file is opened.
     const descriptor = openSync(join(folder, heartbeatFileOf(name)), "r");
     try {
-      return fstatSync(descriptor).ctimeMs;
+      return fstatSync(descriptor);
     } finally {
       closeSync(descriptor);
     }
@@ -41,7 +48,7 @@ export function lastHeartbeatOf(folder: string, name: string): number | undefine
 
 /** The time since the last heartbeat. Undefined if the process has none. */
 export function silenceMsOf(folder: string, name: string): number | undefined {
-  const last = lastHeartbeatOf(folder, name);
+  const last = statsOf(folder, name)?.ctimeMs;
   return last === undefined ? undefined : Math.max(0, fileSystemTime(folder) - last);
 }
 
