@@ -41,6 +41,8 @@ export interface ReplicaSettings {
   /** Whether the application of this process has chosen `copies`. Default: it has. */
   readonly asksForCopies?: boolean | undefined;
   readonly directory?: ReplicaDirectory | undefined;
+  /** Whether its folder has deleted an earlier file of the queue after `obliterate`. */
+  readonly followsDeletion?: boolean | undefined;
   /** Whether the replica only serves a stopped one's file to a command, which says by itself what may be missing. */
   readonly isInspected?: boolean | undefined;
   readonly maxJobs: number;

@@ -337,7 +337,8 @@ export class Replica implements OwnReplica, Tenant {
 
   get #traits(): ReplicaTraits {
     const { storage, directory, standing = "opened", asksForCopies = true } = this.settings;
-    const { voters } = this.store;
+    const { voters, vote } = this.store;
+    const isSeated = voters.voters.some(({ id }) => id === vote.copyId);
     const inherited = voters.copies === 0 && this.store.term === 0 && !asksForCopies ? directory?.copies : undefined;
     const wanted = Math.max(this.settings.copies, inherited ?? 0);
     const copies = this.leader?.copies ?? (isBinding(voters) ? voters.copies : wanted);
@@ -347,6 +348,7 @@ export class Replica implements OwnReplica, Tenant {
       wantedCopies: wanted === copies ? undefined : wanted,
       asksForCopies: asksForCopies || undefined,
       kind: this.#kind,
+      followsDeletion: (this.settings.followsDeletion && !isSeated) || undefined,
       shortage: voterShortageOf(this.leader?.voting),
       hasFile: storage !== undefined,
       standing: storage && standing,

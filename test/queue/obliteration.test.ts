@@ -67,6 +67,31 @@ test("a new directory does not stand in for a replica that has missed the oblite
   expect(world.files(0)).toEqual(["mail"]);
 });
 
+test.each(["before", "after"])("a name is used again %s the return of a voter that has kept its file", async (when) => {
+  const { world, processes, obliterate, files } = await threeReplicas();
+  await obliterate();
+  await world.advance(500);
+  processes[2].kill();
+  await world.advance(10_000);
+  expect(files()).toEqual(["mail"]);
+  if (when === "after") await (await world.restart(processes[2])).open();
+  const mail = await processes[0].open();
+  await world.until(mail.add("b"));
+  if (when === "before") await world.restart(processes[2]);
+  await world.advance(5_000);
+  expect(await world.until(listed(mail, "waiting"))).toEqual(["b"]);
+});
+
+test("a queue that was once obliterated and is empty still waits for its majority", async () => {
+  const { world, processes, obliterate } = await threeReplicas(4);
+  const mail = await processes[1].open();
+  await obliterate();
+  await world.advance(1_000);
+  for (const process of [processes[0], processes[2]]) process.kill();
+  await world.start(3);
+  await expect(world.until(mail.add("b"))).rejects.toThrow("waits for a majority");
+});
+
 test("a name that is used again keeps its jobs, and its file when they are gone", async () => {
   const { world, processes, obliterate, files } = await threeReplicas();
   await obliterate();

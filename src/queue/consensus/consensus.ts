@@ -254,7 +254,7 @@ export class Consensus {
   }
 
   #setList(list: VoterList): VoterList {
-    this.#known = { ...this.#known, list };
+    this.#known = { list, hasSeen: this.#known.hasSeen };
     this.#changedAt = notYet;
     this.#revise();
     return list;

@@ -60,6 +60,8 @@ export interface KnownList {
   readonly list: VoterList;
   /** Whether the copy may contain the log of this term. */
   hasSeen(term: number): boolean;
+  /** Whether the state was deleted on purpose. The other voters may then have deleted their copies, and begun anew. */
+  readonly isErased?: boolean | undefined;
 }
 
 /**
@@ -69,6 +71,8 @@ export interface KnownList {
  */
 export function supersedes(one: KnownList, other: KnownList): boolean {
   const [a, b] = [one.list, other.list];
+  const areStrangers = a.lineage !== b.lineage && a.lineage !== "" && b.lineage !== "";
+  if (areStrangers && !one.isErased !== !other.isErased) return !one.isErased;
   if (a.lineage !== b.lineage && isBinding(a) !== isBinding(b)) {
     const [binding, open] = isBinding(a) ? [one, other] : [other, one];
     if (!open.hasSeen(binding.list.term)) return binding === one;

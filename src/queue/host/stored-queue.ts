@@ -233,6 +233,7 @@ export class StoredQueue {
       ...limits,
       asksForCopies,
       standing: this.standing,
+      followsDeletion: this.#wasObliterated(),
       needsHandover,
       isAwaited,
       directory,

@@ -44,10 +44,15 @@ function containsConfirmed(later: History, earlier: History): boolean {
 }
 
 /** A copy's list of voters, as the consensus compares it. */
-export function knownListOf(list: VoterList | undefined, history: History): KnownList {
+export function knownListOf(copy: {
+  voters?: VoterList | undefined;
+  history: History;
+  isErased?: boolean | undefined;
+}): KnownList {
+  const { voters: list, history, isErased } = copy;
   const droppedBelow = history.length === spansMax ? history[0]!.term : 0;
   const hasSeen = (term: number): boolean => term < droppedBelow || history.some((span) => span.term === term);
-  return { list: list ?? { ...noVoters, since: history.at(-1)?.term ?? 0 }, hasSeen };
+  return { list: list ?? { ...noVoters, since: history.at(-1)?.term ?? 0 }, hasSeen, isErased };
 }
 
 /** Whether a majority has decided all that lies between two lists, so that their copies can't have diverged. */

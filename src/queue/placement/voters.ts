@@ -80,9 +80,9 @@ export class Voters {
       return;
     }
     this.#setCopies(copiesInForce(this.#stored, this.#wishes));
-    // Each directory deletes the file of an obliterated queue, and a crash may leave one behind. It has nothing to lose.
-    if (consensus.needsMajority && replication.lacksReplicas && copy.store.isErased && replication.links.length > 0)
-      this.recover(undefined);
+    // Each directory deletes the file of an obliterated queue, and one that has crashed meanwhile has nothing to lose.
+    const isLeftOver = copy.store.isErased && group.replicas.some(({ replica }) => replica.followsDeletion);
+    if (consensus.needsMajority && replication.lacksReplicas && isLeftOver) this.recover(undefined);
     if (consensus.needsMajority) this.#reviewBinding();
     else this.#reviewOpen();
   }

@@ -48,6 +48,7 @@ export interface Vote {
   readonly copyId?: string | undefined;
   readonly voters?: VoterList | undefined;
   readonly foundings?: readonly Founding[] | undefined;
+  readonly isErased?: boolean | undefined;
   /** Why the vote is not on disk. */
   readonly reason?: string | undefined;
   /** See `boot-clocks.ts`. Unless it is final, this is the time by the replica's own file and machine. */

@@ -141,7 +141,17 @@ export class Follower {
     if (!(await this.#group.changes.until(copy.flush()))) return refusal;
     const { history, voters, foundings } = store;
     const reason = copy.journal?.error?.message;
-    return { ok: true, history, leases: this.leases(), copyId, voters, foundings, reason, clock: copy.clockReading };
+    return {
+      ok: true,
+      history,
+      leases: this.leases(),
+      copyId,
+      voters,
+      foundings,
+      reason,
+      isErased: store.isErased,
+      clock: copy.clockReading,
+    };
   }
 
   #list(session: Session, { op, lacksFrom, records = [] }: Request<"open" | "list" | "fetch">): Reply<"list"> {

@@ -247,7 +247,7 @@ export class LocalCopy {
    */
   #votesWith(other: Store): QueueRecord[] {
     const own = this.store;
-    const isLater = supersedes(knownListOf(other.voters, other.history), knownListOf(own.voters, own.history));
+    const isLater = supersedes(knownListOf(other), knownListOf(own));
     const list = isLater ? other.voters : own.voters;
     const seated = [own, other].find(({ vote }) => list.voters.some(({ id }) => id === vote.copyId));
     return [

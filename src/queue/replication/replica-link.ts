@@ -184,7 +184,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
     try {
       const vote = await this.call("vote", { term: this.term.number });
       const { copyId, leases, reason } = vote;
-      const known = knownListOf(vote.voters, vote.history);
+      const known = knownListOf(vote);
       this.#writable.vote = vote;
       this.#writable.fileError = reason;
       this.#step({ type: "vote", from: this.member.name, copyId, isDurable: reason === undefined, known, leases });

@@ -64,7 +64,7 @@ export class Replication implements Followers, LinkOwner {
       name: group.self,
       copyId: copy.ensureId(),
       term: number,
-      known: knownListOf(store.voters, store.history),
+      known: knownListOf(store),
       copies: settings.copies,
     });
     this.log = new Log(
