@@ -208,7 +208,7 @@ export class Replica implements OwnReplica, Tenant {
    * @param isForced - whether its file goes out of use, whatever `settings.needsHandover` says
    */
   async handOver(deadline: number, isForced = false): Promise<void> {
-    if (!isForced && this.copy.isOnDisk && this.settings.needsHandover?.() === false) return;
+    if (!isForced && this.copy.isOnDisk && this.settings.needsHandover?.() === false && !this.#hasHeirs) return;
     this.#isLeavingForGood ||= isForced;
     const halfTimeAt = (this.#group.schedule.now + deadline) / 2;
     this.#halfTimeAt = Math.min(this.#halfTimeAt ?? halfTimeAt, halfTimeAt);
@@ -327,6 +327,17 @@ export class Replica implements OwnReplica, Tenant {
     } else if (state === "serving" || (state === "draining" && before !== "released")) {
       this.#announce();
     }
+  }
+
+  /**
+   * Whether a directory without a seat runs next to binding voters, as in a deployment onto new machines. The other
+   * processes of this directory may be about to end too, and then none of them would pass its seat on.
+   */
+  get #hasHeirs(): boolean {
+    const { voters: list } = this.store;
+    const { replicas, self } = this.#group;
+    const others = replicas.filter(({ name, replica }) => name !== self && replica.kind === "directory");
+    return isBinding(list) && others.some(({ address }) => !list.voters.some((voter) => voter.address === address));
   }
 
   get #kind(): CopyKind {

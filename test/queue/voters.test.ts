@@ -47,6 +47,37 @@ test.each([
   expect([await voters("d"), await count("d"), warnings]).toEqual(["def", 1, []]);
 });
 
+test("old machines pass on their seats even if all their processes are signalled at once", async () => {
+  const { network, start, peersOf, voters } = await machines("abc");
+  const siblings = [..."abc"].map((dataDir) => network.addPeer({ dataDir }));
+  await start("def");
+  await network.until(Promise.all([...peersOf("abc"), ...siblings].map((peer) => peer.drain())));
+  expect(await voters("d")).toBe("def");
+});
+
+test("a queue in memory does not come to depend on the directories of another service", async () => {
+  const { network, drain } = await machines("abc");
+  const open = () => network.until(openQueue(network.addPeer(), "billing", { store: true }));
+  const [billing] = [await open(), await open()];
+  await network.advance(5_000);
+  for (const name of "abc") await drain(name);
+  await expect(network.until(billing.add("job"))).resolves.toBeTypeOf("string");
+});
+
+test("the directories of another service don't raise a chosen copies: 1 while its application restarts", async () => {
+  const { network, start, drain, peersOf } = await machines("abcd");
+  const open = () => network.until(openQueue(peersOf("d")[0], "billing", { copies: 1 }));
+  await network.until((await open()).add("job"));
+  await network.advance(2_000);
+  await drain("d");
+  await network.advance(5_000);
+  await start("d");
+  const billing = await open();
+  await network.advance(2_000);
+  for (const name of "abc") await drain(name);
+  expect(await network.until(billing.status())).toMatchObject({ copies: 1, missingCopies: 0, counts: { waiting: 1 } });
+});
+
 test("an emptied voter does not help one that has missed its replacement to a majority", async () => {
   const { start, drain, crash, add, count } = await machines("abc");
   await add("a");

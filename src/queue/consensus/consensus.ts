@@ -244,9 +244,9 @@ export class Consensus {
   }
 
   /** A candidate may note who has left, but that must not make its list outrank those of elected leaders. */
-  #change({ voters, copies, isCopiesForced }: Membership): VoterList {
+  #change({ voters, copies, chosenBy }: Membership): VoterList {
     const { list, term } = this;
-    const next = { ...list, voters, copies, isCopiesForced, index: list.index + 1 };
+    const next = { ...list, voters, copies, chosenBy, index: list.index + 1 };
     if (this.phase !== "elected") return this.#setList(next);
     if (isBinding(list) && !isBinding(next)) this.#outgoing = list;
     const since = isBinding(list) ? list.since : Math.max(list.since, term);

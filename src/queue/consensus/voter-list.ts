@@ -27,8 +27,8 @@ export interface Membership {
   /** Empty while a replica's release knows no voters. */
   readonly voters: readonly Voter[];
   readonly copies: number;
-  /** Whether an operator has set `copies` in a recovery. */
-  readonly isCopiesForced?: boolean | undefined;
+  /** Who has chosen `copies`, unless it is a default. An operator does so in a recovery. */
+  readonly chosenBy?: "application" | "operator" | undefined;
 }
 
 /** A membership and its version. Lists are ordered by `since`, then by `term`, and then by `index`. */

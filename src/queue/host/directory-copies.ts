@@ -41,7 +41,7 @@ export class DirectoryCopies implements ReplicaDirectory {
     if (isBinding(list)) {
       this.#remember(2);
       this.#warnIfCutOff(queue, list);
-    } else if (list.isCopiesForced && list.copies === 1) {
+    } else if (list.chosenBy === "operator" && list.copies === 1) {
       if (hasNoBinding()) this.#remember(1);
     } else if (isFromOlder ? hasNoBinding() : list.copies > 1 && this.copies === 1) this.#remember(undefined);
   }

@@ -6,10 +6,19 @@ import { isBinding, type Membership } from "../consensus/voter-list.js";
 import type { ReplicaTraits } from "../group/members.js";
 
 /** What one replica in sight wants. */
-export type Wish = Pick<ReplicaTraits, "kind" | "asksForCopies"> & {
+export type Wish = Pick<ReplicaTraits, "kind" | "standing" | "asksForCopies"> & {
   readonly copyId: string | undefined;
   readonly wantedCopies: number;
 };
+
+const isLent = ({ kind, standing }: Wish): boolean => kind === "directory" && standing !== "opened";
+
+/** Who has chosen the number in force. Only a choice of one copy needs to be protected from defaults. */
+export function chooserOf(stored: Membership, copies: number, wishes: readonly Wish[]): Membership["chosenBy"] {
+  const own = wishes.filter((wish) => !isLent(wish));
+  if (copies === stored.copies && (stored.chosenBy === "operator" || own.length === 0)) return stored.chosenBy;
+  return copies === 1 && own.some(({ asksForCopies }) => asksForCopies) ? "application" : undefined;
+}
 
 /** The highest number that the voters' processes have passed, if each of them has passed one. */
 export function agreedCopies({ voters }: Membership, wishes: readonly Wish[]): number | undefined {
@@ -25,9 +34,12 @@ export function agreedCopies({ voters }: Membership, wishes: readonly Wish[]): n
  * @param wishes - the leader's first
  */
 export function copiesInForce(stored: Membership, wishes: readonly Wish[]): number {
-  const own = wishes[0]!.wantedCopies;
-  const ofDirectories = wishes.flatMap(({ kind, wantedCopies }) => (kind === "directory" ? wantedCopies : []));
+  // The default of a directory that only lends a copy must not overrule the application while that restarts.
+  const wantedBy = (wish: Wish): number =>
+    stored.chosenBy === "application" && isLent(wish) ? stored.copies : wish.wantedCopies;
+  const own = wantedBy(wishes[0]!);
+  const ofDirectories = wishes.filter(({ kind }) => kind === "directory").map(wantedBy);
   const copies = Math.max(agreedCopies(stored, wishes) ?? stored.copies, own, ...ofDirectories);
   if (isBinding(stored) || wishes.length >= copies) return copies;
-  return stored.isCopiesForced ? stored.copies : own;
+  return stored.chosenBy === "operator" ? stored.copies : own;
 }

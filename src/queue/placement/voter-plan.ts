@@ -18,13 +18,13 @@ const hostOf = ({ address }: Voter): string => splitAddress(address as Address).
 const has = (voters: readonly Voter[], { id }: Voter): boolean => voters.some((voter) => voter.id === id);
 
 /**
- * Lower is better. Directories come first, because only they make a list binding. But if a queue has a file of its own
- * and no directory, those of other services must not take that file's seat, or the queue would depend on them.
+ * Lower is better. Directories come first, because only they make a list binding. But if a queue has no directory of its
+ * own, those of other services must not take the seats of its replicas, or the queue would depend on them.
  */
 function rankOf({ voter: { kind }, isAvailable }: Nominee, hasOwnDirectory: boolean): number {
   if (!isAvailable) return kind === "file" ? 2 : 5;
-  if (kind === "directory") return hasOwnDirectory ? 0 : 3;
-  return kind === "file" ? 1 : 4;
+  if (kind === "directory") return hasOwnDirectory ? 0 : 4;
+  return kind === "file" ? 1 : 3;
 }
 
 /**

@@ -6,7 +6,7 @@ import { standingOf } from "../group/standing.js";
 import type { Replication, Seat } from "../replication/replication.js";
 import type { Term } from "../replication/term.js";
 import type { VoterStatus, VotingStatus } from "../types.js";
-import { agreedCopies, copiesInForce, type Wish } from "./copies.js";
+import { agreedCopies, chooserOf, copiesInForce, type Wish } from "./copies.js";
 import { type Nominee, nextVoters, wantedVoters } from "./voter-plan.js";
 
 const knowsNoVoters = (member: ReplicaMember): boolean => member.replica.kind === undefined && !isRetired(member);
@@ -15,8 +15,8 @@ function voterOf({ member: { replica, address }, progress }: Seat): Voter {
   return { id: progress.copyId!, kind: replica.kind!, address };
 }
 
-function textOf({ voters, copies, isCopiesForced }: Membership): string {
-  return JSON.stringify([voters.map((voter) => JSON.stringify(voter)).sort(), copies, isCopiesForced]);
+function textOf({ voters, copies, chosenBy }: Membership): string {
+  return JSON.stringify([voters.map((voter) => JSON.stringify(voter)).sort(), copies, chosenBy]);
 }
 
 /** Moves the stored list toward the wanted one, for one term. */
@@ -107,7 +107,7 @@ export class Voters {
     // A lone directory without seeds or peers could never get a second copy.
     const copies = asked ?? (replication.links.length === 0 && this.#term.settings.copies === 1 ? 1 : undefined);
     const voters = [voterOf(replication.seats[0]!)];
-    replication.step({ type: "recover", to: { voters, ...(copies && { copies, isCopiesForced: true }) } });
+    replication.step({ type: "recover", to: { voters, ...(copies && { copies, chosenBy: "operator" }) } });
     this.#term.write({ type: "replicaCount", count: replication.seats.length });
     this.#setCopies(copiesInForce(this.#stored, this.#wishes));
   }
@@ -116,7 +116,7 @@ export class Voters {
   get #stored(): Membership {
     const { list } = this.#replication.consensus;
     const copies = list.copies === 0 ? this.#term.settings.directory?.copies : undefined;
-    return copies === 1 ? { ...list, copies, isCopiesForced: true } : list;
+    return copies === 1 ? { ...list, copies, chosenBy: "operator" } : list;
   }
 
   get #wishes(): Wish[] {
@@ -192,17 +192,17 @@ export class Voters {
       return;
     }
     const { copies } = consensus;
-    const isCopiesForced = (stored.isCopiesForced && copies === stored.copies) || undefined;
+    const chosenBy = chooserOf(stored, copies, this.#wishes);
     const reported = this.#reportRecovery(stored, copies);
     const current = excusing(stored.voters, (voter) => reported.includes(voter));
     const nominees = this.#nominees;
     this.#wanted = wantedVoters(current, nominees, copies);
     const filled = nominees.map((one) => ({ ...one, isAvailable: one.isAvailable && one.isFilled }));
     const voters = wantedVoters(current, filled, copies);
-    if (!isBinding({ voters })) this.#change({ voters: excusing(voters, hasDrained), copies, isCopiesForced });
+    if (!isBinding({ voters })) this.#change({ voters: excusing(voters, hasDrained), copies, chosenBy });
     else if (consensus.isSettled)
       this.#change({ voters: voters.map((one) => ({ ...one, isExcused: undefined })), copies });
-    else this.#change({ voters: current, copies, isCopiesForced });
+    else this.#change({ voters: current, copies, chosenBy });
   }
 
   /** A number that the replicas can't meet lasts only as long as the process that wants it. */
