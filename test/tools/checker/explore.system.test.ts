@@ -28,11 +28,15 @@ const explore = (...words: string[]) =>
 
 test("all workloads take turns, and without a failure nothing is saved", async () => {
   const out = tempFolder();
-  expect(await explore("--runs", "6", "--random-seed", "1", "--out", out)).toEqual({
+  expect(await explore("--runs", "7", "--random-seed", "1", "--out", out)).toEqual({
     code: 0,
     events: [
-      { event: "started", firstSeed: 1, workloads: ["peers", "queues", "bullmq", "stalls", "directories", "swarm"] },
-      { event: "summary", runs: 6, failed: 0, firstSeed: 1, lastSeed: 6, out },
+      {
+        event: "started",
+        firstSeed: 1,
+        workloads: ["peers", "queues", "bullmq", "stalls", "directories", "machines", "swarm"],
+      },
+      { event: "summary", runs: 7, failed: 0, firstSeed: 1, lastSeed: 7, out },
     ],
   });
   expect(readdirSync(out)).toEqual([]);

@@ -43,10 +43,6 @@ function checkerTarget(draw: (randomSeed: number) => Plan): Target<Plan> {
 
 /** By the values of `--workload`. */
 export const targets: Readonly<Record<string, Target>> = {
-  ...Object.fromEntries(
-    Object.entries(workloads)
-      .filter(([name]) => name !== "machines")
-      .map(([name, draw]) => [name, checkerTarget(draw)]),
-  ),
+  ...Object.fromEntries(Object.entries(workloads).map(([name, draw]) => [name, checkerTarget(draw)])),
   swarm,
 };

@@ -48,6 +48,11 @@ export class Deployment {
     this.#syncMaxMs = plan.syncMaxMs;
   }
 
+  /** Whether the guarantee for three machines applies. In a growing deployment, it does once three store the voters. */
+  get hasThreeVoters(): boolean {
+    return this.healthy.voters >= 3 || this.machines.filter(({ hasBindingList }) => hasBindingList).length >= 3;
+  }
+
   note(text: string): void {
     this.cluster.record(0, { event: "note", text });
   }
@@ -115,7 +120,7 @@ export class Deployment {
   signal(machine: Machine, how: "power-loss" | "drain"): void {
     if (machine.isDown || (how === "drain" && !machine.isUp)) return;
     this.note(`machine ${machine.slot} ${how === "drain" ? "drains" : "loses power"}`);
-    if (this.healthy.voters === 2) this.excuse("reads", "one of two machines is missing");
+    if (this.healthy.voters === 2 && !this.hasThreeVoters) this.excuse("reads", "one of two machines is missing");
     this.cluster.end(machine.process!, how === "drain" ? how : "crash");
     if (how === "drain") return;
     this.excuse("repeats", "of a power loss");

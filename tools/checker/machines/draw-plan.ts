@@ -101,8 +101,8 @@ function drawSplits(dice: Dice): Fault[] {
     [split(0, "follower"), split(1, "follower", "previous")],
     // A replaced voter still has the old list, by which it has a majority with any other of the old voters.
     [split(0, "follower"), split(2, "follower", "previous")],
-    // Two leaders in turn begin different changes, and the first one returns.
-    [split(0, "follower"), split(1, "leader", "newest"), split(dice.between(1, 2), "leader", "spare")],
+    // Two leaders in turn remove different voters of four. The first one then meets a voter that has neither change.
+    [split(0, "follower"), split(2, "leader"), split(dice.between(1, 2), "previous", "newest")],
     [split(0, dice.pick(["leader", "follower"])), ...drawAimedFaults(dice)],
   ]);
 }

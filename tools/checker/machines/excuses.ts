@@ -1,4 +1,4 @@
-/** The times in which a guarantee does not apply. They follow from what the operator did, and not from the queue. */
+/** The times in which a guarantee does not apply. Each begins with a fault, or with an act of the operator. */
 import type { Period } from "../queues/model/periods.js";
 
 /** What is excused. */

@@ -26,6 +26,7 @@ export class Leaders {
   /** Records a line for each change. */
   observe(): void {
     for (const machine of this.#cluster.machines) {
+      machine.observeList();
       const { leader, status } = machine.local ?? {};
       if (leader !== undefined && status === undefined) machine.isNew = false;
       if (status === undefined) {
@@ -40,12 +41,14 @@ export class Leaders {
       if (this.#seen.get(machine) === identity) continue;
       this.#seen.set(machine, identity);
       if (leads) {
-this.changes++;
-this.latest = machine;
-this.voters = list;
-}
+        this.changes++;
+        this.latest = machine;
+        this.voters = list;
+      }
       this.lists.push(list);
-      const names = list.map((one, index) => `${one?.slot ?? "gone"}${voters ? `:${voters[index]!.id.slice(0, 8)}` : ""}`);
+      const names = list.map(
+        (one, index) => `${one?.slot ?? "gone"}${voters ? `:${voters[index]!.id.slice(0, 8)}` : ""}`,
+      );
       const does = leads ? "leads" : "lacks a majority";
       const text = `machine ${machine.slot} ${does}, with ${voters ? "the voters" : "copies on"} ${names.join(" ")}`;
       this.#cluster.record(machine.process!.host.number, { event: "note", text });

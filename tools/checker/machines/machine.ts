@@ -1,5 +1,9 @@
 /** A machine with a data directory, and what can happen to its disk. */
 import type { Address } from "../../../src/core/model/address.js";
+import { isBinding } from "../../../src/queue/consensus/voter-list.js";
+import type { Endpoint } from "../../../src/queue/endpoint.js";
+import { registryOf } from "../../../src/queue/local-queues.js";
+import type { LocalCopy } from "../../../src/queue/replication/local-copy.js";
 import type { LocalQueue, Queue } from "../../../src/queue/types.js";
 import type { VirtualDirectory } from "../../../src/sim/data-directory/virtual-directory.js";
 import { type Inode, VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.js";
@@ -28,6 +32,10 @@ export class Machine {
   process: MachineProcess | undefined;
   /** Whether no process on this disk has yet known a leader of the queue. */
   isNew = true;
+  /** Whether its file has a list of three or more voters. */
+  hasBindingList = false;
+  /** Set while such a list is on its way to the file. */
+  #isListWritten: (() => boolean) | undefined;
   /** How many chunks of a file have been synced. */
   readonly #synced = new WeakMap<Inode, number>();
 
@@ -50,6 +58,22 @@ export class Machine {
   get local(): LocalQueue | undefined {
     if (this.isDown || this.process!.host.virtual.process.frozen) return undefined;
     return this.process!.library.localQueues(this.process!.host.virtual.peer)[0];
+  }
+
+  /** Updates {@link hasBindingList}. It reads the replica, because no status shows what a follower has stored. */
+  observeList(): void {
+    const copy = this.#copy;
+    if (!copy?.isOnDisk || copy.journal!.isOpening) this.#isListWritten = undefined;
+    else {
+      this.#isListWritten = isBinding(copy.store.voters) ? (this.#isListWritten ?? copy.barrier()) : undefined;
+      this.hasBindingList = this.#isListWritten !== undefined && (this.hasBindingList || this.#isListWritten());
+    }
+  }
+
+  get #copy(): LocalCopy | undefined {
+    if (this.isDown || this.process!.library.recoverQueue === undefined) return undefined;
+    const [endpoint] = registryOf<Endpoint>(this.process!.host.virtual.peer).byName.values();
+    return endpoint?.slot.replica?.copy;
   }
 
   /** Notes that a queue's file has been synced. */
