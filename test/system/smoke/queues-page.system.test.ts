@@ -260,17 +260,6 @@ describe.skipIf(!hasBrowser()).each(screens)("the Queues tab on %s", (_screen, o
     await check();
   });
 
-  test("lists only the failed jobs of a leader of release 0.5", async () => {
-    await page.route("**/api/v1/queues", async (route) => {
-      const body = (await (await route.fetch()).text()).replace(/"completedJobs":\d+/g, '"completedJobs":null');
-      await route.fulfill({ body });
-    });
-    await Promise.all([page.waitForResponse(/queues\/failed/), openPage(markup)]);
-    await shows("1–1 of 1, oldest first");
-    expect(await textOf()).not.toMatch(/Purge|Schedules/);
-    await page.unrouteAll({ behavior: "wait" });
-  });
-
   test("the Incidents page names queues in trouble with the remedy, until they recover", async () => {
     await goTo("#/incidents");
     const troubles = page.getByRole("list", { name: "Queues in trouble" });

@@ -1,11 +1,11 @@
+import type { JobAnswer } from "../../../src/http/schemas.js";
 import type { JobAction } from "../action-client.js";
 import { printableText } from "../escapes.js";
-import type { ListedJob } from "./job-text.js";
 import type { QueueProps } from "./queue-state.js";
 
 /** The actions that a job's state allows. */
-export function JobButtons({ job, queue, actionClient }: QueueProps & { readonly job: ListedJob }) {
-  const { state, key } = "state" in job ? job : { state: "failed", key: null };
+export function JobButtons({ job, queue, actionClient }: QueueProps & { readonly job: JobAnswer }) {
+  const { state, key } = job;
   const act = (action: JobAction) => (): void => {
     if (action !== "remove" || confirm(`Remove the job ${printableText(key ?? job.id)}? This can’t be undone.`))
       void actionClient.jobs(action, queue, [job.id]);

@@ -5,9 +5,8 @@ import { counted, formatNumber } from "../format.js";
 import { type Listing, listings, queueLink } from "../place.js";
 import { inQueues } from "../state.js";
 import { JobRow } from "./job-row.js";
-import type { ListedJob } from "./job-text.js";
 import { ListNotice, offsetIn, Pager, pageSize } from "./list-parts.js";
-import { canBrowse, type QueueProps } from "./queue-state.js";
+import type { QueueProps } from "./queue-state.js";
 import { ScheduleList } from "./schedule-list.js";
 import { useAnswer } from "./use-answer.js";
 
@@ -22,9 +21,8 @@ export function JobList(props: ListProps) {
   const { status } = props;
   const place = inQueues.value;
   const [usual] = useState(() => byInterest.find((state) => countOf(status, state) > 0) ?? "waiting");
-  const shown = canBrowse(status) ? (place.list ?? usual) : "failed";
-  const isOffered = (list: Listing): boolean =>
-    list === shown || (canBrowse(status) && (list !== "doubtful" || countOf(status, list) > 0));
+  const shown = place.list ?? usual;
+  const isOffered = (list: Listing): boolean => list === shown || list !== "doubtful" || countOf(status, list) > 0;
   return (
     <section class="job-list" aria-label="Jobs">
       <nav aria-label="What to list">
@@ -52,12 +50,11 @@ function Jobs({ state, status, ...props }: ListProps & { readonly state: State }
   const { queue, endpoint, actionClient } = props;
   const total = countOf(status, state);
   const offset = offsetIn(total);
-  const isNewestFirst = canBrowse(status) && (state === "completed" || state === "failed");
-  const query = canBrowse(status) ? { state, order: isNewestFirst ? "desc" : "asc" } : {};
-  const path = canBrowse(status) ? "queues/jobs" : "queues/failed";
-  const { answer, failure, poller } = useAnswer<{ jobs: ListedJob[] }>(endpoint, path, {
+  const isNewestFirst = state === "completed" || state === "failed";
+  const { answer, failure, poller } = useAnswer<{ jobs: JobAnswer[] }>(endpoint, "queues/jobs", {
     queue,
-    ...query,
+    state,
+    order: isNewestFirst ? "desc" : "asc",
     offset,
     limit: pageSize,
   });
@@ -100,11 +97,9 @@ function Jobs({ state, status, ...props }: ListProps & { readonly state: State }
             Retry this page
           </button>
         ) : null}
-        {canBrowse(status) ? (
-          <button type="button" onClick={purge}>
-            Purge
-          </button>
-        ) : null}
+        <button type="button" onClick={purge}>
+          Purge
+        </button>
       </Pager>
       <ListNotice what={`${state} jobs`} count={answer?.jobs.length} failure={failure} />
       <ol>

@@ -1,36 +1,32 @@
+import type { JobAnswer } from "../../../src/http/schemas.js";
 import { printableText } from "../escapes.js";
 import { queueLink } from "../place.js";
 import { inQueues } from "../state.js";
 import { JobButtons } from "./job-buttons.js";
-import { attemptsText, durationText, type ListedJob, timeText } from "./job-text.js";
+import { attemptsText, durationText, timeText } from "./job-text.js";
 import { peerName } from "./peer-link.js";
 import type { QueueProps } from "./queue-state.js";
 
 /** One job of a list, with a link to its own view. */
-export function JobRow(props: QueueProps & { readonly job: ListedJob }) {
+export function JobRow(props: QueueProps & { readonly job: JobAnswer }) {
   const { job } = props;
-  const full = "state" in job ? job : undefined;
-  const duration = full && durationText(full);
+  const duration = durationText(job);
   const facts = [
     timeText(job),
     duration && `took ${duration}`,
-    full?.worker && `on ${peerName(full.worker)}`,
+    job.worker && `on ${peerName(job.worker)}`,
     job.attempts > 0 && attemptsText(job),
-    full?.priority && `priority ${full.priority}`,
-    full?.state === "running" && full.progress && `progress ${printableText(full.progress.slice(0, 40))}`,
+    job.priority && `priority ${job.priority}`,
+    job.state === "running" && job.progress && `progress ${printableText(job.progress.slice(0, 40))}`,
   ];
   return (
     <li>
       <div class="job">
         <p class="job-title">
-          {full?.name ? <strong>{printableText(full.name)}</strong> : null}
-          {full === undefined ? (
-            job.id
-          ) : (
-            <a href={queueLink({ ...inQueues.value, list: full.state, job: job.id })}>
-              {printableText(full.key ?? shortened(job.id))}
-            </a>
-          )}
+          {job.name ? <strong>{printableText(job.name)}</strong> : null}
+          <a href={queueLink({ ...inQueues.value, list: job.state, job: job.id })}>
+            {printableText(job.key ?? shortened(job.id))}
+          </a>
           <span class="why">{facts.filter(Boolean).join(" · ")}</span>
         </p>
         {job.error === null ? null : <p class="bad">{printableText(job.error)}</p>}

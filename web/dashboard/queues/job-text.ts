@@ -1,10 +1,7 @@
 /** Words about a job. */
-import type { FailedJobAnswer, JobAnswer } from "../../../src/http/schemas.js";
+import type { JobAnswer } from "../../../src/http/schemas.js";
 import { counted, formatDuration, formatLatency, formatNumber } from "../format.js";
 import { now } from "../now.js";
-
-/** A leader of release 0.5 lists only failed jobs, with fewer fields. */
-export type ListedJob = JobAnswer | FailedJobAnswer;
 
 /** BullMQ's applications say "forever" with a huge number. */
 const shownAttemptsMax = 1_000_000;
@@ -15,8 +12,7 @@ export function relativeTime(at: number): string {
 }
 
 /** The time that matters in a job's state: `failed 3 min ago`, `next attempt in 12 s`. */
-export function timeText(job: ListedJob): string {
-  if (!("state" in job)) return `failed ${relativeTime(job.failedAt)}`;
+export function timeText(job: JobAnswer): string {
   const { state, finishedAt, startedAt, dueAt, error } = job;
   if (finishedAt !== null) return `${state === "doubtful" ? "set aside" : state} ${relativeTime(finishedAt)}`;
   if (state === "running") return startedAt ? `started ${relativeTime(startedAt)}` : "running";
@@ -25,8 +21,8 @@ export function timeText(job: ListedJob): string {
 }
 
 /** `12 of 20 attempts`. */
-export function attemptsText(job: ListedJob): string {
-  const most = "state" in job ? job.maxAttempts : undefined;
+export function attemptsText(job: JobAnswer): string {
+  const most = job.maxAttempts;
   if (most === undefined || most === job.attempts || most < job.attempts || most > shownAttemptsMax)
     return counted(job.attempts, "attempt");
   return `${formatNumber(job.attempts)} of ${counted(most, "attempt")}`;

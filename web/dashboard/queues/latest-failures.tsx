@@ -4,7 +4,6 @@ import type { Endpoint } from "../endpoint.js";
 import { printableText } from "../escapes.js";
 import { queueLink } from "../place.js";
 import { attemptsText, timeText } from "./job-text.js";
-import { canBrowse } from "./queue-state.js";
 import { useAnswer } from "./use-answer.js";
 
 /** For each of the two states. Each queue costs requests, and the table of queues has the numbers of all. */
@@ -32,9 +31,7 @@ export function LatestFailures({
   readonly queues: readonly QueueAnswer[];
   readonly endpoint: Endpoint;
 }) {
-  const known = queues.flatMap(({ name, status }) =>
-    status !== null && canBrowse(status) ? [{ queue: name, status }] : [],
-  );
+  const known = queues.flatMap(({ name, status }) => (status !== null ? [{ queue: name, status }] : []));
   const worstIn = (state: FailureProps["state"]) =>
     known
       .filter(({ status }) => (state === "failed" ? status.counts.failed > 0 : isRetrying(status)))

@@ -71,11 +71,6 @@ export function localNameOf({ id }: PeerRef): string | undefined {
   return network.value?.peers.find((peer) => peer.id === id)?.name;
 }
 
-/** Whether the leader can list every state. One of release 0.5 lists only failed jobs. */
-export function canBrowse({ completedJobs }: QueueStatusAnswer): boolean {
-  return completedJobs !== null;
-}
-
 function hasEnded({ id }: PeerRef): boolean {
   const local = network.value?.peers.find((peer) => peer.id === id);
   if (local === undefined) return directory.value?.endedIds.has(id) === true;
