@@ -337,7 +337,12 @@ export class Replica implements OwnReplica, Tenant {
     const { voters: list } = this.store;
     const { replicas, self } = this.#group;
     const others = replicas.filter(({ name, replica }) => name !== self && replica.kind === "directory");
-    return isBinding(list) && others.some(({ address }) => !list.voters.some((voter) => voter.address === address));
+    const isSeated = list.voters.some(({ id }) => id === this.store.vote.copyId);
+    return (
+      isSeated &&
+      isBinding(list) &&
+      others.some(({ address }) => !list.voters.some((voter) => voter.address === address))
+    );
   }
 
   get #kind(): CopyKind {

@@ -55,6 +55,20 @@ test("old machines pass on their seats even if all their processes are signalled
   expect(await voters("d")).toBe("def");
 });
 
+test("scripts with directories of their own take no seat from a healthy voter, and copies: 3 ends with its script", async () => {
+  const { network, peersOf } = await machines("abc");
+  const open = (peer, options = {}) => network.until(openQueue(peer, "billing", options));
+  const billing = await open(peersOf("a")[0]);
+  await network.advance(2_000);
+  const before = (await network.until(billing.status())).voting;
+  const scripts = [..."xyc"].map((dataDir) => network.addPeer({ dataDir }));
+  for (const script of scripts) await open(script, script === scripts[2] ? { copies: 3 } : {});
+  await network.advance(2_000);
+  for (const script of scripts) network.crash(script);
+  await network.advance(15_000);
+  expect(await network.until(billing.status())).toMatchObject({ copies: 2, voting: before });
+});
+
 test("a queue in memory does not come to depend on the directories of another service", async () => {
   const { network, drain } = await machines("abc");
   const open = () => network.until(openQueue(network.addPeer(), "billing", { store: true }));

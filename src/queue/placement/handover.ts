@@ -116,8 +116,8 @@ export class Handover {
 
   /** Confirms that a draining replica may leave. A refusal makes it ask again. */
   async release(member: string): Promise<Reply<"release">> {
-    if (member === this.#term.group.self) return this.#releaseSelf();
     if (this.#placement.voters.isMajorityLeaving) await this.#awaitHeirs();
+    if (member === this.#term.group.self) return this.#releaseSelf();
     const reply = await (this.state === "staying" ? this.#releaseToStaying(member) : this.#releaseToLastLeader(member));
     // A leader that is not elected may not know all that the replica has confirmed.
     if (reply.ok && this.#replication.isElected) this.#replication.replicaCount.released(member);
@@ -182,8 +182,8 @@ export class Handover {
   /** Only a majority can pass its seats on, so it waits briefly for the new machines of a deployment. */
   async #awaitHeirs(): Promise<void> {
     const { group, changes, replica } = this.#term;
-    const isOver = (): boolean => !group.mayGrow || !this.#placement.voters.isMajorityLeaving;
-    await changes.until(isOver, Math.min(successorMs, replica.waitLeftMs));
+    const waitMs = Math.min(group.mayGrow ? holdMs : togetherMs, replica.waitLeftMs);
+    await changes.until(() => !this.#placement.voters.isMajorityLeaving, waitMs);
   }
 
   /** Whether the leader has merged all that a replica has, knows that it drains, and has dealt with its seat. */

@@ -50,9 +50,9 @@ export function wantedVoters(current: readonly Voter[], nominees: readonly Nomin
     32 * rankOf(one, hasOwnDirectory) +
     16 * Number(!one.isAvailable && !one.isFilled) +
     8 * Number(wanted.some((voter) => hostOf(voter) === hostOf(one.voter))) +
-    4 * Number(!one.isOwn) +
-    2 * Number(!one.isLeader) +
-    Number(!has(current, one.voter));
+    4 * Number(!one.isLeader) +
+    2 * Number(!has(current, one.voter)) +
+    Number(!one.isOwn);
   while (wanted.length < size) {
     const best = pool.reduce((one, other) => (costOf(other) < costOf(one) ? other : one));
     pool.splice(pool.indexOf(best), 1);

@@ -9,6 +9,8 @@ import type { VoterStatus, VotingStatus } from "../types.js";
 import { agreedCopies, chooserOf, copiesInForce, type Wish } from "./copies.js";
 import { type Nominee, nextVoters, wantedVoters } from "./voter-plan.js";
 
+const defaultCopies = 2;
+
 const knowsNoVoters = (member: ReplicaMember): boolean => member.replica.kind === undefined && !isRetired(member);
 
 function voterOf({ member: { replica, address }, progress }: Seat): Voter {
@@ -191,7 +193,7 @@ export class Voters {
       this.#change({ ...consensus.list, voters: excusing(stored.voters, hasDrained) });
       return;
     }
-    const { copies } = consensus;
+    const copies = this.#copiesToStore;
     const chosenBy = chooserOf(stored, copies, this.#wishes);
     const reported = this.#reportRecovery(stored, copies);
     const current = excusing(stored.voters, (voter) => reported.includes(voter));
@@ -205,10 +207,12 @@ export class Voters {
     else this.#change({ voters: current, copies, chosenBy });
   }
 
-  /** A number that the replicas can't meet lasts only as long as the process that wants it. */
+  /** A number that the replicas can't meet, or that only a script wants, lasts only as long as its process. */
   get #copiesToStore(): number {
     const { consensus, seats } = this.#replication;
-    return consensus.copies <= seats.length ? consensus.copies : consensus.list.copies;
+    const asked = this.#wishes.flatMap(({ asksForCopies, wantedCopies }) => (asksForCopies ? wantedCopies : []));
+    const copies = Math.min(consensus.copies, Math.max(defaultCopies, consensus.list.copies, ...asked));
+    return copies <= seats.length ? copies : consensus.list.copies;
   }
 
   /** Warns if the queue continues without a majority of its voters, or with fewer copies. @returns the missing voters */
