@@ -18,8 +18,8 @@ async function operated() {
   const three = await threeMachines();
   const { dataDir } = three.machines[0]!;
   const env = { HEARSAY_DATA_DIR: dataDir, HEARSAY_NETWORK: three.access.network, HEARSAY_SECRET: three.access.secret };
-  const start = (line: string) =>
-    workshop.run([...line.split(" "), "--host", "127.0.0.1", "--timeout", "60s"], "", env);
+  const start = (line: string, more = {}) =>
+    workshop.run([...line.split(" "), "--host", "127.0.0.1", "--timeout", "60s"], "", { ...env, ...more });
   async function run(line: string) {
     const command = start(line);
     return { code: await command.exit(), stdout: command.stdout(), stderr: command.stderr() };
@@ -89,9 +89,9 @@ test("recover refuses if a voter returns while it waits", async () => {
   const { machines, access, stop, start } = await operated();
   await stop(2);
   await stop(1);
-  const command = start("queue recover mail");
+  const NODE_OPTIONS = `--import=${new URL("stop-at-wait.mjs", import.meta.url)}`;
+  const command = start("queue recover mail", { NODE_OPTIONS });
   await until(() => command.stderr().includes("for the missing voters"), "the wait");
-  command.child.kill("SIGSTOP");
   const peer = closedAtEnd(
     await createPeer({ ...access, dataDir: machines[1]!.dataDir, peers: [machines[0]!.peer.address] }),
   );
