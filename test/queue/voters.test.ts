@@ -170,6 +170,13 @@ test("with copies: 3, five machines vote and two may fail", async () => {
   await expect(count("d")).rejects.toMatchObject({ code: "timeout" });
 });
 
+test("with copies: 3, three machines tolerate no failure, although two are a majority", async () => {
+  const { crash, status, add } = await machines("abc", { copies: 3 });
+  expect((await status("a")).voting).toMatchObject({ hasMajority: true, failuresTolerated: 0 });
+  await crash("c");
+  await expect(add("a")).rejects.toMatchObject({ code: "timeout" });
+});
+
 test("a replica in memory does not take the seat of a directory", async () => {
   const { network, crash, voters, count } = await machines("abc");
   await network.until(openQueue(network.addPeer(), "mail", { store: true }));

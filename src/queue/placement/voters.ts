@@ -60,14 +60,16 @@ export class Voters {
 
   /** Undefined before the first list, and while a replica's release knows no voters. */
   get status(): VotingStatus | undefined {
-    const { consensus, lacksReplicas } = this.#replication;
+    const { consensus, seats, lacksReplicas } = this.#replication;
     const { list, needsMajority, missingFollowers } = consensus;
     if (list.voters.length === 0) return undefined;
     const voters = list.voters.map((voter) => this.#statusOf(voter));
     const hasMajority = needsMajority
       ? !lacksReplicas
       : voters.filter(({ isPresent }) => isPresent).length >= majorityOf(list);
-    return { voters, needsMajority, hasMajority, failuresTolerated: Math.max(0, -missingFollowers) };
+    // With fewer voters than wanted, `add` needs more replicas than a majority does.
+    const failuresTolerated = Math.max(0, Math.min(-missingFollowers, seats.length - consensus.copies));
+    return { voters, needsMajority, hasMajority, failuresTolerated };
   }
 
   /** Decides `copies`, and makes the next change that is due. Call it after the replicas or their sessions have changed. */
