@@ -14,7 +14,7 @@ beforeAll(async () => {
 });
 
 describe("a bus over a peer", () => {
-  test("hears others, and not itself, though they share a peer", async () => {
+  test("receives the messages of other buses but not its own, even on a shared peer", async () => {
     const buses = [here, here, there].map((peer) => new Bus(new HearsayTransport(peer)));
     const heard: unknown[][] = [[], [], []];
     for (const [index, bus] of buses.entries()) {
@@ -30,7 +30,7 @@ describe("a bus over a peer", () => {
     await here.publish("still", "open");
   });
 
-  test("hears nothing of a channel that it has left, and leaves out what is no message", async () => {
+  test("ignores unsubscribed channels and malformed messages", async () => {
     const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
     const [from, to] = [new Bus(new HearsayTransport(here)), new Bus(new HearsayTransport(there))];
     const heard: unknown[] = [];
@@ -47,7 +47,7 @@ describe("a bus over a peer", () => {
   });
 });
 
-test("what one process changes, deletes or clears, the others forget", async () => {
+test("a set, delete or clear in one process invalidates the caches of the others", async () => {
   /** The database that the caches stand before. */
   const truth = new Map([["user:42", "Ann"]]);
   const caches = [here, there].map((peer) => {

@@ -43,7 +43,7 @@ async function visit({ url }: { readonly url: string }) {
   return { socket, heard };
 }
 
-test("what a client says reaches the clients of all servers in order, once, and not itself", async () => {
+test("a client's messages reach all other clients of all servers, once and in order", async () => {
   const peers = await linkedPeers(3);
   // Two servers can share a peer.
   const servers = await Promise.all([...peers, peers[0]!].map(startServer));
@@ -58,7 +58,7 @@ test("what a client says reaches the clients of all servers in order, once, and 
   }
 });
 
-test("bytes, empty and large messages arrive as they were", async () => {
+test("binary, empty and large messages arrive unchanged", async () => {
   const [one, other] = (await linkedPeers(2)) as [Peer, Peer];
   const heard: SyncMessage[] = [];
   const [from, to] = [one, other].map((peer, i) => hearsay({ peer, channel: "chat" })({ id: `${i}` }));
@@ -76,7 +76,7 @@ test("bytes, empty and large messages arrive as they were", async () => {
   expect(heard[2]!.data === told[2]!.data).toBe(true);
 });
 
-test("a closed server hears nothing more, and its peer stays open", async () => {
+test("a closed server receives no more messages, and its peer stays open", async () => {
   const [peer] = (await linkedPeers(1)) as [Peer];
   const heard: SyncMessage[] = [];
   const one = hearsay({ peer, channel: "chat" })({ id: "one" });

@@ -186,7 +186,7 @@ test("several handlers may await the drain or return it, and it still waits for 
   expect(isFinished).toBe(true);
 });
 
-test("a handler that awaits the drain of another peer still holds that of its own", async () => {
+test("a handler that awaits another peer's drain still delays the drain of its own peer", async () => {
   const [own, other] = await pair();
   const started = deferred();
   let isFinished = false;
@@ -458,7 +458,7 @@ describe("node-cron", () => {
     await expect(peer.drain(unlimited)).resolves.toBeUndefined();
   });
 
-  test("a drain waits only until its lease ends for a run whose end nobody reports", async () => {
+  test("if the end of a run is never reported, a drain waits only until the run's lease expires", async () => {
     const peer = await startTestPeer({});
     expect(await new HearsayRunCoordinator(peer).shouldRun("by hand", 100)).toBe(true);
     await expect(peer.drain(unlimited)).resolves.toBeUndefined();

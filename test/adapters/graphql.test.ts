@@ -17,7 +17,7 @@ beforeEach(async () => {
 });
 
 describe("a pubsub", () => {
-  test("brings events of any server to subscribers of all, whatever they hold", async () => {
+  test("delivers events with any payload to the subscribers of all servers", async () => {
     const subscribers = [here, there].map((pubsub) => ({ pubsub, heard: vi.fn() }));
     for (const { pubsub, heard } of subscribers) expect(await pubsub.subscribe("posts", heard)).toBeTypeOf("number");
     const payloads = ["text", { comment: "ünï", at: [1, null] }, 0, undefined];
@@ -38,7 +38,7 @@ describe("a pubsub", () => {
     }
   });
 
-  test("ends one subscription, and no other of the same trigger", async () => {
+  test("ends one subscription without affecting others of the same trigger", async () => {
     const [ended, heard] = [vi.fn(), vi.fn()];
     const id = await here.subscribe("posts", ended);
     await here.subscribe("posts", heard);
@@ -49,7 +49,7 @@ describe("a pubsub", () => {
     expect(() => here.unsubscribe(id)).toThrow(`There is no subscription of id "${id}"`);
   });
 
-  test("takes a star for any text only where it is told so: clients may have chosen the name", async () => {
+  test("treats * as a wildcard only if configured to, because clients may choose trigger names", async () => {
     const [literal, pattern] = [vi.fn(), vi.fn()];
     await here.subscribe("posts.*", literal);
     await here.subscribe("posts.*.added", pattern, { pattern: true });
@@ -61,7 +61,7 @@ describe("a pubsub", () => {
     expect(pattern.mock.calls).toEqual([["posts.1.added"]]);
   });
 
-  test("reads and writes events, and names triggers, as it is told", async () => {
+  test("uses the configured serialization and trigger names", async () => {
     const heard = vi.fn();
     const at = new Date();
     const reviver = (key: string, value: unknown) => (key === "at" ? new Date(value as string) : value);
@@ -79,7 +79,7 @@ describe("a pubsub", () => {
     expect(() => new HearsayPubSub(first, { reviver, deserializer })).toThrow(TypeError);
   });
 
-  test("keeps bytes: alone, within JSON, and from a serializer", async () => {
+  test("preserves binary data as a payload, inside JSON, and from a serializer", async () => {
     const [heard, decoded] = [vi.fn(), vi.fn()];
     const bytes = Buffer.of(1, 0, 255, 0xc3);
     await here.subscribe("posts", heard);
@@ -93,14 +93,14 @@ describe("a pubsub", () => {
     await expect.poll(() => decoded.mock.calls).toEqual([[[0, 255, 128]]]);
   });
 
-  test("gives what is no JSON as it is", async () => {
+  test("delivers a payload that is not JSON unchanged", async () => {
     const heard = vi.fn();
     await here.subscribe("posts", heard);
     await second.publish("graphql/posts", "{");
     await expect.poll(() => heard.mock.calls).toEqual([["{"]]);
   });
 
-  test("hears nothing when it is closed, and its peer stays open", async () => {
+  test("receives nothing after close, and leaves its peer open", async () => {
     const heard = vi.fn();
     const id = await here.subscribe("posts", heard);
     await here.close();
@@ -111,7 +111,7 @@ describe("a pubsub", () => {
 });
 
 describe("its iterator", () => {
-  test("brings events of several triggers until it returns", async () => {
+  test("yields events of several triggers until it returns", async () => {
     const events = here.asyncIterableIterator(["a", "b*"], { pattern: true });
     expect(events[Symbol.asyncIterator]()).toBe(events);
     const next = events.next();
@@ -124,7 +124,7 @@ describe("its iterator", () => {
     expect(await last).toEqual({ value: undefined, done: true });
   });
 
-  test("serves a subscription of GraphQL, with a filter and with what was missed", async () => {
+  test("serves a GraphQL subscription with a filter, and replays missed events", async () => {
     const missed = new HearsayPubSub(second, { history: "retained" });
     const posted = withFilter(
       () => missed.asyncIterableIterator("POSTED"),

@@ -77,7 +77,7 @@ afterAll(async () => {
 });
 
 describe("brokers that share nothing but a network of peers", () => {
-  test("call each other in turn, with what goes with a call", async () => {
+  test("balance calls round-robin, and pass their params and meta", async () => {
     const params = { a: "Hello", b: 1000, c: true, d: { e: 123.45, f: [1, 2, 3], g: null } };
     expect(await caller.call("worker.echo", params, { meta: { who: "ann" } })).toEqual({
       params,
@@ -88,13 +88,13 @@ describe("brokers that share nothing but a network of peers", () => {
     expect(await caller.call("worker.where", {}, { nodeID: "two" })).toBe("two");
   });
 
-  test("are told of errors, and of what takes too long", async () => {
+  test("report errors and timeouts to the caller", async () => {
     await expect(caller.call("worker.fail")).rejects.toMatchObject({ code: 422, type: "NOT_SO", data: { a: 5 } });
     await expect(caller.call("worker.never", {}, { timeout: 50 })).rejects.toBeInstanceOf(Errors.RequestTimeoutError);
     await expect(caller.call("worker.unknown")).rejects.toBeInstanceOf(Errors.ServiceNotFoundError);
   });
 
-  test("send events to one of each group, or to everybody", async () => {
+  test("emit events to one node of each group, or broadcast them to all", async () => {
     heard.length = 0;
     for (let i = 0; i < 3; i++) await caller.emit("user.created");
     await expect.poll(() => heard.length).toBe(6);
@@ -108,7 +108,7 @@ describe("brokers that share nothing but a network of peers", () => {
     expect([...heard].sort()).toEqual(["mailer user.created", ...everybody]);
   });
 
-  test("send streams, there and back", async () => {
+  test("send streams in requests and responses", async () => {
     const bytes = randomBytes(1_000_000);
     const hash = (of: Buffer) => createHash("sha256").update(of).digest("hex");
     const chunks = () =>
@@ -122,7 +122,7 @@ describe("brokers that share nothing but a network of peers", () => {
     expect(hash(Buffer.from((await buffer(back)).toString(), "base64"))).toBe(hash(bytes));
   });
 
-  test("send a stream that already flows from its first byte on, and its error", async () => {
+  test("send an already flowing stream from its first byte, and forward its error", async () => {
     const flowing = (end: (stream: PassThrough) => void) => {
       const stream = new PassThrough().resume();
       setImmediate(() => end(stream));
@@ -132,7 +132,7 @@ describe("brokers that share nothing but a network of peers", () => {
     await expect(flowing((stream) => stream.destroy(new Error("no such file")))).rejects.toThrow("no such file");
   });
 
-  test("find one that starts late, though it shares a peer, and miss one that stops", async () => {
+  test("discover a broker that starts late on a shared peer, and notice one that stops", async () => {
     const late = await startBroker("late", peers[0]!, { name: "late", actions: { hello: () => "there" } });
     await caller.waitForServices("late");
     expect(await caller.call("late.hello")).toBe("there");
@@ -142,7 +142,7 @@ describe("brokers that share nothing but a network of peers", () => {
     await expect(caller.call("late.hello")).rejects.toBeInstanceOf(Errors.ServiceNotAvailableError);
   });
 
-  test("take a node back that was lost for a while", async () => {
+  test("readmit a node that was temporarily unreachable", async () => {
     const names = peers[1]!.presence("moleculer/test");
     const gone = heardOf("$node.disconnected", "one");
     names.untrack("one");
@@ -153,7 +153,7 @@ describe("brokers that share nothing but a network of peers", () => {
     expect(await caller.call("worker.where", {}, { nodeID: "one" })).toBe("one");
   });
 
-  test("reject what waits for a process that has ended, though another one has taken its name", async () => {
+  test("reject pending calls to an exited process, even if another process has taken its name", async () => {
     const call = caller.call("worker.never", {}, { nodeID: "one" });
     const rejected = expect(call).rejects.toBeInstanceOf(Errors.RequestRejectedError);
     const earlier = peers[4]!.presence("moleculer/test");
@@ -179,7 +179,7 @@ describe("a killed process", () => {
   let child: ChildProcess;
   afterAll(() => void child.kill("SIGKILL"));
 
-  test("is missed at once: its calls fail, without any heartbeat", async () => {
+  test("is detected at once without heartbeats, and calls to it fail", async () => {
     const { address } = peers[0]!;
     child = spawn(process.execPath, ["--input-type=module", "--eval", program, address], {
       stdio: ["ignore", "pipe", "inherit"],
@@ -196,7 +196,7 @@ describe("a killed process", () => {
   });
 });
 
-test("with another transporter the discoverer says who is gone", async () => {
+test("with another transporter, the discoverer reports lost nodes", async () => {
   const [near, far] = ["near", "far"].map((name, index) => {
     const discoverer = new HearsayDiscoverer(peers[index]!);
     return new ServiceBroker({

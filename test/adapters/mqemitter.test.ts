@@ -36,7 +36,7 @@ function emitted(emitter: MQEmitter, message: Message): Promise<Error | undefine
   return new Promise((resolve) => emitter.emit(message, resolve));
 }
 
-describe("the tests that mqemitter has for all emitters", () => {
+describe("mqemitter's own conformance tests", () => {
   interface Context {
     plan(count: number): void;
     fail(message: string): void;
@@ -70,7 +70,7 @@ describe("the tests that mqemitter has for all emitters", () => {
 });
 
 describe("emitters of several peers", () => {
-  test("hear each other's messages once, in order, with all that they hold", async () => {
+  test("receive each other's messages once, in order, and with all their fields", async () => {
     const [one, sibling, other] = [first, first, second].map((peer) => mqemitter({ peer }));
     const all = [one!, sibling!, other!].map((emitter) => heardBy(emitter));
     const messages = [
@@ -86,7 +86,7 @@ describe("emitters of several peers", () => {
     for (const heard of all) await expect.poll(() => heard).toEqual([...messages, { topic: "back" }]);
   });
 
-  test("hear what they listen to, wildcards included", async () => {
+  test("receive the topics that they listen to, including wildcards", async () => {
     const [one, other] = [first, second].map((peer) => mqemitter({ peer }));
     const heard = ["a/+", "a/#", "a/b"].map((topic) => heardBy(other!, topic));
     const removed = vi.fn();
@@ -99,7 +99,7 @@ describe("emitters of several peers", () => {
     expect(removed).not.toHaveBeenCalled();
   });
 
-  test("of other topics keep to themselves", async () => {
+  test("are isolated if they use different topics", async () => {
     const mine = mqemitter({ peer: first, topic: "mine" });
     const theirs = mqemitter({ peer: first, topic: "theirs" });
     const heard = heardBy(mqemitter({ peer: second, topic: "mine" }));
@@ -108,7 +108,7 @@ describe("emitters of several peers", () => {
     await expect.poll(() => heard).toEqual([{ topic: "mine" }]);
   });
 
-  test("are told when a message can't go out", async () => {
+  test("report an error if a message can't be sent", async () => {
     const emitter = mqemitter({ peer: first });
     expect(await emitted(emitter, { topic: "large", payload: Buffer.alloc(2 ** 26) })).toBeInstanceOf(RangeError);
     expect(await emitted(emitter, { topic: "odd", payload: 1n })).toBeInstanceOf(TypeError);
@@ -127,7 +127,7 @@ describe("emitters of several peers", () => {
     expect(await stateOf(sure!)).toBeUndefined();
   });
 
-  test("hear nothing more when they are closed, and leave the peer open", async () => {
+  test("receive nothing after close, and leave the peer open", async () => {
     const [closed, other] = [first, second].map((peer) => mqemitter({ peer }));
     const heard = heardBy(closed!);
     const control = heardBy(mqemitter({ peer: first }));
@@ -137,7 +137,7 @@ describe("emitters of several peers", () => {
     expect(heard).toEqual([]);
   });
 
-  test("leave out what they can't read, with a warning", async () => {
+  test("skip malformed messages with a warning", async () => {
     const heard = heardBy(mqemitter({ peer: first }));
     const warnings: Error[] = [];
     const listener = (warning: Error) => warnings.push(warning);
@@ -178,7 +178,7 @@ describe("two Aedes brokers", () => {
     return { send, expectPacket };
   }
 
-  test("are one to their clients", async () => {
+  test("act as one broker for their clients", async () => {
     const reader = client(brokers[0]!, "reader");
     reader.send({ cmd: "subscribe", messageId: 1, subscriptions: [{ topic: "doors/+", qos: 1 }] });
     await reader.expectPacket({ cmd: "suback" });
@@ -189,7 +189,7 @@ describe("two Aedes brokers", () => {
     await reader.expectPacket({ cmd: "publish", topic: "doors/7", payload, qos: 1 });
   });
 
-  test("let a client go that has come to the other one", async () => {
+  test("disconnect a client that has connected to the other broker", async () => {
     await client(brokers[0]!, "roamer").expectPacket({ cmd: "connack", returnCode: 0 });
     const gone = once(brokers[0]!, "clientDisconnect");
     await client(brokers[1]!, "roamer").expectPacket({ cmd: "connack", returnCode: 0 });

@@ -68,7 +68,7 @@ test("a request does not overtake the events that the client has awaited", async
   expect(await call()).toEqual([burst.length + 1]);
 });
 
-test("a client that closes sends the events that nobody has awaited", async () => {
+test("a closing client still sends events that were not awaited", async () => {
   const heard: string[] = [];
   const server = await serve((text) => heard.push(text));
   for (const text of burst) client.emit("event", text);

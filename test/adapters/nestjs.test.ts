@@ -122,13 +122,13 @@ describe("a request", () => {
     expect(await lastValueFrom(client.send({ cmd: "nothing" }, {}).pipe(toArray()))).toEqual([]);
   });
 
-  test("gets the server's error, and one where nobody answers", async () => {
+  test("fails with the server's error, or if no server answers", async () => {
     await expect(ask("fail")).rejects.toEqual({ status: "error", message: "not like this" });
     await expect(ask("unknown")).rejects.toThrow('there is no server that answers {"cmd":"unknown"}');
     await expect(ask("add", "x".repeat(2_000_000))).rejects.toMatchObject({ code: "too-large" });
   });
 
-  test("goes to one of all servers, each has its share, and may share the peer of the server", async () => {
+  test("is load-balanced across all servers, including one that shares the client's peer", async () => {
     const places = await Promise.all(Array.from({ length: 40 }, () => ask("where")));
     expect(new Set(places)).toEqual(new Set(["one", "two"]));
     const neighbor = new ClientHearsay({ peer: peers[1]! });
@@ -141,7 +141,7 @@ describe("a request", () => {
     expect(await ask("bound")).toBe("ours");
   });
 
-  test("tells where it comes from, and what else its client says", async () => {
+  test("carries its client's peer id and metadata", async () => {
     const tracing = ClientProxyFactory.create({ customClass: ClientHearsay, options: { peer: peers[0] } });
     tracing.setOnDispatchHook((packet) => {
       packet.metadata = { trace: "7" };
@@ -178,7 +178,7 @@ test("an event may be larger than a payload, and one that is too large causes a 
   expect((await warned)[0].message).toContain("67108864");
 });
 
-test("servers and clients tell their status and the peer's events, and give the peer", async () => {
+test("servers and clients expose their status, their peer and its events", async () => {
   const states: string[] = [];
   client.status.subscribe((status) => states.push(status));
   apps[0]!.status.subscribe((status: string) => states.push(status));
@@ -209,7 +209,7 @@ describe("a server", () => {
   };
   const hello = () => lastValueFrom(client.send<string>("hello", {}));
 
-  test("is found by those who ask while it starts, and may share its peer with others", async () => {
+  test("is found by requests sent during its start, and can share its peer", async () => {
     const early = hello();
     const servers = [await start(async () => "one"), await start(async () => "two")];
     expect(["one", "two"]).toContain(await early);
@@ -220,7 +220,7 @@ describe("a server", () => {
     await servers[1]!.close();
   });
 
-  test("waits for the Observable of an event before it closes, as an interceptor makes one", async () => {
+  test("waits before closing for an event's Observable, such as an interceptor returns", async () => {
     const server = new ServerHearsay({ peer: peers[1]!, gracefulShutdown: true });
     let finish: ((value: unknown) => void) | undefined;
     const work = () => new Promise((resolve) => (finish = resolve));
@@ -236,7 +236,7 @@ describe("a server", () => {
     await closing;
   });
 
-  test("answers what it has begun before it closes, if it is told to", async () => {
+  test("finishes running requests before it closes, if configured to", async () => {
     const peer = await createPeer({ peers: [peers[0]!.address] });
     let begin = () => {};
     const begun = new Promise<void>((resolve) => {
@@ -284,7 +284,7 @@ describe("a killed server", () => {
   let child: ChildProcess;
   afterAll(() => void child.kill("SIGKILL"));
 
-  test("fails the requests that wait for it, though nobody has set a timeout", async () => {
+  test("fails its pending requests, even without a timeout", async () => {
     child = spawn(process.execPath, ["--input-type=module", "--eval", program, peers[0]!.address], {
       stdio: ["ignore", "pipe", "inherit"],
     });

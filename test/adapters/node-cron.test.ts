@@ -11,7 +11,7 @@ import { atEnd } from "../support/cleanup.js";
 
 const runs = Array.from({ length: 30 }, (_, index) => `backup:${index}`);
 
-describe("of all processes one may run it", () => {
+describe("exactly one process may run a task", () => {
   let network: TestNetwork;
   let coordinators: HearsayRunCoordinator[];
   beforeEach(async () => {
@@ -43,14 +43,14 @@ describe("of all processes one may run it", () => {
       ),
     );
 
-  test("whenever they ask", async () => {
+  test("regardless of when each process asks", async () => {
     const atOnce = await winners(coordinators);
     expect(atOnce.map(({ length }) => length)).toEqual(runs.map(() => 1));
     expect(new Set(atOnce.flat()).size).toBeGreaterThan(1);
     expect(await winners(coordinators)).toEqual(atOnce);
   });
 
-  test("while one more joins, though they ask at different times", async () => {
+  test("while another process joins, and they ask at different times", async () => {
     const all = [...coordinators, new HearsayRunCoordinator(network.addPeer())];
     const asked = new Map<number, Promise<boolean>[]>();
     for (let step = 0; step < 150; step++) {
@@ -165,7 +165,7 @@ describe("of all processes one may run it", () => {
     expect([keys.length > 0, allowed.sort()]).toEqual([true, keys.sort()]);
   });
 
-  test("also when others decide in the meantime: some are gone, and some have come", async () => {
+  test("when the deciding peers change because some leave and others join", async () => {
     const [first, ...others] = coordinators;
     expect((await winners([first!])).flat()).toHaveLength(runs.length);
     network.crash(network.peers[5]!);

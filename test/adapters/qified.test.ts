@@ -31,7 +31,7 @@ function listener(id?: string) {
 const message = { id: "1", data: { some: "text" } };
 
 describe("the provider", () => {
-  test("delivers to its own process and to others, and says by which provider", async () => {
+  test("delivers to its own and other processes, with the provider's id", async () => {
     const [near, far] = [listener(), listener()];
     const provider = providerAt(here);
     await provider.subscribe("news", near.subscriber);
@@ -58,7 +58,7 @@ describe("the provider", () => {
     expect(other.heard).toHaveLength(1);
   });
 
-  test("takes a topic that ends with a star for a name", async () => {
+  test("treats a trailing * in a topic literally", async () => {
     const provider = providerAt(here);
     const { heard, subscriber } = listener();
     await provider.subscribe("rooms/*", subscriber);
@@ -66,7 +66,7 @@ describe("the provider", () => {
     await expect.poll(() => heard.map(({ id }) => id)).toEqual(["rooms/*"]);
   });
 
-  test("leaves out what is no message, with a warning, and outlives a subscriber that fails", async () => {
+  test("skips malformed messages with a warning, and survives a failing subscriber", async () => {
     const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
     const provider = providerAt(here);
     const { heard, subscriber } = listener();
@@ -85,7 +85,7 @@ describe("the provider", () => {
     warned.mockRestore();
   });
 
-  test("works below Qified, and leaves the peer open", async () => {
+  test("works through Qified, and leaves the peer open", async () => {
     const { heard, subscriber } = listener();
     const qified = new Qified({ messageProviders: [new HearsayMessageProvider(here)] });
     await qified.subscribe("news", subscriber);
@@ -96,7 +96,7 @@ describe("the provider", () => {
   });
 });
 
-test("two caches agree: what one sets or deletes, the other has or forgets", async () => {
+test("a set or delete in one cache is applied to the other", async () => {
   const caches = [here, there].map((peer) => new Cacheable({ sync: { qified: new HearsayMessageProvider(peer) } }));
   const [one, other] = caches as [Cacheable, Cacheable];
   await one.set("user:42", "Ann");
@@ -108,7 +108,7 @@ test("two caches agree: what one sets or deletes, the other has or forgets", asy
   await Promise.all(caches.map((cache) => cache.disconnect()));
 });
 
-describe("caches on both sides of a split", () => {
+describe("caches on both sides of a partition", () => {
   async function start() {
     const stage = await virtualStage();
     const places = [await stage.add(), await stage.add()];

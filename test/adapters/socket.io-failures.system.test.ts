@@ -56,7 +56,7 @@ test.each(["SIGSTOP", "SIGKILL"] as const)("no request fails when a server gets 
   servers.leaveAll();
 });
 
-test("after a split, late events reach the clients of that time only, and volatile ones nobody", async () => {
+test("after a partition, delayed events reach only clients that were connected then, and volatile events are dropped", async () => {
   const stage = await virtualStage();
   const [near, far] = [await stage.add(), await stage.add()];
   const split = new Servers();

@@ -31,7 +31,7 @@ async function greet(visitor: Visitor): Promise<void> {
   visitor.heard.length = 0;
 }
 
-test("a client gets its id, rooms, data and what it missed at another server", async () => {
+test("a client recovers its id, rooms, data and missed events on another server", async () => {
   await start(3);
   const [first, second, third] = servers.places as [Place, Place, Place];
   const visitor = await servers.visit(first);
@@ -64,7 +64,7 @@ test("a client gets its id, rooms, data and what it missed at another server", a
   expect(socket).toMatchObject({ id, data: { name: "ann" }, rooms: new Set([id, "red"]) });
 });
 
-test("nothing is lost and nothing comes twice while a client moves from server to server and all of them send", async () => {
+test("no event is lost or duplicated while a client moves between servers that all emit", async () => {
   await start(3);
   for (const { io } of servers.places) {
     Object.assign(io._opts.connectionStateRecovery!, { skipMiddlewares: false });
@@ -135,7 +135,7 @@ test("a parent namespace sends the same event to all its children", async () => 
   for (const { heard } of visitors) expect(heard).toEqual([["e", 1, expect.any(String)]]);
 });
 
-test("a session that can't be told to others is not recovered, and does no harm", async () => {
+test("a session that can't be sent to other servers is not recovered, and breaks nothing", async () => {
   await start(2);
   const visitor = await servers.visit(servers.places[0]!);
   await greet(visitor);
@@ -155,7 +155,7 @@ test("an unknown session or offset is not recovered", async () => {
   }
 });
 
-test("a packet that a client has, and its new server gets later, does not come twice", async () => {
+test("a packet that reaches a client before it reaches the client's new server is not delivered twice", async () => {
   const recovery = new Recovery(60_000);
   const packet = (place: number) => ({
     ...{ uid: "server", nsp: "/", type: MessageType.BROADCAST as const, place },

@@ -21,7 +21,7 @@ async function heardBy(visitors: readonly Visitor[], from = 0): Promise<unknown[
 }
 
 describe("events", () => {
-  test("reach the clients of all servers, with the bytes that they hold", async () => {
+  test("reach the clients of all servers, including binary data", async () => {
     const visitors = await servers.visitAll();
     io(0).emit("mixed", [], { a: "b", deep: [Buffer.from([1, 2])] }, Uint8Array.of(3), "\0bc");
     await Promise.all(visitors.map((visitor) => until(visitor, "mixed")));
@@ -30,7 +30,7 @@ describe("events", () => {
     }
   });
 
-  test("go to rooms, to several once, and not to those left out", async () => {
+  test("reach a client in several target rooms once, and skip excluded clients", async () => {
     const visitors = await servers.visitAll();
     const [first, second, third] = visitors.map(({ socket }) => socket);
     first!.join(["red", "blue"]);
@@ -59,13 +59,13 @@ describe("events", () => {
     expect(await heardBy(visitors)).toEqual([[], ["hi"], ["hi"]]);
   });
 
-  test("stay at home with the local flag", async () => {
+  test("stay on their own server with the local flag", async () => {
     const visitors = await servers.visitAll();
     io(0).local.emit("e", "here");
     expect(await heardBy(visitors)).toEqual([["here"], [], []]);
   });
 
-  test("of other namespaces stay there, also of those that clients made", async () => {
+  test("stay within their namespace, including dynamic namespaces", async () => {
     for (const place of servers.places) place.io.of(/^\/made-\d+$/);
     const [made, plain] = [await servers.visitAll("/made-1"), await servers.visitAll()];
     io(2).of("/made-1").emit("e", "made");
@@ -74,7 +74,7 @@ describe("events", () => {
     expect(await io(0).of("/made-1").fetchSockets()).toHaveLength(3);
   });
 
-  test("are kept by no peer with retain: false", async () => {
+  test("are not retained by any peer with retain: false", async () => {
     const visitors = await servers.visitAll();
     const peer = await createPeer({ peers: [servers.places[0]!.peer.address] });
     const quick = new Server({ adapter: createAdapter(peer, { retain: false }) });
@@ -88,7 +88,7 @@ describe("events", () => {
     await servers.allKnown();
   });
 
-  test("come from a server without a port, too", async () => {
+  test("can be emitted by a server that listens on no port", async () => {
     const visitors = await servers.visitAll();
     const peer = await createPeer({ peers: [servers.places[0]!.peer.address] });
     new Server({ adapter: createAdapter(peer) }).emit("e", "from a job");
@@ -99,7 +99,7 @@ describe("events", () => {
 });
 
 describe("an emitter", () => {
-  test("reaches rooms and namespaces, and is no server", async () => {
+  test("reaches rooms and namespaces, and does not count as a server", async () => {
     for (const place of servers.places) place.io.of("/other");
     const [visitors, [elsewhere]] = [await servers.visitAll(), await servers.visitAll("/other")];
     const peer = await createPeer({ peers: [servers.places[0]!.peer.address] });
@@ -144,16 +144,16 @@ describe("acknowledgements", () => {
     expect(answers).toEqual(expect.arrayContaining([0, 1, Buffer.from([2])]));
   });
 
-  test("of nobody are none", async () => {
+  test("are empty if no client is addressed", async () => {
     expect(await io(0).to("nobody").timeout(60_000).emitWithAck("ask")).toEqual([]);
   });
 
-  test("of this server's clients are enough with the local flag", async () => {
+  test("come only from this server's clients with the local flag", async () => {
     for (const { client } of await servers.visitAll()) client.on("ask", (ack) => ack("yes"));
     expect(await io(0).local.timeout(60_000).emitWithAck("ask")).toEqual(["yes"]);
   });
 
-  test("that are missing fail the request, which tells those that came", async () => {
+  test("fail the request if some are missing, and those received are still returned", async () => {
     const visitors = await servers.visitAll();
     for (const { client } of visitors.slice(0, 2)) client.on("ask", (ack) => ack("yes"));
     const error = await io(0)
@@ -164,7 +164,7 @@ describe("acknowledgements", () => {
     expect(error.responses).toEqual(["yes", "yes"]);
   });
 
-  test("come from one client, here or elsewhere", async () => {
+  test("can be requested from a single local or remote client", async () => {
     const [, { client, socket }] = (await servers.visitAll()) as [Visitor, Visitor];
     client.on("ask", (ack) => ack("me"));
     expect(await socket.emitWithAck("ask")).toBe("me");
@@ -210,7 +210,7 @@ describe("sockets of all servers", () => {
     expect(rooms).toEqual(new Set(["room", ...visitors.map(({ socket }) => socket.id)]));
   });
 
-  test("join and leave rooms, and what is sent next finds them so", async () => {
+  test("join and leave rooms before the next event is delivered", async () => {
     const visitors = await servers.visitAll();
     visitors[1]!.socket.join("old");
     io(0).in("old").socketsJoin("new");
@@ -229,7 +229,7 @@ describe("sockets of all servers", () => {
     ]);
   });
 
-  test("disconnect, and hear what was sent before", async () => {
+  test("receive earlier events before they are disconnected", async () => {
     const visitors = await servers.visitAll();
     const reasons = visitors.map(({ client }) => new Promise((resolve) => client.once("disconnect", resolve)));
     io(0).emit("bye");
@@ -258,7 +258,7 @@ describe("events among servers", () => {
     expect(answers.sort()).toEqual([2, "3"]);
   });
 
-  test("fail when a server lives and does not answer, and tell what others did", async () => {
+  test("fail if a live server does not answer, and return the other servers' answers", async () => {
     const asker = new Server(createServer(), {
       adapter: createAdapter(servers.places[0]!.peer, { requestsTimeout: 3_000 }),
     });
@@ -294,7 +294,7 @@ describe("events among servers", () => {
   });
 });
 
-test("what is no message of a server is left out with a warning, and ends nothing", async () => {
+test("a malformed server message is skipped with a warning, and the adapter keeps working", async () => {
   const visitors = await servers.visitAll();
   const warned = new Promise<Error>((resolve) => process.once("warning", resolve));
   const { peer } = servers.places[1]!;

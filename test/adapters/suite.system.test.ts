@@ -216,7 +216,7 @@ describe.each(libraryNames)("%s", (library) => {
 
   // For Redis, a gap is a partition.
   const compared = names.filter((name) => name !== "a gap");
-  test.runIf(hasRedisServer).each(compared)("%s: Redis loses no less, or the page says so", async (script) => {
+  test.runIf(hasRedisServer).each(compared)("%s: any loss beyond that of Redis is documented", async (script) => {
     const withRedis = await run(script, redisStage(redisPort));
     const words = admitted[`${library}: ${script}`];
     expect(withRedis < lossesOf(library, script)).toBe(words !== undefined);

@@ -100,7 +100,7 @@ describe("other versions of the libraries", () => {
     ["socket.io", "", "Error: hearsay/socket.io needs socket.io 4.6 and socket.io-adapter 2.5.4, or newer"],
     ["node-cron", "new adapter.HearsayRunCoordinator()", "Error: hearsay/node-cron needs node-cron 4.4.1 or newer"],
     ["crossws", "adapter.hearsay({})", "HearsayWarning: hearsay/crossws needs crossws 0.4.7 or newer"],
-  ])("with a %s that is too old, the start says what is needed", async (library, start, words) => {
+  ])("with a %s that is too old, the startup error names the required version", async (library, start, words) => {
     const file = await bundle(`src/adapters/${library}.ts`, folderOf("unsupported"));
     const code = `const adapter = await import("./${file}"); ${start}`;
     expect(spawnSync(process.execPath, ["--input-type=module", "-e", code]).stderr.toString()).toContain(words);

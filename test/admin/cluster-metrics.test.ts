@@ -15,7 +15,7 @@ const valueIn = (text: string, series: string) =>
       ?.split(" ")[1],
   );
 
-test("amounts are added, and times and states are not", async () => {
+test("cluster aggregation sums amounts, but not times or states", async () => {
   const peers = await linkedPeers(2);
   await peers[0]!.publish("news", "both are linked");
   await peers[1]!.publish("news", "both have joined");

@@ -90,7 +90,7 @@ describe.each(Object.keys(servers))("in %s", (name) => {
     expect([status, new URL(headers.get("location")!, url).href]).toEqual([307, `${origin}/ops/hearsay/`]);
   });
 
-  test("it keeps its guards, also for requests from this machine", async () => {
+  test("its access checks also apply to requests from this machine", async () => {
     const { get, post } = await mounted(name, "/hearsay");
     for (const path of ["/metrics", "/api/v1/self", "/api/v1/events"]) expect((await get(path, {})).status).toBe(401);
     const status = async (body: string, headers?: Record<string, string>) =>
@@ -109,7 +109,7 @@ describe.each(Object.keys(servers))("in %s", (name) => {
     expect(await status({ "Sec-Fetch-Site": "cross-site" })).toBe(403);
   });
 
-  test("the end of the peer ends event streams, and the health checks go on", async () => {
+  test("closing the peer ends event streams, but health checks still respond", async () => {
     const { peer, get } = await mounted(name, "/hearsay");
     const stream = await get("/api/v1/events");
     await peer.close();
@@ -145,7 +145,7 @@ describe.each(Object.entries(listeners))("a closing server of %s", (_name, liste
     await reading;
   });
 
-  test("answers a request that is under way, and then closes its connection, which a page would keep using", async () => {
+  test("answers a request in progress, and then closes its keep-alive connection", async () => {
     const { server, origin, close } = await started();
     await fetch(`${origin}/healthz`);
     const headers = { ...bearer, ...asJson, Connection: "keep-alive" };
@@ -159,7 +159,7 @@ describe.each(Object.entries(listeners))("a closing server of %s", (_name, liste
   });
 });
 
-test("a server that is handed its connections is not taken for a closing one", async () => {
+test("a server that is handed its connections is not mistaken for a closing one", async () => {
   const [peer] = await linkedPeers(1);
   const server = createServer(createAdmin(peer!, { token }).handler);
   const port = await serve(createTcpServer((socket) => server.emit("connection", socket)));
@@ -176,7 +176,7 @@ test("an open dashboard does not keep Fastify from closing", async () => {
   await expect(stream.text()).rejects.toThrow();
 });
 
-test("nothing is queued for a reader of the Fetch standard that does not read, and it continues later", async () => {
+test("nothing is buffered for a stalled Fetch API reader, and its stream resumes later", async () => {
   const [peer, other] = await linkedPeers(2);
   const admin = createAdmin(peer!, { auth: "application" });
   const open = () => admin.fetch(new Request("http://shop.example/api/v1/events?types=message"));
@@ -194,7 +194,7 @@ test("nothing is queued for a reader of the Fetch standard that does not read, a
   expect(events.filter(({ type }) => type === "message")).toHaveLength(count - lost);
 });
 
-test("without a token, it is not made", async () => {
+test("createAdmin requires a token or application auth", async () => {
   const [peer] = await linkedPeers(1);
   expect(() => createAdmin(peer!)).toThrow(/pass a token.*auth: "application"/);
   expect(() => createAdmin(peer!, { token: "" })).toThrow("the token in the options is shorter than 16 characters");

@@ -21,7 +21,7 @@ test("as a module, it serves the dashboard and the metrics, and the process ends
   expect(output("module", `${imports}${program}`)).toBe("true true\n");
 });
 
-test("so does the copy for CommonJS, which the library alone does not load", () => {
+test("the CommonJS build of the admin endpoint works too, and the library alone does not load it", () => {
   const code = `
     const { createPeer } = require("./lib/index.cjs");
     console.log(Object.keys(require.cache).some((path) => require("node:fs").readFileSync(path, "utf8").includes("/readyz")));

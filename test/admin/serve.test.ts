@@ -16,7 +16,7 @@ const get = (url: string, path: string, headers: Record<string, string> = {}) =>
   fetch(`${url}${path}`, { headers: { Connection: "close", ...headers } });
 
 describe("serveAdmin", () => {
-  test("serves a peer of createPeer, which is ready once it has found another peer, if it has any to look for", async () => {
+  test("serves a peer from createPeer, and a peer with contacts is ready only once it has found another", async () => {
     const lone = await serveAdmin(await startTestPeer({ listen: { host: "127.0.0.1" } }));
     expect((await get(lone.url, "readyz")).status).toBe(200);
     const [unused] = await freePorts(1);
@@ -36,7 +36,7 @@ describe("serveAdmin", () => {
     expect(await (await get(url, "metrics")).text()).toMatch(/^process_resident_memory_bytes \d+$/m);
   });
 
-  test("ends with its peer, and can be closed before", async () => {
+  test("closes with its peer, and can be closed earlier", async () => {
     const [peer] = await linkedPeers(1);
     const [early, late] = [await serveAdmin(peer!), await serveAdmin(peer!)];
     await early.close();
@@ -89,7 +89,7 @@ describe("serveAdmin", () => {
     await expect(serveAdmin(peer!, options as never)).rejects.toMatchObject(refusal);
   });
 
-  test("refuses what is no peer on a real port", async () => {
+  test("refuses anything but a peer on a real port", async () => {
     const network = closedAtEnd(await createTestNetwork({ peers: 1 }));
     const promised = createPeer({ listen: { host: "127.0.0.1" } }).then(closedAtEnd);
     for (const wrong of [network.peers[0], promised, undefined]) {
@@ -178,7 +178,7 @@ describe("addMetrics", () => {
     });
   });
 
-  test("a metric that fails has no value, and one with the name of the peer's own replaces nothing", async () => {
+  test("a failing metric has no value, and a custom metric can't replace a built-in one", async () => {
     const [peer] = await linkedPeers(1);
     const registry = new Registry();
     registerMetrics(peer!, registry);

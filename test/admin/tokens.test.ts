@@ -120,7 +120,7 @@ test("a command takes the metrics token from a file, and refuses one that is the
   expect(await workshop.run(words, "").exit()).toBe(2);
 });
 
-test("a token file that comes to hold the other token is ignored", async () => {
+test("a token file that is changed to the other token is ignored", async () => {
   const [admin, metrics] = [token, metricsToken].map((text) => ({ text, file: fileWith(text) }));
   const warnings: string[] = [];
   const followed = followTokens({ admin, metrics }, (message) => warnings.push(message));

@@ -43,13 +43,13 @@ describe("the verdicts of the aging benchmark", () => {
     expect(missed(usageRows("scene", 28, 3, usages))).toEqual(["descriptors"]);
   });
 
-  it("tell compiling from a leak", () => {
+  it("distinguish compilation from a leak", () => {
     const withHeap = (dailyMiB: number) => series((day) => ({ ...usage, heapMiB: dailyMiB * day, codeMiB: day }));
     expect(missed(usageRows("scene", 28, 3, withHeap(0.5)))).toEqual([]);
     expect(missed(usageRows("scene", 28, 3, withHeap(1.5)))).toEqual(["heap, MiB"]);
   });
 
-  it("tell a host that slows down from a start that does more work", () => {
+  it("distinguish a slowing host from a startup that does more work", () => {
     const slowHost = series((day) => ({ startupMs: 100 + 10 * day, work: 50 }));
     const moreWork = series((day) => ({ startupMs: 100, work: 50 + 5 * day }));
     expect(missed(deploymentRows("scene", slowHost))).toEqual([]);

@@ -9,14 +9,14 @@ function start(code: string): ChildProcess {
   return child;
 }
 
-test("an order resolves with the reply, and the process exits by itself once its channel closes", async () => {
+test("a command to a child process resolves with the reply, and the process exits by itself once its channel closes", async () => {
   const child = start("process.on('message', ({ n }) => process.send(n + 1))");
   expect(await order(child, { n: 1 })).toBe(2);
   await ended(child, 60_000);
   expect(child.exitCode).toBe(0);
 });
 
-test("an order rejects with the name and exit code of a process that ends during it, or has ended before", async () => {
+test("a command rejects with the name and exit code of a process that exits before it replies", async () => {
   const child = start("process.on('message', () => process.exit(3))");
   await expect(order(child, {}, "the worker")).rejects.toThrow("the worker has ended with 3");
   await expect(order(child, {}, "the worker")).rejects.toThrow("the worker has ended with 3");

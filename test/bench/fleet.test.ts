@@ -47,7 +47,7 @@ test("a fleet is calm from the first of five calm seconds in a row", () => {
   expect(after([900, 5, 5, 5, 5, 900])).toBe(Infinity);
 });
 
-test("a death is false before the signal, and known when the last process that listed the victim has it", () => {
+test("a death before the kill signal is a false positive, and a real one is detected once all who listed the victim see it", () => {
   const victim = life(0, { endedAt: 100, ending: "signal" });
   const drained = life(1, { present: ["id0"], endedAt: 130, ending: "drain" });
   const early = { id: "id0", at: 90 };
@@ -59,7 +59,7 @@ test("a death is false before the signal, and known when the last process that l
   expect(wrongDeaths(all)).toEqual({ living: 1, drained: 1 });
 });
 
-test("work counts across a restart, and a count that a system lacks is not zero", () => {
+test("work is summed across a restart, and a counter that a system lacks is not reported as zero", () => {
   const sample = (at: number, dials: number) => ({
     at,
     counts: { dials, suspicions: 0, burstCalls: 0 },
@@ -69,7 +69,7 @@ test("work counts across a restart, and a count that a system lacks is not zero"
   expect(growthOf(all, "checks", { from: 10, to: 20 })).toBeNaN();
 });
 
-test("ratios compare turns of the same round, and neither a loss nor a join without end is hidden", () => {
+test("ratios compare turns of the same round, and neither a loss nor an unfinished join is hidden", () => {
   const ours = [
     { failed: 0, joinS: Infinity, lateCpuPercent: 40 },
     { failed: 2, joinS: Infinity, lateCpuPercent: 90 },

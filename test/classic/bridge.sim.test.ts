@@ -14,7 +14,7 @@ const secondMs = 1_000;
 test.each([
   ["an unknown Hearsay program", false],
   ["a native peer, which would ask in return again", true],
-])("a bridge asks in return only if it keeps the link: %s", (_who, isNative) => {
+])("a bridge answers a connect request with its own only if it keeps the link: %s", (_who, isNative) => {
   const [own, from] = ["10.0.0.1:5000", "10.0.0.2:5000"] as [Address, Address];
   const dialed: Address[] = [];
   const nothing = () => {};
@@ -29,7 +29,7 @@ test.each([
   expect(dialed).toEqual(isNative ? [] : [from]);
 });
 
-describe("messages that cross", () => {
+describe("messages between classic and native peers", () => {
   seededRuns("every message reaches every peer of either kind exactly once", 17, (randomSeed) => {
     const world = new MixedWorld(randomSeed);
     world.startMix(1 + world.random.below(6), 1 + world.random.below(6), 1_000);
@@ -63,7 +63,7 @@ describe("messages that cross", () => {
     }
   });
 
-  seededRuns("… also when packets are lost, and links are made and broken meanwhile", 7, (randomSeed) => {
+  seededRuns("every message arrives exactly once despite packet loss and changing links", 7, (randomSeed) => {
     const world = new MixedWorld(randomSeed, { network: { lossRate: 0.05 } });
     world.startMix(4, 6, 500);
     const lines: string[] = [];
@@ -84,7 +84,7 @@ describe("messages that cross", () => {
     for (const delivered of world.alive.map(deliveredTo)) expect(new Set(delivered).size).toBe(delivered.length);
   });
 
-  test("a newcomer does not tell its classic neighbors what was said before its time", () => {
+  test("a newcomer does not forward messages from before its join to its classic neighbors", () => {
     const world = new MixedWorld(1);
     const [peer, classic] = [world.startNative(), world.startPeer()];
     world.run(10 * secondMs);
@@ -103,7 +103,7 @@ describe("messages that cross", () => {
 });
 
 describe("the links", () => {
-  seededRuns("any mix of both kinds becomes one network, and stays it", 5, (randomSeed) => {
+  seededRuns("any mix of classic and native peers forms one network, and stays connected", 5, (randomSeed) => {
     const world = new MixedWorld(randomSeed);
     const most = randomSeed % 2 === 0 ? 20 : 5;
     world.startMix(1 + world.random.below(most), 1 + world.random.below(25 - most), 400);
@@ -117,7 +117,7 @@ describe("the links", () => {
     }
   });
 
-  seededRuns("whoever is killed, stopped or cut off, the rest becomes one network again", 14, (randomSeed) => {
+  seededRuns("the remaining peers reconnect after any peers are killed, stopped or cut off", 14, (randomSeed) => {
     const world = new MixedWorld(randomSeed);
     world.startMix(2 + world.random.below(6), 2 + world.random.below(8), 300);
     world.run(20 * secondMs);
@@ -143,7 +143,7 @@ describe("the links", () => {
     ).toBe(true);
   });
 
-  seededRuns("classic peers that have enough of each other are found all the same", 7, (randomSeed) => {
+  seededRuns("classic peers that already have enough classic neighbors are still found", 7, (randomSeed) => {
     const world = new MixedWorld(randomSeed);
     // Lower than all others, and content: nobody there has any need of a Hearsay peer.
     for (let i = 1; i <= 7; i++) world.startPeer(`10.0.0.${i}:7000`);
@@ -165,7 +165,7 @@ describe("the links", () => {
     for (const { core } of world.natives) expect(core.side.neighbors().length).toBeLessThanOrEqual(3);
   });
 
-  test("a Hearsay peer called for three classic ones keeps room for a fourth, also with a link down the ladder", () => {
+  test("a native peer assigned to three classic peers keeps a slot for a fourth, even with a link to a lower address", () => {
     const world = new MixedWorld(1);
     world.startNatives(10);
     const natives = world.natives.map(({ address }) => address);
@@ -184,7 +184,7 @@ describe("the links", () => {
     expect(newcomer.heard).toContainEqual({ type: "connect-accepted" });
   });
 
-  test("an original that came first, and waits, is asked by the Hearsay peers that are called to", () => {
+  test("an idle original peer that started first gets connect requests from the native peers assigned to it", () => {
     const world = new MixedWorld(1);
     const { heard } = world.startListed("10.9.9.9:7000").core;
     for (let i = 0; i < 10; i++) world.startNative();
@@ -199,7 +199,7 @@ describe("the links", () => {
     expect(heard.filter(({ type }) => type === "gossip")).toHaveLength(requests);
   });
 
-  test("three classic peers among a thousand are not stormed, and are well connected", () => {
+  test("three classic peers among a thousand are not flooded with requests, and are well connected", () => {
     const world = new MixedWorld(1);
     const classics = [1, 2, 3].map(() => world.startPeer());
     for (let i = 0; i < 1_000; i++) {
@@ -224,7 +224,7 @@ describe("the links", () => {
     }
   });
 
-  test("a peer that dies before its first test is reported to the seeds, within 45 s", () => {
+  test("a peer that dies before its first liveness test is reported to the seeds, within 45 s", () => {
     const world = new MixedWorld(1);
     const peer = world.startNative();
     world.run(13.1 * secondMs);
@@ -253,7 +253,7 @@ describe("the links", () => {
   });
 });
 
-describe("where nothing classic is known", () => {
+describe("without any known classic peer", () => {
   /** A batch that throws when somebody looks into it. */
   const unreadable = new Proxy({} as Batch, {
     get(_target, field) {
@@ -261,7 +261,7 @@ describe("where nothing classic is known", () => {
     },
   });
 
-  test("there is no timer, no connection, and nothing to be put into classic form", () => {
+  test("the bridge has no timer or connection, and converts no message", () => {
     const world = new MixedWorld(1);
     const [one] = [world.startNative(), world.startNative()];
     const { side } = one.core;
@@ -271,7 +271,7 @@ describe("where nothing classic is known", () => {
     expect(world.network.counters.dials).toBe(1);
   });
 
-  test("… and again after the last classic peer is gone", () => {
+  test("the bridge is idle again after the last classic peer is gone", () => {
     const world = new MixedWorld(1);
     const one = world.startNative();
     const classic = world.startPeer();
@@ -285,8 +285,8 @@ describe("where nothing classic is known", () => {
   });
 });
 
-describe("a seed of the classic kind", () => {
-  test("is registered with once, and its list becomes candidates, but for those known as Hearsay peers", () => {
+describe("a classic seed", () => {
+  test("gets one registration, and the peers that it lists become candidates unless they are known to be native", () => {
     const world = new MixedWorld(1);
     const seed = world.launch("10.1.0.9:5000", (effects) => new OriginalSeedCore(effects));
     const { list } = seed.core;
@@ -308,7 +308,7 @@ describe("a seed of the classic kind", () => {
 });
 
 describe("leaving", () => {
-  test("ends everything: no link, no timer, no answer", () => {
+  test("closes all links, cancels all timers, and stops answering", () => {
     const world = new MixedWorld(1);
     const peer = world.startNative();
     const classic = world.startPeer();

@@ -6,24 +6,24 @@ import { sample, seededRandom } from "../../src/core/random.js";
 const peers = addresses("10.0.0.", 200);
 const targets = addresses("10.9.0.", 100);
 
-describe("who is called", () => {
-  test("as many as wanted for each target, when all know each other", () => {
+describe("the peers that dial a classic peer", () => {
+  test("are exactly the requested number if all peers know each other", () => {
     const callers = callersByTarget(() => peers, 2);
     for (const target of targets) expect(callers.get(target)).toHaveLength(2);
   });
 
-  test("everybody, when there are fewer than wanted", () => {
+  test("are all peers if there are fewer than requested", () => {
     expect(calledFor(peers[0]!, peers.slice(0, 2), targets, 2)).toEqual(targets);
     expect(calledFor(peers[0]!, [], targets, 1)).toEqual(targets);
   });
 
-  test("spread over the peers, though their addresses are alike", () => {
+  test("are spread over all peers, even if their addresses are similar", () => {
     const loads = peers.map((peer) => calledFor(peer, peers, targets, 2).length);
     // 200 calls over 200 peers by chance: five and more fall on one in 270.
     expect(Math.max(...loads)).toBeLessThanOrEqual(7);
   });
 
-  test("those whom samples make believe so, too, and never nobody", () => {
+  test("still include the assigned ones if each peer knows only a sample of the others", () => {
     const random = seededRandom(1);
     const truly = callersByTarget(() => peers, 2);
     const callers = callersByTarget(() => sample(random, peers, 20), 2);

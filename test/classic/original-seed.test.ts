@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { PeerWorld } from "../support/core/peer-world.js";
 import { addressOf } from "../support/numbered.js";
 
-test("peers that know an original seed alone find each other by texts, and go on natively, with one link to each", () => {
+test("peers that know only an original seed meet over the classic protocol, and then switch to one native link per pair", () => {
   const world = new PeerWorld(3);
   world.startOriginalSeed();
   for (let i = 0; i < 4; i++) {
@@ -22,7 +22,7 @@ test("peers that know an original seed alone find each other by texts, and go on
   for (const { core } of world.peers) expect([...core.retained("origin")[0]!.messages[0]!.payload]).toEqual([1, 1]);
 });
 
-test("a peer whose only neighbors are classic ones was not the first here; one that finds nobody was", () => {
+test("a peer counts as the first of its network if it finds no peer, but not if it finds classic ones", () => {
   const original = addressOf(9);
   for (const listed of [[], [original]]) {
     const world = new PeerWorld(3);

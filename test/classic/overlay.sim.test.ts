@@ -6,7 +6,7 @@ import { ClassicWorld, deliveredTo, type SimPeer } from "./classic-peers.js";
 describe("the overlay of classic peers", () => {
   for (const peers of [2, 3, 5, 6, 10, 20, 50]) {
     const runs = peers > 20 ? 2 : 3;
-    seededRuns(`${peers} peers started one after the other are whole as soon as they have joined`, 3, (seed) => {
+    seededRuns(`${peers} peers started one after the other are connected as soon as they have joined`, 3, (seed) => {
       const world = new ClassicWorld(seed, { seeds: 3 }).startPeers(peers, 300);
       expect(world.network.runUntil(() => world.allJoined(), 10_000)).toBe(true);
       expect(
@@ -44,7 +44,7 @@ describe("the overlay of classic peers", () => {
     expect(world.repeated()).toEqual([]);
   });
 
-  seededRuns("… also over links that lose 5 % of what is sent", 2, (seed) => {
+  seededRuns("every message arrives once over links with 5 % loss", 2, (seed) => {
     const world = new ClassicWorld(seed, { seeds: 3, peer: { messages: 10 }, network: { lossRate: 0.05 } }).startPeers(
       12,
       400,
@@ -55,7 +55,7 @@ describe("the overlay of classic peers", () => {
     expect(world.repeated()).toEqual([]);
   });
 
-  test("peers have 4 neighbors at most unless somebody was in need, and 99 in 100 at most 8 and a rung of their own", () => {
+  test("peers exceed 4 neighbors only to admit a peer that lacks links, and fewer than 1 % exceed 9", () => {
     const degrees: number[] = [];
     for (let seed = 1; seed <= 8; seed++) {
       const world = new ClassicWorld(seed, { seeds: 3 }).startPeers(40, 300);
@@ -82,7 +82,7 @@ describe("the overlay of classic peers", () => {
     for (const peer of world.alive.slice(1)) expect(deliveredTo(peer).filter((one) => one === text)).toHaveLength(1);
   });
 
-  seededRuns("a neighbor that a message can't reach is replaced at once, and not at its next test", 2, (seed) => {
+  seededRuns("a neighbor that a message can't reach is replaced without waiting for a liveness test", 2, (seed) => {
     const world = new ClassicWorld(seed, { seeds: 3 }).startPeers(8, 300);
     world.run(20_000);
     const dead = world.peers[2]!;
@@ -107,7 +107,7 @@ describe("the overlay of classic peers", () => {
     expect(world.network.runUntil(found, 20_000)).toBe(true);
   });
 
-  seededRuns("a network that was cut in two is whole again after the cut is mended", 2, (seed) => {
+  seededRuns("a partitioned network reconnects after the partition heals", 2, (seed) => {
     const world = new ClassicWorld(seed, { seeds: 3 }).startPeers(12, 300);
     world.run(20_000);
     const half = world.peers.slice(0, 6).map((peer) => peer.address);
@@ -144,10 +144,10 @@ describe("the overlay of classic peers", () => {
     expect(world.whole(), world.describe()).toBe(true);
   });
 
-  seededRuns("any schedule of crashes, stops, cuts and restarts ends in one whole overlay", 3, anySchedule);
+  seededRuns("any schedule of crashes, stops, cuts and restarts ends in one connected overlay", 3, anySchedule);
 
   // Given up and found again by a neighbor, then started anew while cut off from it: nobody there knew of the link.
-  test("… also where one is linked again just before it starts anew", () => anySchedule(307));
+  test("the overlay also reconnects if a peer is linked again just before it restarts", () => anySchedule(307));
 });
 
 function anySchedule(seed: number): void {

@@ -7,7 +7,7 @@ import { ClassicWorld, deliveredTo } from "./classic-peers.js";
 
 const secondMs = 1_000;
 
-seededRuns("the first peer gossips when a second one is there, and that gets all ten messages", 4, (randomSeed) => {
+seededRuns("the first peer gossips once a second one joins, which receives all ten messages", 4, (randomSeed) => {
   const world = new ClassicWorld(randomSeed, { seeds: 3, peer: { messages: 10 } }).startPeers(1, 0);
   world.run(70 * secondMs);
   expect(world.peers[0]!.eventsOf("joined")).toMatchObject([{ alone: true }]);
@@ -19,7 +19,7 @@ seededRuns("the first peer gossips when a second one is there, and that gets all
 
 describe("liveness", () => {
   seededRuns(
-    "a stopped neighbor is dead after three silences, and every other test goes on in time",
+    "a stopped neighbor is dead after three missed liveness tests, and other neighbors are still tested on time",
     4,
     (randomSeed) => {
       const world = new ClassicWorld(randomSeed, { seeds: 3 }).startPeers(8, 200);
@@ -47,7 +47,7 @@ describe("liveness", () => {
     },
   );
 
-  test("two silences and an answer are no death, and the count starts again", () => {
+  test("a reply after two missed liveness tests keeps a neighbor alive, and resets the count", () => {
     const world = new ClassicWorld(1, { seeds: 1 }).startPeers(2, 0);
     world.run(5 * secondMs);
     const [one, two] = [world.peers[0]!, world.peers[1]!];
@@ -120,8 +120,8 @@ describe("liveness", () => {
   });
 });
 
-describe("the first moments", () => {
-  test("a peer gossips, and tests whom it has joined by, as soon as it has joined", () => {
+describe("right after joining", () => {
+  test("a peer gossips and tests its first neighbors as soon as it has joined", () => {
     const world = new ClassicWorld(1, { peer: { messages: 10 } });
     const seed = world.startOriginalSeed();
     const original = world.startSpeaker("10.3.0.1:8000");
@@ -133,7 +133,7 @@ describe("the first moments", () => {
   });
 });
 
-test("an original that listens a moment after it is listed is linked to without much delay", () => {
+test("an original peer that starts listening just after it is listed gets a link promptly", () => {
   const world = new ClassicWorld(1);
   const seed = world.startOriginalSeed();
   const address = parseAddress("10.3.0.1:8000")!;
@@ -145,7 +145,7 @@ test("an original that listens a moment after it is listed is linked to without 
   expect(peer.core.neighbors()).toEqual([address]);
 });
 
-test("an original that was restarted is asked again: it does not know the link any more", () => {
+test("a restarted original peer gets a new connect request, because it has forgotten the link", () => {
   const world = new ClassicWorld(1);
   const seed = world.startOriginalSeed();
   const address = parseAddress("10.3.0.1:8000")!;
@@ -180,7 +180,7 @@ describe("registrations", () => {
     }
   });
 
-  test("an original seed is asked once only, for it would list the peer twice", () => {
+  test("an original seed gets only one registration, because it would list the peer twice", () => {
     const world = new ClassicWorld(1);
     const seed = world.startOriginalSeed();
     world.startPeers(4, 500);
@@ -199,7 +199,7 @@ describe("registrations", () => {
     expect(living.every((seed) => seed.core.peers().includes(peer.address))).toBe(true);
   });
 
-  test("a stopped seed delays nobody: the peer joins by the others' lists", () => {
+  test("a stopped seed does not delay a join, because the peer uses the other seeds' lists", () => {
     const world = new ClassicWorld(9, { seeds: 3 }).startPeers(4, 100);
     world.run(5 * secondMs);
     world.seeds[0]!.process.freeze();
@@ -207,7 +207,7 @@ describe("registrations", () => {
     expect(world.network.runUntil(() => late.core.joined, secondMs)).toBe(true);
   });
 
-  test("without a seed a peer says so, tries again with growing pauses, and joins when one appears", () => {
+  test("a peer that reaches no seed reports it, retries with backoff, and joins when one appears", () => {
     const world = new ClassicWorld(2);
     world.seedAddresses.push(seedAddress(0), seedAddress(1));
     world.startPeers(3, 0);
@@ -222,7 +222,7 @@ describe("registrations", () => {
     expect(world.network.runUntil(() => world.allJoined() && world.whole(), 25 * secondMs)).toBe(true);
   });
 
-  test("a restarted peer stands once in every list, and never in its own candidates", () => {
+  test("a restarted peer appears once in every list, and never in its own candidates", () => {
     const world = new ClassicWorld(4, { seeds: 1 }).startPeers(4, 200);
     world.run(5 * secondMs);
     const peer = world.peers[1]!;
@@ -237,7 +237,7 @@ describe("registrations", () => {
 });
 
 describe("connect requests", () => {
-  test("the fifth requester is refused with a plain close, and let in when it comes back in need", () => {
+  test("a fifth requester is refused by a plain close, but accepted when it asks again", () => {
     const world = new ClassicWorld(1, { seeds: 1 });
     const peer = world.startPeer("10.2.0.1:7001");
     world.run(secondMs);
@@ -257,7 +257,7 @@ describe("connect requests", () => {
     expect(fifth.core.heard).toEqual([{ type: "connect-accepted" }]);
   });
 
-  test("a request from 0.0.0.0 means where the connection came from", () => {
+  test("a request from 0.0.0.0 is attributed to the connection's source address", () => {
     const world = new ClassicWorld(1, { seeds: 1 });
     const peer = world.startPeer("10.2.0.1:7001");
     world.run(secondMs);
@@ -267,7 +267,7 @@ describe("connect requests", () => {
     expect(peer.core.neighbors()).toEqual(["10.3.0.1:8000"]);
   });
 
-  test("a message of up to 1,024 bytes travels, a longer one is refused where it is made", () => {
+  test("a message of up to 1,024 bytes is delivered, and a longer one is refused by its publisher", () => {
     const world = new ClassicWorld(1, { seeds: 1 }).startPeers(2, 0);
     world.run(5 * secondMs);
     const [one, two] = [world.peers[0]!, world.peers[1]!];
@@ -293,7 +293,7 @@ describe("the Message List", () => {
     expect(world.repeated()).toEqual([]);
   });
 
-  seededRuns("a burst goes through whole, a few connections at a time", 2, (randomSeed) => {
+  seededRuns("a burst is delivered completely, a few connections at a time", 2, (randomSeed) => {
     const world = new ClassicWorld(randomSeed, { seeds: 1 }).startPeers(6, 100);
     world.run(5 * secondMs);
     for (let i = 0; i < 500; i++) world.publish(world.peers[i % 6]!, `GOSSIP${i}`);
@@ -304,7 +304,7 @@ describe("the Message List", () => {
 });
 
 describe("strangers", () => {
-  test("a neighbor that is killed while it is being asked something is reported dead like any other", () => {
+  test("a neighbor that is killed during a request is reported dead like any other", () => {
     const world = new ClassicWorld(3);
     const seed = world.startOriginalSeed();
     world.startPeers(2, 0);
@@ -319,7 +319,7 @@ describe("strangers", () => {
     expect(seed.core.list).toEqual([one.address]);
   });
 
-  test("made-up addresses don't pile up among the neighbors", () => {
+  test("forged addresses don't pile up among the neighbors", () => {
     const world = new ClassicWorld(1, { seeds: 1 });
     const peer = world.startPeer("10.2.0.1:7001");
     world.run(secondMs);
@@ -337,7 +337,7 @@ describe("strangers", () => {
     expect(peer.core.neighbors()).toEqual([]);
   });
 
-  test("a peer that seeds know by two addresses is told so", () => {
+  test("a peer that seeds know by two addresses gets a warning", () => {
     const world = new ClassicWorld(1, { seeds: 1 });
     const { address, events } = world.startPeer("10.2.0.1:7001", { advertiseIp: "192.0.2.7" });
     world.run(secondMs);

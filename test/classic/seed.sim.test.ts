@@ -11,7 +11,7 @@ function deathReport(dead: Address): ClassicMessage {
 }
 
 describe("a seed", () => {
-  test("answers with the list in order of arrival, the asker last, by the connection's IP and the text's port", () => {
+  test("lists peers in order of registration with the requester last, using the connection's IP and the stated port", () => {
     const world = new ClassicWorld(1, { seeds: 1 });
     const seed = world.seeds[0]!.address;
     const asker = (ip: string, port: number) => {
@@ -45,7 +45,7 @@ describe("a seed", () => {
     expect(seed.eventsOf("registered")).toHaveLength(2);
   });
 
-  test("keeps an original that never renews as long as it answers, and lets it go when it is gone", () => {
+  test("keeps an original peer that never renews while it answers, and removes it once it is gone", () => {
     const world = new ClassicWorld(1, { seeds: 1 });
     const seed = world.seeds[0]!;
     const original = world.startSpeaker("10.3.0.1:7001");
@@ -58,7 +58,7 @@ describe("a seed", () => {
     expect(seed.core.peers()).toEqual([]);
   });
 
-  seededRuns("a forged death report removes nobody alive, however often it is sent", 4, (randomSeed) => {
+  seededRuns("a forged death report removes no live peer, however often it is sent", 4, (randomSeed) => {
     const world = new ClassicWorld(randomSeed, { seeds: 3 }).startPeers(6, 300);
     world.run(5 * secondMs);
     const forger = world.startSpeaker("10.9.9.9:6666");
@@ -74,7 +74,7 @@ describe("a seed", () => {
     }
   });
 
-  test("a forged report against a peer that is stopped for a second removes nobody", () => {
+  test("a forged report against a peer that is stopped for a second does not remove it", () => {
     const world = new ClassicWorld(3, { seeds: 1 }).startPeers(3, 0);
     world.run(5 * secondMs);
     const victim = world.peers[0]!;
@@ -98,7 +98,7 @@ describe("a seed", () => {
     expect(world.seeds[0]!.core.peers()).not.toContain(world.peers[0]!.address);
   });
 
-  test("a report of somebody who is not on the list is noted and changes nothing", () => {
+  test("a death report about an unlisted peer is logged, and changes nothing", () => {
     const world = new ClassicWorld(5, { seeds: 1 });
     const reporter = world.startSpeaker("10.9.9.9:6666");
     reporter.call((core) => core.say(world.seeds[0]!.address, deathReport(parseAddress("10.8.8.8:1")!)));
@@ -119,7 +119,7 @@ describe("a seed", () => {
     }
   });
 
-  seededRuns("the report of a neighbor is what removes a dead peer, and later reports say so", 4, (randomSeed) => {
+  seededRuns("a neighbor's report removes a dead peer, and later reports find it already removed", 4, (randomSeed) => {
     const world = new ClassicWorld(randomSeed, { seeds: 3 }).startPeers(5, 3_000);
     world.run(world.random.below(60 * secondMs));
     const [killed, stopped] = [world.peers[1]!, world.peers[3]!];
@@ -137,7 +137,7 @@ describe("a seed", () => {
     }
   });
 
-  test("a dead peer waits for its report also if it is alone on the list", () => {
+  test("a dead peer stays listed until it is reported, even if it is the only entry", () => {
     const world = new ClassicWorld(4, { seeds: 1 }).startPeers(1, 0);
     world.run(secondMs);
     world.peers[0]!.process.crash();
@@ -160,7 +160,7 @@ describe("a seed", () => {
     expect(seed.eventsOf("removed")).toMatchObject([{ peer: gone.address }]);
   });
 
-  seededRuns("a restarted seed knows everybody again within one renewal", 4, (randomSeed) => {
+  seededRuns("a restarted seed knows all peers again within one renewal", 4, (randomSeed) => {
     const world = new ClassicWorld(randomSeed, { seeds: 3 }).startPeers(10, 300);
     world.run(30 * secondMs);
     const seed = world.seeds[0]!;
@@ -191,7 +191,7 @@ describe("a seed", () => {
     expect(new Set(last.peers).size).toBe(last.peers.length);
   });
 
-  test("turns away what is for peers", () => {
+  test("refuses requests that are meant for peers", () => {
     const world = new ClassicWorld(7, { seeds: 1 });
     const original = world.startSpeaker("10.3.0.1:7001");
     original.call((core) =>
@@ -202,7 +202,7 @@ describe("a seed", () => {
     expect(original.core.heard).toEqual([]);
   });
 
-  test("bounds its registrations, and says so", () => {
+  test("limits the number of registrations, and reports reaching the limit", () => {
     const world = new ClassicWorld(8, { seeds: 1, seed: { registrationsMax: 2 } });
     const original = world.startSpeaker("10.3.0.1:7001");
     for (const port of [1, 2, 3]) {

@@ -2,7 +2,7 @@ import { expect } from "vitest";
 import { at, latency, runScenario, scenario } from "../../src/sim/index.js";
 import { seededRuns } from "../support/seeded.js";
 
-seededRuns("peers that took a slow seed for a classic one stop speaking that dialect", 3, (randomSeed) => {
+seededRuns("peers that mistook a slow seed for a classic one stop speaking that dialect", 3, (randomSeed) => {
   const lastAt = new Map<string, number>();
   const slowStart = scenario({
     randomSeed,

@@ -48,7 +48,7 @@ function read(text: string): Gossip[] {
   return [...pushed.messages, ...ended.messages].filter((message) => message.type === "gossip");
 }
 
-describe("a message of ours, as classic peers get it", () => {
+describe("a native message converted for classic peers", () => {
   const mark = "[00112233445566778899aabbccddeeff.loyw3v5n.16]";
 
   test("is a gossip text with the payload in full, and its id at the end", () => {
@@ -57,7 +57,7 @@ describe("a message of ours, as classic peers get it", () => {
     );
   });
 
-  test("keeps an IPv6 address in one field, and a name as it is", () => {
+  test("keeps an IPv6 address in one field, and a host name unchanged", () => {
     const ipv6 = envelope("hello", { address: parseAddress("[2001:db8::7]:5001")! });
     expect(classicForm(ipv6).text).toBe(`1731234567.008:[2001:db8::7]:5001:GOSSIP hello ${mark}`);
     const name = envelope("hello", { address: parseAddress("peer-7.example:5001")! });
@@ -72,23 +72,23 @@ describe("a message of ours, as classic peers get it", () => {
     ["nothing", "", 0],
     ["too much", "x".repeat(1_000), 1_000],
     ["what readers would take for the beginning of another message", "1731234567.8:1.2.3.4:5:GOSSIP1", 30],
-  ])("is described instead, when the payload is %s", (_what, payload, size) => {
+  ])("is replaced by a description if the payload is %s", (_what, payload, size) => {
     const gossip = classicForm(envelope(payload));
     expect(gossip.body).toBe(`GOSSIP (${size} bytes on "config") ${mark}`);
     expect(nativeIdOf(gossip)).toEqual({ origin, epoch: 1_700_000_000_123, seq: 42 });
   });
 
-  test("leaves a topic out that is no line either", () => {
+  test("also omits a topic that is not a single line of text", () => {
     expect(classicForm(envelope("", { topic: "a\nb" })).body).toBe(`GOSSIP (0 bytes) ${mark}`);
   });
 
-  test("fills the 1,024 bytes to the last, and no more", () => {
+  test("can fill exactly 1,024 bytes, and never exceeds them", () => {
     const room = 1_024 - classicForm(envelope("x")).text.length + 1;
     expect(gossipBytes(classicForm(envelope("x".repeat(room))).text)).toBe(1_024);
     expect(classicForm(envelope("x".repeat(room + 1))).body).toContain(`(${room + 1} bytes on`);
   });
 
-  seededRuns("arrives whole, whatever is in it, and is known for ours again", 167, (randomSeed) => {
+  seededRuns("arrives intact with any content, and is recognized as a native message", 167, (randomSeed) => {
     const random = seededRandom(randomSeed);
     const original = envelope(randomText(random, 1 + random.below(12)), {
       topic: randomText(random, random.below(3)),
@@ -105,7 +105,7 @@ describe("a message of ours, as classic peers get it", () => {
     expect(fromClassic(gossip, sha256)).toBeUndefined();
   });
 
-  test("is known for ours also with a line end behind it, and not with half a mark", () => {
+  test("is recognized as native with a trailing newline, but not with a truncated marker", () => {
     const { text } = classicForm(envelope("hello"));
     expect(nativeIdOf(read(`${text}\n`)[0]!)).toBeDefined();
     for (const other of [text.slice(0, -1), text.replace("loyw3v5n", "LOYW3V5N"), text.replace(".16]", ".0]")]) {
@@ -114,11 +114,11 @@ describe("a message of ours, as classic peers get it", () => {
   });
 });
 
-describe("a classic text, as our peers get it", () => {
+describe("a classic message converted for native peers", () => {
   const text = "1731234567.123456:10.0.0.1:5001:GOSSIP7";
   const gossip = read(text)[0]!;
 
-  test("has the hash of the text for its origin, the text for its payload, and the text's own time and address", () => {
+  test("uses the text as its payload and the text's hash as its origin, and keeps its time and address", () => {
     expect(envelopeOf(gossip, sha256)).toEqual({
       origin: "aeef4db2f24de2cb8aef3b89d5fc5afb",
       epoch: 0,
@@ -137,7 +137,7 @@ describe("a classic text, as our peers get it", () => {
     ["1731234567.0009", 1_731_234_567_000],
     ["0", 0],
     ["99999999999999999999", 0],
-  ])("has the time of a timestamp of %s", (timestamp, publishedAt) => {
+  ])("takes its time from a timestamp of %s", (timestamp, publishedAt) => {
     expect(envelopeOf(composeGossip(timestamp, parseAddress("10.0.0.1:1")!, "GOSSIP1"), sha256).publishedAt).toBe(
       publishedAt,
     );
@@ -181,7 +181,7 @@ describe("a classic text, as our peers get it", () => {
 });
 
 describe("reading a text", () => {
-  seededRuns("takes what a classic connection would read as one message, and nothing else", 667, (randomSeed) => {
+  seededRuns("accepts only input that a classic connection would read as one message", 667, (randomSeed) => {
     const random = seededRandom(randomSeed);
     const head = draw(random, ["1731234567.5:10.0.0.1:5001:", "5:[::1]:1:", "1:a-b:99:", "17:12:5:", "5.:1.2.3.4:0:"]);
     const text = `${head}${draw(random, ["GOSSIP", "GOSSIP", "GOSSIP", "Msg"])}${randomText(random, random.below(8))}`;

@@ -176,7 +176,7 @@ describe("hearsay peer", () => {
     [["--tag", `a=${"x".repeat(256)}`], /^error: .*256 bytes.*\n$/],
     [["--preset", "moon"], /^error: .*--preset.*lan, wan, local, classic.*\n$/],
     [["--dialect", "classic", "--port", "0", "--tag", "a=b"], /^error: --tag works only with --dialect native.*\n$/],
-  ])("wrong use is one line and exit code 2: %j", async (args, message) => {
+  ])("a usage error prints one line and exits with 2: %j", async (args, message) => {
     const { code, stderr } = await refused(["peer", ...args], workshop.folder);
     expect(code).toBe(2);
     expect(stderr).toMatch(message);

@@ -55,7 +55,7 @@ test("a repeated import adds nothing, and --new-ids brings a removed job back on
   expect(await queue.retry(job!.id)).toBe(true);
 });
 
-test("a file that is cut off adds nothing, and a queue that fills up says how far the import came", async () => {
+test("a truncated file adds nothing, and an import that fills the queue reports its progress", async () => {
   const { run, file, queue } = await service({ maxJobs: 3 });
   writeFileSync(file, stored.slice(0, stored.indexOf('{"end"')));
   expect(await run("import", [file])).toMatchObject({

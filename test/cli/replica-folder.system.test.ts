@@ -40,7 +40,7 @@ async function replicaWithJob(network = randomUUID()) {
   return { folder, network, peer, queue };
 }
 
-test("commands that only look leave an unused folder empty", async () => {
+test("read-only commands leave an unused folder empty", async () => {
   const folder = tempFolder();
   const codes = {
     "queue list": 0,

@@ -255,7 +255,7 @@ describe("hearsay sim", () => {
     [["--latency", "50ms..10ms"], /the shorter time first/],
     [["--corrupt", "liar:1@5s"], /silent-relay/],
     [["--kill", "1@2h"], /after the end/],
-  ])("wrong use is one line: %j", async (args, text) => {
+  ])("a usage error prints one line: %j", async (args, text) => {
     const { code, stderr } = await refused(["sim", ...args], workshop.folder);
     expect(code).toBe(2);
     expect(stderr).toMatch(text);

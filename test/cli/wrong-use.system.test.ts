@@ -6,7 +6,7 @@ import { advertiseValue, countValue, durationValue, interfaceValue, portValue } 
 import { refused } from "./refused.js";
 import { Workshop } from "./running.js";
 
-describe("wrong use: one line on stderr, and a documented exit code", () => {
+describe("a usage error prints one line on stderr, and has a documented exit code", () => {
   const workshop = new Workshop();
   const taken = createServer();
   let takenPort = 0;

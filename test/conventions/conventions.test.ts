@@ -34,7 +34,7 @@ test("every export of src/, web/, the lab and the queue checkers has a doc comme
 });
 
 test.each(["package-lock.json", "tools/site/package-lock.json"])(
-  "%s names no registry, so that any mirror serves",
+  "%s names no registry, so that it works with any mirror",
   (path) => {
     expect(readFileSync(path, "utf8").match(/"resolved": .*/g)).toBeNull();
   },

@@ -40,7 +40,7 @@ test('import "hearsay" loads no admin endpoint, no scenarios, and no package at 
   expect(packages.filter((name) => !name.startsWith("node:"))).toEqual([]);
 });
 
-test("it is a few files, because each one more delays every start", () => {
+test("the library is bundled into few files, because each file slows startup", () => {
   expect(loadedBy("lib/index.js").files.length).toBeLessThanOrEqual(4);
 });
 
@@ -53,7 +53,7 @@ test.each([
   expect(stdout.trim().split(",")).toEqual(Object.keys(source).sort());
 });
 
-test('import "hearsay/sim" loads nothing of Node.js, so no sockets and no files, and of packages only a hash', () => {
+test('import "hearsay/sim" loads no Node.js module, and no package except a hash library', () => {
   const { sources, packages } = loadedBy("lib/sim/index.js");
   expect(sources).toContain("src/core/peer-core.ts");
   expect(sources).toContain("src/sim/scenario/run.ts");

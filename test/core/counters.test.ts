@@ -12,7 +12,7 @@ test("a peer that joins counts its dials, and the repairs that bring it the hist
   expect(late.core.counters).toMatchObject({ delivered: 1, repairs: 1 });
 });
 
-test("the check of a killed neighbor counts, and so does its dial", () => {
+test("the health check of a killed neighbor and its dial are both counted", () => {
   const world = new PeerWorld(1).grow(2);
   const [survivor, victim] = world.peers;
   const before = survivor!.core.counters;

@@ -28,7 +28,7 @@ function cutsIn({ peers }: PeerWorld): number {
   return peers.flatMap(({ events }) => events.filter(isCut)).length;
 }
 
-test("a dead peer with hundreds of accusers: who passes that on can write it", () => {
+test("the record of a dead peer with hundreds of accusers can still be encoded", () => {
   const { world, foe } = worldWithFoe(2);
   const id = "dd".repeat(16) as PeerRecord["id"];
   const record = { ...recordOf(world.peers[0]!), id, tags: { long: "x".repeat(255) } };
@@ -44,7 +44,7 @@ test("a dead peer with hundreds of accusers: who passes that on can write it", (
   for (const { core } of world.peers) expect(core.peer(id)?.status).toBe("dead");
 });
 
-test("the living are told of as dead: a newcomer soon knows better", () => {
+test("a newcomer soon corrects false reports that live peers are dead", () => {
   const { world, foe } = worldWithFoe(3);
   const ended = world.peers.map((peer) => ({ record: recordOf(peer), agoMs: 1_000 }));
   const newcomer = world.start({ peers: ["10.9.9.9:5000" as never] });
@@ -57,7 +57,7 @@ test("the living are told of as dead: a newcomer soon knows better", () => {
   expect(states).toEqual(world.peers.map(() => "alive"));
 });
 
-test("a newcomer is heard by all, though invented peers have its address", () => {
+test("a newcomer's messages reach all peers, although forged peers claim its address", () => {
   const { world, foe } = worldWithFoe(4);
   const next = { ...recordOf(world.peers[0]!), address: "10.0.0.6:5000" as never };
   const invented = ["a1", "a2", "a3", "a4"].map((digits) => ({ ...next, id: digits.repeat(16) as PeerRecord["id"] }));
@@ -71,7 +71,7 @@ test("a newcomer is heard by all, though invented peers have its address", () =>
   for (const { arrived } of world.peers) expect(arrived).toContain(key);
 });
 
-test("messages of somebody unknown wait for its record", () => {
+test("messages from an unknown peer wait for its record", () => {
   const { world, foe } = worldWithFoe(5);
   const record = {
     ...recordOf(world.peers[0]!),

@@ -15,7 +15,7 @@ function hasTakenNumbersOf({ id, epoch }: TestPeer, said): boolean {
 }
 
 // All that is sent here is written and read: what cannot be written would end the run, and a link between real processes.
-test("whatever a neighbor says, the others go on, and say nothing that cannot be written", () => {
+test("peers survive any frames from a neighbor, and send only encodable frames", () => {
   fc.assert(
     fc.property(attack, fc.nat({ max: 1_000 }), (messages, randomSeed) => {
       const world = new PeerWorld(randomSeed).grow(2, 500);

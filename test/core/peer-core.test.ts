@@ -71,7 +71,7 @@ describe("a peer", () => {
     expect(peer.events.at(-1)).toMatchObject({ token: 1, batch: { origin: peer.id, seq: 1 } });
   });
 
-  test("a peer is heard by all as soon as it has a neighbor, though nobody takes messages from somebody unknown", () => {
+  test("a new peer's messages reach all peers once it has a neighbor, although unknown origins are refused", () => {
     const world = new PeerWorld(4).grow(20);
     const isSoon = Array.from({ length: 9 }, () => {
       const peer = world.start();
@@ -83,7 +83,7 @@ describe("a peer", () => {
     expect(isSoon.filter(Boolean).length).toBeGreaterThanOrEqual(7);
   });
 
-  test("a peer replaces links that may not stay: nobody is suspected, and no message is lost", () => {
+  test("a peer renews all its links without a suspicion or a lost message", () => {
     const world = new PeerWorld(12).grow(8);
     const old = new Map(world.peers.map((peer) => [peer, peer.core.inspection.links().map(({ link }) => link)]));
     const left = (peer: TestPeer) => peer.core.inspection.links().filter(({ link }) => old.get(peer)!.includes(link));
@@ -116,7 +116,7 @@ describe("a peer", () => {
     expect(one.core.neighbors()).toMatchObject([{ id: two.id }]);
   });
 
-  test("a peer never exchanges anything with another network, and both names are told", () => {
+  test("a peer exchanges nothing with another network, and reports both network names", () => {
     const world = new PeerWorld(4);
     const one = world.start({ network: "blue" });
     const other = world.start({ network: "red" });

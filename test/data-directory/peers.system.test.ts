@@ -50,7 +50,7 @@ async function waitingIn(dataDir: string, name = "mail") {
 }
 
 describe("a data directory", () => {
-  test("is a whole deployment for one peer, on loopback and for its owner only", async () => {
+  test("is all that one peer needs, listens on loopback, and is private to its owner", async () => {
     const dataDir = await stored();
     const { peer } = await start(dataDir);
     expect(await listQueues(peer)).toEqual([{ name: "mail", replicas: 1, workers: 0 }]);
@@ -96,7 +96,7 @@ describe("a data directory", () => {
     expect(peer.peers()).toHaveLength(1);
   });
 
-  test("of format 1 opens whole", async () => {
+  test("of format 1 opens with all its data", async () => {
     const dataDir = tempFolder();
     writeFileSync(join(dataDir, "hearsay.json"), '{"format":1,"network":"test"}\n');
     cpSync(new URL("../queue/format-3.queue", import.meta.url), join(dataDir, "mail.queue"));
@@ -336,7 +336,7 @@ describe.runIf(Machine.obstacle() === undefined)("a volume", () => {
   });
 });
 
-test("of all who have read the same lock, only one can pass it on", () => {
+test("if several processes have read the same lock, only one can replace it", () => {
   const dataDir = newPath();
   mkdirSync(dataDir);
   const [one, other] = [`${"a".repeat(32)}-1`, `${"b".repeat(32)}-1`];
@@ -347,7 +347,7 @@ test("of all who have read the same lock, only one can pass it on", () => {
   expect(readLock(dataDir).generation).not.toBe(free.generation);
 });
 
-test("the names of files differ without regard to case, fit the file system, and lead back to their queues", () => {
+test("file names are unique ignoring case, are valid on the file system, and map back to their queues", () => {
   const names = ["mail", "Mail", "../mail", "a%3ab", "a:b", "é".repeat(100), `${"é".repeat(99)}É`];
   const files = names.map(fileNameOf);
   expect(new Set(files.map((file) => file.toLowerCase())).size).toBe(names.length);

@@ -184,7 +184,7 @@ test("every alert has a case in which it fires", () => {
 });
 
 describe.skipIf(!hasPromtool)("promtool (skipped if it is not installed)", () => {
-  test("takes the rules", () => {
+  test("accepts the alert rules", () => {
     expect(promtool(["check", "rules", rulesFile])).toEqual([expect.stringMatching(/SUCCESS: \d+ rules found/), 0]);
   });
 

@@ -62,7 +62,7 @@ describe("deploy/kubernetes", () => {
     expect(names).toEqual(Array(3).fill("example-$(NAMESPACE)"));
   });
 
-  test("is what the API of Kubernetes takes", () => {
+  test("is valid for the Kubernetes API", () => {
     symlinkSync(resolve("node_modules"), join(folder, "node_modules"));
     expect(manifests.map(({ kind }) => kind).sort()).toEqual([
       "Deployment",
@@ -76,7 +76,7 @@ describe("deploy/kubernetes", () => {
   });
 });
 
-test("the Compose files are what the Compose specification allows", () => {
+test("the Compose files conform to the Compose specification", () => {
   // The schema names its dialect and its parts in an old way, which Ajv refuses.
   const schema = JSON.parse(JSON.stringify(compose.composeSchema), (key, value) =>
     key === "$schema" || (key === "id" && typeof value === "string") ? undefined : value,
@@ -89,24 +89,21 @@ test("the Compose files are what the Compose specification allows", () => {
     expect(service).toMatchObject({ environment: { HEARSAY_NETWORK: "example-compose" } });
 });
 
-test("every image is the one of this version", () => {
+test("every image is tagged with the current version", () => {
   const names = readdirSync("deploy", { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".yaml"));
   const images = names.flatMap((name) => [...readFileSync(`deploy/${name}`, "utf8").matchAll(/hearsay:\d+\.\S+/g)]);
   expect(new Set(images.map(([image]) => image))).toEqual(new Set([`hearsay:${packageJson.version}`]));
 });
 
-test.skipIf(!has("systemd-analyze"))(
-  "systemd finds nothing wrong with the units, and little that they need not have",
-  () => {
-    for (const name of readdirSync("deploy/systemd")) {
-      // Where `hearsay` is not installed, that would be all that is wrong.
-      const unit = readFileSync(`deploy/systemd/${name}`, "utf8").replace("ExecStart=hearsay", "ExecStart=true");
-      const path = join(folder, name);
-      writeFileSync(path, unit);
-      const { stdout, stderr, status } = spawnSync("systemd-analyze", ["verify", path], { encoding: "utf8" });
-      expect([stdout + stderr, status]).toEqual(["", 0]);
-      // Exposure from 0 to 100, by systemd's own list. Without the settings it is above 90.
-      execFileSync("systemd-analyze", ["security", "--offline=yes", "--threshold=25", path]);
-    }
-  },
-);
+test.skipIf(!has("systemd-analyze"))("systemd accepts the units, and finds few unneeded privileges", () => {
+  for (const name of readdirSync("deploy/systemd")) {
+    // Where `hearsay` is not installed, that would be all that is wrong.
+    const unit = readFileSync(`deploy/systemd/${name}`, "utf8").replace("ExecStart=hearsay", "ExecStart=true");
+    const path = join(folder, name);
+    writeFileSync(path, unit);
+    const { stdout, stderr, status } = spawnSync("systemd-analyze", ["verify", path], { encoding: "utf8" });
+    expect([stdout + stderr, status]).toEqual(["", 0]);
+    // Exposure from 0 to 100, by systemd's own list. Without the settings it is above 90.
+    execFileSync("systemd-analyze", ["security", "--offline=yes", "--threshold=25", path]);
+  }
+});

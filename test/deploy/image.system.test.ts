@@ -24,13 +24,13 @@ beforeAll(() => {
   for (const name of names) cpSync(name, join(context, name), { recursive: true });
 });
 
-test("nothing gets into a layer but what the repository has", () => {
+test("image layers contain only files from the repository", () => {
   expect(ignored).toBe("*");
   for (const name of names) expect(execFileSync("git", ["ls-files", name]).length, name).toBeGreaterThan(0);
 });
 
 describe.skipIf(hasNoMachines)("the image", () => {
-  test("runs a seed as another user than root, on a read-only file system", { timeout: 900_000 }, async () => {
+  test("runs a seed as a non-root user, on a read-only file system", { timeout: 900_000 }, async () => {
     const secret = join(folder, "secret.txt");
     writeFileSync(secret, createSecret());
     const path = "/run/secrets/hearsay";

@@ -15,7 +15,7 @@ test("every alert is explained", () => {
   expect([...alerts].filter(([, alert]) => !page.includes(`| \`${alert}\` |`))).toEqual([]);
 });
 
-test("alerts use figures that there are", () => {
+test("alerts use only metrics that exist", () => {
   const rules = readFileSync("deploy/prometheus-rules.yaml", "utf8");
   const figures = readFileSync("docs/http.md", "utf8");
   const names = [...rules.matchAll(/hearsay_\w+/g)].map(([name]) => name);

@@ -27,7 +27,7 @@ describe("the examples", () => {
     ]);
   });
 
-  test("a write at one server makes the other forget", async () => {
+  test("a write on one server invalidates the other's cache", async () => {
     expect(await runExample("cache-invalidation")).toBe("before: 3\nafter: 4\n");
   });
 
@@ -35,13 +35,13 @@ describe("the examples", () => {
     expect(await runExample("data-directory")).toContain("a later worker has sent: welcome, Ann\n");
   });
 
-  test("a simulated network is broken on purpose, keeps its promises, and does the same again", async () => {
+  test("a simulated network keeps its guarantees under injected faults, and the run is repeatable", async () => {
     expect(await runExample("faults")).toMatch(
       /^\d+ messages, \d+ deliveries, 18 peers at the end\nall guarantees held\nthe same again: true\n$/,
     );
   });
 
-  test("run a job in one process of several, and go on when that one ends", async () => {
+  test("run a job in one of several processes, and fail over when that process exits", async () => {
     expect(await runExample("one-job")).toBe(
       "the job runs once: true\nits process has ended, and one other runs it: true\n",
     );
@@ -51,13 +51,13 @@ describe("the examples", () => {
     expect(await runExample("one-loader")).toBe("300 values, 100 loads\n");
   });
 
-  test("know who is in a room over three servers, and that a server's users have gone with it", async () => {
+  test("track a room's users across three servers, and drop the users of a lost server", async () => {
     expect(await runExample("presence")).toBe(
       "in the room: ann, bob, cleo, dan\ndan has gone: ann, bob, cleo\nand a server with cleo: ann, bob\n",
     );
   });
 
-  test("push settings to all workers, also to the one that comes late", async () => {
+  test("push settings to all workers, including one that joins late", async () => {
     expect((await runExample("config-push")).trimEnd().split("\n")).toEqual([
       "first begins with red",
       "first runs with green",

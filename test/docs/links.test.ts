@@ -20,7 +20,7 @@ test("the sources and tests that pages name by their paths exist", () => {
   expect(named.filter(({ path }) => !existsSync(path) && !existsSync(`${path}.test.ts`))).toEqual([]);
 });
 
-test("the indexes of the manual and the internals, and the site's sidebar with them, have every page", () => {
+test("the indexes of the manual and the internals, and the site's sidebar, list every page", () => {
   const isListed = (path: string) => {
     const folder = path.startsWith("docs/internals/") ? "docs/internals/" : "docs/";
     const index = `${folder}README.md`;

@@ -31,7 +31,7 @@ const [listen, tell] = blocksOf(readFileSync("docs/operate/network.md", "utf8"),
 const [, service] = blocksOf(redisGuide, "js");
 const [calls] = blocksOf(readFileSync("docs/guarantees.md", "utf8"), "js");
 
-describe("in the project that the first lines make", () => {
+describe("in the project that the README's first commands create", () => {
   let folder: string;
   let cwd: string;
 
@@ -71,7 +71,7 @@ describe("in the project that the first lines make", () => {
     return (await run(process.execPath, [name], { cwd, timeout: patienceMs })).stdout;
   }
 
-  test("the first program, and that with requests and jobs, run alone", async () => {
+  test("the first example and the example with requests and jobs each run on their own", async () => {
     await savePrograms();
     writeFileSync(join(cwd, "app.js"), glance!);
     expect(await outputOf("app.js")).toBe("new order: tea\nreceipt: tea costs 3\n");
@@ -163,7 +163,7 @@ describe("in the project that the first lines make", () => {
     expect(stdout).toContain("Usage: hearsay");
   });
 
-  test("two programs hear each other", async () => {
+  test("two programs receive each other's messages", async () => {
     const port = await savePrograms();
     const { printed } = start("listen.mjs");
     await expect.poll(() => isListening(port)).toBe(true);

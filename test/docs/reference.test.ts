@@ -46,7 +46,7 @@ describe("docs/api", () => {
     expect(names.filter((name) => !page("api/README").includes(`\`${name}\``))).toEqual([]);
   });
 
-  test("names everything that hearsay/sim exports, every fault, promise and misdeed", () => {
+  test("names everything that hearsay/sim exports, and every fault, guarantee and misbehavior", () => {
     const text = page("internals/scenarios");
     const faults = namesIn("src/sim/scenario/model.ts", /do: "([a-z]+)"/g);
     const promises = unionIn("src/sim/scenario/guarantees.ts", /type PromiseName =(.*?);/s);

@@ -24,7 +24,7 @@ test("workers with no port of their own get one each, and find each other", asyn
   expect(greetings).toEqual(peers.map(() => ({ heard: [...addresses].sort() })));
 });
 
-test("workers that all want one port are told: the first has it", async () => {
+test("if all workers ask for the same port, the first gets it and the others get an error", async () => {
   const listen = { port: await freePort() };
   expect(await fork({ seed: { listen } })()).toMatchObject(listen);
   expect(await fork({ seed: { listen } })()).toMatchObject({ code: "port-taken" });

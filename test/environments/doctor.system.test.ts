@@ -45,14 +45,14 @@ describe.skipIf(hasNoMachines)("hearsay doctor on other machines (needs Linux, r
     shell(3, `nft 'table inet wall { chain in { type filter hook input priority 0; ${rules}; }; }'`);
   });
 
-  test.concurrent("an open machine has no fault; a silent port and an unknown name are named", async () => {
+  test.concurrent("reports no fault for a reachable machine, but reports a silent port and an unknown name", async () => {
     const env = await network("open", 7001);
     const found = await doctor(1, { ...env, HEARSAY_SEEDS: `${land.ipOf(3)}:5001,nobody.invalid:5001` });
     expect(found.causes).toEqual(["problem reach port-silent", "problem reach unresolved"]);
     expect(found.text).toContain(`can dial this machine at ${land.ipOf(1)}:`);
   });
 
-  test.concurrent("the address of Docker's bridge is named, with the right one, also while the service runs", async () => {
+  test.concurrent("reports a Docker bridge address and suggests the right one, even while the service runs", async () => {
     const env = { ...(await network("bridge", 7002)), HEARSAY_LISTEN: "7946", HEARSAY_ADVERTISE: "172.17.0.1" };
     for (const isRunning of [false, true]) {
       if (isRunning) await startService(2, env);
@@ -72,7 +72,7 @@ describe.skipIf(hasNoMachines)("hearsay doctor on other machines (needs Linux, r
     expect(found.text).toContain("another program answers there");
   });
 
-  test.concurrent("a published port is fine, although that of the command is closed", async () => {
+  test.concurrent("accepts a published port, although doctor's own port is closed", async () => {
     const env = { ...(await network("published", 7003)), HEARSAY_LISTEN: "7946" };
     await startService(3, env);
     const found = await doctor(3, env);

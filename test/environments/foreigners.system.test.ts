@@ -98,7 +98,7 @@ describe.each(cases)("on %s, a peer with %s", (name, way) => {
   const { insider, stranger, reason, fault } = ways[way as keyof typeof ways];
   const runtime = runtimes[name]!;
 
-  test("refuses foreign ones and those who have none before any frame, and names the cause", async () => {
+  test("refuses peers with wrong or missing credentials before any frame, and names the cause", async () => {
     const next = run(runtime, { peer: { ...insider, listen }, greetings: 2, tellsRefusals: true });
     const { address } = await next();
     expect((await answerTo(insider, address!)).subarray(0, 2).toString("hex"), "an insider is answered").toBe("f648");
@@ -108,7 +108,7 @@ describe.each(cases)("on %s, a peer with %s", (name, way) => {
     expect(await next()).toEqual({ refused: "not-encrypted" });
   });
 
-  test("does not join by way of foreign ones, nor of those who have none", async () => {
+  test("does not join through peers with wrong or missing credentials", async () => {
     for (const [options, message] of [
       [stranger, fault],
       [{}, "has no secret or certificate, and this program has one"],

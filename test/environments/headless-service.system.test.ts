@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Land } from "../net/namespaces/land.js";
 import { answersOf, hasNoMachines, runOn } from "./programs.js";
 
-describe.skipIf(hasNoMachines)("machines that all have one name", () => {
+describe.skipIf(hasNoMachines)("machines that share one DNS name", () => {
   const children: ChildProcess[] = [];
   let land: Land;
 
@@ -25,7 +25,7 @@ describe.skipIf(hasNoMachines)("machines that all have one name", () => {
     writeFileSync(`/etc/netns/${namespace}/hosts`, ips.map((ip) => `${ip} web-headless\n`).join(""));
   }
 
-  test("find each other by it, though it names nobody else at first, and themselves always", async () => {
+  test("find each other, although the name at first resolves only to the machine itself", async () => {
     const ips = land.namespaces.map((_, machine) => land.ipOf(machine));
     const peer = { peers: ["web-headless:7946"], listen: { port: 7946 }, insecure: true };
     const peers = land.namespaces.map((namespace, machine) => {

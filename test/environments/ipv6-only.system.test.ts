@@ -23,7 +23,7 @@ describe.skipIf(hasNoMachines)("machines with IPv6 only", () => {
     return answersOf(child);
   }
 
-  test("a seed and peers say where they really are, and hear each other", async () => {
+  test("a seed and peers advertise their real addresses, and exchange messages", async () => {
     const seed = `[${land.ipOf(0)}]:7000`;
     expect(await run(0, { seed: { listen: { port: 7000 }, insecure: true } })()).toEqual({ port: 7000, address: seed });
     const peer = { seeds: [seed], listen: { port: 7000 }, insecure: true };

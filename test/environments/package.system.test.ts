@@ -17,7 +17,7 @@ test.each(["2", "3"])("a queue survives a rollout and a crash of all its %s repl
   );
 });
 
-describe.skipIf(hasNoOthers)("with what HEARSAY_RUNTIMES holds", () => {
+describe.skipIf(hasNoOthers)("with the runtimes in HEARSAY_RUNTIMES", () => {
   const programs = Object.entries(others).flatMap(([name, runtime]) =>
     ["news.mjs", "news.cjs"].map((file) => [name, file, runtime] as const),
   );

@@ -8,7 +8,7 @@ import { killedAtEnd } from "../support/cleanup.js";
 import { patienceMs } from "../support/patience.js";
 import { answersOf, program, type Role } from "./programs.js";
 
-test("a stopped process is named when it is found dead, and no question fails for it", async () => {
+test("a request names a stopped process once it is declared dead, instead of failing", async () => {
   const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });
   const role: Role = { peer: { peers: [peer.address] }, greetings: 1 };
   const others = Array.from({ length: 9 }, () =>
@@ -37,7 +37,7 @@ test("a stopped process is named when it is found dead, and no question fails fo
   stopped!.kill("SIGCONT");
 });
 
-test("a question is answered by a peer that closes right after", async () => {
+test("a request is answered by a peer that closes right after", async () => {
   const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });
   const last = await createPeer({ peers: [peer.address] });
   await peer.ready();

@@ -26,7 +26,7 @@ test.each([
   ["keeps its epoch beside its identity", false],
   ["can write nothing there, and knows but a seed", true],
 ])(
-  "who has lived ten times is heard after its clock was set, and a newcomer has all of it: one that %s",
+  "after ten restarts and a clock change, even a newcomer gets all messages of a peer that %s",
   async (_how, isReadOnly) => {
     const identity = join(folder, "peer.pem");
     // A folder where the epoch would stand can't be replaced by a file, whoever one is.
@@ -57,7 +57,7 @@ test.each([
   },
 );
 
-test("who wants no history hears nothing old and all that is new, from publishers whose clocks are an hour off", async () => {
+test("a subscriber without history gets exactly the new messages, even if publishers' clocks are an hour off", async () => {
   const first = await quick.start([]);
   await first.join();
   const publishers = [first];

@@ -52,7 +52,7 @@ for (const release of [releases["0.5"], releases["0.6"]]) {
       expect(runs).toEqual([]);
     });
 
-    test("a replica is not a copy", async () => {
+    test("a replica does not count as a copy", async () => {
       const { open, openOld } = await start(library);
       const queue = await open({ store: true, copies: 2 });
       await queue.status();

@@ -12,7 +12,7 @@ const hourMs = 3_600_000;
 export function testRollingRestarts({ processes, restarts, preset }): void {
   const actors = new Actors("as processes");
 
-  test(`${restarts} rolling restarts of ${processes} processes under a stream: all of it is heard, and nobody is dead for longer`, async () => {
+  test(`${restarts} rolling restarts of ${processes} processes lose no message of a stream, and no peer stays dead`, async () => {
     interface Place {
       one: Played;
       streaming: Promise<unknown>;

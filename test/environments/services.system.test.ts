@@ -3,6 +3,6 @@ import { Service, testFaultsDuringCalls } from "./service-scenarios.js";
 
 testFaultsDuringCalls(10_000);
 
-test("a peer that works off its own jobs lets its event loop turn between them", async () => {
+test("a peer that runs its own jobs yields to the event loop between them", async () => {
   expect(await (await Service.start()).order<number>("workAlone", 100)).toBeGreaterThanOrEqual(99);
 });

@@ -7,7 +7,7 @@ import { createPeer, type PeerOptions } from "../../src/index.js";
 import { killedAtEnd } from "../support/cleanup.js";
 import { until } from "../support/patience.js";
 
-test("a peer that slept takes nobody for alive who has left meanwhile, and its messages have the right time", async () => {
+test("after a system sleep, a peer lists no departed peer as alive, and its messages have the right time", async () => {
   const optionsOf = (name: string, ...peers: string[]): PeerOptions => {
     return { listen: { host: "127.0.0.1" }, tags: { name }, peers };
   };

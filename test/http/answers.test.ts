@@ -55,9 +55,9 @@ interface Operation {
   readonly responses: Record<string, { readonly content: Record<string, { readonly schema: object }> }>;
 }
 
-describe("the description is what is answered", () => {
+describe("responses match the API description", () => {
   for (const kind of ["peer", "seed", "network"] as const) {
-    test(`by a ${kind}: every path, with every method that it has`, async () => {
+    test(`on a ${kind}, for every path and method`, async () => {
       const scene = { peer, seed, network }[kind];
       const description = (await json(await scene.get("/api/v1/openapi.json"))) as {
         readonly openapi: string;
@@ -99,7 +99,7 @@ describe("the description is what is answered", () => {
   }
 });
 
-describe("what is answered", () => {
+describe("responses", () => {
   test("a directory is filtered by status and tags, and read page by page", async () => {
     const read = async (query: string) => json(await peer.get(`/api/v1/directory${query}`));
     expect(await read("")).toMatchObject({ matching: 2, counts: { alive: 2 }, next: null });
@@ -114,7 +114,7 @@ describe("what is answered", () => {
     expect(second.peers[0].id > first.peers[0].id).toBe(true);
   });
 
-  test("a message that is published is in history, counters and trees, and the other peer has it", async () => {
+  test("a published message appears in the history, counters and trees, and reaches the other peer", async () => {
     const { second } = peer;
     const subscription = second.peer.subscribe("news", { history: "none" });
     const answer = await peer.post("/api/v1/publish", {
@@ -139,7 +139,7 @@ describe("what is answered", () => {
     expect(links).toMatchObject([{ id: second.peer.id, isCongested: false, eager: [trees[0].root.id], lazy: [] }]);
   });
 
-  test("a question brings the answers of all others, and who has not answered", async () => {
+  test("a request returns the answers of all other peers, and lists those that did not answer", async () => {
     const { second } = peer;
     const question = { topic: "load", text: "now" };
     const who = { id: second.peer.id, address: second.peer.address };
@@ -150,7 +150,7 @@ describe("what is answered", () => {
     end();
   });
 
-  test("what cannot be published is said in words, with a status", async () => {
+  test("an invalid publish gets an error message and a status code", async () => {
     const tried = async (body: unknown) => {
       const answer = await peer.post("/api/v1/publish", body);
       return [answer.status, (await json(answer)).error.code];
@@ -172,7 +172,7 @@ describe("what is answered", () => {
     expect(chunked.status).toBe(413);
   });
 
-  test("of a network: each peer by its name, links with their kind, the way of a message", async () => {
+  test("a network lists its peers by name, its links with their kind, and the path of a message", async () => {
     const { post, get, network: local } = network;
     await post("/api/v1/heal");
     await until(() => local.connected, "the network is connected");
@@ -203,7 +203,7 @@ describe("what is answered", () => {
     expect((await post("/api/v1/partition", { groups: [["p1"], ["p1"]] })).status).toBe(400);
   });
 
-  test("a small network says that it sends straight, and all hops begin at the publisher", async () => {
+  test("a small network reports direct fan-out, and all hops begin at the publisher", async () => {
     // With seven others, some are not neighbors of the publisher.
     const { get, post } = await networkScene(8);
     const read = async (path: string) => json(await get(`/api/v1/${path}`));

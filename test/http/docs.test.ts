@@ -13,7 +13,7 @@ beforeAll(async () => {
   scene = await networkScene(4);
 });
 
-test("docs/http.md has every path, every event and every limit as it is", () => {
+test("docs/http.md lists every path, event and limit correctly", () => {
   const paths = (["peer", "seed", "network"] as const).flatMap((kind) => routesFor(kind));
   const missing = paths.filter(({ method, path }) => !page.includes(`\`${method} ${path}\``));
   expect(missing.map(({ path }) => path)).toEqual([]);

@@ -9,7 +9,7 @@ const has =
     types.every((type) => events.some((event) => event.type === type));
 
 describe("the stream of events", () => {
-  test("of a peer: hello, messages with a preview, and all of the form that is described", async () => {
+  test("of a peer has a hello and message previews, and matches the API description", async () => {
     const { first, second, ...rest } = await peerScene();
     const stream = await rest.get("/api/v1/events");
     expect(stream.headers.get("content-type")).toBe("text/event-stream");
@@ -33,7 +33,7 @@ describe("the stream of events", () => {
     expect(first.peer.id).toBe(body.observer.id);
   });
 
-  test("goes on where an earlier connection has ended, and says when it cannot", async () => {
+  test("resumes where an earlier connection ended, and reports when it can't", async () => {
     const { first, second, ...rest } = await peerScene();
     const say = (text: string) => second.peer.publish("news", text);
     const opened = await rest.get("/api/v1/events?types=message");
@@ -59,7 +59,7 @@ describe("the stream of events", () => {
     expect(first.peer.counters().delivered).toBe(3);
   });
 
-  test("goes on after hello, for a listener that had got no other event", async () => {
+  test("resumes after the hello if the listener had received no other event", async () => {
     const { first, second, get } = await peerScene();
     const [hello] = await eventsUntil(await get("/api/v1/events?types=leave"), has("hello"));
     await Promise.all([first.peer.once("leave"), second.peer.close()]);
@@ -68,7 +68,7 @@ describe("the stream of events", () => {
     expect(again[0]).toMatchObject({ type: "hello", id: hello!.id, body: { isResumed: true } });
   });
 
-  test("of a network: hops, deeds, and one word of each death", async () => {
+  test("of a network reports hops and actions, and each death once", async () => {
     const network = await networkScene(5);
     const stream = await network.get("/api/v1/events");
     await network.post("/api/v1/publish", { text: "hop", peer: "p1" });
@@ -90,7 +90,7 @@ describe("the stream of events", () => {
     expect(deaths).toHaveLength(1);
   });
 
-  test("tells whoever comes later what has happened before, messages excluded", async () => {
+  test("replays earlier events, except messages, to a late listener", async () => {
     const { second, ...rest } = await peerScene();
     const id = second.peer.id;
     await second.peer.publish("news", "nobody listens to the stream yet");
@@ -106,7 +106,7 @@ describe("the stream of events", () => {
     expect(last.map(({ type }) => type)).toEqual(["hello", "leave"]);
   });
 
-  test("refuses more listeners than it may have, and takes others when they have gone", async () => {
+  test("refuses listeners over its limit, and accepts new ones when others disconnect", async () => {
     const rest = await peerScene({ stream: { clientsMax: 2 } });
     const opened = await Promise.all([rest.get("/api/v1/events"), rest.get("/api/v1/events")]);
     const refused = await rest.get("/api/v1/events");
@@ -117,7 +117,7 @@ describe("the stream of events", () => {
   });
 });
 
-test("a ring of events forgets the oldest, by number and by weight", () => {
+test("the event ring buffer evicts the oldest events by count and by size", () => {
   const event = (text: string): StreamEvent => ({
     type: "notice",
     at: 1,
@@ -138,6 +138,6 @@ test("a ring of events forgets the oldest, by number and by weight", () => {
   expect([ring.first, ring.last]).toEqual([8, 8]);
 });
 
-test("every type of event has a name of its own", () => {
+test("every event type has a unique name", () => {
   expect(new Set(streamEventTypes).size).toBe(streamEventTypes.length);
 });

@@ -25,7 +25,7 @@ function asked(port: number, path: string, headers: Record<string, string>, meth
 }
 
 describe("with a token", () => {
-  test("every request but those of probes needs it: pages, streams, figures and actions", async () => {
+  test("pages, streams, metrics and actions require the token, and only probes do not", async () => {
     const paths = ["/", "/metrics", "/api/v1/self", "/api/v1/events", "/api/v1/openapi.json", "/nothing"];
     for (const path of paths) {
       const answer = await closed.get(path);
@@ -37,7 +37,7 @@ describe("with a token", () => {
     for (const path of ["/healthz", "/readyz"]) expect((await closed.get(path)).status).toBe(200);
   });
 
-  test("a page that asks is not asked for a password by the browser: it has a form of its own", async () => {
+  test("a dashboard request causes no browser password prompt, because the page has its own form", async () => {
     const challenge = (mode: string) => {
       return new Promise<string | undefined>((resolve, reject) => {
         const { port } = closed.endpoint;
@@ -54,7 +54,7 @@ describe("with a token", () => {
     for (const mode of ["cors", "same-origin"]) expect(await challenge(mode)).toBe('Bearer realm="hearsay"');
   });
 
-  test("it is taken as a bearer's, or as a password, and no other is", async () => {
+  test("the token is accepted as a bearer token or a password, and wrong tokens are refused", async () => {
     const status = async (authorization: string) =>
       (await closed.get("/api/v1/self", { headers: { Authorization: authorization } })).status;
     const basic = (text: string) => `Basic ${Buffer.from(text).toString("base64")}`;
@@ -82,7 +82,7 @@ describe("without a token", () => {
     await expect(startEndpoint(nobody, { host: "0.0.0.0", port: 0 })).rejects.toThrow("needs a token");
   });
 
-  test("only names of this machine are answered to: a name that somebody else gave it is not", async () => {
+  test("only this machine's own names are accepted in the Host header", async () => {
     const { port } = open.endpoint;
     const status = (name: string) => asked(port, "/api/v1/self", { Host: name });
     for (const name of [`127.0.0.1:${port}`, `localhost:${port}`, "LOCALHOST", `[::1]:${port}`, "127.1.2.3"]) {
@@ -93,7 +93,7 @@ describe("without a token", () => {
     }
   });
 
-  test("pages of other sites can neither ask nor do anything", async () => {
+  test("cross-site requests can neither read nor change anything", async () => {
     const { port } = open.endpoint;
     const own = { Host: `127.0.0.1:${port}`, "Content-Type": "application/json" };
     const status = (headers: Record<string, string>, method = "POST") =>
@@ -146,8 +146,8 @@ test("a token can change while the endpoint runs", async () => {
   expect([await status(token), await status(current)]).toEqual([401, 200]);
 });
 
-describe("every answer", () => {
-  test("has headers that leave nothing to a browser's guess", async () => {
+describe("every response", () => {
+  test("has headers that forbid content sniffing, caching and cross-origin reads", async () => {
     for (const path of ["/", "/api/v1/self", "/nothing", "/metrics"]) {
       const { headers } = await open.get(path);
       expect(headers.get("x-content-type-options")).toBe("nosniff");
@@ -159,7 +159,7 @@ describe("every answer", () => {
     expect(await page.text()).toContain('<a href="./api/v1/directory">');
   });
 
-  test("to an unknown path is 404, and to a wrong method 405 with those that there are", async () => {
+  test("to an unknown path is 404, and to a wrong method 405 with the allowed methods", async () => {
     const answer = async (method: string, path: string) => {
       const { status, headers } = await open.get(path, { method });
       return [status, headers.get("allow")];
@@ -176,7 +176,7 @@ describe("every answer", () => {
     expect((await open.get("/api/v1/self?x=1")).status).toBe(400);
   });
 
-  test("comes even to what is no request", async () => {
+  test("is sent even for a malformed request", async () => {
     const { port } = open.endpoint;
     const said = await new Promise<string>((resolve, reject) => {
       const socket = connect(port, "127.0.0.1", () =>

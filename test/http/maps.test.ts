@@ -11,7 +11,7 @@ beforeAll(async () => {
 
 const read = async (path: string) => json(await scene.get(`/api/v1/${path}`));
 
-test("a value that is set is at the other peer, until it is deleted", async () => {
+test("a value that is set is visible on the other peer, until it is deleted", async () => {
   const config = scene.second.peer.latest("config");
   const changes = config.changes();
   const write = async (path: string, body: object) => json(await scene.post(`/api/v1/${path}`, body));
@@ -68,7 +68,7 @@ test("a page ends early when its values are large", async () => {
   expect([rest.entries.length, rest.next]).toEqual([36, null]);
 });
 
-test("what can't be read or written is said in words, with a status", async () => {
+test("an invalid read or write gets an error message and a status code", async () => {
   const failure = async (answer: Response) => [answer.status, (await json(answer)).error.code];
   const tried = async (body: object) => failure(await scene.post("/api/v1/set", body));
   expect(await tried({ map: "config", key: "color" })).toEqual([400, "bad-request"]);
@@ -82,7 +82,7 @@ test("what can't be read or written is said in words, with a status", async () =
   expect(await failure(await scene.post("/api/v1/set", {}, headers))).toEqual([415, "not-json"]);
 });
 
-test("in a network each peer can be asked and told by its name", async () => {
+test("in a network, each peer's maps can be read and written by the peer's name", async () => {
   const { post, get } = network;
   const body = { map: "config", key: "color", text: "red" };
   expect((await post("/api/v1/set", { ...body, peer: "p9" })).status).toBe(404);
@@ -91,7 +91,7 @@ test("in a network each peer can be asked and told by its name", async () => {
   await expect.poll(colors).toMatchObject([{ text: "red", writer: { name: "p2" } }]);
 });
 
-test("who was present at a peer that has left is no entry any more", async () => {
+test("the presence entries of a peer that has left are no longer listed", async () => {
   const { first, second } = scene;
   second.peer.presence("desk").track("bob");
   await until(() => first.peer.presence("desk").list().length === 1, "bob is there");

@@ -49,7 +49,7 @@ function figure(kind: string, name: string, labels = ""): number | undefined {
   return line === undefined ? undefined : Number(line.split(" ").at(-1));
 }
 
-test("figures of a peer, a seed and a network are what they are", () => {
+test("the metrics of a peer, a seed and a network have the correct values", () => {
   expect(figure("peer", "hearsay_neighbors")).toBe(1);
   expect(figure("peer", "hearsay_messages_published_total")).toBe(1);
   expect(figure("peer", "hearsay_directory_peers", '{status="alive"}')).toBe(2);
@@ -63,7 +63,7 @@ test("figures of a peer, a seed and a network are what they are", () => {
   expect(figure("network", "hearsay_directory_peers", '{status="alive"}')).toBe(3);
 });
 
-test("they tell how links are secured, who was turned away, and when a certificate expires", () => {
+test("metrics report link security, refused connections and certificate expiry", () => {
   for (const [kind, security] of Object.entries({ peer: "plain", secret: "secret", tls: "certificate" })) {
     for (const one of ["plain", "secret", "certificate", "classic"]) {
       expect(figure(kind, "hearsay_links", `{security="${one}"}`), `${kind}: ${one}`).toBe(one === security ? 1 : 0);
@@ -75,7 +75,7 @@ test("they tell how links are secured, who was turned away, and when a certifica
   expect(expiry.filter((time) => time !== undefined)).toEqual([expiresAt / 1_000]);
 });
 
-test("names are Prometheus' way: base units, _total for what only grows, help for each", () => {
+test("metrics follow Prometheus conventions: base units, _total for counters, and help texts", () => {
   for (const text of Object.values(texts)) {
     const types = [...text.matchAll(/^# TYPE (hearsay_\w+) (\w+)$/gm)];
     expect(types.length).toBeGreaterThan(5);
@@ -87,7 +87,7 @@ test("names are Prometheus' way: base units, _total for what only grows, help fo
   }
 });
 
-test("the board for Grafana asks for figures that there are, and leaves out none of ours", () => {
+test("the Grafana dashboard queries only metrics that exist, and all of Hearsay's", () => {
   const text = readFileSync("deploy/grafana-hearsay.json", "utf8");
   const board = JSON.parse(text) as { panels: { targets: { expr: string }[] }[] };
   const words = board.panels.flatMap(({ targets }) => targets.flatMap(({ expr }) => expr.split(/\W/)));
@@ -109,7 +109,7 @@ test("the board for Grafana asks for figures that there are, and leaves out none
   ]);
 });
 
-test("docs/http.md names every figure of ours", () => {
+test("docs/http.md lists every Hearsay metric", () => {
   const page = readFileSync("docs/http.md", "utf8");
   const own = new Set(
     Object.values(texts).flatMap((text) => [...text.matchAll(/^# TYPE (hearsay_\w+) /gm)].map(([, name]) => name!)),

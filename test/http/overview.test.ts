@@ -7,7 +7,7 @@ import { atEnd } from "../support/cleanup.js";
 import { freePort } from "../support/ports.js";
 import { json, peerScene } from "./endpoints.js";
 
-test("any peer tells what all peers see, and a killed one is one change that all have seen", async () => {
+test("any peer reports the views of all peers, and a kill appears as one change seen by all", async () => {
   const { first, second, get } = await peerScene();
   const victim = await startPeer({
     listen: { host: "127.0.0.1", port: await freePort() },
@@ -39,7 +39,7 @@ test("any peer tells what all peers see, and a killed one is one change that all
   expect(after.disagreements).toEqual([]);
 });
 
-test("a killed observer is no incident in the overview, the directory or the log", async () => {
+test("a killed observer is not an incident in the overview, the directory or the log", async () => {
   const own = await peerScene();
   const { peer } = own.first;
   await peer.ready();

@@ -251,7 +251,7 @@ test("a schedule is run and removed", async () => {
     });
 });
 
-test("the history has what happened before anybody looked, and keeps it through a failover", async () => {
+test("the history includes the time before its first read, and survives a failover", async () => {
   const { first, second, queue, read, list } = await queueScene();
   await addFailedJobs(queue, ["a", "b"], "refused");
   await addCompletedJob(queue, "k", "c", []);

@@ -53,8 +53,8 @@ function deaf(port: number) {
   return { socket, connected, text: () => text, isClosed: () => isClosed };
 }
 
-describe("a listener who does not read", () => {
-  test("loses events, is told how many, and has all the others, once and in order", async () => {
+describe("a listener that does not read", () => {
+  test("loses events, gets their count, and receives all other events once and in order", async () => {
     const { events, port, say } = await streaming({ entriesMax: 100 });
     const listener = deaf(port);
     await listener.connected;
@@ -80,7 +80,7 @@ describe("a listener who does not read", () => {
     expect(events.dropped).toBe(dropped);
   });
 
-  test("is disconnected after a while, and one to whom nothing was said is not", async () => {
+  test("is disconnected after a timeout, unlike a listener that had no events to read", async () => {
     const { events, port, say } = await streaming({ stuckMs: 500, pingMs: 60_000 });
     const stuck = deaf(port);
     await stuck.connected;

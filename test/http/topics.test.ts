@@ -32,7 +32,7 @@ async function busyPair() {
   return { shop, service, end };
 }
 
-test("a peer tells who publishes, reads and answers in the whole network, and who is slow", async () => {
+test("a peer reports the publishers, subscribers and responders of the whole network, and which are slow", async () => {
   const { shop, service, end } = await busyPair();
   const { url } = await serveAdmin(shop);
   // The event stream reads all topics, and must not count as a subscriber.
@@ -96,7 +96,7 @@ test("a dispatched job counts once, by its final outcome, unless it is aborted",
   expect(metrics).toContain('hearsay_jobs_failed_total{topic="mail"} 1\n');
 });
 
-test("a burst that the event stream reads is no overflow of the application", async () => {
+test("a burst that the event stream reads does not count as an overflow of the application", async () => {
   const [peer, other] = (await linkedPeers(2)) as [Peer, Peer];
   const overflows: unknown[] = [];
   peer.on("overflow", (event) => overflows.push(event));
@@ -122,7 +122,7 @@ describe("the merged topics", () => {
     before: earlier === undefined ? undefined : { at: 0, topics: earlier },
   });
 
-  test("have rates from each peer's own reports, so a newcomer's total is no burst", () => {
+  test("have rates from each peer's own reports, so a newcomer's total does not look like a burst", () => {
     const { topics } = mergeTopics([
       witness("old", [state("a", { published: 30 }), state("b", { published: 4 })], [state("a", { published: 10 })]),
       witness("new", [state("a", { published: 1_000 })]),
@@ -139,7 +139,7 @@ describe("the merged topics", () => {
     expect(topics.at(-1)!.subscribers).toMatchObject({ count: 1, peers: [{ name: "p1" }] });
   });
 
-  test("are bounded, and keep a slow subscriber's", () => {
+  test("are bounded, and keep a slow subscriber's topic", () => {
     const many = Array.from({ length: 12 }, (_, peer) => {
       const own = Array.from({ length: 90 }, (_, at) => state(`t${peer}-${at}`, { published: 9 }));
       return witness(`p${peer}`, [...own, state("z", { subscriptions: 1, dropped: peer })]);

@@ -31,7 +31,7 @@ test("the files of the folder are served with their types, and the page with its
   expect((await scene.get("/api/v1/self")).status).toBe(200);
 });
 
-test("a file whose name holds its hash is kept for ever, and others are asked about each time", async () => {
+test("a file with a hash in its name is cached forever, and other files are revalidated", async () => {
   const hashed = await scene.get("/assets/app-3f9c1a2b.js");
   expect(hashed.headers.get("cache-control")).toBe("public, max-age=31536000, immutable");
   const page = await scene.get("/index.html");
@@ -40,7 +40,7 @@ test("a file whose name holds its hash is kept for ever, and others are asked ab
   expect([again.status, await again.text()]).toEqual([304, ""]);
 });
 
-test("with a token the files can be had without it, and nothing else: no answer, no action, nothing that is no file", async () => {
+test("only static files are served without the token, and no API response or action is", async () => {
   const web = join(folder, "web");
   // A file does not open what the endpoint itself answers.
   mkdirSync(join(web, "api", "v1"), { recursive: true });
@@ -63,7 +63,7 @@ test("with a token the files can be had without it, and nothing else: no answer,
   }
 });
 
-test("nothing outside of the folder can be had, however the path is written", async () => {
+test("nothing outside of the folder is served, however the path is written", async () => {
   const paths = [
     "/../secret.txt",
     "/..%2fsecret.txt",

@@ -45,7 +45,7 @@ describe("their seeds, our peers", () => {
     expect(own.seed.peers()).toEqual([address]);
   });
 
-  test("a peer that is restarted stands twice on an original's list, and is its own neighbor never", async () => {
+  test("a restarted peer appears twice in an original seed's list, but never becomes its own neighbor", async () => {
     const [theirs, port, other] = await freePorts(3);
     const seeds = [await programs.seed("theirs", theirs!)];
     const first = await startClassicPeer([seeds[0]!.address], { port: port! });
@@ -62,7 +62,7 @@ describe("their seeds, our peers", () => {
 });
 
 describe("our seeds, their peers", () => {
-  test("each peer is told of all that came before it, the living stay listed, a killed one leaves every list", async () => {
+  test("each peer learns of all earlier ones, live peers stay listed, and a killed one is removed from every list", async () => {
     // In this process, for the sake of short leases: originals never renew, so the seeds ask them at each lease's end.
     // Who is dead refuses at once; only who is slow needs the time.
     const config = { leaseMs: 1_500, checkTimeoutMs: 10_000, recheckMs: 200 };

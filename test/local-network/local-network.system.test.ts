@@ -17,7 +17,7 @@ function linesOf(events: readonly NetworkEvent[]): string[] {
 }
 
 describe("a killed peer of a local network", () => {
-  test("is dead by the directories of all others, which is told once, with the time that it took", async () => {
+  test("is declared dead by all other peers, and this is reported once with the detection time", async () => {
     const events: NetworkEvent[] = [];
     const options = {
       seeds: 1,
@@ -72,7 +72,7 @@ test("classic peers take part where the environment has a secret", async () => {
   await until(() => local.connected, "all are linked");
 });
 
-test("opinions count those who are asked, and keep nothing of the living", () => {
+test("status views count only the given observers, and forget peers that are alive again", () => {
   const opinions = new StatusViews();
   expect(opinions.of("x", () => ["a", "b"])).toBeUndefined();
   expect(opinions.record("a", "x", "suspect")).toBe(true);

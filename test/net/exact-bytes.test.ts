@@ -37,7 +37,7 @@ describe("a seed, byte for byte", () => {
     expect(await askOnce(stage.port, "10.9.8.7:6002")).toBe("127.0.0.1:6001,127.0.0.1:6002");
   });
 
-  test("an asker that keeps its side open, as the original does, is answered all the same, and not hung up on", async () => {
+  test("a client that keeps its side open, as the original does, is answered and not disconnected", async () => {
     const wire = await openWire(stage.port);
     await wire.say("127.0.0.1:6001").hears("127.0.0.1:6001");
     await sleep(100);
@@ -55,7 +55,7 @@ describe("a seed, byte for byte", () => {
     expect(await askOnce(wide.port, "0.0.0.0:6003", "::1")).toBe("127.0.0.1:6001,[::1]:6002,[::1]:6003");
   });
 
-  test("a death report has no answer; its line stands in the log as it came", async () => {
+  test("a death report gets no reply, and is logged verbatim", async () => {
     expect(await askOnce(stage.port, `Dead Node:127.0.0.1:6009:${ts}:127.0.0.1`)).toBe("");
     expect(stage.lines).toEqual([
       `Dead Node:127.0.0.1:6009:${ts}:127.0.0.1`,
@@ -63,7 +63,7 @@ describe("a seed, byte for byte", () => {
     ]);
   });
 
-  test("before it believes a report it asks the accused, in the words of a peer", async () => {
+  test("a seed verifies a death report by sending the accused a peer's liveness request", async () => {
     const accused = await listenAsPeer();
     await askOnce(stage.port, `127.0.0.1:${accused.port}`);
     await askOnce(stage.port, `Dead Node:127.0.0.1:${accused.port}:${ts}:127.0.0.1`);
@@ -72,7 +72,7 @@ describe("a seed, byte for byte", () => {
     expect(stage.seed.peers()).toEqual([accused.address]);
   });
 
-  test("registrations in pieces, wherever they are cut, are registrations", async () => {
+  test("a registration is parsed wherever the stream is split", async () => {
     const slow = await startSeed({ settleMs: 500 });
     const cuts = fc.sample(fc.array(fc.nat(1_000), { minLength: 1, maxLength: 4 }), { numRuns: 12, seed: 1 });
     const answers = await Promise.all(
@@ -106,7 +106,7 @@ describe("a peer, byte for byte", () => {
     expect(lines).toEqual([`List of seed ${seed.address}: 0 peers`, `Joined as 127.0.0.1:${port}, the first here`]);
   });
 
-  test.skipIf(process.platform !== "linux")("calls from the address it is to be known by", async () => {
+  test.skipIf(process.platform !== "linux")("dials from its advertised address", async () => {
     const seed = await startSeed();
     const { port, peer } = await startClassicPeer([seed.address], { host: undefined, advertiseIp: "127.0.0.2" });
     await until(() => peer.joined, "it has joined");
@@ -115,7 +115,7 @@ describe("a peer, byte for byte", () => {
     expect(await askOnce(port, "Liveness Request:1:127.0.0.1")).toBe("Liveness Reply:1:127.0.0.1:127.0.0.2");
   });
 
-  test("asks for a link, tests liveness, gossips and reports a death in the exact words, a connection for each", async () => {
+  test("sends connect, liveness, gossip and death messages in the exact format, each on its own connection", async () => {
     const neighbor = await listenAsPeer();
     const seed = await listenAsSeed([neighbor.address]);
     const { peer, port } = await startClassicPeer([seed.address], {
@@ -133,7 +133,7 @@ describe("a peer, byte for byte", () => {
     expect(await seed.hears("Dead")).toMatch(new RegExp(`^Dead Node:${address}:\\d{10}\\.\\d{6}:127\\.0\\.0\\.1$`));
   });
 
-  test("accepts a link in the exact words, whether or not the asker has ended its side", async () => {
+  test("accepts a link in the exact format, whether or not the requester has half-closed", async () => {
     const { port, peer } = await startClassicPeer([(await listenAsSeed([])).address]);
     expect(await askOnce(port, "New Connect Request From:127.0.0.1:6001")).toBe("New Connect Accepted");
     const wire = await openWire(port);
@@ -141,7 +141,7 @@ describe("a peer, byte for byte", () => {
     expect(peer.neighbors()).toEqual(["127.0.0.1:6001", "127.0.0.1:6002"]);
   });
 
-  test("refuses a fifth neighbor by closing, without a word and without a reset", async () => {
+  test("refuses a fifth neighbor by closing, without a reply or a reset", async () => {
     const { port, peer } = await startClassicPeer([(await listenAsSeed([])).address]);
     for (const asker of [6001, 6002, 6003, 6004]) {
       expect(await askOnce(port, `New Connect Request From:127.0.0.1:${asker}`)).toBe("New Connect Accepted");
@@ -158,7 +158,7 @@ describe("a peer, byte for byte", () => {
     ["1731234567", "10.0.0.9"],
     ["0001731234567.10", "somewhere"],
     ["1731234567.", "[::1]"],
-  ])("answers a liveness request of %s:%s with both as they came", async (when, ip) => {
+  ])("answers a liveness request of %s:%s with both fields unchanged", async (when, ip) => {
     const { peer, port } = await startClassicPeer([(await listenAsSeed([])).address]);
     await until(() => peer.own !== undefined, "the peer knows its address");
     expect(await askOnce(port, `Liveness Request:${when}:${ip}`)).toBe(`Liveness Reply:${when}:${ip}:127.0.0.1`);
@@ -237,7 +237,7 @@ describe("a peer, byte for byte", () => {
       for (const neighbor of neighbors) expect(gossipHeard(neighbor).sort()).toEqual([one, two]);
     });
 
-    test("a text of three fields goes nowhere: it would kill the original's connection", async () => {
+    test("a message with three fields is not relayed, because it would break the original's connection", async () => {
       const wire = await openWire(stage.port);
       await wire.say("1731234567:127.0.0.1:Msg1").end().isHungUp();
       expect(wire.text).toBe("");

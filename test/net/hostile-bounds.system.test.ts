@@ -44,7 +44,7 @@ describe("what strangers cost a peer", () => {
     await holdings.freesClosedConnections();
   });
 
-  test("a storm of joins: the honest find each other again", async () => {
+  test("honest peers reconnect after a flood of joins", async () => {
     const join: Message = { type: "neighbor-request", priority: "high" };
     const dead = (await contacts(1))[0]!.address;
     const enemies = await crowd(200, async () => {
@@ -59,7 +59,7 @@ describe("what strangers cost a peer", () => {
     expect(victim.peer.neighbors().length).toBeLessThanOrEqual(5);
   });
 
-  test("shuffles of strangers, with its own name and with addresses where nobody is: it dials few, and goes on", async () => {
+  test("a peer survives strangers' shuffles that list itself and unused addresses, and dials few of them", async () => {
     const inviter = await Enemy.befriend(victim.peer.address);
     const own = { id: victim.peer.id, address: victim.peer.address };
     for (let round = 0; round < 20; round++) {

@@ -76,7 +76,7 @@ describe("a peer that speaks the native protocol", () => {
     await victim.serves();
   });
 
-  test("goes on whatever messages come from a neighbor", async () => {
+  test("a peer survives arbitrary messages from a neighbor", async () => {
     await fc.assert(
       fc.asyncProperty(attack, async (messages) => {
         const enemy = await Enemy.befriend(victim.peer.address);
@@ -132,7 +132,7 @@ describe("a peer that speaks the native protocol", () => {
         epochs: [{ origin: "f".repeat(32) as PeerId, epoch: 1, seen: [1, 2], kept: [3, 4] }],
       },
     ],
-  ])("tells once, and why, when a neighbor is dropped for %s", async (_what, message) => {
+  ])("a peer reports the reason once when it drops a neighbor for %s", async (_what, message) => {
     const enemy = await Enemy.befriend(victim.peer.address);
     enemy.say(message);
     await enemy.isHungUp();
@@ -141,7 +141,7 @@ describe("a peer that speaks the native protocol", () => {
     expect(victim.unlinks).toEqual([`misbehaved ${enemy.self.address}`]);
   });
 
-  test("tells once, and why, when a stranger is turned away for what it said", async () => {
+  test("a peer reports the reason once when it refuses a stranger's message", async () => {
     const enemy = await Enemy.dial(victim.peer.address);
     enemy.sayHello().say({ type: "probe", nonce: 1 }, { type: "probe", nonce: 2 });
     await enemy.isHungUp();

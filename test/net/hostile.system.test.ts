@@ -87,7 +87,7 @@ describe.each([
     target.isClean();
   }
 
-  test("arbitrary bytes, cut anywhere, ended, reset or left open: it goes on, and its connections come to an end", async () => {
+  test("survives arbitrary bytes on connections that end, reset or stay open, and closes them all", async () => {
     const attack = fc.record({
       pieces: fc.array(fc.uint8Array({ minLength: 1, maxLength: 2_000 }), { minLength: 1, maxLength: 4 }),
       leave: fc.constantFrom("end", "reset", "destroy", "stay"),
@@ -110,7 +110,7 @@ describe.each([
     await survives();
   });
 
-  test("what nearly is a message, mutated: it goes on, and believes nothing of it", async () => {
+  test("survives mutated messages, and accepts none of them", async () => {
     // Commas, ports out of range and broken heads make each of these wrong for both programs.
     const wrong = fc.constantFrom(
       "127.0.0.1:0",
@@ -186,7 +186,7 @@ describe.each([
     await survives();
   });
 
-  test("silent connections, half a message, and a side left half open: all end with their time", async () => {
+  test("silent connections, partial messages and half-open connections all time out", async () => {
     const wires: Wire[] = [];
     for (let i = 0; i < 10; i++) {
       wires.push(await openWire(target.port));
@@ -202,7 +202,7 @@ describe.each([
     await survives();
   });
 
-  test("200 connections at once, of all bad kinds: honest ones are served all the while", async () => {
+  test("serves honest clients during 200 simultaneous bad connections of all kinds", async () => {
     const bad = ["", "GET / HTTP/1.1\r\n\r\n", "127.0.0.1:700000", "x".repeat(5_000), "\xff\xfe\x00", "Dead Node:::"];
     const wires = await Promise.all(
       Array.from({ length: 200 }, async (_, index) => {
@@ -217,7 +217,7 @@ describe.each([
     await survives();
   });
 
-  test("more connections than it may have: the rest is turned away with a word, and served again when there is room", async () => {
+  test("refuses connections over its limit with a warning, and accepts new ones when it has capacity", async () => {
     const small = await start({ connectionsMax: 20, connectionLifeMs: patienceMs, undecidedLifeMs: patienceMs });
     const wires = await Promise.all(Array.from({ length: 40 }, () => openWire(small.port)));
     await until(() => wires.filter(({ closed, ended }) => closed || ended).length >= 20, "the rest is turned away");
@@ -252,7 +252,7 @@ describe.each([
   });
 });
 
-test("a connection that asks for ever and never reads is closed, and what waits for it stays bounded", async () => {
+test("a connection that keeps sending requests and never reads is closed, and its queued replies stay bounded", async () => {
   const target = await peerTarget({ connectionLifeMs: 2 * patienceMs });
   const holdings = new Holdings();
   const wire = await openWire(target.port);
@@ -329,7 +329,7 @@ describe("a peer among liars", () => {
     ["broken UTF-8", "127.0.0.1:6001,\xff\xfe"],
     ["nothing at all", ""],
   ])(
-    "a seed that answers %s is said to fail, is asked again, and does not keep the peer from the others",
+    "a seed that answers %s is reported and retried, and does not block registration with other seeds",
     async (_what, answer) => {
       const liar = await startListener(() => Buffer.from(answer, "latin1"));
       const honest = await startSeed();
@@ -347,7 +347,7 @@ describe("a peer among liars", () => {
     },
   );
 
-  test("who answers a connect request or a liveness test with something else is no neighbor", async () => {
+  test("a peer that sends a wrong reply to a connect or liveness request is not kept as a neighbor", async () => {
     const liar = await startListener((text) => (text.startsWith("New") ? "New Connect Rejected" : undefined));
     const turncoat = await startListener((text) => {
       if (text.startsWith("New")) return "New Connect Accepted";

@@ -16,7 +16,7 @@ import { mayStall, started, untilAllSay } from "./played.js";
 describe.each<Kind>(["in one process", "as processes"])("peers %s", (kind) => {
   const actors = new Actors(kind);
 
-  test("a killed peer is dead at all others, and it alone", async () => {
+  test("all peers declare a killed peer dead, and no other", async () => {
     const [first, victim, ...others] = (await started(actors, 6)) as [Played, Played, ...Played[]];
     const survivors = [first, ...others];
     await untilAllSay([...survivors, victim], ({ peers }) => alive(peers) === 6, "all know all");
@@ -29,7 +29,7 @@ describe.each<Kind>(["in one process", "as processes"])("peers %s", (kind) => {
     }
   });
 
-  test("a peer that closes has left everywhere, and was never dead", async () => {
+  test("all peers mark a closed peer as left, and never as dead", async () => {
     const [first, leaver, ...others] = (await started(actors, 6)) as [Played, Played, ...Played[]];
     const remaining = [first, ...others];
     await untilAllSay([...remaining, leaver], ({ peers }) => alive(peers) === 6, "all know all");
@@ -45,7 +45,7 @@ describe.each<Kind>(["in one process", "as processes"])("peers %s", (kind) => {
 });
 
 // test/core/failure/short-stall.sim.test.ts has the default timeouts, in virtual time.
-test("a process that blocks within its announced pause is never dead, and takes nobody for dead", async () => {
+test("a process that blocks within its announced pause is not declared dead, and declares no peer dead", async () => {
   const actors = new Actors("as processes");
   const [busy, ...others] = (await started(actors, 5, { peer: mayStall })) as [Played, ...Played[]];
   await untilAllSay([busy, ...others], ({ peers }) => alive(peers) === 5, "all know all");
@@ -118,7 +118,7 @@ describe("a peer", () => {
   });
 
   test.each(["at the same port", "at another port"])(
-    "that was killed and comes back with its identity, %s, is the same peer in a new life",
+    "that was killed and comes back with its identity, %s, is the same peer with a new epoch",
     async (where) => {
       const identity = join(tempFolder(), "peer.pem");
       const first = await start({});

@@ -52,7 +52,7 @@ export function describeLossyNetwork(count: number): void {
       await untilAllSay(played, knowsAll, "all know all", limitMs);
     });
 
-    test("messages get everywhere, once and in order, and nobody is taken for dead", async () => {
+    test("messages reach all peers once and in order, and no peer is declared dead", async () => {
       const sources = [played[1]!, played[4]!];
       const streamed = await Promise.all(
         sources.map((source) => source.stream({ rate: 20, forMs: 5_000, payloadBytes: 100 })),
@@ -70,7 +70,7 @@ export function describeLossyNetwork(count: number): void {
       expect((await land.change({})).lost).toBeGreaterThan(50);
     });
 
-    test("one who hears nothing and one who cannot be heard: all others agree about both, and both come back", async () => {
+    test("all peers agree on the status of a peer that can't receive and one that can't send, and both recover", async () => {
       const [deaf, mute] = [1, 4];
       const others = numbers.filter((number) => number !== deaf && number !== mute);
       const toDeaf = numbers.filter((from) => from !== deaf).map((from) => [from, deaf] as const);
@@ -92,7 +92,7 @@ export function describeLossyNetwork(count: number): void {
       await untilAllSay(played, knowsAll, "all know all again", limitMs);
     });
 
-    test("a network that is cut in two becomes one again, with the same directory everywhere", async () => {
+    test("a partitioned network heals, and all member lists converge", async () => {
       const half = count / 2;
       const cuts = numbers.flatMap((from) =>
         numbers.filter((to) => from < half !== to < half).map((to) => [from, to] as const),
@@ -106,7 +106,7 @@ export function describeLossyNetwork(count: number): void {
       for (const { peers } of all) expect(aliveIn(peers)).toEqual(aliveIn(all[0]!.peers));
     });
 
-    test("a machine that is gone is dead everywhere, and it alone", async () => {
+    test("all peers declare a lost machine dead, and no other", async () => {
       const victim = played.at(-1)!;
       const remaining = played.slice(0, -1);
       await untilAllSay(played, knowsAll, "all know all", limitMs);

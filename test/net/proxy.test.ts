@@ -12,7 +12,7 @@ const secret = "a secret for this test only";
 test.each([
   ["with", { secret }],
   ["without", {}],
-])("%s a secret, it is found dead although the proxy still accepts", async (_name, security) => {
+])("%s a secret, a peer is declared dead although its proxy still accepts connections", async (_name, security) => {
   const port = await freePort();
   const pass = (front: Socket) => {
     const back = connect(port, "127.0.0.1").on("error", () => front.unpipe().resume().end());
@@ -23,7 +23,12 @@ test.each([
   };
   const advertise = `127.0.0.1:${await serve(createServer(pass))}`;
   const others = await linkedPeers(3, { ...security, listen: "127.0.0.1" });
-  const proxied = await startPeer({ ...security, listen: `127.0.0.1:${port}`, advertise, peers: [others[0]!.address] });
+  const proxied = await startPeer({
+    ...security,
+    listen: `127.0.0.1:${port}`,
+    advertise,
+    peers: [others[0]!.address],
+  });
   atEnd(() => proxied.crash());
   await proxied.join();
   const states = () => others.map((peer) => peer.peers().find(({ id }) => id === proxied.peer.id)?.status).join();

@@ -21,7 +21,7 @@ describe("a network of processes", () => {
     await until(() => peers.every((peer) => peer.told("joined").length > 0), "all have joined");
   });
 
-  test("a forged death report removes nobody alive, nor do a thousand of them", async () => {
+  test("even a thousand forged death reports remove no live peer", async () => {
     const accused = peers[1]!;
     const report = `Dead Node:${accused.address}:${ts}:127.0.0.1`;
     for (const seed of seeds) {
@@ -46,7 +46,7 @@ describe("a network of processes", () => {
     for (const peer of peers) expect(deadWithoutSilences(peer)).toEqual([]);
   });
 
-  test("a stopped neighbor is dead after three silences, all others are tested meanwhile; it comes back when it goes on", async () => {
+  test("a stopped neighbor is dead after three missed tests, delays no other test, and rejoins when it resumes", async () => {
     const victim = peers[2]!;
     const others = peers.filter((peer) => peer !== victim);
     const isAbout = (event: { readonly [field: string]: unknown }) => event.peer === victim.address;

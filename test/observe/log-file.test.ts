@@ -23,7 +23,7 @@ describe("a log file", () => {
     expect(readFileSync(path, "utf8")).toBe(`before\n${lines.join("")}`);
   });
 
-  test("makes its folder, and those above", async () => {
+  test("creates its folder and any missing parents", async () => {
     const path = join(folder, "a", "b", "c", "log.txt");
     const log = await LogFile.open(path, unexpected);
     log.line("Grüße 🎉");
@@ -31,7 +31,7 @@ describe("a log file", () => {
     expect(readFileSync(path, "utf8")).toBe("Grüße 🎉\n");
   });
 
-  test("can be closed twice, and takes lines after that without a word", async () => {
+  test("can be closed twice, and silently ignores later lines", async () => {
     const path = join(folder, "closed.txt");
     const log = await LogFile.open(path, unexpected);
     log.line("one");
@@ -41,7 +41,7 @@ describe("a log file", () => {
     expect(readFileSync(path, "utf8")).toBe("one\n");
   });
 
-  test.skipIf(!hasFullDisk)("on a full disk says so once, drops lines, and never throws", async () => {
+  test.skipIf(!hasFullDisk)("reports a full disk once, drops lines, and never throws", async () => {
     const troubles: string[] = [];
     const log = await LogFile.open("/dev/full", (message) => troubles.push(message));
     for (let i = 0; i < 1_000; i++) log.line("x".repeat(1_000));
@@ -55,7 +55,7 @@ describe("a log file", () => {
     ]);
   });
 
-  test.skipIf(!hasFullDisk)("on a full disk that is closed at once, says so and ends", async () => {
+  test.skipIf(!hasFullDisk)("reports a full disk even if it is closed at once, and the close completes", async () => {
     const troubles: string[] = [];
     const log = await LogFile.open("/dev/full", (message) => troubles.push(message));
     log.line("x");
@@ -64,7 +64,7 @@ describe("a log file", () => {
     expect(troubles).toEqual(["cannot write the log /dev/full: the disk is full; its last lines are lost"]);
   });
 
-  test.skipIf(!hasFullDisk)("writes on when the disk has room again, and says how many lines are missing", async () => {
+  test.skipIf(!hasFullDisk)("resumes when the disk has space again, and counts the dropped lines", async () => {
     const path = join(folder, "recovered.txt");
     symlinkSync("/dev/full", path);
     const troubles: string[] = [];
@@ -89,7 +89,7 @@ describe("a log file", () => {
     ]);
   });
 
-  test("that can't be opened is a trouble in plain words, and never an error", async () => {
+  test("that can't be opened causes a readable warning, and never throws", async () => {
     const file = join(folder, "file");
     writeFileSync(file, "");
     const cases = [
@@ -110,7 +110,7 @@ describe("a log file", () => {
     }
   });
 
-  test("is bounded: a full one is kept, in place of the one before", async () => {
+  test("is rotated when it is full, replacing the previous rotated file", async () => {
     const path = join(folder, "full.txt");
     writeFileSync(`${path}.1`, "older");
     writeFileSync(path, "");
@@ -123,8 +123,8 @@ describe("a log file", () => {
   });
 });
 
-describe("what stands in the logs", () => {
-  test("a seed: every new peer once, and death reports with what came of them", async () => {
+describe("log contents", () => {
+  test("a seed logs each new peer once, and each death report with its outcome", async () => {
     const { port, seed } = await startSeed({ logDir: folder });
     const living = await listenAsPeer();
     const dead = await listenAsPeer();
@@ -148,7 +148,7 @@ describe("what stands in the logs", () => {
     expect(lines.filter((line) => line.startsWith("Received"))).toHaveLength(2);
   });
 
-  test("a peer: the list bare line by line, gossip beginning with its time, the Message List, death reports", async () => {
+  test("a peer logs the peer list line by line, timestamped gossip, the Message List and death reports", async () => {
     const neighbor = await listenAsPeer();
     const seed = await listenAsSeed([neighbor.address]);
     const { peer, port } = await startClassicPeer([seed.address], {

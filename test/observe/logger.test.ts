@@ -87,7 +87,7 @@ test("a stranger with another secret is a warning, and no secret is logged", asy
   expect(JSON.stringify(lines)).not.toContain(secret);
 });
 
-test("the bug of a handler is an error with its stack, on one line", async () => {
+test("a handler's exception is logged as an error with its stack, on one line", async () => {
   const { logger, of } = pinoLog("warn");
   const peer = await startTestPeer({ listen, logger });
   peer.answer("price", function lookUpPrice() {
@@ -164,7 +164,7 @@ test.each([
   expect((await news.next()).value?.text()).toBe("hello");
 });
 
-test("console is a logger, and what lacks a method is refused", async () => {
+test("console is accepted as a logger, and an object that lacks a method is refused", async () => {
   const logger: Logger = console;
   await expect(createPeer({ listen, logger: { ...logger, warn: undefined } as never })).rejects.toMatchObject({
     code: "bad-option",

@@ -13,7 +13,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-test("a stall right after the first question is reported for five to ten seconds", () => {
+test("a stall right after the first reading is reported for five to ten seconds", () => {
   const delay = new LoopDelay();
   expect(delay.read()).toBe(0);
   stalledMs += 300;
@@ -23,7 +23,7 @@ test("a stall right after the first question is reported for five to ten seconds
   expect(delay.read()).toBe(0);
 });
 
-test("no timer runs while nobody asks", () => {
+test("no timer runs while the delay is not being read", () => {
   const delay = new LoopDelay();
   expect(vi.getTimerCount()).toBe(0);
   delay.read();

@@ -49,7 +49,7 @@ async function written(events: readonly PeerEvent[]): Promise<{ lines: string[];
   return result;
 }
 
-test("a peer's life in lines: renewals are no news, and being the first is no trouble", async () => {
+test("the journal logs a peer's lifecycle, omits renewals, and does not warn about being the first peer", async () => {
   const { lines, warnings, told } = await written([
     { type: "registered", seed, contacts: 0 },
     { type: "alone", message: "" },
@@ -68,12 +68,12 @@ test("a peer's life in lines: renewals are no news, and being the first is no tr
   expect(told).toEqual(["registered", "alone", "joined", "registered", "link", "unlink"]);
 });
 
-test("who starts alone is called the first only when a seed knows of nobody else", async () => {
+test("a lone peer is logged as the first only if a seed knows no other", async () => {
   const { lines } = await written([{ type: "joined", alone: true }]);
   expect(lines).toEqual(["Started, no other peer found yet"]);
 });
 
-test("who comes, changes and goes, with tags whose control characters are made visible", async () => {
+test("joins, updates and departures are logged, with control characters in tags escaped", async () => {
   const tags = { role: "worker", name: "\u001b[2J" };
   const state: PeerState = {
     id,
@@ -111,7 +111,7 @@ test("who comes, changes and goes, with tags whose control characters are made v
   expect(told).toEqual(["join", "update", "suspect", "alive", "dead", "leave"]);
 });
 
-test("what goes wrong, in warnings; control characters of strangers are made visible", async () => {
+test("failures are logged as warnings, with control characters from strangers escaped", async () => {
   const { warnings } = await written([
     { type: "seed-failed", seed, failure: "refuses connections", retryInMs: 500 },
     { type: "seed-found", address: seed },
@@ -132,7 +132,7 @@ test("what goes wrong, in warnings; control characters of strangers are made vis
   ]);
 });
 
-test("somebody of another network is named once, however often it is met", async () => {
+test("a peer of another network is logged once, however often it connects", async () => {
   const mismatch = { type: "mismatched", address: seed, ours: "a", theirs: "b" } as const;
   const failure = { type: "seed-failed", seed, failure: "belongs to another network", retryInMs: 500 } as const;
   const { warnings } = await written([mismatch, failure, mismatch, failure]);

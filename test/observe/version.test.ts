@@ -2,6 +2,6 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { version } from "../../src/observe/version.js";
 
-test("peers tell the version that the package has", () => {
+test("peers report the package's version", () => {
   expect(version).toBe(JSON.parse(readFileSync("package.json", "utf8")).version);
 });

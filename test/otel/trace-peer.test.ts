@@ -204,7 +204,7 @@ describe("in one process", () => {
     expect(own("inside").parentSpanContext).toEqual(own("work mail").spanContext());
   });
 
-  test("a stream that its reader gives up ends its span", async () => {
+  test("a stream that its reader abandons ends its span", async () => {
     const { peer, other } = await pair();
     peer.answer("rows", async function* () {
       for (;;) yield "row";

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { queueWorld } from "./world.js";
 
-test("a call that has waited long for a leader starts its backoff anew when a leader appears", async () => {
+test("a call that has waited long for a leader resets its backoff when a leader appears", async () => {
   const { network, client, replica } = await queueWorld();
   const pausing = client.pause();
   await network.advance(5_000);

@@ -102,7 +102,7 @@ describe("an answer", () => {
     expect(network.now - start).toBeLessThan(2_000);
   });
 
-  test("waits for room, and is a failure if 256 MiB already wait", async () => {
+  test("waits under backpressure, and fails if 256 MiB are already queued", async () => {
     const { network, web, worker } = await scene();
     const page = new Uint8Array(2 ** 20);
     worker.answer("page", () => page);
@@ -120,7 +120,7 @@ describe("an answer", () => {
   });
 });
 
-test("questions to oneself time out, each at its own time, and share one listener of their signal", async () => {
+test("a peer's requests to itself time out independently, and share one listener on their signal", async () => {
   const { network, web } = await scene();
   answerLater(web);
   web.answer("quick", () => "");
@@ -162,7 +162,7 @@ describe("close", () => {
     expect(started).toEqual(["early"]);
   });
 
-  test.each([0, 2_000, undefined])("gives a responder up after timeoutMs: %s", async (timeoutMs) => {
+  test.each([0, 2_000, undefined])("abandons a responder after timeoutMs: %s", async (timeoutMs) => {
     const { network, web, worker } = await scene();
     const finish = answerLater(worker);
     const asking = web.ask("echo", "", { to: worker.id });
@@ -174,7 +174,7 @@ describe("close", () => {
     expect(outcomeOf(await network.until(asking))).toBe("left");
   });
 
-  test("refuses bad options, and still serves as the listener of a signal", async () => {
+  test("refuses invalid options, but can be used directly as a signal handler", async () => {
     const { web } = await scene();
     for (const options of [{ timeoutMs: -1 }, { timeoutMs: Number.NaN }, { timeoutMs: "1" }, { timeout: 1 }]) {
       await expect(web.close(options as never)).rejects.toMatchObject({ code: "bad-option" });
@@ -185,7 +185,7 @@ describe("close", () => {
   });
 });
 
-test("an observer owns nothing, whatever its tags, and is asked only on request", async () => {
+test("an observer owns no key, whatever its tags, and gets only requests that select observers", async () => {
   const { network, web } = await scene();
   const ownersAt = (peer: Peer) => keys.map((key) => peer.owner(key)!.id);
   const before = ownersAt(web);

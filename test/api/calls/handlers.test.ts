@@ -13,7 +13,7 @@ async function twoPeers(options: Parameters<typeof peersOf>[1] = {}) {
 }
 
 describe("errors", () => {
-  test("a bug is an event where it ran, but a handler that follows its signal is none", async () => {
+  test("a handler's exception causes a local event, unless the handler was aborted by its signal", async () => {
     const { world, caller, server, events } = await twoPeers();
     const bug = new TypeError("x is undefined");
     server.answer("price/*", () => Promise.reject(bug));
@@ -54,7 +54,7 @@ describe("errors", () => {
     expect([runs, events]).toEqual([4, []]);
   });
 
-  test("an AnswerError refuses what can't be sent", () => {
+  test("an AnswerError refuses values that can't be sent", () => {
     expect(() => new AnswerError(404 as never)).toThrow(/code must be a string/);
     expect(() => new AnswerError("big", "", 1n)).toThrow(/can't be serialized as JSON/);
     expect(() => new AnswerError("big", "", "é".repeat(2_000))).toThrow(/the limit is 8192/);
@@ -82,7 +82,7 @@ describe("errors", () => {
   test.each([
     ["an Error", () => new Error("no database"), 1, 20],
     ["an AnswerError", () => new AnswerError("unknown-item"), 150, 300],
-  ])("the share of a replica that throws %s at once, and after its repair", async (_name, errorOf, least, most) => {
+  ])("load balancing adapts when a replica throws %s, and when it recovers", async (_name, errorOf, least, most) => {
     const { world, peers } = await peersOf(3);
     let isBroken = true;
     peers[1].answer("price/*", () => (isBroken ? Promise.reject(errorOf()) : world.sleep(50)));
@@ -111,7 +111,7 @@ describe("errors", () => {
 });
 
 describe("returned streams", () => {
-  test.each(["request", "dispatch"] as const)("one that comes after the timeout of %s is destroyed", async (call) => {
+  test.each(["request", "dispatch"] as const)("a stream returned after %s times out is destroyed", async (call) => {
     const { world, caller, server, events } = await twoPeers();
     // As a file that is missing: the error comes although the stream was destroyed.
     const stream = new PassThrough({ destroy: (_error, done) => done(new Error("no such file")) });
@@ -121,7 +121,7 @@ describe("returned streams", () => {
     expect([stream.destroyed, events.map(({ error }) => `${error}`)]).toEqual([true, ["Error: no such file"]]);
   });
 
-  test.each(["break", "ask"])("a quiet one of Node.js or of the web is ended after %s", async (how) => {
+  test.each(["break", "ask"])("an idle Node.js or web stream is ended after %s", async (how) => {
     const { world, caller, server, events } = await twoPeers();
     const node = new PassThrough();
     node.write("line");
@@ -144,7 +144,7 @@ describe("returned streams", () => {
   test.each([
     ["has expired in flight", "expired"],
     ["can't be delivered", "failed"],
-  ])("one is ended if its first piece %s", async (_how, code) => {
+  ])("a stream is ended if its first piece %s", async (_how, code) => {
     const { world, caller, server } = await twoPeers({ latencyMs: [5, 5] });
     let isEnded = false;
     server.answer("t", async function* () {
@@ -162,7 +162,7 @@ describe("returned streams", () => {
     expect([isEnded, server.ownTopics()[0]!.running]).toEqual([true, 0]);
   });
 
-  test("drainSignal lets an endless one end in good order", async () => {
+  test("drainSignal lets an endless stream end gracefully", async () => {
     const { world, caller, server } = await twoPeers({ isSettlingByItself: false });
     server.answer("t", async function* ({ drainSignal }) {
       yield "first ";
@@ -175,7 +175,7 @@ describe("returned streams", () => {
     expect((await world.until(answer)).text()).toBe("first last");
   });
 
-  test("one goes on, and another is cancelled, while requests fill the outbox", async () => {
+  test("one stream continues and another can be cancelled while requests fill the outbox", async () => {
     const { world, caller, server } = await twoPeers();
     let open = 0;
     server.answer("t", () => "");
@@ -198,7 +198,7 @@ describe("returned streams", () => {
     expect(open).toBe(1);
   });
 
-  test("two dozen with the largest pieces slow down, and none fails", async () => {
+  test("two dozen streams with maximum-size chunks get backpressure, and none fails", async () => {
     const { world, caller, server } = await twoPeers();
     const piece = new Uint8Array(1_048_576);
     server.answer("file", async function* () {
@@ -208,7 +208,7 @@ describe("returned streams", () => {
     expect(await world.until(Promise.all(downloads))).toEqual(Array(24).fill(3 * piece.length));
   });
 
-  test("large pieces are made only as fast as the link takes them", async () => {
+  test("large chunks are produced only as fast as the link sends them", async () => {
     const { world, caller, server } = await twoPeers({ bandwidth: { linkBytesPerS: 10_000_000 } });
     const counts = { made: 0, read: 0, aheadMax: 0 };
     server.answer("file", async function* () {

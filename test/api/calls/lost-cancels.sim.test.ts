@@ -61,7 +61,7 @@ test.each([1, 2, 4])("a stream, a request and a job end after %i outages in a ro
   expect([...open]).toEqual([]);
 });
 
-test("a repeated cancellation spares the calls that are open", async () => {
+test("a repeated cancellation does not affect calls that are still open", async () => {
   const { world, caller, server, open, call } = await scene();
   const responders = vi.spyOn(Providers.prototype, "responders");
   await call();
@@ -72,7 +72,7 @@ test("a repeated cancellation spares the calls that are open", async () => {
   expect([world.count(["direct"], server), open.size]).toEqual([1, 3]);
 });
 
-test("the runs of a caller that stays away end without the event of its death", async () => {
+test("the handlers of a caller that stays unreachable end even without a dead event", async () => {
   const { world, caller, open, call } = await scene();
   await call();
   // As for calls that arrive after that event.
@@ -84,7 +84,7 @@ test("the runs of a caller that stays away end without the event of its death", 
   expect([...open]).toEqual([]);
 });
 
-test("a stream ends that an interceptor has begun and dropped", async () => {
+test("a stream ends if an interceptor starts it and then discards it", async () => {
   const { world, caller, server, open } = await scene();
   caller.intercept({ sending: (call, next) => next(call.headers).then(() => Promise.reject(new Error("denied"))) });
   await expect(world.until(caller.requestStream("stream").next())).rejects.toThrow("denied");
@@ -93,7 +93,7 @@ test("a stream ends that an interceptor has begun and dropped", async () => {
   await world.until(Promise.all([caller.drain(), server.drain()]));
 });
 
-test.each(["has restarted", "took it for dead"])("a slow reader gets gone if its responder %s", async (what) => {
+test.each(["has restarted", "took it for dead"])("a slow reader gets 'gone' if its responder %s", async (what) => {
   const { world, call } = await scene();
   const stream = await call();
   // Now it has no open credit that could fail.

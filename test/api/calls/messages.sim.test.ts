@@ -16,7 +16,7 @@ function bytesOf(length: number): Buffer {
 }
 
 describe("headers", () => {
-  test("notes travel in places of the topic list that no message names", () => {
+  test("notes are encoded in entries of the topic list that no message refers to", () => {
     const contents = [
       { topic: "a", payload: Uint8Array.of(1), note: "x".repeat(600) },
       { topic: "b", payload: Uint8Array.of(2), note: undefined },
@@ -33,7 +33,7 @@ describe("headers", () => {
     }
   });
 
-  test("they arrive with published, unretained, direct and remembered messages, and the payload is unchanged", async () => {
+  test("headers arrive with published, unretained, direct and replayed messages, and the payload is unchanged", async () => {
     const { world, peers } = await peersOf(2);
     const [one, other] = peers;
     const headers = { "trace-id": "7", ü: '😀\n"\u007f', ["__proto__"]: "text" };
@@ -69,7 +69,7 @@ describe("headers", () => {
     [{ headers: { h: "x".repeat(8_185) } }, "too-large", "the limit is 8192"],
     [{ expiresInMs: 0 }, "bad-option", "expiresInMs"],
     [{ inParts: "yes" }, "bad-option", "inParts"],
-  ])("impossible options are refused at once: %#", async (options, code, text) => {
+  ])("invalid options are refused at once: %#", async (options, code, text) => {
     const [peer] = (await peersOf(1)).peers;
     const refusal = { code, message: expect.stringContaining(text) };
     await expect(peer.publish("t", "", options as never)).rejects.toMatchObject(refusal);
@@ -78,7 +78,7 @@ describe("headers", () => {
   });
 });
 
-test("no application gets a message after its expiry: not a frozen one, a slow one, or a late one", async () => {
+test("an expired message is not delivered to a frozen, slow or late subscriber", async () => {
   const { world, peers } = await peersOf(3);
   const [publisher, frozen, slow] = peers;
   const got: string[] = [];
@@ -118,7 +118,7 @@ describe("listen", () => {
     expect(readers.map(({ buffered }) => buffered)).toEqual([2, 3, 1]);
   });
 
-  test("echo, history, the end and errors", async () => {
+  test("listen honors echo, history and onError, and stops when it is ended", async () => {
     const { world, peers } = await peersOf(2);
     const [peer, other] = peers;
     await world.until(other.publish("t", "old"));
@@ -161,7 +161,7 @@ describe("listen", () => {
 });
 
 describe("large messages", () => {
-  test.each(["retained", "unretained", "direct"])("a %s one arrives whole, between its neighbors", async (way) => {
+  test.each(["retained", "unretained", "direct"])("a %s message arrives intact and in order", async (way) => {
     const { world, peers } = await peersOf(2);
     const [one, other] = peers;
     const large = bytesOf(way === "retained" ? 67_108_864 : 9_000_001);
@@ -181,7 +181,7 @@ describe("large messages", () => {
     expect(anyOrder.buffered).toBe(1);
   });
 
-  test("a late subscriber gets it whole, and one byte more than 64 MiB is refused at once", async () => {
+  test("a late subscriber gets a large message intact, and one over 64 MiB is refused at once", async () => {
     const { world, peers } = await peersOf(2, { tuning: { maxPayloadBytes: 1_024 } });
     const large = bytesOf(300_000);
     const { seq } = await world.until(peers[0].publish("t", large, { inParts: true }));
@@ -197,7 +197,7 @@ describe("large messages", () => {
   test.each([
     [300_000, 1, []],
     [1_300_000, 0, [1]],
-  ])("after a split of %i ms in its middle, it arrives or is a gap", async (splitMs, arrived, gaps) => {
+  ])("a message interrupted by a %i ms partition arrives or is reported as a gap", async (splitMs, arrived, gaps) => {
     const history = { retainedMaxAgeMs: 3_600_000 };
     const { world, peers } = await peersOf(2, { tuning: { history }, bandwidth: { linkBytesPerS: 10_000_000 } });
     const messages = peers[1].subscribe("t");
@@ -235,7 +235,7 @@ describe("enqueue", () => {
     expect(got).toEqual([...queued.keys()]);
   });
 
-  test("a full queue refuses, and an aborted message is not sent", async () => {
+  test("a full queue refuses messages, and an aborted message is not sent", async () => {
     const { world, peers } = await peersOf(2);
     const messages = peers[1].subscribe("small");
     const mebibyte = new Uint8Array(1_048_576);
@@ -281,7 +281,7 @@ describe("enqueue", () => {
     await expect.poll(() => Object.fromEntries(unsent)).toEqual({ a: 135_000, b: 135_000 });
   });
 
-  test("a failure reaches whoever reads sent, and is otherwise an event", async () => {
+  test("a failure rejects the sent promise if the caller reads it, and otherwise causes an event", async () => {
     const { world, peers } = await peersOf(2);
     const events: UnsentEvent[] = [];
     peers[0].on("unsent", (event) => events.push(event));

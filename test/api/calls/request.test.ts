@@ -77,7 +77,7 @@ describe("request", () => {
     expect(await world.until(codeOf(peers[0].request("t")))).toBe("resolved");
   });
 
-  test("a key has the same responder for all callers, and only the keys of a leaver move", async () => {
+  test("a key has the same responder for all callers, and only the keys of a departing peer move", async () => {
     const { world, peers } = await peersOf(5);
     for (const peer of peers.slice(2)) peer.answer("t", () => peer.id);
     const keys = Array.from({ length: 60 }, (_, i) => `key ${i}`);
@@ -90,7 +90,7 @@ describe("request", () => {
     expect(after.map((owner, i) => owner === before[i])).toEqual(before.map((owner) => owner !== peers[4].id));
   });
 
-  test("no-responder comes within a round trip, and a responder counts from its call on", async () => {
+  test("no-responder is reported within a round trip, and a responder is available as soon as it registers", async () => {
     const { world, peers } = await peersOf(3);
     await world.until(world.sleep(1_000));
     for (const peer of [peers[1], peers[0]]) {
@@ -175,7 +175,7 @@ describe("request", () => {
     expect(question!.signal.aborted).toBe(true);
   });
 
-  test("an expired question is not begun, and an expired answer is not used", async () => {
+  test("an expired request is not started, and an expired answer is ignored", async () => {
     const { world, peers } = await peersOf(2, { latencyMs: [20, 20] });
     let runs = 0;
     peers[1].answer("t", () => ({ payload: `${++runs}`, expiresInMs: 5 }));
@@ -184,7 +184,7 @@ describe("request", () => {
     expect((await world.until(peers[0].ask("t"))).missing).toMatchObject([{ reason: "timeout" }]);
   });
 
-  test("offers are known again after each side has taken the other for dead", async () => {
+  test("responders are found again after both sides have declared each other dead", async () => {
     const { world, peers } = await peersOf(3);
     peers[1].answer("old", () => "");
     await world.until(peers[0].request("old"));
@@ -214,7 +214,7 @@ describe("streams", () => {
     return { world, caller: peers[0], responder: peers[1], made };
   }
 
-  test.each([0, 1, 100])("%i pieces arrive in order, and request and ask join them", async (count) => {
+  test.each([0, 1, 100])("%i chunks arrive in order, and request and ask concatenate them", async (count) => {
     const { world, caller, made } = await streaming(count);
     const pieces: string[] = [];
     const read = async () => {
@@ -228,7 +228,7 @@ describe("streams", () => {
     expect((await world.until(caller.ask("t"))).answers[0]!.text()).toBe(pieces.join(""));
   });
 
-  test("a slow reader holds the responder back, and its break ends the generator", async () => {
+  test("a slow reader applies backpressure to the responder, and a break ends the generator", async () => {
     const { world, caller, made } = await streaming(1_000);
     const pieces = caller.requestStream("t");
     await world.until(pieces.next());
@@ -239,7 +239,7 @@ describe("streams", () => {
     expect(made).toEqual({ pieces: 16, isEnded: true });
   });
 
-  test("a quick reader gets many pieces for each credit and each round trip", async () => {
+  test("a quick reader gets many chunks for each credit and each round trip", async () => {
     const { world, caller } = await streaming(3_000, false, { latencyMs: [50, 50] });
     const began = world.network.now;
     const answer = await world.until(caller.request("t"));
@@ -248,7 +248,7 @@ describe("streams", () => {
     expect(world.network.now - began).toBeLessThan(2_000);
   });
 
-  test("the credit counts bytes, also when the pieces grow", async () => {
+  test("the credit counts bytes, even when the chunks grow", async () => {
     const { world, peers } = await peersOf(2);
     let large = 0;
     peers[1].answer("t", async function* () {
@@ -263,7 +263,7 @@ describe("streams", () => {
     }
   });
 
-  test("a reader that was taken for dead gets no piece twice", async () => {
+  test("a reader that was declared dead gets no chunk twice", async () => {
     const { world, peers } = await peersOf(2);
     peers[1].answer("t", async function* () {
       // So slowly that the credit is still open when the unconfirmed pieces come again.
@@ -282,7 +282,7 @@ describe("streams", () => {
     expect(got).toEqual([...got.keys()]);
   });
 
-  test("a responder that was taken for dead ends its stream when it is back", async () => {
+  test("a responder that was declared dead ends its stream when it is back", async () => {
     const { world, caller, responder, made } = await streaming(1_000);
     const pieces = caller.requestStream("t");
     await world.until(pieces.next());
@@ -324,7 +324,7 @@ describe("drain", () => {
     expect(heard).toEqual(["first", "last"]);
   });
 
-  test("it finishes what has begun, takes nothing new, and closes", async () => {
+  test("it finishes running work, accepts no new work, and closes the peer", async () => {
     const { world, peers } = await peersOf(3, { isSettlingByItself: false });
     const [caller, leaver, other] = peers;
     const gate = deferred();
@@ -355,7 +355,7 @@ describe("drain", () => {
     expect(world.network.now - start).toBeLessThan(100);
   });
 
-  test("at its limit it closes, fires the signals, and says that work was unfinished", async () => {
+  test("at its timeout it closes the peer, aborts the handlers, and reports unfinished work", async () => {
     const { world, peers } = await peersOf(2, { isSettlingByItself: false });
     let signal: AbortSignal | undefined;
     peers[1].answer("t", (question) => {
@@ -369,7 +369,7 @@ describe("drain", () => {
   });
 });
 
-test("a call with a bad option does not count", async () => {
+test("a call with an invalid option is not counted in the topic statistics", async () => {
   const { peers } = await peersOf(2);
   for (const options of [{ timeoutMs: -1 }, { retry: "yes" }]) {
     expect(await codeOf(peers[0].request("t", "", options as never))).toBe("bad-option");
@@ -377,7 +377,7 @@ test("a call with a bad option does not count", async () => {
   expect(peers[0].ownTopics()).toEqual([]);
 });
 
-test("questions count for their topic, also if its name begins with hearsay/", async () => {
+test("requests are counted by topic, even if the topic begins with hearsay/", async () => {
   const { world, peers } = await peersOf(2);
   await world.until(Promise.all([peers[0].ask("hearsay/mine"), peers[0].findPeers({ answers: "t" })]));
   expect(peers[0].ownTopics()).toMatchObject([{ topic: "hearsay/mine", requested: 1 }]);

@@ -81,7 +81,7 @@ test.each([
   expect(new Set(await world.until(Promise.all(jobs)))).toEqual(new Set(["resolved"]));
 });
 
-test.each([1, 2, 3])("the jobs of ended workers count against a new concurrency of %i", async (concurrency) => {
+test.each([1, 2, 3])("the jobs of stopped workers count against a new concurrency of %i", async (concurrency) => {
   const { world, peers } = await peersOf(2);
   const loads: number[] = [];
   let running = 0;

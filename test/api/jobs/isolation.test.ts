@@ -67,7 +67,7 @@ test.each(pairs.flatMap((pair) => [1_500, 5_000].map((pauseMs) => [...pair, paus
   },
 );
 
-test.each([1, 4])("a job outlives the poison of another topic at workers with %i slots", async (concurrency) => {
+test.each([1, 4])("a job survives a poison job of another topic on workers with %i slots", async (concurrency) => {
   const { world, serve, dispatch } = await sceneOf(["pictures", "mail"], concurrency);
   serve();
   const outcomes = [dispatch(0, "pictures", "poison"), dispatch(1, "mail", "healthy")];

@@ -87,7 +87,7 @@ async function play(randomSeed: number, hasErrors: boolean, attempts?: number) {
   return { world, random, latencyMs, scripts, runs, faults, outcomes, serve, idleMaxMs: () => idleMaxMs };
 }
 
-seededRuns("each job ends as in the model, and travels once for each run", 2, async (randomSeed) => {
+seededRuns("each job ends as in the model, and is sent once per run", 2, async (randomSeed) => {
   const { world, scripts, runs, faults, outcomes } = await play(randomSeed, true);
   const seen = (await world.until(outcomes)).map((outcome, id) => ({ outcome, runs: runs[id] }));
   expect([seen, faults]).toEqual([scripts.map(modelOf), []]);
@@ -97,7 +97,7 @@ seededRuns("each job ends as in the model, and travels once for each run", 2, as
   expect(uploads.length).toBe(runs.reduce((sum, count) => sum + count));
 });
 
-seededRuns("no worker idles while a job waits, but for some round trips", 2, async (randomSeed) => {
+seededRuns("no worker idles while a job waits, except for a few round trips", 2, async (randomSeed) => {
   const { world, latencyMs, outcomes, idleMaxMs } = await play(randomSeed, false);
   await world.until(outcomes);
   // Up to two rounds find the worker, and each other dispatcher may return a credit first. Then demand, credit and job.

@@ -117,7 +117,7 @@ test("a job that always fails ends after its attempts, with the worker's error",
   expect([error.code, error.message, attempts]).toEqual(["failed", "bad picture", [1, 2, 3]]);
 });
 
-test("a finished job does not run again because its result is no payload, or too large", async () => {
+test("a finished job does not run again because its result is invalid or too large", async () => {
   const { world, peers } = await peersOf(2);
   const runs: string[] = [];
   // As in JavaScript, where an arrow function returns whatever its last call gives.
@@ -129,7 +129,7 @@ test("a finished job does not run again because its result is no payload, or too
   expect(runs).toEqual(["a", "b"]);
 });
 
-test("a job that is given up leaves the queue, or fires its worker's signal and keeps the slot until it ends", async () => {
+test("a cancelled job leaves the queue or, if running, is aborted and keeps its slot until it ends", async () => {
   const { world, peers } = await peersOf(2);
   const jobs: Job[] = [];
   const gate = deferred();
@@ -146,7 +146,7 @@ test("a job that is given up leaves the queue, or fires its worker's signal and 
   expect(jobs.map((job) => job.text())).toEqual(["0", "last"]);
 });
 
-test("the queue is bounded, and a closed peer rejects what is in it", async () => {
+test("the job queue is bounded, and closing the peer rejects the queued jobs", async () => {
   const { world, peers } = await peersOf(1);
   const mebibyte = new Uint8Array(1_048_576);
   const outcomes = Array.from({ length: 257 }, () => codeOf(peers[0].dispatch("t", mebibyte)));
@@ -200,7 +200,7 @@ test.each([
   expect([(await world.until(result)).text(), jobs.length]).toEqual(["whole", 1]);
 });
 
-test("the result of a worker that was taken for dead counts, and the second attempt is aborted", async () => {
+test("the result of a worker that was declared dead counts, and the second attempt is aborted", async () => {
   const { world, peers } = await peersOf(4);
   const runs: { place: number; job: Job }[] = [];
   for (const place of [1, 2]) {
@@ -246,7 +246,7 @@ test("a frozen dispatcher with a backlog does not keep a worker idle", async () 
   expect(world.network.now - start).toBeLessThan(500 + 12 * 60);
 });
 
-test("a burst spreads over free workers, although the first has room for all of it", async () => {
+test("a burst spreads over free workers, although the first has capacity for all of it", async () => {
   const { world, peers } = await peersOf(4);
   for (const peer of peers.slice(1)) peer.work("t", () => world.sleep(500), { concurrency: 100 });
   await world.until(peers[0].ask("links"));
@@ -278,7 +278,7 @@ test.each([2, 5])("a job that crashes its workers fails alone, with %i attempts 
   expect(crashes).toBe(attempts);
 });
 
-test("a job gets back the attempt that a crash beside it has cost", async () => {
+test("a job does not lose an attempt when another job crashes its worker", async () => {
   const { world, peers } = await peersOf(3);
   peers[1].work("t", () => new Promise(() => {}), { concurrency: 2 });
   const result = peers[0].dispatch("t", "", { attempts: 2 });

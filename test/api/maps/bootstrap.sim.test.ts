@@ -12,7 +12,7 @@ async function filled(peers: number, count: number, valueBytes = 10) {
   return { world, writer };
 }
 
-test("a map larger than a link's queue is whole when it is ready, and no link breaks", async () => {
+test("a map larger than a link's queue is complete when it is ready, and no link breaks", async () => {
   const { world, writer } = await filled(1, 1_200, 16_384);
   world.network.setBandwidth({ linkBytesPerS: 2_000_000 });
   const unlinks: unknown[] = [];

@@ -69,7 +69,7 @@ describe("flush", () => {
     await expect(world.until(flushed)).resolves.toBeUndefined();
   });
 
-  test("needs one healthy peer, and an observer is none", async () => {
+  test("needs one healthy peer, and an observer does not count as one", async () => {
     await using network = await createTestNetwork({ peers: 3 });
     const [writer, second, third] = network.peers as [Peer, Peer, Peer];
     const observer = network.addPeer({ observer: true });
@@ -93,7 +93,7 @@ describe("flush", () => {
     await expect(network.until(writer.latest("prices").flush())).rejects.toMatchObject({ code: "timeout" });
   });
 
-  test("ends with its signal, and with its peer", async () => {
+  test("is ended by its signal, or by closing its peer", async () => {
     const { writer, map } = await pair();
     map.set("tea", "1");
     const controller = new AbortController();

@@ -65,7 +65,7 @@ test("a write before the file is read wins over a saved value from a clock that 
   expect(settingsIn(world)).toEqual([{ color: "new" }]);
 });
 
-test("old tombstones beyond the newest 10,000 go, and do not travel again", async () => {
+test("old tombstones beyond the newest 10,000 are dropped, and are not replicated again", async () => {
   const world = new ApiWorld({ isSigning: false });
   const [{ peer }] = [await world.join(), await world.join()];
   const sizes = () => world.members.map(({ process }) => process.core.maps.size);
@@ -81,7 +81,7 @@ test("old tombstones beyond the newest 10,000 go, and do not travel again", asyn
   expect([sizes(), sentEntries(world)]).toEqual([[10_000, 10_000], 0]);
 });
 
-test("two parts that each wrote much have all of it soon after they meet", async () => {
+test("two partitions with many writes each converge soon after they reconnect", async () => {
   const world = new ApiWorld({ isSigning: false });
   const members = [await world.join(), await world.join()];
   world.network.partition([[members[0]!.peer.address]]);
@@ -98,7 +98,7 @@ test("two parts that each wrote much have all of it soon after they meet", async
   expect(settingsIn(world).map((texts) => Object.keys(texts).length)).toEqual([6_000, 6_000]);
 });
 
-test("a value's payload is a copy, and stays in a copy of the object", async () => {
+test("a value's payload is a copy, and is preserved when the value object is copied", async () => {
   const world = new ApiWorld();
   const settings = (await world.join()).peer.latest("settings");
   settings.set("color", "red");

@@ -59,7 +59,7 @@ test.each(["untracked", "died"])("a peer that slept for weeks drops the users of
   expect(world.members.slice(1).map((member) => usersAt(member).size)).toEqual([0, 0]);
 });
 
-test("the users of a frozen owner go, come back with it, and are freed when it leaves", async () => {
+test("a frozen owner's users disappear, return when it resumes, and are freed when it leaves", async () => {
   const { world, owner, watcher } = await crowded(1_000);
   owner.process.freeze();
   await world.run(10_000);

@@ -25,7 +25,7 @@ function presentAt(peer: Peer): string {
 }
 
 describe("the latest values", () => {
-  test("are the same for all, and whole for who comes late, long after they were written", async () => {
+  test("are the same on all peers, including one that joins long after the writes", async () => {
     const network = await createTestNetwork({ peers: 5 });
     const [first, second] = network.peers as [Peer, Peer];
     await network.until(first.latest(name).ready());
@@ -45,7 +45,7 @@ describe("the latest values", () => {
     expect(values.get("key 7")?.json()).toEqual({ i: 7 });
   });
 
-  test("outlive all peers in a file; what was deleted stays deleted", async () => {
+  test("survive a restart of all peers in a file, and deleted keys stay deleted", async () => {
     const network = await createTestNetwork({ peers: 3 });
     const [first, second] = network.peers as [Peer, Peer];
     await network.until(first.latest(name).ready());
@@ -74,7 +74,7 @@ describe("the latest values", () => {
     expect(latestAt(late)).toBe("color=blue");
   });
 
-  test("tell what changes: each key as it is when it is read", async () => {
+  test("report changes with each key's value at the time of reading", async () => {
     const network = await createTestNetwork({ peers: 3 });
     await network.advance(3_000);
     const [first, , last] = network.peers as [Peer, Peer, Peer];
@@ -95,7 +95,7 @@ describe("the latest values", () => {
   });
 });
 
-test("a default gives way to a value that was set before it, wherever that comes from", async () => {
+test("a default never overrides a value that any peer has set earlier", async () => {
   const network = await createTestNetwork({ peers: 3 });
   await network.advance(3_000);
   const [first, second] = network.peers as [Peer, Peer];
@@ -121,7 +121,7 @@ test("a value can be read through a proxy, frozen, and spread", async () => {
   expect([value.text(), String(value.payload), String({ ...value }.payload)]).toEqual(["red", "red", "red"]);
 });
 
-test("a closed peer takes no more values, and says so", async () => {
+test("a closed peer rejects writes with an error", async () => {
   const network = await createTestNetwork({ peers: 2 });
   const [peer] = network.peers as [Peer];
   const [values, room] = [peer.latest(name), peer.presence("room")];
@@ -134,7 +134,7 @@ test("a closed peer takes no more values, and says so", async () => {
 });
 
 describe("presence", () => {
-  test("can be seen in all rooms that begin alike", async () => {
+  test("can be read across all rooms with a common prefix", async () => {
     const network = await createTestNetwork({ peers: 2 });
     const [first, second] = network.peers as [Peer, Peer];
     first.presence("room:1").track("ann");
@@ -154,7 +154,7 @@ describe("presence", () => {
     expect(shown()).toEqual([]);
   });
 
-  test("is whole for who comes late as soon as it is ready", async () => {
+  test("is complete on a late joiner as soon as it is ready", async () => {
     const network = await createTestNetwork({ peers: 1 });
     for (let count = 1; count <= 12; count++) {
       const peer = network.peers.at(-1)!;
@@ -167,7 +167,7 @@ describe("presence", () => {
     }
   });
 
-  test("ends with the peer that has said it, and comes back with it", async () => {
+  test("disappears and returns with the peer that announced it", async () => {
     const network = await createTestNetwork({ peers: 6 });
     await network.advance(3_000);
     const [first, second, third] = network.peers as [Peer, Peer, Peer];
@@ -190,58 +190,52 @@ describe("presence", () => {
 });
 
 describe("whatever happens to the network", () => {
-  seededRuns(
-    "all come to hold the same, nobody dead is present, and nobody alive is missing",
-    7,
-    async (randomSeed) => {
-      const network = await createTestNetwork({ randomSeed, peers: 8, seeds: 2 });
-      const random = seededRandom(randomSeed);
-      await network.advance(3_000);
-      const living = new Set(network.peers);
-      const frozen = new Set<Peer>();
-      const any = () => [...living].filter((peer) => !frozen.has(peer))[random.below(living.size - frozen.size)]!;
-      const rooms = new Map<Peer, Set<string>>([...living].map((peer) => [peer, new Set()]));
-      for (let step = 0; step < 150; step++) {
-        const peer = any();
-        const key = `key ${random.below(10)}`;
-        const dice = random.below(40);
-        if (dice < 15) peer.latest(name).set(key, String(step));
-        else if (dice < 18) peer.latest(name).delete(key);
-        else if (dice < 26) {
-          peer.presence("room").track(key);
-          rooms.get(peer)!.add(key);
-        } else if (dice < 30) {
-          peer.presence("room").untrack(key);
-          rooms.get(peer)!.delete(key);
-        } else if (dice === 30 && living.size > 4) {
-          living.delete(peer);
-          network.crash(peer);
-        } else if (dice === 31 && frozen.size < 2) {
-          frozen.add(peer);
-          network.freeze(peer);
-        } else if (dice === 32) network.partition([...living].filter(() => random.below(2) === 0));
-        else if (dice === 33) {
-          const newcomer = network.addPeer();
-          living.add(newcomer);
-          rooms.set(newcomer, new Set());
-        } else if (dice > 35) {
-          network.heal();
-          for (const one of frozen) network.thaw(one);
-          frozen.clear();
-        }
-        await network.advance(random.below(500));
+  seededRuns("all peers converge, and presence lists exactly the live ones", 7, async (randomSeed) => {
+    const network = await createTestNetwork({ randomSeed, peers: 8, seeds: 2 });
+    const random = seededRandom(randomSeed);
+    await network.advance(3_000);
+    const living = new Set(network.peers);
+    const frozen = new Set<Peer>();
+    const any = () => [...living].filter((peer) => !frozen.has(peer))[random.below(living.size - frozen.size)]!;
+    const rooms = new Map<Peer, Set<string>>([...living].map((peer) => [peer, new Set()]));
+    for (let step = 0; step < 150; step++) {
+      const peer = any();
+      const key = `key ${random.below(10)}`;
+      const dice = random.below(40);
+      if (dice < 15) peer.latest(name).set(key, String(step));
+      else if (dice < 18) peer.latest(name).delete(key);
+      else if (dice < 26) {
+        peer.presence("room").track(key);
+        rooms.get(peer)!.add(key);
+      } else if (dice < 30) {
+        peer.presence("room").untrack(key);
+        rooms.get(peer)!.delete(key);
+      } else if (dice === 30 && living.size > 4) {
+        living.delete(peer);
+        network.crash(peer);
+      } else if (dice === 31 && frozen.size < 2) {
+        frozen.add(peer);
+        network.freeze(peer);
+      } else if (dice === 32) network.partition([...living].filter(() => random.below(2) === 0));
+      else if (dice === 33) {
+        const newcomer = network.addPeer();
+        living.add(newcomer);
+        rooms.set(newcomer, new Set());
+      } else if (dice > 35) {
+        network.heal();
+        for (const one of frozen) network.thaw(one);
+        frozen.clear();
       }
-      network.heal();
-      for (const one of frozen) network.thaw(one);
-      await network.advance(60_000);
-      const [first] = living as unknown as [Peer];
-      const expected = [...living].flatMap((peer) =>
-        [...rooms.get(peer)!].map((key) => `${key}@${peer.id.slice(0, 6)}`),
-      );
-      for (const peer of living) {
-        expect(latestAt(peer)).toBe(latestAt(first));
-        expect(presentAt(peer)).toBe(expected.sort().join(" "));
-      }
-    },
-  );
+      await network.advance(random.below(500));
+    }
+    network.heal();
+    for (const one of frozen) network.thaw(one);
+    await network.advance(60_000);
+    const [first] = living as unknown as [Peer];
+    const expected = [...living].flatMap((peer) => [...rooms.get(peer)!].map((key) => `${key}@${peer.id.slice(0, 6)}`));
+    for (const peer of living) {
+      expect(latestAt(peer)).toBe(latestAt(first));
+      expect(presentAt(peer)).toBe(expected.sort().join(" "));
+    }
+  });
 });

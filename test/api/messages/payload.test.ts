@@ -46,7 +46,7 @@ describe("a payload", () => {
     expect(() => payloads.copy(runInNewContext("[1, 2]"))).toThrow("a payload can't be an array");
   });
 
-  test("a payload keeps its bytes, whatever is published after it", () => {
+  test("a payload is not overwritten by later publishes", () => {
     const payloads = new PayloadCopies(100_000);
     const sizes = [1, 0, 300, 2_048, 2_049, 9_000];
     const given: (Uint8Array | string)[] = [];

@@ -22,7 +22,7 @@ test.each([
   "request to https://api.example.com/v1/send failed",
   "Request failed with status code 503",
   "Connection timed out",
-])("an error that only shares words with the payload stays whole: %s", (message) => {
+])("an error that only shares words with the payload is not redacted: %s", (message) => {
   expect(redactPayload(message, mail)).toBe(message);
 });
 

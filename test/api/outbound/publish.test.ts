@@ -42,7 +42,7 @@ describe("publishing", () => {
     expect(core.requests[0]).toMatchObject({ allowAlone: true });
   });
 
-  test("publish keeps the promises of several calls apart, and the order of the calls", async () => {
+  test("concurrent publishes settle independently, and keep their call order", async () => {
     const { peer, core, tell } = scene();
     const all = [peer.publish("a", "1"), peer.publish("a", "2"), peer.publish("a", "3")];
     expect(core.requests.map(({ contents }) => new TextDecoder().decode(contents[0]!.payload))).toEqual([
@@ -69,7 +69,7 @@ describe("publishing", () => {
     await expect(publishing).rejects.toMatchObject({ name: "HearsayError", code });
   });
 
-  test("publish rejects what can't be published without asking the core, never throwing at once", async () => {
+  test("publish rejects invalid input before it reaches the core, and never throws synchronously", async () => {
     const { peer, core } = scene();
     await expect(peer.publish("", "x")).rejects.toMatchObject({ code: "bad-topic" });
     await expect(peer.publish("a", "x".repeat(1_001))).rejects.toMatchObject({ code: "too-large" });

@@ -145,7 +145,7 @@ async function play(steps: readonly Step[], randomSeed: number): Promise<ReplyHa
   return model;
 }
 
-seededRuns("each question gets its own answer, or fails after a fault at one of its ends", 3, async (randomSeed) => {
+seededRuns("each request gets its own answer, or fails after a fault at either end", 3, async (randomSeed) => {
   const property = fc.asyncProperty(fc.array(step, { maxLength: 16, size: "max" }), async (steps) => {
     const wrong = (await play(steps, randomSeed)).flatMap(({ outcome = "open", mayFail, calls }, index) => {
       const allowed = mayFail ? ["right", "dead", "failed"] : ["right"];

@@ -11,8 +11,8 @@ async function networkOf(count: number, randomSeed = 1): Promise<{ network: Test
   return { network, peers: network.peers };
 }
 
-describe("a question", () => {
-  test("is answered by all others, or they are named", async () => {
+describe("a request", () => {
+  test("is answered by all other peers, or names those that did not answer", async () => {
     const { network, peers } = await networkOf(10);
     for (const [index, peer] of peers.entries()) {
       if (index < 7) peer.answer("who", async (question) => json({ index, asked: question.text() }));
@@ -27,7 +27,7 @@ describe("a question", () => {
     expect(missing).toHaveLength(3);
   });
 
-  test("ends when those that were asked have answered, died or left, and names these", async () => {
+  test("ends when each target has answered, died or left, and names the missing ones", async () => {
     const { network, peers } = await networkOf(8);
     for (const peer of peers.slice(0, 5)) peer.answer("who", () => peer.id);
     for (const peer of peers.slice(5)) peer.answer("who", () => new Promise<string>(() => {}));
@@ -51,7 +51,7 @@ describe("a question", () => {
     expect(network.now - began).toBeLessThan(10_200);
   });
 
-  test("goes to the responder of its topic, else to that of the longest beginning", async () => {
+  test("goes to the responder of its exact topic, or else of the longest prefix", async () => {
     const { network, peers } = await networkOf(2);
     for (const topic of ["cache/*", "*", "cache/users/*", "cache/users/7"]) peers[1]!.answer(topic, () => topic);
     const answerTo = async (topic: string) => (await network.until(peers[0]!.ask(topic))).answers[0]!.text();
@@ -61,7 +61,7 @@ describe("a question", () => {
     expect(answers).toEqual(["cache/users/7", "cache/users/*", "cache/*", "*"]);
   });
 
-  test("asks whom one wants, oneself included, and ends at once when there is nobody", async () => {
+  test("goes to the selected peers, including the caller, and ends at once if there are none", async () => {
     const { network, peers } = await networkOf(4);
     for (const peer of peers) peer.answer("who", () => peer.id);
     peers[2]!.setTags({ role: "worker" });
@@ -79,7 +79,7 @@ describe("a question", () => {
 });
 
 describe("a message to one peer", () => {
-  test("arrives there alone, in order, each once", async () => {
+  test("reaches only that peer, once and in order", async () => {
     const { network, peers } = await networkOf(5);
     const [from, to, other] = peers as [Peer, Peer, Peer];
     const heard = to.subscribe("news");
@@ -104,7 +104,7 @@ describe("a message to one peer", () => {
     expect(heard.buffered).toBe(2);
   });
 
-  test("goes another way when the link that it was sent on is stuck", async () => {
+  test("is rerouted when the link that it was sent on is stuck", async () => {
     const { network, peers } = await networkOf(6);
     const [from, to] = peers as [Peer, Peer];
     const heard = to.subscribe("news");
@@ -125,7 +125,7 @@ describe("a message to one peer", () => {
 
 describe("whatever happens to the network", () => {
   seededRuns(
-    "each question ends in time with all who were asked, and messages arrive in order, once",
+    "each request ends in time and accounts for all its targets, and messages arrive once and in order",
     9,
     async (randomSeed) => {
       const { network, peers } = await networkOf(8, randomSeed);
@@ -189,7 +189,7 @@ describe("whatever happens to the network", () => {
 });
 
 describe("the owner of a key", () => {
-  test("is the same for all, and only the keys of the dead move", async () => {
+  test("is the same on all peers, and only the keys of dead peers move", async () => {
     const { network, peers } = await networkOf(10);
     const keys = Array.from({ length: 1_000 }, (_, i) => `key ${i}`);
     const ownersAt = (peer: Peer) => keys.map((key) => peer.owner(key)!.id);
@@ -223,7 +223,7 @@ describe("the owner of a key", () => {
   });
 });
 
-test("where peers know only their neighbors, what needs everybody is refused", async () => {
+test("if peers know only their neighbors, calls that need the full member list are refused", async () => {
   const network = await createTestNetwork({ peers: 2, config: { directory: { directory: "neighbors" } } });
   const [peer] = network.peers;
   for (const need of [() => peer!.owner("key"), () => peer!.follow("key", () => {}), () => peer!.presence("room")]) {

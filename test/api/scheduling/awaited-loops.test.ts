@@ -70,7 +70,7 @@ async function scene() {
 }
 
 describe.each(["alone", "aborted", "closed"])("%s", (state) => {
-  test.each(Object.entries(calls))("a loop over %s lets the event loop turn", async (_name, prepare) => {
+  test.each(Object.entries(calls))("a loop over %s yields to the event loop", async (_name, prepare) => {
     const { peer, loop, round } = await scene();
     const call = prepare(peer, state === "aborted" ? { signal: AbortSignal.abort() } : {});
     if (state === "closed") await peer.close();
@@ -98,13 +98,13 @@ const selfFeeding: Record<string, (peer: Peer, round: () => boolean) => Promise<
   },
 };
 
-test.each(Object.entries(selfFeeding))("a %s that feeds itself lets the event loop turn", async (_name, run) => {
+test.each(Object.entries(selfFeeding))("a %s that feeds itself yields to the event loop", async (_name, run) => {
   const { peer, loop, round } = await scene();
   await run(peer, round);
   expect(loop.mostInOneTurn).toBeLessThan(rounds / 2);
 });
 
-test("in a test network, time passes while a loop asks nobody", async () => {
+test("in a test network, time passes while a loop sends requests that have no target", async () => {
   const network = await createTestNetwork({ peers: 1 });
   onTestFinished(() => network.close());
   const asking = async (): Promise<string> => {

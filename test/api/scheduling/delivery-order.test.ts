@@ -94,7 +94,7 @@ describe.each(Object.entries(readers))("with %s", (_name, read) => {
     expect(await all.until(rows.length + 1)).toEqual([...rows, "last"]);
   });
 
-  test.each(["another peer", "itself"])("questions and messages from %s keep their order", async (from) => {
+  test.each(["another peer", "itself"])("requests and messages from %s keep their order", async (from) => {
     const all = await scene();
     const { sink, handle } = all;
     const source = from === "itself" ? sink : all.source;
@@ -132,7 +132,7 @@ test("a reply that waits behind messages does not time out", async () => {
   expect(seen).toHaveLength(600);
 });
 
-test("calls to and from one peer pass the backlog of another", async () => {
+test("calls to and from one peer overtake the backlog of another", async () => {
   const { sink, other, handle, sendRows, seen } = await scene(3);
   sink.listen("row", (row) => handle(row.text()));
   other.answer("inner", () => "");

@@ -160,7 +160,7 @@ test("the backlog of listeners is bounded, and loses nothing", async () => {
   await handled(80);
 });
 
-test("a pause does not make a subscriber overflow that works off each input", async () => {
+test("a pause does not overflow a subscriber that keeps up with each input", async () => {
   const { peer, hear, compute, handled } = slicedScene();
   const subscription = peer.subscribe("news", { bufferMax: 10 });
   void (async () => {
@@ -174,7 +174,7 @@ test("a pause does not make a subscriber overflow that works off each input", as
   expect(subscription.dropped).toBe(0);
 });
 
-describe("a loop that follows prices while a listener works off rows", () => {
+describe("a loop that reads prices while a listener processes a backlog of rows", () => {
   const ticker = "fedcba9876543210fedcba9876543210" as PeerId;
   const range = (count: number): number[] => Array.from({ length: count }, (_, index) => index + 1);
 
@@ -268,7 +268,7 @@ describe("a loop that follows prices while a listener works off rows", () => {
     expect(subscription.dropped).toBeGreaterThanOrEqual(2);
   });
 
-  test.each(["drop-oldest", "drop-newest"] as const)("with %s gets another sender's at once", async (overflow) => {
+  test.each(["drop-oldest", "drop-newest"] as const)("with %s is not delayed by another sender", async (overflow) => {
     const { prices, rowsBefore, hearRows, hearPrice, tick, turns } = following({ overflow });
     hearRows(300);
     hearPrice(100, id);
@@ -346,7 +346,7 @@ test.each(["closed", "aborted"])("a paused subscription that is %s ends as any o
   expect(before).toBeLessThan(10);
 });
 
-test("a change of members reads the directory once for all followers, and tells them in slices", async () => {
+test("a membership change reads the member list once, and notifies all followers in slices", async () => {
   const { peer, core, tell, loop, compute, handled } = slicedScene();
   const state = { id, status: "alive", dialect: "native", tags: {} } as never;
   for (let i = 0; i < 100; i++) peer.follow(`key ${i}`, (owner) => owner && compute());
@@ -377,7 +377,7 @@ function jumpingClock() {
   };
 }
 
-test("a loop that awaits enqueue or send lets the event loop turn after its receiver has left", async () => {
+test("a loop that awaits enqueue or send yields to the event loop after its receiver has left", async () => {
   const [source, reader] = (await linkedPeers(2)) as [Peer, Peer];
   await Promise.all([source.once("leave"), reader.close()]);
   const { loop, compute } = jumpingClock();
@@ -390,7 +390,7 @@ test("a loop that awaits enqueue or send lets the event loop turn after its rece
   expect(counts.length).toBeLessThanOrEqual(200);
 });
 
-test("a loop that awaits enqueue for all peers lets the event loop turn, also after the last one has left", async () => {
+test("a loop that awaits enqueue for all peers yields to the event loop, even after the last one has left", async () => {
   const [source, reader] = (await linkedPeers(2)) as [Peer, Peer];
   const { loop, compute } = jumpingClock();
   for (let row = 0; row < 400; row++, compute()) await source.enqueue("rows", "x");
@@ -427,7 +427,7 @@ test.each(Object.entries(readers))("%s that is quick gets what a turn has read w
   expect(loop.longestMs).toBeCloseTo(30);
 });
 
-test.each(Object.entries(readers))("%s that is quick lets the event loop turn in a long burst", async (_, read) => {
+test.each(Object.entries(readers))("%s that is quick yields to the event loop in a long burst", async (_, read) => {
   const { peer, hear, loop, compute, handled } = slicedScene();
   read(peer, () => compute(0.01));
   hear(...envelopes(1, 12_000));

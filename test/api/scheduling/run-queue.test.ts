@@ -49,7 +49,7 @@ function scene() {
   return { seen, loop, queue, add, idle };
 }
 
-test.each([0, 1, 3])("a burst of handlers that compute after %i awaits lets the event loop turn", async (awaits) => {
+test.each([0, 1, 3])("a burst of handlers that compute after %i awaits yields to the event loop", async (awaits) => {
   const { seen, add, idle } = scene();
   for (let i = 0; i < 200; i++) add(40, 30_000, { awaits });
   await idle();
@@ -76,7 +76,7 @@ test("calls that come one by one within a turn share its slice", async () => {
   expect(seen).toMatchObject({ answered: 20, blockedMaxMs: 40 });
 });
 
-test("of a burst, only what can be answered in time is begun, and nothing that was cancelled", async () => {
+test("in a burst, a request starts only if it can be answered in time and was not cancelled", async () => {
   const { seen, queue, add, idle } = scene();
   queue.remove(add(5_000, 1_000)!);
   for (let i = 0; i < 100; i++) add(40, 1_000);
@@ -98,7 +98,7 @@ test.each([300, 2_000, 30_000])("at twice the capacity, answers come within %i m
   expect(seen.now).toBeLessThan(61_100);
 });
 
-test("the waiting calls have at most 256 MiB", () => {
+test("queued calls are limited to 256 MiB", () => {
   const { seen, add } = scene();
   for (let i = 0; i < 260; i++) add(0, 30_000, { bytes: 1_048_576 });
   expect(seen.refused).toBe(4);

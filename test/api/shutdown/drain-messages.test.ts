@@ -21,7 +21,7 @@ async function distantPair() {
   return { world, peers, publisher, leaver, heard, drainMs };
 }
 
-test("messages that their tree has not brought to any of its neighbors", async () => {
+test("a draining subscriber gets messages that have not reached any of its neighbors", async () => {
   const { world, publisher, heard, drainMs } = await distantPair();
   world.alter = (frame) => (frame.type === "gossip" && frame.round > 1 ? { type: "beacons", beacons: [] } : frame);
   for (const text of ["one", "two"]) await world.until(publisher.publish("t", text));
@@ -69,7 +69,7 @@ test.for([false, true])(
   },
 );
 
-test.for([2, 5, 8, 32])("%i subscribers that drain together get all messages, before the time limit", async (count) => {
+test.for([2, 5, 8, 32])("%i subscribers that drain together get all messages, before the timeout", async (count) => {
   const { world, peers } = await peersOf(count, { isSettlingByItself: false });
   let heard = 0;
   await world.until(Promise.all(peers.map((peer) => peer.listen("t", () => void heard++).ready())));
@@ -81,7 +81,7 @@ test.for([2, 5, 8, 32])("%i subscribers that drain together get all messages, be
   expect(world.network.now - start).toBeLessThan(2_500);
 });
 
-test.for([1, 4, 15])("a subscriber that joins %i peers, and drains before it has caught up", async (count) => {
+test.for([1, 4, 15])("a subscriber that joins %i peers and drains during catch-up misses nothing", async (count) => {
   const { world, peers } = await peersOf(count, { latencyMs: [20, 20], isSettlingByItself: false });
   await world.run(10_000);
   // As in a mass start, no neighbor says where the history ends.
@@ -115,7 +115,7 @@ test("a newcomer that wants no history fetches a late message that follows a del
   expect(heard).toEqual(["first", "late"]);
 });
 
-test("a newcomer that wants no history takes no message for history after ready()", async () => {
+test("a newcomer that wants no history does not mistake a message published after ready() for history", async () => {
   const tuning = { broadcast: { straightPeersMax: 0 }, reconcile: { history: "none" } };
   const { world, peers } = await peersOf(2, { tuning, isSettlingByItself: false });
   await world.run(10_000);

@@ -94,7 +94,7 @@ for (const method of ["request", "dispatch"]) {
   });
 }
 
-seededRuns("a request that has not wholly left moves when its responder closes", 1, async (randomSeed) => {
+seededRuns("a request that is only partly sent moves when its responder closes", 1, async (randomSeed) => {
   const { caller, first, got, drainDuring } = await service(randomSeed);
   const { result } = await drainDuring(caller.request("up", bytesOf(megabyte)), { drain: () => first.close() });
   expect([result, got]).toEqual([fine, [megabyte]]);
@@ -116,7 +116,7 @@ seededRuns("a peer that never stops sending does not prolong a drain", 1, async 
   expect(drainMs).toBeLessThan(5_000);
 });
 
-test.each(["a large send", "a large answer"])("a drain whose limit cuts %s off says so", async (name) => {
+test.each(["a large send", "a large answer"])("a drain reports that its timeout has cut off %s", async (name) => {
   const { caller, first, drainDuring } = await service(1);
   const { result } = await drainDuring(calls[name][0](caller, first), first, { timeoutMs: 3_000 });
   expect(result).toEqual({ drained: "timeout", call: expect.stringContaining("left") });

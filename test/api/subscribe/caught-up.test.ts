@@ -3,7 +3,7 @@ import type { Peer } from "../../../src/api/peer.js";
 import { createTestNetwork, type TestNetworkOptions } from "../../../src/sim/test-network.js";
 import { seededRuns } from "../../support/seeded.js";
 
-seededRuns("who comes late knows when it has the past, whole", 2, async (randomSeed) => {
+seededRuns("a late joiner has all retained messages when caughtUp resolves", 2, async (randomSeed) => {
   const network = await createTestNetwork({ randomSeed, peers: 8, lossRate: 0.05 });
   const peers = [...network.peers];
   const published: Promise<unknown>[] = [];
@@ -30,7 +30,7 @@ seededRuns("who comes late knows when it has the past, whole", 2, async (randomS
   await late.caughtUp();
 });
 
-test("the first peer has no past; one that is closed before is told", async () => {
+test("the first peer has nothing to replay, and caughtUp rejects if the peer closes first", async () => {
   const network = await createTestNetwork({ peers: 1 });
   const [first] = network.peers as [Peer];
   await network.until(first.caughtUp());
@@ -65,7 +65,7 @@ test("a newcomer waits for a neighbor that pauses", async () => {
   expect(await network.until(past)).toBe(1);
 });
 
-seededRuns("newcomers that find each other first all wait for the past", 2, async (randomSeed) => {
+seededRuns("newcomers that find each other first all wait for the replay", 2, async (randomSeed) => {
   const { network } = await withPast(60, { randomSeed, seeds: 1 });
   // The seed must know the first peer.
   await network.advance(1_000);
@@ -112,7 +112,7 @@ test.each(["left", "died"])("a peer that was alone for minutes hands on the mess
   expect(await network.until(pastOf(network.addPeer()), { limitMs: 5_000 })).toBe(2);
 });
 
-seededRuns("newcomers that want no past have none, also when they find each other first", 4, async (randomSeed) => {
+seededRuns("newcomers that want no history get none, even if they find each other first", 4, async (randomSeed) => {
   const network = await createTestNetwork({ randomSeed, peers: 3, config: { reconcile: { history: "none" } } });
   for (let i = 0; i < 30; i++) await network.until(network.peers[i % 3]!.publish("old", `${i}`));
   const late = Array.from({ length: 6 }, () => network.addPeer());

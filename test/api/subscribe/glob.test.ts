@@ -18,7 +18,7 @@ test.each([
   expect([...matching, ...others].filter(globMatcher(pattern))).toEqual(matching);
 });
 
-test("a pattern of many stars ends, without recursion", () => {
+test("a pattern with many stars is matched without hanging or recursion", () => {
   expect(globMatcher(`${"a*".repeat(50_000)}b`)("a".repeat(100_000))).toBe(false);
 });
 

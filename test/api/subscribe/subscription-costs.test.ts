@@ -52,7 +52,7 @@ test.each(["new", "past"])("each subscriber of a %s batch holds its own copy of 
   }
 });
 
-seededRuns("the index of topics finds what a walk through all items finds", 1, (randomSeed) => {
+seededRuns("the topic index finds the same items as a linear scan", 1, (randomSeed) => {
   const random = seededRandom(randomSeed);
   const index = new TopicIndex<string[]>();
   const items: string[][] = [];

@@ -54,7 +54,7 @@ describe("a subscription", () => {
     expect(subscription.buffered).toBe(0);
   });
 
-  test("a subscription gets only what comes from now on, when it wants no history", async () => {
+  test("a subscription without history gets only new messages", async () => {
     const { peer, hear } = scene();
     hear(...envelopes(1, 3));
     const subscription = peer.subscribe("news", { history: "none" });
@@ -117,7 +117,7 @@ describe("a subscription", () => {
     expect(heard).toEqual([[1, 4, 6, 9], [1, 2, 3, 4, 6, 7, 8, 9], all, all, [1, 6], [2, 7]]);
   });
 
-  test("a subscription ends when its loop is left, and lets go of the peer", async () => {
+  test("a subscription ends when its loop is left, and detaches from the peer", async () => {
     const { peer, hear } = scene();
     const subscription = peer.subscribe("news");
     hear(...envelopes(1, 3));
@@ -242,7 +242,7 @@ describe("a slow subscriber", () => {
     ]);
   });
 
-  test("a slow subscriber is told of its losses after the peer has been closed, too", async () => {
+  test("a slow subscriber's losses are reported even after the peer has closed", async () => {
     const { peer, hear } = scene();
     const subscription = peer.subscribe("news", { bufferMax: 1 });
     hear(...envelopes(1, 2));
@@ -255,7 +255,7 @@ describe("a slow subscriber", () => {
   test.each<[Overflow, number[]]>([
     ["drop-oldest", [3, 4, 5]],
     ["drop-newest", [1, 2, 5]],
-  ])("a slow subscriber that chose %s goes on without what was dropped", async (overflow, expected) => {
+  ])("a slow subscriber that chose %s continues without the dropped messages", async (overflow, expected) => {
     const { peer, hear } = scene();
     const told = peer.once("overflow");
     const subscription = peer.subscribe(undefined, { bufferMax: 2, overflow });

@@ -51,7 +51,7 @@ seededRuns("all tables equal a plain list, after changes, restarts, stops and pa
   }
 });
 
-test("a page behind a lost one brings both at once", async () => {
+test("a page that follows a lost page causes both to be fetched at once", async () => {
   const { world, peers } = await settled(2);
   for (let i = 0; i < 50; i++) peers[1].work(`t${i}`, nothing);
   await world.run(100);
@@ -64,7 +64,7 @@ test("a page behind a lost one brings both at once", async () => {
   expect(["lost", "next"].map((topic) => worksFor(world, peers[0], peers[1], topic))).toEqual([1, 1]);
 });
 
-test("a page that came before its record is fetched when the record is there", async () => {
+test("a page that arrives before its peer's record is fetched once the record arrives", async () => {
   const { world, peers } = await settled(2);
   const late = world.add();
   late.work("t", nothing);
@@ -115,7 +115,7 @@ describe("many topics of one peer", () => {
     expect(await world.until(codeOf(peers[0].request("device/14999")))).toBe("resolved");
   });
 
-  test("a newcomer does not take the old start of a long log for the whole", async () => {
+  test("a newcomer does not mistake the start of a long log for the complete log", async () => {
     const { world, peers } = await settled(2, { bandwidth: { linkBytesPerS: 200_000 } });
     for (let i = 0; i < 6_000; i++) peers[0].subscribe(`old/${i}`);
     await world.run(2_000);
@@ -144,7 +144,7 @@ describe("many topics of one peer", () => {
     expect(worksFor(world, late, peers[0], "device/9999")).toBe(1);
   });
 
-  test("100,000 responders and subscriptions are told by prefixes, and all work", async () => {
+  test("100,000 responders and subscriptions are announced as prefixes, and all work", async () => {
     const { world, peers } = await settled(3);
     const [gateway, caller] = peers;
     gateway.work("mail", () => "sent");
@@ -195,7 +195,7 @@ describe("many topics of one peer", () => {
   });
 });
 
-seededRuns("calls and subscriptions work before, beside and after a peer without the table", 2, async (randomSeed) => {
+seededRuns("calls and subscriptions work as a peer without a topic table joins and leaves", 2, async (randomSeed) => {
   const tuning: { directory?: PeerTuning["directory"] } = {};
   const { world, peers } = await settled(5, { randomSeed, tuning });
   const [caller, server] = peers;

@@ -36,7 +36,7 @@ test("among 100 peers, findPeers finds all, and first requests are quick", async
   }
 });
 
-seededRuns("a responder is found from its call on, also if its peer holds changes back", 3, async (randomSeed) => {
+seededRuns("a responder is found at once, even if its peer delays announcements", 3, async (randomSeed) => {
   const { world, peers } = await settled(12, { randomSeed });
   const server = world.strangerTo(peers[0]);
   for (let i = 0; i < 30; i++) {
@@ -143,7 +143,7 @@ test("ready() waits for the page, and not only for the poll", async () => {
   await world.until(ready);
 });
 
-test("callers that ask for an absent service in a loop share one budget", async () => {
+test("callers that ask for an absent service in a loop share one rate limit", async () => {
   const { world, peers } = await settled(20);
   const end = world.network.now + 10_000;
   let longestMs = 0;
@@ -161,7 +161,7 @@ test("callers that ask for an absent service in a loop share one budget", async 
   expect(await world.until(codeOf(peers[0].request("late")))).toBe("resolved");
 });
 
-test("the end of a subscription spreads by itself", async () => {
+test("an unsubscribe spreads to other peers without a request", async () => {
   const { world, peers } = await settled(3);
   const subscription = peers[1].subscribe("t");
   await world.until(subscription.ready());
@@ -170,8 +170,8 @@ test("the end of a subscription spreads by itself", async () => {
   expect(world.valueAt(peers[0], peers[1], "subscribes", "t")).toBe(0);
 });
 
-describe("a partial answer does not look whole", () => {
-  test("findPeers rejects while a living peer has not told its topics, and mayAnswer lists that peer", async () => {
+describe("a partial answer is not presented as complete", () => {
+  test("findPeers rejects while a live peer has not announced its topics, and mayAnswer lists that peer", async () => {
     const { world, peers } = await settled(3);
     world.alterNews(() => ({ pages: [] }));
     const late = world.add();
@@ -227,7 +227,7 @@ describe("after a stop of six minutes", () => {
   });
 });
 
-test("peers that know only their neighbors find these", async () => {
+test("peers that know only their neighbors find those neighbors", async () => {
   const world = new TopicsWorld({ tuning: { directory: { directory: "neighbors" } } });
   const [server, caller] = [world.add(), world.add()];
   server.answer("t", () => "");

@@ -82,7 +82,7 @@ function recordOf(random: Random, index: number): PeerRecord {
   return { id, address, epoch: 5, incarnation: 5, hasLeft: false, tags: {}, secrets: [] };
 }
 
-describe("comparing directories", () => {
+describe("anti-entropy of member lists", () => {
   seededRuns("anti-entropy makes two directories equal, whatever differs", 7, (randomSeed) => {
     const random = seededRandom(randomSeed);
     const pair = new Pair(random);

@@ -26,7 +26,7 @@ function numbersIn(bounds: readonly number[]): number[] {
 }
 
 describe("sequence ranges", () => {
-  test("know what a plain set knows, in as few ranges as there can be", () => {
+  test("match a plain set, using the fewest possible ranges", () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: -40, max: 40 }), { maxLength: 80 }), (numbers) => {
         const ranges = new SequenceRanges();
@@ -51,7 +51,7 @@ describe("sequence ranges", () => {
     );
   });
 
-  test("take ranges of any size at once", () => {
+  test("add a range of any size in one step", () => {
     const ranges = rangesOf([5, 9]);
     ranges.addAll([1, 2, 6, 8, 20, 2 ** 53 - 1]);
     expect(ranges.bounds).toEqual([1, 2, 5, 9, 20, 2 ** 53 - 1]);
@@ -77,7 +77,7 @@ describe("bounds", () => {
     );
   });
 
-  test("are refused when they are none", () => {
+  test("are refused if they are invalid", () => {
     const bad = [
       [1],
       [0, 1],

@@ -38,7 +38,7 @@ describe("a directory", () => {
     expect(world.agreesWithin(10_000)).toBe(true);
   });
 
-  test("the directory tells a goodbye from a death", () => {
+  test("the member list distinguishes a graceful leave from a death", () => {
     const world = new PeerWorld(13).grow(8);
     const [leaver, victim] = [world.peers[2]!, world.peers[5]!];
     world.leave(leaver);

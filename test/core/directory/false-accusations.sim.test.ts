@@ -56,7 +56,7 @@ function deathsAmong(
   return { deaths: deaths.filter(({ peer }) => !harmful.has(peer)), suspicions };
 }
 
-describe("accusations that are made up", () => {
+describe("forged accusations", () => {
   seededRuns(
     "false accusations by one peer in many names are refuted, and nobody is declared dead",
     3,

@@ -29,7 +29,7 @@ function expectConvergence(randomSeed: number): void {
   expect(world.agreesWithin(peerConfig({}).directory.flapDampingMs), "after flap damping").toBe(true);
 }
 
-seededRuns("directories are equal, and true, ten seconds after any faults end", 3, expectConvergence);
+seededRuns("member lists are equal and correct ten seconds after any faults end", 3, expectConvergence);
 
 test("a peer that has outlived the witnesses of its death is readmitted after flap damping", () =>
   expectConvergence(607));

@@ -35,7 +35,7 @@ function expectTruth(world: PeerWorld): void {
   expect(complaints()).toEqual([]);
 }
 
-describe.each(incarnations)("a made-up goodbye, with an incarnation that is %s", (_name, incarnationAt) => {
+describe.each(incarnations)("a forged goodbye, with an incarnation that is %s", (_name, incarnationAt) => {
   test("the victim of a forged record is listed everywhere within seconds, and can still refute", () => {
     const { world, foe, victim } = worldWithFoe(1);
     foe.say([goodbyeOf(victim, incarnationAt(world.now))]);

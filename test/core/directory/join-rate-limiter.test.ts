@@ -12,7 +12,7 @@ function introduced(to: JoinRateLimiter, now: number, neighbor: Neighbor, count:
   return taken;
 }
 
-test("a neighbor may introduce hundreds of peers at once, and some more each second, whoever comes in its place", () => {
+test("a neighbor may introduce hundreds of peers at once and more each second, and its replacement shares that limit", () => {
   const introductions = new JoinRateLimiter();
   const first = introduced(introductions, start, one, 20_000);
   expect(first).toBeGreaterThan(500);
@@ -22,7 +22,7 @@ test("a neighbor may introduce hundreds of peers at once, and some more each sec
   expect(introduced(introductions, start + 1_000, third, 20_000)).toBe(first);
 });
 
-test("a peer that knew nobody is told of everybody by one neighbor, or by the next one if that is lost", () => {
+test("a new peer accepts the full member list from one neighbor, or from the next if that one is lost", () => {
   const introductions = new JoinRateLimiter();
   expect(introduced(introductions, start, one, 20_000, 1)).toBe(20_000);
   expect(introduced(introductions, start + 100, other, 20_000)).toBeLessThan(1_000);

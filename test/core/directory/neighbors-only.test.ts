@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createTestNetwork } from "../../../src/sim/test-network.js";
 
-test("a directory of neighbors alone: a peer knows those it has links to, and judges alone", async () => {
+test("with a neighbors-only member list, a peer knows only linked peers, and detects failures on its own", async () => {
   await using network = await createTestNetwork({ peers: 30, config: { directory: { directory: "neighbors" } } });
   await network.advance(20_000);
   const [peer] = network.peers;

@@ -41,7 +41,7 @@ function readAll(entries: readonly DirectoryEntry[]): DirectoryPage[] {
   }
 }
 
-test("pages have at most 128 entries, ascend, and leave nobody out", () => {
+test("pages have at most 128 entries, are sorted, and omit no peer", () => {
   const shuffled = Array.from({ length: 1_000 }, (_, i) => entryOf(idOf((i * 617) % 1_000), "10.0.0.1:5000"));
   const pages = readAll(shuffled);
   expect(pages.map(({ entries }) => entries.length)).toEqual([...Array(7).fill(pageMax), 1_000 - 7 * pageMax]);
@@ -50,7 +50,7 @@ test("pages have at most 128 entries, ascend, and leave nobody out", () => {
   );
 });
 
-test("a page that is just full is the last one when nobody follows", () => {
+test("an exactly full page is the last one if no entry follows", () => {
   const entries = Array.from({ length: pageMax }, (_, i) => entryOf(idOf(i), "10.0.0.1:5000"));
   expect(pageAfter(entries, "", (one) => one).isLast).toBe(true);
   expect(pageAfter([...entries, entryOf(idOf(pageMax), "10.0.0.1:5000")], "", (one) => one).isLast).toBe(false);
@@ -62,7 +62,7 @@ test("a page that is just full is the last one when nobody follows", () => {
   expect(pageAfter([], "", (one) => one)).toEqual({ type: "directory-page", isLast: true, entries: [] });
 });
 
-test("the longest tags there may be make pages shorter, and none too large for the wire", () => {
+test("maximum-size tags shorten pages, so that none exceeds the frame limit", () => {
   for (const letter of ["x", "é", "漢", "💬"]) {
     const value = letter.repeat(Math.floor(250 / Buffer.byteLength(letter)));
     const tags = { a: value, b: value, c: value, d: value };

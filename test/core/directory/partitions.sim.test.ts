@@ -54,7 +54,7 @@ describe("a pulse", () => {
   });
 });
 
-describe("parts that know of each other and have no link between them", () => {
+describe("partitions that know of each other and have no link between them", () => {
   test("a partition is detected after three digest mismatches in a row without a local change", () => {
     const { partitions, told } = scene({ changedAt: 0 });
     const compare = (isSame: boolean, ...times: number[]) => {
@@ -93,6 +93,6 @@ describe("a peer that only a seed knows", () => {
   });
 });
 
-test("the end of a partition leaves nobody in a clique of its own", () => {
+test("no peers remain in an isolated clique after a partition heals", () => {
   expect(runScenario(regression("clique-after-partition")).violations).toEqual([]);
 });

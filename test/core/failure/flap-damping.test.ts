@@ -59,7 +59,7 @@ function answersNeeded(deaths: number, share: number, randomSeed = 1): number {
   return Number.POSITIVE_INFINITY;
 }
 
-describe("a peer that was taken for dead", () => {
+describe("a peer that was declared dead", () => {
   test("a dead peer is readmitted after a few prompt acks, and needs more after each further death", () => {
     expect(answersNeeded(1, 1)).toBe(scoreNeeded);
     expect(answersNeeded(2, 1)).toBeGreaterThan(scoreNeeded);

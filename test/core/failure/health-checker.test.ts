@@ -88,7 +88,7 @@ function scene() {
 /** The first link that is dialed. */
 const link = 0 as LinkId;
 
-describe("a check", () => {
+describe("a health check", () => {
   test("a health check accuses no peer that says hello", () => {
     const { checker, found, accused, closed, run } = scene();
     checker.check(1_000, record.id);
@@ -99,7 +99,7 @@ describe("a check", () => {
     expect(checker.sightingOf(subject!)).toEqual({ seenAt: 1_020, rttMs: 10 });
   });
 
-  test("a health check dials three times in the time that it has, and then accuses the peer of silence", () => {
+  test("a health check dials three times within its timeout, and then accuses the peer of silence", () => {
     const { checker, dialed, accused, run } = scene();
     checker.check(1_000, record.id);
     run(1_000 + peerDefaults.directory.checkTimeoutMs - 1);
@@ -133,7 +133,7 @@ describe("a check", () => {
     expect(accused).toEqual(["silent"]);
   });
 
-  test("a health check that gets no answer leaves the sweep alone, which only a death hurries", () => {
+  test("an unanswered health check does not speed up the sweep, which only a death does", () => {
     const { checker, io, run } = scene();
     const sweep = io.timers.get("check-next-peer");
     sweep.set(100_000);
@@ -234,7 +234,7 @@ describe("a check", () => {
     expect(dialed).toEqual([]);
   });
 
-  test("a health check takes a refused dial of a settling peer in a network with a NAT for evidence only after a link to it has ended", () => {
+  test("in a network with NAT, a settling peer's refused dial counts as evidence only after a link to it has ended", () => {
     const { checker, io, table, accused } = scene();
     table.put(1_000, { ...record, id: others[0], address: addressOf(8), tags: { [relaysTag]: addressOf(9) } });
     io.delays.joined(1_000, record.id, 20, 60_000);
@@ -258,7 +258,7 @@ describe("a check", () => {
     expect(accused).toEqual(expected);
   });
 
-  test("a health check does not call a peer silent that has sent something, also if only that peer is overloaded", () => {
+  test("a health check does not accuse a peer that has sent data, even if only that peer is overloaded", () => {
     const { checker, links, accused, run } = scene();
     links.wasHeard = true;
     checker.check(1_000, record.id);
@@ -266,7 +266,7 @@ describe("a check", () => {
     expect(accused).toEqual([]);
   });
 
-  test("a health check has its full time again after a slow handshake", () => {
+  test("a health check's timeout restarts after a slow handshake", () => {
     const { checker, accused, run } = scene();
     checker.check(1_000, record.id);
     checker.linkUp(2_000, link);
@@ -308,7 +308,7 @@ describe("a check", () => {
   });
 });
 
-describe("a peer whose connections end without a word", () => {
+describe("a peer whose connections close without any data", () => {
   const hangUp = ({ checker, run }: ReturnType<typeof scene>, number: number) => {
     run(1_000 + 200 * number);
     checker.linkUp(1_000 + 200 * number, number);

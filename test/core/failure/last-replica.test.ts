@@ -52,7 +52,7 @@ test("the survivor is alone at once, although dials to former peers hang", () =>
   expect(survivor!.core.isAlone).toBe(true);
 });
 
-test("a peer has found its network once it knew another one, or a seed has named none", () => {
+test("a peer has found its network once it has known another peer, or a seed has returned an empty list", () => {
   const hasFound = ({ peers }: PeerWorld): boolean => peers[0]!.core.inspection.hasFoundNetwork;
   const world = new PeerWorld(1).grow(1);
   expect([hasFound(world), hasFound(new PeerWorld(1, { seeds: 1 }).grow(1))]).toEqual([false, true]);

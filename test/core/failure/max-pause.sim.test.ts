@@ -19,7 +19,7 @@ async function started(randomSeed, peers, options = {}) {
 }
 
 for (const [peers, options] of [[1], [4], [16, { processors: { cores: "each" } }]]) {
-  seededRuns(`among ${peers + 1} peers, an announced pause is no death`, 2, async (randomSeed) => {
+  seededRuns(`among ${peers + 1} peers, a peer survives an announced pause`, 2, async (randomSeed) => {
     const { network, others, busy, statuses } = await started(randomSeed, peers, options);
     const deaths = [];
     for (const peer of [busy, ...others]) peer.on("dead", (event) => deaths.push(event.peer.address));
@@ -34,14 +34,14 @@ for (const [peers, options] of [[1], [4], [16, { processors: { cores: "each" } }
   });
 }
 
-seededRuns("a longer pause is a death", 2, async (randomSeed) => {
+seededRuns("a peer that pauses for longer than announced is declared dead", 2, async (randomSeed) => {
   const { network, busy, statuses } = await started(randomSeed, 4);
   network.freeze(busy);
   await network.advance(maxPauseMs + 4_000);
   expect(statuses()).toEqual(["dead"]);
 });
 
-seededRuns("a kill is found at once, and soon in a pause", 2, async (randomSeed) => {
+seededRuns("a killed peer is detected at once, or soon if it is killed during a pause", 2, async (randomSeed) => {
   for (const [pausedMs, foundMs] of [
     [0, 1_000],
     [12_000, 3_500],
@@ -86,7 +86,7 @@ test("requests go to another responder during a pause", async () => {
   expect(new Set(answers.map((answer) => answer.text()))).toEqual(new Set([others[1].id]));
 });
 
-test("the announcement is no tag of the application, and survives setTags", async () => {
+test("the announced pause is not an application tag, and survives setTags", async () => {
   const { network, others, busy, statuses } = await started(1, 3);
   busy.setTags({ role: "encoder" });
   await network.advance(1_000);
@@ -102,7 +102,7 @@ test.each([-1, 120_001, Number.NaN, "5000"])("maxPauseMs: %s is refused", async 
   expect(() => network.addPeer({ maxPauseMs: value })).toThrow("maxPauseMs must be a number from 0 to 120000");
 });
 
-test("a process is warned once, of a pause that is longer than others wait", () => {
+test("a process gets one warning if it stalls for longer than other peers tolerate", () => {
   const warnings = [];
   const paused = pauseWarning(peerDefaults, 5_000, (message) => warnings.push(message));
   for (const forMs of [700, 5_000, 6_000, 9_000]) paused(forMs);

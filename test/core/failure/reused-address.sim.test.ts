@@ -20,7 +20,7 @@ test.each([1, 2, 3, 4, 5])("two deployments with one name stay apart (random see
   expect([blue.map(livingAt), green.map(livingAt)]).toEqual([blue.map(() => 7), [3, 3, 3]]);
 });
 
-test("at an address that the user gave, a new peer is welcome", () => {
+test("a new peer is accepted at an address that the user has configured", () => {
   const world = new PeerWorld(1);
   const first = world.start({ peers: [] });
   for (let i = 0; i < 7; i++) world.start({ peers: [first.address] });

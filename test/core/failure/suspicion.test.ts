@@ -100,7 +100,7 @@ class Scene {
   }
 }
 
-describe("how many must agree", () => {
+describe("the accusation quorum", () => {
   test.each([
     [3, 100, 3],
     [3, 3, 3],
@@ -112,7 +112,7 @@ describe("how many must agree", () => {
   });
 });
 
-describe("a silent peer that only this one accuses", () => {
+describe("a silent peer that only the local peer accuses", () => {
   const appear = (scene: Scene, numbers: number[]) => {
     for (const number of numbers) scene.untested.add(idOf(number), 3_600);
   };
@@ -149,7 +149,7 @@ describe("a silent peer that only this one accuses", () => {
     ["gone", 50, "full", suspicionMaxMs],
     ["not a neighbor", 50, "neighbors", silentGraceMs],
   ])(
-    "a silent peer that has one accuser and that is behind NAT is dead in time if its relay is %s",
+    "a silent peer behind NAT with one accuser is declared dead in time if its relay is %s",
     (_what, relay, directory, atMs) => {
       const scene = new Scene(1, true, { ...peerDefaults.directory, directory });
       scene.subjectTags = { [relaysTag]: addressOf(relay) };
@@ -219,7 +219,7 @@ describe("an accused peer", () => {
     expect(scene.died).toEqual([[subject, afterMs]]);
   });
 
-  test("a suspect has four round trips of those measured lately to refute, up to four times the grace", () => {
+  test("a suspect gets four recent round-trip times to refute, up to four grace periods", () => {
     for (const [rttMs, graceMs] of [
       [20, refusedGraceMs],
       [250, 1_000],
@@ -250,7 +250,7 @@ describe("an accused peer", () => {
     expect(scene.accusations).toEqual([by(1, "unresponsive")]);
   });
 
-  test("a suspect that too few accuse has until this peer has heard others for long enough", () => {
+  test("a suspect with too few accusers is not declared dead until this peer has heard from others for long enough", () => {
     const backAt = 20_000;
     const scene = new Scene(100, false);
     scene.accuse(by(1, "silent"));
@@ -260,7 +260,7 @@ describe("an accused peer", () => {
     expect(scene.died[0]![1] - (backAt - 1 + suspicionMaxMs)).toBeLessThanOrEqual(1);
   });
 
-  test("a suspect that too few accuse has four times as long where this peer hears nobody", () => {
+  test("a suspect with too few accusers gets four times as long if this peer hears from no other", () => {
     const scene = new Scene(100, false);
     scene.accuse(by(1, "silent"));
     scene.run(200_000, false);
@@ -275,7 +275,7 @@ describe("an accused peer", () => {
     expect(scene.died).toEqual([]);
   });
 
-  test("a suspect has longer for a minute after another peer that was said to be gone has refuted", () => {
+  test("suspects get more time for a minute after another peer has refuted a report that it is gone", () => {
     const scene = new Scene();
     const other = (accuser: number) => ({ ...by(accuser, "refused"), subject: idOf(9) });
     for (const accuser of [1, 2]) scene.accuse(other(accuser));
@@ -338,7 +338,7 @@ describe("an accused peer", () => {
     expect(scene.died).toEqual([[subject, 1_000]]);
   });
 
-  test("a suspect that answers this peer is suspected no longer", () => {
+  test("a suspect that answers this peer is cleared", () => {
     const record = { id: subject, epoch: 5, incarnation: 7 } as PeerRecord;
     const scene = new Scene();
     for (const accuser of [1, 2]) scene.accuse(by(accuser, "refused"));
@@ -348,7 +348,7 @@ describe("an accused peer", () => {
     expect(scene.died).toEqual([]);
   });
 
-  test("a suspect that too few accuse is to be checked again and again, not at once", () => {
+  test("a suspect with too few accusers is checked repeatedly, but not immediately", () => {
     const scene = new Scene(10);
     scene.accuse(by(1, "silent"));
     scene.run(suspicionMaxMs / 30 - 1);
@@ -430,7 +430,7 @@ describe("an accused peer", () => {
     expect(scene.died).toEqual([[subject, graceMs]]);
   });
 
-  test("a suspect that does not refute its only accuser has the accusation passed on once more", () => {
+  test("a single accusation is gossiped once more if the suspect does not refute it", () => {
     const scene = new Scene();
     const passedOn = () => scene.told.filter(({ type }) => type === "accused").length;
     scene.accuse(by(1, "silent"));
@@ -440,7 +440,7 @@ describe("an accused peer", () => {
     expect(passedOn()).toBe(2);
   });
 
-  test("a suspect whose only accuser has died is suspected no longer, and costs no check", () => {
+  test("a suspect whose only accuser has died is cleared without a health check", () => {
     const scene = new Scene(1_000);
     scene.accuse(by(1, "silent"));
     scene.died.push([idOf(1), 0]);
@@ -448,7 +448,7 @@ describe("an accused peer", () => {
     expect(scene.told.map(({ type }) => type)).toEqual(["accused", "cleared"]);
   });
 
-  test("a suspect has more time when this peer was away itself", () => {
+  test("a suspect gets more time if this peer has stalled itself", () => {
     const scene = new Scene();
     for (const accuser of [1, 2, 3]) scene.accuse(by(accuser, "silent"));
     scene.timers.run(10_000);

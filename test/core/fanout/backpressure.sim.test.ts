@@ -69,7 +69,7 @@ const shortRetention = { history: { retainedMaxBytes: 16_777_216 } };
 /** The 50 MB/s of the other links carry 100 MB in 2 s, and the narrow links of these tests need more than 30 s. */
 const unslowedMs = 5_000;
 
-describe("a subscriber on a narrow link", () => {
+describe("a subscriber on a slow link", () => {
   test.each([3_000_000, 500_000])("loses nothing to an export that it doesn't read, at %i bytes/s", async (rate) => {
     const scene = await started(["invalidate"], shortRetention);
     scene.world.network.setIncomingBandwidth(scene.replica.address, rate);
@@ -86,7 +86,7 @@ describe("a subscriber on a narrow link", () => {
     await expectAllInvalidations(scene, 60);
   });
 
-  test("is waited for between its messages too", async () => {
+  test("also applies backpressure between the messages that it reads", async () => {
     const scene = await started(["invalidate"], shortRetention);
     scene.world.network.setIncomingBandwidth(scene.replica.address, 3_000_000);
     await exported(scene, 1);
@@ -148,7 +148,7 @@ describe("a busy subscriber", () => {
     });
   });
 
-  test("loses nothing although its link was narrow when it began to fall behind", async () => {
+  test("loses nothing although its link was slow when it began to fall behind", async () => {
     const scene = await started(["rows", "invalidate"], shortRetention);
     const { network } = scene.world;
     network.setIncomingBandwidth(scene.replica.address, 500_000);

@@ -99,7 +99,7 @@ test("a starved publisher waits longer for its readers before it starts repairs"
   expect(got).toEqual(upTo(35));
 });
 
-test("a starved publisher does not take a frozen acker for a full uplink", async () => {
+test("a starved publisher does not mistake a frozen receiver for a full uplink", async () => {
   const { world, publisher } = await settled(16);
   const readers = new Map(world.peers.map((peer) => [peer, world.read(peer)]));
   const publish = () => void world.publish(publisher, "news", { bytes: 20_000 });
@@ -114,7 +114,7 @@ test("a starved publisher does not take a frozen acker for a full uplink", async
   for (const { got } of readers.values()) expect(got).toEqual(upTo(25));
 });
 
-test("a publisher that stalls before it reads its acks does not take that for a full uplink", async () => {
+test("a publisher that stalls before it reads its acks does not mistake that for a full uplink", async () => {
   const { world, publisher, reader } = await settled(16);
   const { got } = world.read(reader);
   const { process } = world.of(publisher);

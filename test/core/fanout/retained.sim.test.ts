@@ -108,7 +108,7 @@ describe("a batch for a peer that does not read it", () => {
   test.each([
     ["retained", [1, 2]],
     ["none", [2]],
-  ] as const)("comes when it subscribes, with history %s", async (history, expected) => {
+  ] as const)("a buffered batch is delivered when the peer subscribes, with history %s", async (history, expected) => {
     const { world, publisher, other } = await holding();
     const { got } = world.read(other, "news", { history });
     await world.stream(publisher, 1, 15);
@@ -139,7 +139,7 @@ describe("a batch for a peer that does not read it", () => {
 });
 
 describe("the fallback to gossip", () => {
-  test("a frozen reader delays nobody, and gets all later", async () => {
+  test("a frozen subscriber delays no other, and gets all messages later", async () => {
     const { world, publisher, reader, other } = await settled(5);
     const [frozen, awake] = [world.read(reader), world.read(other)];
     await world.run(20);
@@ -156,7 +156,7 @@ describe("the fallback to gossip", () => {
     expect(frozen.got).toEqual(upTo(40));
   });
 
-  test("a tree serves a pair that can't reach each other, until it can again", async () => {
+  test("a tree carries messages between two peers while they can't reach each other", async () => {
     const { world, publisher } = await settled(9);
     const stranger = world.strangerTo(publisher);
     const { got } = world.read(stranger);
@@ -218,7 +218,7 @@ describe("the fallback to gossip", () => {
     for (const { got } of readers) expect(got).toEqual(upTo(120));
   });
 
-  test.each([true, false])("trees carry what would fill a narrow uplink (ack: %s)", async (ack) => {
+  test.each([true, false])("trees carry traffic that would saturate a slow uplink (ack: %s)", async (ack) => {
     const { world, publisher } = await settled(16);
     const readers = world.peers.map((peer) => world.read(peer));
     world.network.setBandwidth({ peerBytesPerS: 1_250_000 }, [publisher.address]);

@@ -27,20 +27,23 @@ test.each([
   { before: 0, after: 3, counts: [3] },
   { before: 2, after: 3, counts: [0] },
   { before: 2, after: 0, counts: [] },
-])("a subscription during a partition, after $before messages and before $after", async ({ before, after, counts }) => {
-  const { world, publisher, reader } = await settled(2);
-  world.network.partition([[reader.address]]);
-  await world.run(10_000);
-  await world.stream(publisher, before, 300, live);
-  const { gaps, subscription } = world.read(reader);
-  await world.until(subscription.ready());
-  await world.stream(publisher, after, 300, live);
-  world.network.heal();
-  await world.run(30_000);
-  expect(gaps.map(({ count }) => count)).toEqual(counts);
-});
+])(
+  "gaps are exact for a subscription during a partition, after $before messages and before $after",
+  async ({ before, after, counts }) => {
+    const { world, publisher, reader } = await settled(2);
+    world.network.partition([[reader.address]]);
+    await world.run(10_000);
+    await world.stream(publisher, before, 300, live);
+    const { gaps, subscription } = world.read(reader);
+    await world.until(subscription.ready());
+    await world.stream(publisher, after, 300, live);
+    world.network.heal();
+    await world.run(30_000);
+    expect(gaps.map(({ count }) => count)).toEqual(counts);
+  },
+);
 
-test("a subscriber that returns is told of its loss although no link reaches it", async () => {
+test("a returning subscriber gets a loss report although no link reaches it", async () => {
   const { world, publisher, reader } = await settled(4);
   const { got, lost } = world.read(reader);
   await world.run(100);

@@ -13,7 +13,7 @@ test.each([
   [8, 0],
   [8, 40],
 ])(
-  "a burst that outruns links and histories reaches all of %i peers (straight up to %i)",
+  "a burst that outruns links and histories reaches all of %i peers (direct fan-out up to %i)",
   (peers, straightPeersMax) => {
     const run = new ScenarioRun(
       scenario({

@@ -11,7 +11,7 @@ test.each([
   [12, "silent"],
   [12, "broken"],
   [20, "broken"],
-])("%i peers, parted for 30 s by %s links, have every message 5 s after the partition", async (peers, links) => {
+])("%i peers, partitioned for 30 s by %s links, have every message 5 s after the partition", async (peers, links) => {
   const { world } = await settled(peers);
   const readers = world.peers.map((peer) => world.read(peer));
   await world.run(100);

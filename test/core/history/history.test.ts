@@ -153,7 +153,7 @@ describe("the history", () => {
     expect(history.versions.count).toBe(50);
   });
 
-  seededRuns("knows what a plain twin knows, its sums included", 10, (randomSeed) => {
+  seededRuns("the history and its digests match a reference model", 10, (randomSeed) => {
     const random = seededRandom(randomSeed);
     const config = { ...peerDefaults.history, retainedMax: 60, retainedPerOriginMax: 20, retainedMaxAgeMs: 1_280 };
     const history = new History(config);

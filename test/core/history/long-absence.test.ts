@@ -39,7 +39,7 @@ describe.each(["retained", "none"] as const)("with the history %s", (history) =>
     expect(gaps).toEqual([["2+2"], [], []]);
   });
 
-  test("all peers on both sides of a split learn what the other side published", async () => {
+  test("all peers on both sides of a partition learn what the other side published", async () => {
     const { network, peers, say, pause, gaps } = await scene(14);
     network.partition(peers.slice(0, 7));
     await network.advance(15_000);
@@ -131,7 +131,7 @@ describe.each(["retained", "none"] as const)("with the history %s", (history) =>
   });
 });
 
-describe("a network that is parted in its first moments loses nothing, and reports no gap", () => {
+describe("a network that is partitioned at startup loses nothing, and reports no gap", () => {
   const randomSeeds = Array.from({ length: 12 }, (_, index) => index + 1);
 
   test.each([2_000, 30_000])("if a peer reads its first list of watermarks %i ms late", async (lateMs) => {

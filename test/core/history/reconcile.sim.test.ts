@@ -46,7 +46,7 @@ function same(peers: readonly ReconcilePeer[], count: number): boolean {
   return peers.every(({ history }) => history.size === count);
 }
 
-describe("reconciliation between two", () => {
+describe("anti-entropy between two peers", () => {
   test("costs at most 64 bytes when nothing differs, with and without a history", () => {
     for (const count of [0, 3, 1_000]) {
       const world = new ReconcileWorld(1);
@@ -65,7 +65,7 @@ describe("reconciliation between two", () => {
     }
   });
 
-  test("takes place a quarter as often while nothing is lacking, and as before when something was", () => {
+  test("runs a quarter as often while nothing is missing, and at the normal rate after a repair", () => {
     const world = new ReconcileWorld(1);
     const [a, b] = [world.start(), world.start()];
     const [first, second] = messages(seededRandom(2), 2, 1);
@@ -97,7 +97,7 @@ describe("reconciliation between two", () => {
     { origins: 5_000, perOrigin: 2, missing: 5_000, isScattered: true },
   ]) {
     const how = isScattered ? "here and there" : "in a row";
-    test(`${missing} of ${origins} × ${perOrigin} messages missing ${how} cost little more than themselves`, () => {
+    test(`${missing} of ${origins} × ${perOrigin} messages missing ${how} cost little more than their own size`, () => {
       for (const isNewcomerAsking of [true, false]) {
         const world = new ReconcileWorld(missing);
         const [a, b] = [world.start(), world.start()];
@@ -119,7 +119,7 @@ describe("reconciliation between two", () => {
     });
   }
 
-  test("brings both sides what they lack, when both begin at once or one is empty", () => {
+  test("repairs both sides when both start at once or one is empty", () => {
     for (const [forA, forB] of [
       [1, 1],
       [0, 1],
@@ -141,7 +141,7 @@ describe("reconciliation between two", () => {
     }
   });
 
-  test("waits for what is most likely under way, and asks for it if it does not come", () => {
+  test("waits for messages that are probably in flight, and requests them if they don't arrive", () => {
     const world = new ReconcileWorld(1);
     const [a, b] = [world.start(), world.start()];
     world.connect(a, b);
@@ -159,7 +159,7 @@ describe("reconciliation between two", () => {
     expect(b.ordered.map(({ seq }) => seq)).toEqual(Array.from({ length: 1_500 }, (_, i) => i + 1));
   });
 
-  test("serves nothing while the link is congested, and compares when it is not any more", () => {
+  test("sends no repairs while the link is congested, and resumes afterwards", () => {
     const world = new ReconcileWorld(1);
     const [a, b] = [world.start(), world.start()];
     give(a, world.now, messages(seededRandom(1), 1, 3_000, 4_096));
@@ -232,8 +232,8 @@ describe("reconciliation between two", () => {
   });
 });
 
-describe("reconciliation among many", () => {
-  test("a late joiner has what is retained within two seconds", () => {
+describe("anti-entropy among many peers", () => {
+  test("a late joiner gets all retained messages within two seconds", () => {
     const world = new ReconcileWorld(3, 40);
     const peers = Array.from({ length: 20 }, () => world.start());
     connectAll(world, peers, 4);
@@ -250,7 +250,7 @@ describe("reconciliation among many", () => {
     expect(peers.reduce((sum, peer) => sum + peer.repairs, 0)).toBe(0);
   });
 
-  seededRuns("two halves have the same within five seconds after they are joined", 2, (randomSeed) => {
+  seededRuns("two partitions converge within five seconds of reconnecting", 2, (randomSeed) => {
     const world = new ReconcileWorld(randomSeed, 40);
     const random = seededRandom(randomSeed);
     const peers = Array.from({ length: 20 }, () => world.start());
@@ -271,46 +271,42 @@ describe("reconciliation among many", () => {
     expect(wasted / 4_000).toBeLessThan(0.01);
   });
 
-  seededRuns(
-    "everybody ends with everything, each message once and in order, whatever was lost where",
-    7,
-    (randomSeed) => {
-      const world = new ReconcileWorld(randomSeed, 1 + (randomSeed % 50));
-      const random = seededRandom(randomSeed);
-      const peers = Array.from({ length: 6 }, () => world.start());
-      connectAll(world, peers, 4);
-      const all = messages(random, 8, 30, 50);
-      for (const one of all) {
-        const luckyOne = random.below(6);
-        peers.forEach((peer, i) => {
-          if (i === luckyOne || random.below(3) === 0) peer.take(world.now, one);
-        });
-        if (random.below(4) === 0) world.run(random.below(100));
-        if (random.below(40) === 0) {
-          const [a, b] = sample(random, peers, 2) as [ReconcilePeer, ReconcilePeer];
-          if (a.links.some((link) => link?.to === b)) world.disconnect(a, b);
-          else world.connect(a, b);
-        }
+  seededRuns("every peer gets every message once and in order, despite any losses", 7, (randomSeed) => {
+    const world = new ReconcileWorld(randomSeed, 1 + (randomSeed % 50));
+    const random = seededRandom(randomSeed);
+    const peers = Array.from({ length: 6 }, () => world.start());
+    connectAll(world, peers, 4);
+    const all = messages(random, 8, 30, 50);
+    for (const one of all) {
+      const luckyOne = random.below(6);
+      peers.forEach((peer, i) => {
+        if (i === luckyOne || random.below(3) === 0) peer.take(world.now, one);
+      });
+      if (random.below(4) === 0) world.run(random.below(100));
+      if (random.below(40) === 0) {
+        const [a, b] = sample(random, peers, 2) as [ReconcilePeer, ReconcilePeer];
+        if (a.links.some((link) => link?.to === b)) world.disconnect(a, b);
+        else world.connect(a, b);
       }
-      connectAll(world, peers, 4);
-      expect(world.runUntil(() => same(peers, 240), 30_000)).toBeLessThan(15_000);
-      world.run(5_000);
-      for (const { ordered, gaps, fetch, sequencer } of peers) {
-        expect(gaps).toEqual([]);
-        expect(ordered).toHaveLength(240);
-        const last = new Map<string, number>();
-        for (const { origin, seq } of ordered) {
-          expect(seq).toBe((last.get(origin) ?? 0) + 1);
-          last.set(origin, seq);
-        }
-        expect(fetch.size + sequencer.size).toBe(0);
+    }
+    connectAll(world, peers, 4);
+    expect(world.runUntil(() => same(peers, 240), 30_000)).toBeLessThan(15_000);
+    world.run(5_000);
+    for (const { ordered, gaps, fetch, sequencer } of peers) {
+      expect(gaps).toEqual([]);
+      expect(ordered).toHaveLength(240);
+      const last = new Map<string, number>();
+      for (const { origin, seq } of ordered) {
+        expect(seq).toBe((last.get(origin) ?? 0) + 1);
+        last.set(origin, seq);
       }
-    },
-  );
+      expect(fetch.size + sequencer.size).toBe(0);
+    }
+  });
 });
 
-describe("what can't be had any more", () => {
-  test("is told as one gap to a late joiner, and the rest follows in order", () => {
+describe("a range of unrecoverable messages", () => {
+  test("is reported as one gap to a late joiner, and the rest follows in order", () => {
     const world = new ReconcileWorld(1);
     const peers = Array.from({ length: 3 }, () => world.start({ history: { retainedPerOriginMax: 100 } }));
     connectAll(world, peers, 2);
@@ -324,7 +320,7 @@ describe("what can't be had any more", () => {
     expect(late.gaps).toEqual([{ origin: idOf(1), epoch, first: 1, last: 400, count: 400 }]);
   });
 
-  test("is no gap when only one of the neighbors still keeps it", () => {
+  test("is not a gap if even one neighbor still retains it", () => {
     const world = new ReconcileWorld(1);
     const poor = Array.from({ length: 3 }, () => world.start({ history: { retainedPerOriginMax: 10 } }));
     const rich = world.start();
@@ -337,7 +333,7 @@ describe("what can't be had any more", () => {
     expect(late.ordered).toHaveLength(50);
   });
 
-  test("is given up after half a minute when nobody knows of it", () => {
+  test("is skipped after 30 s if no peer knows of it", () => {
     const world = new ReconcileWorld(1);
     const [a, b] = [world.start(), world.start()];
     world.connect(a, b);
@@ -350,7 +346,7 @@ describe("what can't be had any more", () => {
     expect(a.timers.next).toBeGreaterThan(world.now);
   });
 
-  test("is told too when it was given up for a limit", () => {
+  test("is also reported if it was skipped because of a limit", () => {
     const world = new ReconcileWorld(1);
     const a = world.start({ history: { holesMax: 2 } });
     for (const seq of [2, 4, 6]) a.take(world.now, batch(1, epoch, seq));
@@ -358,7 +354,7 @@ describe("what can't be had any more", () => {
     expect(a.told).toEqual(["1-1", 2]);
   });
 
-  test("is no gap for numbers that only a liar has seen", () => {
+  test("is not reported for sequence numbers that only a lying peer claims", () => {
     const world = new ReconcileWorld(1);
     const [a, b] = [world.start(), world.start()];
     world.connect(a, b);
@@ -374,8 +370,8 @@ describe("what can't be had any more", () => {
   });
 });
 
-describe("a peer that wants no past", () => {
-  test("begins every life where it is, without a gap, and misses nothing from then on", () => {
+describe("a peer that wants no history", () => {
+  test("starts at each epoch's current position without a gap, and misses no later message", () => {
     const world = new ReconcileWorld(1);
     const peers = Array.from({ length: 3 }, () => world.start());
     connectAll(world, peers, 2);
@@ -411,7 +407,7 @@ describe("a peer that wants no past", () => {
   });
 });
 
-describe("nonsense from others", () => {
+describe("invalid input from other peers", () => {
   test("is refused", () => {
     const world = new ReconcileWorld(1);
     const [a, b] = [world.start(), world.start()];
@@ -445,7 +441,7 @@ describe("nonsense from others", () => {
     }
   });
 
-  seededRuns("leaves a peer quick, small and correct", 7, (randomSeed) => {
+  seededRuns("does not slow a peer down, grow its memory or corrupt its state", 7, (randomSeed) => {
     const world = new ReconcileWorld(randomSeed);
     const random = seededRandom(randomSeed);
     const [a, b] = [world.start(), world.start()];

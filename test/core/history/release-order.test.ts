@@ -7,7 +7,7 @@ function batch(origin: string, epoch: number, seq: number): Batch {
   return { origin: origin as PeerId, epoch, seq } as Batch;
 }
 
-test("what was repaired late is given in its turn, and lives keep the places of their messages", () => {
+test("late repairs are released in sequence, and the interleaving of epochs is preserved", () => {
   const arrived = [
     batch("a", 1, 1),
     batch("b", 1, 7),

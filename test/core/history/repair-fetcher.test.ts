@@ -90,7 +90,7 @@ test("a request moves from a slow neighbor to one that sends another publisher's
   expect(requests(401)).toEqual([["b", 1, 1]]);
 });
 
-test("neighbors of similar speed keep their requests, so that a narrow downlink carries no duplicates", () => {
+test("neighbors of similar speed keep their requests, so that a slow downlink carries no duplicates", () => {
   expect(race(10).requests(400)).toEqual([]);
 });
 

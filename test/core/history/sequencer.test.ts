@@ -136,7 +136,7 @@ describe("the sequencer", () => {
     expect(sequencer.size).toBe(0);
   });
 
-  seededRuns("gives every message its turn, once and in order, as a plain twin does", 67, (randomSeed) => {
+  seededRuns("the sequencer releases each message once and in order, like a reference model", 67, (randomSeed) => {
     const random = seededRandom(randomSeed);
     const { history, sequencer, released, arrive } = make({ holesMax: 200 });
     const all: Batch[] = [];

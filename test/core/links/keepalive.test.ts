@@ -90,7 +90,7 @@ describe("keepalive", () => {
     expect(world.sent).toEqual(["7 probe 4", "8 probe 5"]);
   });
 
-  test("keepalive gives a silent neighbor up after three probes, a stopped one within three seconds, and doubts it after the first", () => {
+  test("keepalive doubts a silent neighbor after one probe, drops it after three, and drops a stopped one within 3 s", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[2]!);
     world.run(60_000);
@@ -139,7 +139,7 @@ describe("keepalive", () => {
     expect(world.acked.at(-1)).toEqual([0, true]);
   });
 
-  test("keepalive does not blame its neighbors for having been stopped itself", () => {
+  test("keepalive does not blame neighbors for a stall of its own process", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     world.watch.neighborUp(0, neighbors[1]!);
@@ -154,7 +154,7 @@ describe("keepalive", () => {
     expect(world.lost.map(([slot]) => slot)).toEqual([1, 0]);
   });
 
-  test("keepalive gives up a neighbor that is heard and never answers: it is unresponsive", () => {
+  test("keepalive drops a neighbor as unresponsive if it sends data but never answers a probe", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     for (let now = 500; now <= 10_000 && world.lost.length === 0; now += 500) {
@@ -165,7 +165,7 @@ describe("keepalive", () => {
   });
 
   test.each([1_500, 3_000])(
-    "keepalive takes a neighbor for unresponsive that speaks %i ms after a probe, and does not hear it for as long again",
+    "a neighbor that sends data %i ms after a probe is unresponsive if no ack comes in as long again",
     (gapMs) => {
       const { watch } = scene();
       watch.neighborUp(0, neighbors[0]!);
@@ -240,7 +240,7 @@ describe("keepalive", () => {
     expect(world.taken).toEqual([[0, 1]]);
   });
 
-  test("keepalive answers probes, and gives up a neighbor that is congested for ten seconds", () => {
+  test("keepalive answers probes, and drops a neighbor that is congested for ten seconds", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     world.watch.receive(0, neighbors[0]!, { type: "probe", nonce: 99 });
@@ -256,7 +256,7 @@ describe("keepalive", () => {
   });
 });
 
-test("the ten seconds of a congested neighbor begin with its last progress", () => {
+test("a congested neighbor's ten-second timeout starts at its last progress", () => {
   const world = scene();
   world.watch.neighborUp(0, neighbors[0]!);
   world.watch.onCongestion(0, neighbors[0]!, true);
@@ -271,14 +271,14 @@ test("the ten seconds of a congested neighbor begin with its last progress", () 
 test.each([
   ["without a pause", 500, false],
   ["only after a long pause", 7_000, true],
-])("a neighbor that acknowledges an upload %s, and no probe, has lost touch or not", (_how, fromMs, hasLost) => {
+])("lost contact is judged correctly if a neighbor acks an upload %s, but no probe", (_how, fromMs, hasLost) => {
   const world = scene();
   world.watch.neighborUp(0, neighbors[0]!);
   for (let now = fromMs; now <= 10_000; now += 500) world.watch.onUploadAcked(now, neighbors[0]!);
   expect(world.watch.hasLostTouch(10_000, neighbors[0]!)).toBe(hasLost);
 });
 
-test("a neighbor that streams and never answers a probe is given up after two minutes", () => {
+test("a neighbor that streams and never answers a probe is dropped after two minutes", () => {
   const world = scene();
   world.watch.neighborUp(0, neighbors[0]!);
   for (let now = 500; now <= 150_000; now += 500) {

@@ -15,7 +15,7 @@ test("an idle peer sends about one probe per second", async () => {
   expect(world.count(["probe"]) / 24 / 20).toBeCloseTo(1, 0);
 });
 
-test("a frozen peer is dead within 4.6 s, whoever's turn it is", async () => {
+test("a frozen peer is dead within 4.6 s, whichever peer probes next", async () => {
   const world = await idle();
   const peers = [...world.peers];
   for (const victim of peers.splice(0, 6)) {
@@ -49,7 +49,7 @@ test("a peer survives a stall of 1.9 s that begins when one broken link gets it 
   expect(seen.dead).toEqual([]);
 });
 
-test("a peer survives a stall of 2.5 s, whoever's turn it is", async () => {
+test("a peer survives a stall of 2.5 s, whichever peer probes next", async () => {
   const world = await idle();
   const dead = [];
   for (const peer of world.peers) peer.on("dead", (event) => dead.push(event.peer.id));

@@ -50,7 +50,7 @@ describe("an old delete", () => {
     expect(crowdedOut("presence").isKept()).toBe(true);
   });
 
-  test("an old tombstone that was dropped is taken again once there is room, so that neighbors agree", () => {
+  test("a dropped tombstone is accepted again once there is capacity, so that neighbors converge", () => {
     const { hear, pass, now, isKept } = crowdedOut("latest");
     hear(current, [deleted]);
     expect(isKept()).toBe(false);

@@ -35,7 +35,7 @@ function entriesOf(sent: readonly (readonly [number, Message])[]): Entry[] {
 }
 
 describe("presence", () => {
-  test("the presence of a peer that nobody remembers is in no copy, and is forgotten after a minute", () => {
+  test("the presence of an unknown peer is not copied to others, and is forgotten after a minute", () => {
     const { state, sent, pass } = stateOf();
     state.receive(2_000, neighbor, { type: "entries", isAll: false, entries: [said] });
     expect([...state.all()]).toEqual([said]);

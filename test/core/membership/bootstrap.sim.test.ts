@@ -81,7 +81,7 @@ function reachOf(world: PeerWorld): number {
 
 describe("two racks that start while the line between them is down", () => {
   for (const directory of ["full", "neighbors"] as const) {
-    test(`are one network some minutes after it is mended, with ${directory} directories`, () => {
+    test(`merge some minutes after the line is restored, with ${directory} directories`, () => {
       const world = startRacks(1, directory);
       world.run(10 * minuteMs);
       expect(reachOf(world)).toBe(6);
@@ -96,7 +96,7 @@ const first = joinAddress("10.0.0.1", 5000)!;
 const second = joinAddress("10.0.0.2", 5000)!;
 const service = joinAddress("web-headless", 5000)!;
 
-test("a peer that is alone asks again every few seconds, however long nobody was there", () => {
+test("an isolated peer keeps redialing every few seconds, however long it has been alone", () => {
   for (let randomSeed = 1; randomSeed <= 8; randomSeed++) {
     const world = new PeerWorld(randomSeed);
     const peer = world.start({ peers: [second] });
@@ -107,7 +107,7 @@ test("a peer that is alone asks again every few seconds, however long nobody was
   }
 });
 
-test("the addresses that a name stands for are asked like any others; those of a seed's name are not", () => {
+test("the resolved addresses of a peer's DNS name are dialed, but not those of a seed's name", () => {
   const world = new PeerWorld(1);
   world.start({ peers: [] });
   const peer = world.start({ peers: [service] });
@@ -124,7 +124,7 @@ test.each([
   ["an overloaded start, in the queue of its contact", true, false, 30_000],
   ["an overloaded start, to a machine that does not answer", true, true, 3_000],
   ["a calm start, to a frozen contact", false, false, 3_000],
-])("the first dial after %s ends in its time", (_name, isOverloaded, isConnecting, endsAt) => {
+])("the first dial after %s times out on schedule", (_name, isOverloaded, isConnecting, endsAt) => {
   const { io, run } = partIo<never>();
   const failures: number[] = [];
   const self = { contact: contactOf(1, 0), epoch: 1, network: "test" };

@@ -14,7 +14,7 @@ async function star(size: number, randomSeed: number) {
   return { world, first, links };
 }
 
-seededRuns("the peer that 59 others start with passes most of them on", 2, async (randomSeed) => {
+seededRuns("the only contact of 59 joining peers redirects most of them", 2, async (randomSeed) => {
   const { world, first, links } = await star(60, randomSeed);
   expect(links).toBeLessThan(15);
   expect(world.count(["hello"], first)).toBeLessThan(2 * 59);

@@ -145,7 +145,7 @@ test("the last replica waits for the pause that the others have declared, and no
   expect(statuses()).toEqual(["dead"]);
 });
 
-test.each([0, 20_000])("a replica that loses its seed %i ms after its peers doubts itself", async (afterMs) => {
+test.each([0, 20_000])("a replica that loses its seed %i ms after its peers only suspects them", async (afterMs) => {
   const { network, last, others, events, statuses } = await replicas({ count: 3 });
   for (const other of others) network.cut(last, other);
   await network.advance(afterMs);

@@ -20,7 +20,7 @@ function expectWhole(world: OverlayWorld, limitMs: number): void {
 describe("joining", () => {
   for (const peers of [2, 3, 10, 100]) {
     const runs = peers < 50 ? 4 : 1;
-    seededRuns(`${peers} peers that join one by one are one network, two-way`, runs, (seed) => {
+    seededRuns(`${peers} peers that join one by one form one network of two-way links`, runs, (seed) => {
       const world = new OverlayWorld(seed).startPeers(peers, 100);
       expectWhole(world, 2_000);
       world.run(20_000);
@@ -29,7 +29,7 @@ describe("joining", () => {
       expect(world.meanDegree()).toBeGreaterThan(Math.min(peers - 1, 5) * 0.9);
     });
 
-    seededRuns(`${peers} peers that join in the same moment are one network, two-way`, runs, (seed) => {
+    seededRuns(`${peers} peers that join at once form one network of two-way links`, runs, (seed) => {
       const world = new OverlayWorld(seed, { network: { lossRate: seed % 2 === 0 ? 0.02 : 0 } }).startPeers(
         peers,
         0,
@@ -93,7 +93,7 @@ describe("links", () => {
     expect(a.eventsOf("neighbor-down").length + b.eventsOf("neighbor-down").length).toBe(0);
   });
 
-  test("a peer of another network is refused, and both sides are told both names", () => {
+  test("a peer of another network is refused, and both sides report both names", () => {
     const world = new OverlayWorld(1, { helpsLonely: false });
     const a = world.startPeer([], "red");
     const b = world.startPeer([a.address], "blue");
@@ -138,7 +138,7 @@ describe("links", () => {
     }
   });
 
-  seededRuns("a frozen peer holds nobody up, and is back once it goes on", 1, (seed) => {
+  seededRuns("a frozen peer delays no other, and rejoins when it resumes", 1, (seed) => {
     const world = new OverlayWorld(seed).startPeers(20, 100);
     world.run(5_000);
     const sleeper = world.peers[0]!;
@@ -207,7 +207,7 @@ describe("mass failure", () => {
     expect(world.components()).toEqual([2]);
   });
 
-  test("survivors without a budget for dials do not trade their dead contacts back and forth", () => {
+  test("survivors at their dial rate limit do not trade their dead contacts back and forth", () => {
     const world = new OverlayWorld(1, { helpsLonely: false }).startPeers(2, 500);
     let shuffles = 0;
     for (const { core } of world.peers) {

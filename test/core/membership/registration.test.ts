@@ -76,7 +76,7 @@ describe("a peer's registrations", () => {
   });
 
   seededRuns(
-    "registrations are renewed when a third of the lease is left, so that no seed ever has to look for the peer",
+    "registrations are renewed when a third of the lease is left, so that no seed has to probe the peer",
     4,
     (randomSeed) => {
       const world = new SeedWorld(randomSeed, { seeds: 1 });
@@ -93,7 +93,7 @@ describe("a peer's registrations", () => {
     },
   );
 
-  seededRuns("registrations fill a restarted seed again within a lease", 4, (randomSeed) => {
+  seededRuns("a restarted seed regains all registrations within one lease", 4, (randomSeed) => {
     const world = new SeedWorld(randomSeed, { seeds: 3 });
     for (let i = 0; i < 10; i++) world.startPeer(i);
     world.run(30 * secondMs);
@@ -105,7 +105,7 @@ describe("a peer's registrations", () => {
     for (const peer of before) expect(world.seeds[0]!.core.peers()).toContain(peer);
   });
 
-  test("registrations ask a seed that is down again with growing pauses, and tell each time", () => {
+  test("a seed that is down is retried with backoff, and each failure is reported", () => {
     const world = new SeedWorld(3);
     const peer = world.startPeer(1, { seeds: [seedAddress(0)] });
     world.run(5 * minuteMs);
@@ -218,7 +218,7 @@ describe("a peer's registrations", () => {
     expect(peer.core.registration.answering).toBe(1);
   });
 
-  test("registrations are not given up because this process was stopped: what waits unread is read first", () => {
+  test("a registration does not time out after a local stall before pending replies are read", () => {
     const told: RegistrationEvent[] = [];
     const self = { contact: { id: idOf(1), address: peerAddress(1) }, epoch: 1, network: "test" };
     const { io, sent } = partIo<RegistrationEvent>((_now, event) => told.push(event));
@@ -241,7 +241,7 @@ describe("a peer's registrations", () => {
     expect(told.map(({ type }) => type)).toEqual(["registered"]);
   });
 
-  seededRuns("registrations end when the peer leaves, at once and everywhere", 7, (randomSeed) => {
+  seededRuns("a leaving peer deregisters from all seeds at once", 7, (randomSeed) => {
     const world = new SeedWorld(randomSeed, { seeds: 5 });
     for (let i = 0; i < 4; i++) world.startPeer(i);
     world.run(world.random.below(60 * secondMs) + secondMs);
@@ -255,7 +255,7 @@ describe("a peer's registrations", () => {
     for (const other of world.peers.slice(1)) expect(world.holding(other.address)).toHaveLength(3);
   });
 
-  test("registrations end also when the peer leaves before a seed's answer has come", () => {
+  test("a peer deregisters even if it leaves before a seed has answered", () => {
     for (let ms = 0; ms < 400; ms += 5) {
       const world = new SeedWorld(ms, { seeds: 1 });
       const peer = world.startPeer(1);
@@ -266,7 +266,7 @@ describe("a peer's registrations", () => {
     }
   });
 
-  test("registrations end without an answer from a seed that is away, in the time of a dial", () => {
+  test("deregistration waits for an unreachable seed no longer than the dial timeout", () => {
     const world = new SeedWorld(11, { seeds: 1 });
     const peer = world.startPeer(1);
     world.run(secondMs);
@@ -305,7 +305,7 @@ describe("a peer's registrations", () => {
     expect(world.holding(peer.address)).toHaveLength(2);
   });
 
-  test("registrations need no replacement for a seed that goes, as long as more than a majority answers", () => {
+  test("a lost seed is not replaced while more than a majority answers", () => {
     const world = new SeedWorld(15, { seeds: 5 });
     const peer = world.startPeer(1);
     world.run(secondMs);

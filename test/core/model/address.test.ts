@@ -20,7 +20,7 @@ describe("an address", () => {
     ["Seed-1.Example:5001", "seed-1.example:5001"],
     ["Seed-1.Example.:5001", "seed-1.example.:5001"],
     ["localhost:1", "localhost:1"],
-  ])("%s has the one spelling %s", (text, canonical) => {
+  ])("%s is normalized to %s", (text, canonical) => {
     expect(parseAddress(text)).toBe(canonical);
   });
 
@@ -34,7 +34,7 @@ describe("an address", () => {
     "127.0.0.1:65536",
     "127.0.0.1:05",
     "256.0.0.1:1",
-  ])("%j is none", (text) => {
+  ])("%j is rejected", (text) => {
     expect(parseAddress(text)).toBeUndefined();
   });
 
@@ -50,11 +50,11 @@ describe("an address", () => {
     "[::\t1]:80",
     "[::1]/[]:80",
     "[fe80::1%eth0]:80",
-  ])("neither is %j", (text) => {
+  ])("%j is also rejected", (text) => {
     expect(parseAddress(text)).toBeUndefined();
   });
 
-  test("is taken apart and put together again", () => {
+  test("can be split into host and port, and joined again", () => {
     fc.assert(
       fc.property(fc.oneof(fc.ipV4(), fc.ipV6()), fc.integer({ min: 1, max: 65_535 }), (ip, port) => {
         const address = joinAddress(ip, port)!;
@@ -64,14 +64,14 @@ describe("an address", () => {
     );
   });
 
-  test("knows loopback, and no name that only looks like it", () => {
+  test("is recognized as loopback, unless it is a name that only looks like it", () => {
     const near = ["127.0.0.1", "127.8.0.1", "::1", "[::1]", "0:0::1", "::ffff:127.0.0.1", "localhost", "LocalHost."];
     expect(near.filter((ip) => !isLoopback(ip))).toEqual([]);
     const far = ["", "0.0.0.0", "::", "10.0.0.1", "127.example", "127.0.0.1.example", "localhost.example", "::1%lo"];
     expect(far.filter(isLoopback)).toEqual([]);
   });
 
-  test("can change its IP, and knows when it stands for any", () => {
+  test("can have its IP replaced, and is recognized as a wildcard", () => {
     const any = parseAddress("0.0.0.0:7001")!;
     expect(isWildcard(any)).toBe(true);
     expect(withIp(any, "::1")).toBe("[::1]:7001");

@@ -22,7 +22,7 @@ test("a reachability test without a report is retried with another neighbor, wit
   expect(dialed.length).toBeLessThanOrEqual(5);
 });
 
-test("a neighbor makes the test for an accuser that can't be dialed itself", () => {
+test("a neighbor runs the reachability test for an accuser that can't be dialed itself", () => {
   const { io, neighbors, dialed } = partIo<DialabilityEvent>();
   const contactOf = (number) => ({ id: idOf(number), address: addressOf(number) });
   const members = { get: (id) => ({ tags: id === idOf(2) ? {} : { "hearsay.relays": addressOf(2) } }) };

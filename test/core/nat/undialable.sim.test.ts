@@ -116,7 +116,7 @@ describe.each<[number, number, Barrier]>([
   [1, 8, "same"],
   [30, 20, "drop"],
 ])("%i peers that can be dialed, and %i that can't (%s)", (dialable, others, barrier) => {
-  test("each says so once, all know it, and nobody is suspected", async () => {
+  test("each undialable peer reports its state once, all peers learn it, and none is suspected", async () => {
     const scene = await Scene.of(dialable, others, barrier);
     await scene.run(60_000);
     const places = Array.from({ length: others }, (_, index) => `undialable ${dialable + index}`);
@@ -128,7 +128,7 @@ describe.each<[number, number, Barrier]>([
     }
   });
 
-  test("questions, messages and maps pass between all kinds of peers without long waits", async () => {
+  test("requests, messages and maps pass between all kinds of peers without long waits", async () => {
     const scene = await Scene.of(dialable, others, barrier);
     const [open, hidden, alsoHidden] = [scene.peers[0]!, scene.peers.at(-1)!, scene.peers.at(-2)!];
     const pairs = [
@@ -156,7 +156,7 @@ describe.each<[number, number, Barrier]>([
     expect(scene.suspicions).toEqual([]);
   });
 
-  test("a killed one is dead for all within a second, and a frozen one within four and a half", async () => {
+  test("a killed peer is declared dead everywhere within 1 s, and a frozen one within 4.5 s", async () => {
     const scene = await Scene.of(dialable, others, barrier);
     const [killed, frozen] = scene.peers.slice(-2) as [Peer, Peer];
     expect(scene.timeToDeath(killed)).toBeLessThan(1_000);
@@ -256,7 +256,7 @@ describe("six peers that only one outsider can't dial", () => {
     return scene;
   }
 
-  test("do not talk through it", async () => {
+  test("do not use the outsider as a relay", async () => {
     const scene = await cluster();
     scene.network.resetLinks(scene.peers[6]!.address);
     await scene.run(5_000);
@@ -303,7 +303,7 @@ test("a living peer that hangs up on every new link is suspected at worst", asyn
   expect(scene.suspicions).toEqual(["suspect 11"]);
 });
 
-test("two such peers that can dial each other need no relay", async () => {
+test("two undialable peers that can dial each other need no relay", async () => {
   const scene = await Scene.of(1, 8);
   for (const { address } of scene.peers) scene.network.setUndialable(address, undefined);
   scene.frames = [];
@@ -345,14 +345,14 @@ test("a peer that only later gets behind a firewall finds that out from an accus
   expect(scene.said).toEqual([]);
 });
 
-test("with directories of neighbors only, a killed one is found too", async () => {
+test("a killed undialable peer is also detected with neighbors-only member lists", async () => {
   const scene = await Scene.of(4, 1, "drop", { directory: { directory: "neighbors" } });
   await scene.run(30_000);
   expect(scene.said).toEqual(["undialable 4"]);
   expect(scene.timeToDeath(scene.peers[4]!)).toBeLessThan(1_000);
 });
 
-test("a test network has such peers", async () => {
+test("a test network supports undialable peers", async () => {
   await using network = await createTestNetwork({ peers: 2 });
   const peer = network.addPeer({ dialable: false });
   const { address, message } = await network.until(peer.once("undialable"));

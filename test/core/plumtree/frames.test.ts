@@ -91,7 +91,7 @@ describe("under overload", () => {
     frames.filter(({ message }) => message.type === "want" || message.type === "graft");
   const want = (slot: number) => ({ slot, message: { type: "want", origin: idOf(7), epoch: 1, seqs: [1, 1] } });
 
-  test("a batch is not fetched while the tree delivers others as late", () => {
+  test("a batch is not fetched while the tree delivers others with the same delay", () => {
     const { gossip, ihave, overloadedTo } = leaf();
     // All of them were published at the time 0, when the first ones took 2 ms.
     for (let seq = 2; seq <= 40; seq++) gossip(30_000, 0, 9, 2, batch(8, seq));
@@ -158,7 +158,7 @@ describe("announcements", () => {
     expect([load.stalledMs(30_000), load.isBusy]).toEqual([0, false]);
   });
 
-  test("what a neighbor has announced is not announced to it", () => {
+  test("a batch is not announced back to the neighbor that announced it", () => {
     const { gossip, ihave, runTo } = leaf();
     for (let seq = 2; seq <= 9; seq++) gossip(30_000, 0, 9, 2, batch(9, seq));
     ihave(30_010, 1, entry(9, 4, { count: 2 }));

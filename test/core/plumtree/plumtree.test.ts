@@ -3,7 +3,7 @@ import { Forest } from "../../support/core/broadcast-peers.js";
 import { seededRuns } from "../../support/seeded.js";
 
 describe("the broadcast", () => {
-  seededRuns("delivers to everybody once, and sends no copy twice when its tree has grown", 2, (randomSeed) => {
+  seededRuns("reaches each peer once, and sends no duplicate once its tree has formed", 2, (randomSeed) => {
     const forest = new Forest(randomSeed, 100);
     for (let i = 0; i < 10; i++) expect(forest.lacking(forest.publish(0), 0)).toBe(0);
     const before = forest.duplicates;
@@ -20,7 +20,7 @@ describe("the broadcast", () => {
     expect(settled).toBeLessThanOrEqual(8);
   });
 
-  seededRuns("senders borrow trees near them: fewer trees than senders, and few copies in the end", 1, (randomSeed) => {
+  seededRuns("senders reuse nearby trees, which leaves fewer trees and few duplicates", 1, (randomSeed) => {
     const forest = new Forest(randomSeed, 60);
     for (let i = 0; i < 300; i++) forest.publish(forest.random.below(60));
     const before = forest.duplicates;
@@ -32,7 +32,7 @@ describe("the broadcast", () => {
     expect((forest.duplicates - before) / (50 * 59)).toBeLessThan(0.1);
   });
 
-  seededRuns("mends its tree by grafts when peers crash under it", 2, (randomSeed) => {
+  seededRuns("repairs its tree with grafts when peers crash", 2, (randomSeed) => {
     const forest = new Forest(randomSeed, 80);
     for (let i = 0; i < 5; i++) forest.publish(0);
     for (let i = 0; i < 8; i++) forest.peers[7 + i * 9]!.process.crash();
@@ -42,7 +42,7 @@ describe("the broadcast", () => {
     expect(forest.lacking(key, 0)).toBeLessThanOrEqual(3);
   });
 
-  seededRuns("only the first message of all is a flood: later trees grow without a copy", 1, (randomSeed) => {
+  seededRuns("only the first message is flooded, and later trees form without duplicates", 1, (randomSeed) => {
     const forest = new Forest(randomSeed, 150);
     forest.publish(0, { runMs: 10_000 });
     const before = forest.duplicates;
@@ -64,7 +64,7 @@ describe("the broadcast", () => {
     expect([[...forest.peers[0]!.core.broadcast.trees.all()].length, forest.sent("beacons")]).toEqual([1, before]);
   });
 
-  seededRuns("keeps its trees whole under a busy stream: nothing is fetched, hardly a copy sent", 1, (randomSeed) => {
+  seededRuns("keeps its trees intact under load, with no fetches and few duplicates", 1, (randomSeed) => {
     const forest = new Forest(randomSeed, 100);
     forest.publish(0, { runMs: 5_000 });
     const [copies, grafts] = [forest.duplicates, forest.sent("want")];
@@ -86,7 +86,7 @@ describe("the broadcast", () => {
     expect(forest.sentBytes).toBe(59 * 1_048_576);
   });
 
-  seededRuns("announces seldom while all is well", 1, (randomSeed) => {
+  seededRuns("sends few announcements in a healthy network", 1, (randomSeed) => {
     const forest = new Forest(randomSeed, 60);
     for (let i = 0; i < 30; i++) forest.publish(0, { runMs: 500 });
     const before = forest.sent("ihave");

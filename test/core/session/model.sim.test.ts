@@ -116,7 +116,7 @@ async function play(randomSeed: number): Promise<string[]> {
   return [...new Set([...pipes.values()].flatMap((one) => [...one.violations()]))];
 }
 
-seededRuns("both lanes deliver once and in order, and every loss is told", 6, async (randomSeed) => {
+seededRuns("both lanes deliver once and in order, and every loss is reported", 6, async (randomSeed) => {
   expect(await play(randomSeed)).toEqual([]);
 });
 
@@ -141,7 +141,7 @@ test.each([
       }),
     /twice/,
   ],
-])("the model objects if %s", async (_name, plant, objection) => {
+])("the model fails if %s", async (_name, plant, objection) => {
   plant();
   let isFound = false;
   for (let randomSeed = 1; randomSeed <= 18 && !isFound; randomSeed++)

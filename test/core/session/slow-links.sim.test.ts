@@ -66,7 +66,7 @@ seededRuns("an answer that takes 40 s on its link arrives, and is sent once", 3,
 });
 
 for (const bytesPerS of [60_000, 250_000, 2_500_000]) {
-  seededRuns(`small requests pass a download at ${bytesPerS} bytes a second`, 1, async (randomSeed) => {
+  seededRuns(`small requests overtake a download at ${bytesPerS} bytes a second`, 1, async (randomSeed) => {
     const { world, store, others, trouble } = await withNarrowUplink(randomSeed, 2, bytesPerS);
     const pieces = [megabyte, 3, 20_000, megabyte, 1].map((bytes) => Buffer.alloc(bytes, `${bytes} bytes`));
     store.answer("ping", () => "pong");
@@ -92,7 +92,7 @@ for (const bytesPerS of [60_000, 250_000, 2_500_000]) {
 }
 
 for (const size of [2, 3, 5]) {
-  seededRuns(`jitter on a fast link is not taken for a queue among ${size} peers`, 3, async (randomSeed) => {
+  seededRuns(`jitter on a fast link is not mistaken for a queue among ${size} peers`, 3, async (randomSeed) => {
     const downloadMs = async (latencyMs) => {
       const { world, store, others } = await withNarrowUplink(randomSeed, size, 12.5 * megabyte);
       world.network.setLatency(latencyMs);
@@ -108,7 +108,7 @@ for (const size of [2, 3, 5]) {
   });
 }
 
-seededRuns("small requests and a trickling stream pass a stream of small pieces", 1, async (randomSeed) => {
+seededRuns("small requests and a trickling stream overtake a stream of small chunks", 1, async (randomSeed) => {
   const { world, store, others } = await withNarrowUplink(randomSeed, 2, 60_000);
   store.answer("ping", async function* () {
     yield* ["po", "ng"];
@@ -231,7 +231,7 @@ async function uploading(randomSeed, size = 2) {
 
 for (const [kind, upload] of Object.entries(uploads)) {
   seededRuns(
-    `small requests pass a large ${kind}, which arrives once though its link breaks`,
+    `small requests overtake a large ${kind}, which arrives once though its link breaks`,
     1,
     async (randomSeed) => {
       const { world, store, reader, trouble, got, ping } = await uploading(randomSeed);
@@ -251,7 +251,7 @@ for (const [kind, upload] of Object.entries(uploads)) {
 }
 
 for (const kind of ["request", "send"]) {
-  seededRuns(`a burst of small ${kind}s leaves room for probes on a narrow uplink`, 1, async (randomSeed) => {
+  seededRuns(`a burst of small ${kind}s leaves capacity for probes on a slow uplink`, 1, async (randomSeed) => {
     const { world, store, reader, trouble, got } = await uploading(randomSeed, 3);
     const began = world.network.now;
     await world.until(
@@ -265,7 +265,7 @@ for (const kind of ["request", "send"]) {
 }
 
 for (const limit of ["peerBytesPerS", "linkBytesPerS"]) {
-  seededRuns(`small requests pass a large broadcast, but later broadcasts do not: ${limit}`, 1, async (randomSeed) => {
+  seededRuns(`small requests overtake a large broadcast, unlike later broadcasts: ${limit}`, 1, async (randomSeed) => {
     const { world, store, got, ping } = await uploading(randomSeed);
     world.network.setBandwidth({ [limit]: 100_000 }, [store.address]);
     const large = store.publish("upload", new Uint8Array(megabyte));
@@ -281,7 +281,7 @@ for (const limit of ["peerBytesPerS", "linkBytesPerS"]) {
   });
 }
 
-seededRuns("a small request passes a large one that had to wait for the link", 1, async (randomSeed) => {
+seededRuns("a small request overtakes a large one that had to wait for the link", 1, async (randomSeed) => {
   const { world, store, ping } = await uploading(randomSeed, 16);
   const uploaded = store.request("upload", new Uint8Array(megabyte));
   expect(await world.until(ping())).toBe("pong");
@@ -298,7 +298,7 @@ for (const kind of ["send", "job"]) {
   });
 }
 
-seededRuns("the rest of a request that was given up is not sent, and the next one arrives whole", 1, async (seed) => {
+seededRuns("the rest of a cancelled request is not sent, and the next request arrives intact", 1, async (seed) => {
   const { world, store, got } = await uploading(seed);
   await expect(world.until(store.request("upload", new Uint8Array(megabyte), { timeoutMs: 1_000 }))).rejects.toThrow();
   const next = Buffer.alloc(50_000, "next");
@@ -341,7 +341,7 @@ seededRuns("close waits for a large message while its slices are acknowledged", 
   expect((await outcomes).map(({ status }) => status)).toEqual(["fulfilled", "fulfilled"]);
 });
 
-seededRuns("close waits for large broadcasts while they move", 1, async (randomSeed) => {
+seededRuns("close waits for large broadcasts while they make progress", 1, async (randomSeed) => {
   const { world, store } = await uploading(randomSeed);
   const outcomes = Promise.allSettled([500_000, 500_000, 1].map((bytes) => store.publish("t", new Uint8Array(bytes))));
   await world.until(store.close());

@@ -10,7 +10,7 @@ function afterPromptAck(aheadMs = 86_400_000) {
   return measure;
 }
 
-test.each([86_400_000, -5_000])("a queue on the way to a receiver whose clock is %i ms ahead is no ack delay", (ms) => {
+test.each([86_400_000, -5_000])("queuing toward a receiver whose clock is %i ms ahead is not an ack delay", (ms) => {
   expect(afterPromptAck(ms)(2_020, 0, 2_010, 0)).toBe(0);
 });
 
@@ -22,12 +22,12 @@ test("the time for which a written ack waits is an ack delay, less a margin for 
   expect(afterPromptAck()(1_020, 0, 10, 0)).toBe(990);
 });
 
-test("the sender's own stall counts once, also with a receiver that tells nothing", () => {
+test("the sender's own stall counts once, even if the receiver reports no delay", () => {
   expect(afterPromptAck()(1_020, 0, 10, 0, 1_000)).toBe(1_000);
   expect(new AckDelay().measure(1_020, 0, undefined, 1_000)).toBe(1_000);
 });
 
-test("a jump of the sender's clock is no ack delay", () => {
+test("a jump of the sender's clock is not an ack delay", () => {
   const measure = afterPromptAck();
   expect(measure(3_602_020, 3_600_000, 2_010, 0)).toBe(0);
 });
@@ -43,6 +43,6 @@ test("the silence of an older release counts as a stall after several acks at on
   expect(guessed([1_000, 2_200, 3_400])).toEqual([0, 0, 0]);
 });
 
-test("nothing is guessed about a receiver that would have told a delay", () => {
+test("no delay is estimated for a receiver that reports its own delays", () => {
   expect(guessed([1_000, 1_001, 2_200], "prompt")).toEqual([0, 0, 0]);
 });

@@ -129,7 +129,7 @@ test("an overloaded peer announces no more often than its neighbors would fetch"
 test.each([
   ["a later one has overtaken", "ask"],
   ["a neighbor has listed", "want"],
-])("an overloaded peer does not ask for a batch that %s while the trees deliver others as late", (_what, type) => {
+])("an overloaded peer does not ask for a batch that %s while the trees are equally slow", (_what, type) => {
   const { io, neighbors, sent } = partIo();
   neighbors.push(neighbor);
   const { history, fetch } = broadcastOf(io);

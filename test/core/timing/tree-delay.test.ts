@@ -32,7 +32,7 @@ test("a clock that is set back by 5 s looks like a queue for three minutes at mo
   expect(delay.delayMs(190_000)).toBeLessThan(10);
 });
 
-test("a clock that is set back by an hour is no queue", () => {
+test("a clock that is set back by an hour is not mistaken for a queue", () => {
   const delay = new TreeDelay();
   carry(delay, 0, 10_000, 0);
   carry(delay, 10_000, 12_000, 3_600_000);

@@ -15,7 +15,7 @@ function pageOf(peer: number, version: number, entries: readonly TopicEntry[]): 
   return { id: idOf(peer), epoch: 1, version, ...flags, entries };
 }
 
-test("endless logs are cut off, and leave room for small ones", () => {
+test("endless logs are truncated, and leave capacity for small ones", () => {
   const table = new TopicTable(members);
   const entries = Array.from({ length: 4_000 }, (): TopicEntry => ({ role: "works", topic: "t", value: 1 }));
   const taken = [1, 2, 3, 4, 5, 6].map((peer) => {
@@ -37,7 +37,7 @@ test("the log of an earlier process does not count for a later one", () => {
   expect([1, 2].map((epoch) => table.has({ id: idOf(1), epoch, version: 1 }))).toEqual([true, false]);
 });
 
-seededRuns("what is told covers all responders, and is exact only where it is true", 2, (randomSeed) => {
+seededRuns("announced topics cover all responders, and are marked exact only if they are", 2, (randomSeed) => {
   const random = seededRandom(randomSeed);
   const own = new OwnTopics();
   const model = new Set<string>();

@@ -52,7 +52,7 @@ test("holes that are given up together are each reported in order, after the com
   expect(told).toEqual(["gap 1", 2, "gap 3", 4]);
 });
 
-test("when too many messages wait, as many holes are given up as it takes, and no more", () => {
+test("when too many messages are buffered, only as many holes as necessary are skipped", () => {
   const { told, arrive } = scene({ history: { reorderMax: 4 } });
   for (const seq of [2, 4, 6, 8, 10]) arrive(0, seq);
   expect(told).toEqual([]);

@@ -78,7 +78,7 @@ function linked() {
   return { sender, reader, carry, carryAll, types };
 }
 
-test.each([999, 70_000])("a receipt passes a large broadcast, and a probe does not; reads of %i bytes", (stepBytes) => {
+test.each([999, 70_000])("an ack overtakes a large broadcast, and a probe does not; reads of %i bytes", (stepBytes) => {
   const { sender, reader, carryAll, types } = linked();
   sender.send(large, { type: "probe", nonce: 1 }, receipt);
   expect(Buffer.concat(sender.written).length).toBeLessThan(32_768);
@@ -102,7 +102,7 @@ const pageOf = (type, bytes, isAll = false) => {
   return { type, isAll, entries: [entry] };
 };
 
-test("pages of a map wait for the window in their order, and a receipt passes them", () => {
+test("pages of a map wait for the window in their order, and an ack overtakes them", () => {
   const { sender, reader, carryAll, types } = linked();
   const pages = Array.from({ length: 12 }, () => pageOf("copy", 16_000));
   sender.send(...pages, pageOf("copy", 1, true), { type: "probe", nonce: 1 }, receipt);
@@ -113,7 +113,7 @@ test("pages of a map wait for the window in their order, and a receipt passes th
   expect(payload.subarray(0, 16_000).equals(rest[11].entries[0].value)).toBe(true);
 });
 
-test("a small change of a map passes a broadcast, and large pages keep their place between probes", () => {
+test("a small change of a map overtakes a broadcast, and large pages keep their place between probes", () => {
   const { sender, carryAll, types } = linked();
   const [page, probe] = [pageOf("copy", 16_000), { type: "probe", nonce: 1 }];
   sender.send(large, pageOf("entries", 100), page, probe, page, probe);
@@ -161,7 +161,7 @@ test("waiting fragments congest a link, and far too many go to the socket, which
   expect(Buffer.concat(sender.written).length).toBeGreaterThan(16_000_000);
 });
 
-test("control frames and announcements pass a backlog of medium batches", () => {
+test("control frames and announcements overtake a backlog of medium batches", () => {
   const { sender, carryAll, types } = linked();
   const batch = new NewBatch(head, [{ topic: "t", payload: payload.subarray(0, 50_000) }]);
   sender.send(...Array(20).fill({ type: "gossip", tree: contact.id, round: 1, batch }));

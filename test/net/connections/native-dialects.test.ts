@@ -43,7 +43,7 @@ test("both dialects are spoken on one port at the same time, each answered in ki
   expect(toy.turned).toEqual([]);
 });
 
-test("the core hears of a connection when its first bytes have shown what it speaks, however slowly they come", async () => {
+test("a connection reaches the core once its first bytes identify its protocol, however slowly they arrive", async () => {
   const toy = await answering();
   const native = await openWire(toy.port);
   const bytes = spoken(probe(300));
@@ -88,7 +88,7 @@ test("a connection in a disabled dialect is refused without reaching the core", 
   expect([classic.text, toy.core.told]).toEqual(["", []]);
 });
 
-test("where only classic is spoken, the core hears of a connection before it says anything, and dials are classic", async () => {
+test("a classic-only driver reports a connection to the core before its first bytes, and dials in classic", async () => {
   const toy = await answering({ dialects: ["classic"] });
   const silent = await openWire(toy.port);
   await until(() => toy.core.told.length === 1, "the core is told");
@@ -129,7 +129,7 @@ test.each([
   ["a length of 4 GiB", Buffer.from("f6485302ffffffff10", "hex"), "too-long"],
   ["a payload beyond the limit", spoken(gossip(1, 3_000)), "too-long"],
   ["a field that is cut off", Buffer.from("f6485302000000013100", "hex"), "truncated"],
-])("%s closes the link, is said once, and what came before it counts", async (_what, bytes, reason) => {
+])("%s closes the link and is reported once, and earlier frames are still delivered", async (_what, bytes, reason) => {
   const toy = await startToy({ maxPayloadBytes: 1_000 });
   const wire = await openWire(toy.port);
   const good = reason === "other-version" ? spoken().subarray(0, 0) : spoken(probe(1)).subarray(4);

@@ -38,7 +38,7 @@ test("10,000 messages arrive in order, in far fewer writes", async () => {
   expect(writes.count).toBeLessThan(5);
 });
 
-test("what is answered to messages that come in together goes out in one write a link", async () => {
+test("replies to messages that arrive together share one write per link", async () => {
   const toy = await startToy({}, ({ effects }, link, message) => {
     if (message.type === "probe") effects.send(link, { type: "ack", nonce: message.nonce });
   });
@@ -71,7 +71,7 @@ test("a large payload goes to every link in one write each, without a copy", asy
   for (const wire of wires) expect(heardOn(wire)).toMatchObject([{ type: "gossip", batch: { seq: 1 } }]);
 });
 
-test("what a publisher says right before the driver closes still arrives, and the link ends in good order", async () => {
+test("a message published just before the driver closes still arrives, and the link closes gracefully", async () => {
   const [from, to] = [await startToy(), await startToy()];
   const link = await linked(from, to);
   from.send(link, ...Array.from({ length: 1_000 }, (_, index) => gossip(index + 1, 1_000)));
@@ -135,7 +135,7 @@ test("the core can still send on a half-closed link", async () => {
   expect(heardOn(wire)).toEqual([probe(2)]);
 });
 
-test("a process that is killed in the middle of a frame has ended, and is not said to have sent garbage", async () => {
+test("a process killed in the middle of a frame is reported as disconnected, not as sending garbage", async () => {
   const toy = await startToy();
   const wire = await openWire(toy.port);
   wire.say(spoken(probe(1), gossip(1, 1_000)).subarray(0, 500));
@@ -147,7 +147,7 @@ test("a process that is killed in the middle of a frame has ended, and is not sa
   expect(toy.turned).toEqual([]);
 });
 
-test("a link that breaks, and a dial that is refused, are told with their reasons", async () => {
+test("a broken link and a refused dial are reported with their reasons", async () => {
   const toy = await startToy();
   const wire = await openWire(toy.port);
   wire.say(spoken());
@@ -162,14 +162,14 @@ test("a link that breaks, and a dial that is refused, are told with their reason
   expect(toy.core.told).toEqual(["up 1 native", "down 1 reset", "down 2 refused"]);
 });
 
-test("a dial that is given up before it is answered is never heard of again", async () => {
+test("a dial that is cancelled before it connects causes no further event", async () => {
   const [from, to] = [await startToy(), await startToy()];
   from.driver.call(({ effects }) => effects.close(effects.dial(to.address)));
   await until(() => from.driver.connections === 0 && to.driver.connections === 0, "it is gone");
   expect([from.core.told, to.core.told]).toEqual([[], []]);
 });
 
-test("a link whose reader pauses is congested; when it reads on, everything arrives and the link is free again", async () => {
+test("a link is congested while its reader pauses, and delivers everything when the reader resumes", async () => {
   const toy = await startToy({ queueMaxBytes: 400_000 });
   const wire = await openWire(toy.port);
   wire.say(spoken());
@@ -187,7 +187,7 @@ test("a link whose reader pauses is congested; when it reads on, everything arri
   expect(heardOn(wire)).toHaveLength(seq);
 });
 
-test("congestion is told within one call: a loop that publishes without end can see it", async () => {
+test("congestion is reported synchronously, so an endless publish loop can see it", async () => {
   const toy = await startToy({ queueMaxBytes: 400_000, queueHardMaxBytes: 30_000_000 });
   const wire = await openWire(toy.port);
   wire.say(spoken());
@@ -198,7 +198,7 @@ test("congestion is told within one call: a loop that publishes without end can 
   expect(toy.core.told).toContain("congested 1 true");
 });
 
-test("a link that never reads is closed at the hard bound, and its memory is given back", async () => {
+test("a link that never reads is closed at the hard limit, and its memory is freed", async () => {
   const holdings = new Holdings();
   const toy = await startToy({ queueMaxBytes: 500_000, queueHardMaxBytes: 2_000_000 });
   const wire = await openWire(toy.port);
@@ -254,7 +254,7 @@ test("a native link has no maximum lifetime", async () => {
   await until(() => to.core.messages.length === 1, "it still carries");
 });
 
-test("a message that can't be written is lost and told, and nothing else is", async () => {
+test("a message that can't be encoded is dropped and reported, and no other is lost", async () => {
   const toy = await startToy();
   const wire = (await openWire(toy.port)).say(spoken());
   await until(() => toy.core.told.length === 1, "up");
@@ -308,7 +308,7 @@ function straight(number: number, wantsReceipt = false): Straight {
   return { type: "straight", number, heard: 0, ageMs: 0, audience: 0, isRetained: true, wantsReceipt, batch };
 }
 
-test("a single batch is written within the input, and so is one whose receipt is awaited", async () => {
+test("a single batch is written within the input, and so is one whose ack is awaited", async () => {
   const [from, to] = [await startToy(), await startToy()];
   const link = await linked(from, to);
   const writes = countWrites();

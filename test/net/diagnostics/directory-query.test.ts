@@ -155,7 +155,7 @@ describe("asking for the directory", () => {
   });
 });
 
-describe("whoever answers badly", () => {
+describe("a misbehaving server", () => {
   const nonsense = { code: "alone", message: expect.stringMatching(/sends invalid answers$/) };
   const longName = `${"a".repeat(62)}.${"b".repeat(62)}.${"c".repeat(62)}.${"d".repeat(60)}`;
 
@@ -197,7 +197,7 @@ describe("whoever answers badly", () => {
     await expect(ask(one.address, { timeoutMs: 300 })).rejects.toMatchObject({ code: "timeout" });
   });
 
-  test("pages that nobody asked for change nothing after the last one", async () => {
+  test("unrequested pages after the last one are ignored", async () => {
     const one = await liar(() => [page(true, entryOf(1)), page(false, entryOf(2)), page(true, entryOf(3))]);
     expect((await ask(one.address)).entries).toEqual([entryOf(1)]);
   });

@@ -57,7 +57,7 @@ test("a loop that its own writes have slowed to one batch per millisecond shares
   expect(Math.max(...waitsMs)).toBe(3);
 });
 
-test("a loop is batches that follow their acks within the same task", async () => {
+test("batches count as a loop if they follow their acks within the same task", async () => {
   const loop = new PublishLoop();
   const isLoopAfter = async (rounds, wait) => {
     for (let round = 0; round < rounds; round++) {

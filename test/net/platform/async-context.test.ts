@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { Messenger } from "../../../src/adapters/messenger.js";
 import { createPeer } from "../../../src/index.js";
 
-test("responders and listeners see the context of no request, and not that of each other", async () => {
+test("responders and listeners inherit no async context from a request or from each other", async () => {
   const storage = new AsyncLocalStorage<string>();
   const seen = new Set<string>();
   const note = (who: string) => (): undefined => {

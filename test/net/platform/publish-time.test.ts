@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createPeer } from "../../../src/runtime/create-peer.js";
 
-test("a message says when it was published by the machine's clock, also after that was set back", async () => {
+test("a message's publish time follows the system clock, even after the clock is set back", async () => {
   await using peer = await createPeer({ listen: { host: "127.0.0.1" } });
   const messages = peer.subscribe("t");
   const back = Date.now() - 3_600_000;

@@ -16,7 +16,7 @@ test.each([
   ["UTF-16 without a mark", Buffer.from(text, "utf16le")],
   ["big-endian UTF-16", Buffer.from(`\uFEFF${windows}`, "utf16le").swap16()],
   ["big-endian UTF-16 without a mark", Buffer.from(text, "utf16le").swap16()],
-])("a text with %s is read", (_name, bytes) => {
+])("a text file with %s is read", (_name, bytes) => {
   const before = Buffer.from(bytes);
   expect(decodeText(bytes)).toBe(text);
   expect(bytes).toEqual(before);

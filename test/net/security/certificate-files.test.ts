@@ -35,7 +35,7 @@ test("an intermediate authority accepts its own certificates, and no others of i
   }
 });
 
-test("a certificate ends with its intermediate authority, also if only ca has that one", async () => {
+test("a certificate expires with its intermediate authority, even if that is listed only in ca", async () => {
   const to = Math.floor(Date.now() / 1_000) * 1_000 + hourMs;
   const brief = new TestAuthority(folder, "brief", root, { to });
   const { cert, key } = brief.issue("long");

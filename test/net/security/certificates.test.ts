@@ -119,7 +119,7 @@ test("a hello must prove its id on this very connection, also among peers that s
   expect(to.core.messages).toEqual([]);
 });
 
-test("a hello that is sent back to its maker proves nothing", async () => {
+test("a hello that is reflected to its sender is not accepted as proof", async () => {
   const { security } = await certified(ours.issue("mirror"));
   const mirror = security.listen({ secured: (socket) => socket.pipe(socket), failed() {} });
   const port = await serve(mirror);
@@ -132,7 +132,7 @@ test("a hello that is sent back to its maker proves nothing", async () => {
   expect(to.core.messages).toEqual([]);
 });
 
-test("the proof is that of the protocol's vectors", () => {
+test("the identity proof matches the protocol's test vectors", () => {
   const { frames, proofs } = JSON.parse(readFileSync("docs/internals/protocol-vectors.json", "utf8"));
   const [{ hello: name, privateKey, keyingMaterial }] = proofs;
   const { message } = frames.find((frame: { readonly name: string }) => frame.name === name);
@@ -174,7 +174,7 @@ test("when an authority is no longer accepted, its links are closed, and new one
   expect(to.turned).toMatchObject([{ why: "bad-certificate" }]);
 });
 
-test("a handshake that was begun before an authority was removed does not get in after that", async () => {
+test("a handshake in progress is refused once its authority is removed", async () => {
   const both = join(folder, "both-for-long.crt");
   writeFileSync(both, readFileSync(ours.ca, "utf8") + readFileSync(theirs.ca, "utf8"));
   const own = ours.issue("to");

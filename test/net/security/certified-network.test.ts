@@ -121,7 +121,7 @@ test("new certificate files take effect once they match each other", async () =>
   expect(told).toHaveLength(1);
 });
 
-test("a certificate that runs out is told in time; then the program lives and is not ready, and others close its links", async () => {
+test("an expiring certificate causes a warning, and after expiry the process runs unready and peers close its links", async () => {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   const end = Date.now() + 80_000;
   const tls = ours.issue("short", { from: end - 600_000, to: end });

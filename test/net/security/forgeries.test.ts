@@ -76,7 +76,7 @@ function batchOfBob(seq: number): Batch {
   return new NewBatch(head, [{ topic: "news", payload: new Uint8Array([7]) }]);
 }
 
-test("a message in another's name is not delivered, and takes no number from its victim", async () => {
+test("a forged message is not delivered, and uses up none of its victim's sequence numbers", async () => {
   const [alice, bob, carol] = peers;
   const heard = [alice, carol].map((peer) => peer.subscribe("news"));
   const sign = signaturesOf(identity, false).sign;
@@ -95,7 +95,7 @@ test("a message in another's name is not delivered, and takes no number from its
   }
 });
 
-test("a message of somebody whom nobody knows is not delivered, however well it is signed", async () => {
+test("a message from an unknown peer is not delivered, even with a valid signature", async () => {
   const [alice, bob] = peers;
   const heard = alice.subscribe("news");
   const nobody = createIdentity();
@@ -108,7 +108,7 @@ test("a message of somebody whom nobody knows is not delivered, however well it 
   expect((await heard.next()).value?.text()).toBe("true");
 });
 
-test("a goodbye, an address and an accusation in others' names are not believed", async () => {
+test("forged goodbyes, addresses and accusations are ignored", async () => {
   const [alice, bob, carol] = peers;
   const { address } = bob;
   const incarnation = recordOfBob({}).incarnation - 1;
@@ -135,7 +135,7 @@ test("a goodbye, an address and an accusation in others' names are not believed"
   }
 });
 
-test("a key with which anybody could sign proves nothing, and bytes that are no key do no harm", () => {
+test("a weak key that anyone could sign for is rejected, and a malformed key does no harm", () => {
   const weak = ["00".repeat(32), `01${"00".repeat(31)}`, `${"00".repeat(31)}80`, `ec${"ff".repeat(31)}`];
   for (const hex of weak) {
     const key = Buffer.from(hex, "hex");
@@ -148,7 +148,7 @@ test("a key with which anybody could sign proves nothing, and bytes that are no 
   for (let i = 0; i < 64; i++) expect(isProven(peers[0].id, Buffer.alloc(1), randomBytes(96))).toBe(false);
 });
 
-test("signatures are those of the protocol's vectors, and hold for nothing else", () => {
+test("signatures match the protocol's test vectors, and are invalid for other data", () => {
   const { frames, signed } = JSON.parse(readFileSync("docs/internals/protocol-vectors.json", "utf8"));
   const [{ privateKey, frames: names }] = signed;
   const signatures = signaturesOf(identityOf(ed25519KeyOf(Buffer.from(privateKey, "hex"))), false);

@@ -87,7 +87,7 @@ test("a peer reports that it no longer accepts the dialer's secret, even if the 
   expect(from.turned).toMatchObject([{ nativeRefusal: { reason: "untrusted" } }]);
 });
 
-test("no certificate, and TLS 1.2: refused before any frame", async () => {
+test("a client without a certificate or with TLS 1.2 is refused before any frame", async () => {
   const to = await trusted();
   const port = to.port;
   const heard = (options: object) =>
@@ -106,7 +106,7 @@ test("no certificate, and TLS 1.2: refused before any frame", async () => {
   expect(to.core.told).toEqual([]);
 });
 
-test("a dialect that is not spoken here is not dialed in either: nothing goes out in plain text", async () => {
+test("a disabled dialect is not used for dials either, so nothing is sent in plain text", async () => {
   const security = new Security(trustSecrets(createIdentity(), [ours]));
   const [from, to] = [await startToy({ security, dialects: ["native"] }), await startToy()];
   from.driver.call((core) => core.effects.dial(to.address, "classic"));
@@ -151,14 +151,14 @@ function beginHandshake(port: number, localAddress = "127.0.0.2"): Promise<Socke
   });
 }
 
-test("a handshake that is not finished ends with its time, and is named", async () => {
+test("an unfinished handshake times out, and is reported", async () => {
   const to = await trusted();
   const socket = await beginHandshake(to.port);
   await until(() => socket.closed, "it is closed");
   expect(to.turned).toMatchObject([{ remote: expect.stringContaining("127.0.0.2:"), why: "handshake-failed" }]);
 });
 
-test("very many handshakes that are not finished keep nobody out: the oldest go", async () => {
+test("a flood of unfinished handshakes blocks no peer, because the oldest are dropped", async () => {
   const to = await trusted([ours], { connectionsMax: 1_100 });
   // On a slow machine, the timeout would close the oldest too.
   const deadlines = vi.spyOn(HandshakeDeadlines.prototype, "start").mockImplementation(() => {});
@@ -235,7 +235,7 @@ test("a dial that has waited for a handshake gets a connection of its own if the
   expect(from.core.told).toEqual([`up ${first} native`, `up ${second} native`]);
 });
 
-test("a dial that has waited for a handshake goes on when that breaks", async () => {
+test("a dial that has waited for a handshake proceeds when that handshake fails", async () => {
   const { from, gate, dial, close, first } = await slowHandshake();
   const second = dial();
   close(first);
@@ -245,7 +245,7 @@ test("a dial that has waited for a handshake goes on when that breaks", async ()
   expect(from.core.told).toEqual([`up ${second} native`]);
 });
 
-test("a handshake that nobody wants any more ends its connection", async () => {
+test("a handshake whose dials are all cancelled closes its connection", async () => {
   const { from, to, gate, close, first } = await slowHandshake();
   close(first);
   gate.open();
@@ -298,7 +298,7 @@ test("hang-ups during the handshake ban an IP only if no member has connected fr
   expect(await hangUps("127.0.0.2")).toContain("too-many-handshakes");
 });
 
-test("a process that was blocked beyond the limit of a handshake completes it", async () => {
+test("a process that was blocked beyond the handshake timeout still completes the handshake", async () => {
   const [from, to] = [await trusted([ours], { connectionLifeMs: 1_000 }), await trusted()];
   const gate = await gateBefore(to);
   const link = from.driver.call((core) => core.effects.dial(gate.address));

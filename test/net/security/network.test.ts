@@ -100,7 +100,7 @@ test("an eavesdropper sees no topic, tag or payload", async () => {
   expect(words.filter((word) => encrypted.includes(word))).toEqual([]);
 });
 
-test("whoever asks a peer learns which secrets each one accepts, and a seed answers who is ready for the next step", async () => {
+test("a directory query shows each peer's secrets, and a seed answers a client that also has the next secret", async () => {
   const [old, next] = [createSecret(), createSecret()];
   const fingerprints = await Promise.all(
     [old, next].map(async (secret) => (await authorityOf(secret)).fingerprint.slice(0, 8)),
@@ -144,7 +144,7 @@ test.each([
   await expect(createPeer(options as PeerOptions)).rejects.toEqual(error);
 });
 
-test("a secret is the same in a variable that ends with a line break, and in a file of Windows with a comment", async () => {
+test("a secret is read the same from a variable with a trailing newline and from a Windows file with a comment", async () => {
   const folder = tempFolder();
   const file = join(folder, "secret.txt");
   for (const secret of [createSecret(), "a text that people have made up"]) {
@@ -157,7 +157,7 @@ test("a secret is the same in a variable that ends with a line break, and in a f
   }
 });
 
-test("a new file counts, one that can't be used or that all can read is told once, and a start that fails leaves no watch behind", async () => {
+test("a changed secret file is applied, an unusable or world-readable one is reported once, and a failed start stops watching", async () => {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   const folder = tempFolder();
   const file = join(folder, "secret.txt");

@@ -135,7 +135,7 @@ test("a short Redis password may be the name of a folder", async () => {
   expect((await settingsOf({ password: "test" })).password).toBe("test");
 });
 
-test("random and made-up secrets are taken as they are", () => {
+test("random and hand-picked secrets are accepted unchanged", () => {
   const secrets = [
     "correct horse battery staple",
     "Its mark is on the old oak tree",
@@ -156,7 +156,7 @@ test("random and made-up secrets are taken as they are", () => {
   expect(secrets.filter((secret) => secretIn(secret, secret, () => {}) !== secret)).toEqual([]);
 });
 
-test("the note of hearsay secret is skipped, before or after the secret, and is no secret itself", async () => {
+test("the note that hearsay secret prints is skipped before or after the secret, and is not a secret itself", async () => {
   const made = new Workshop().run(["secret"]);
   expect(await made.exit()).toBe(0);
   const [secret, note] = [made.stdout(), made.stderr()];
@@ -212,7 +212,7 @@ test.each(Object.entries({ ...keyTexts, ...ownSecrets }))(
   },
 );
 
-test("an error names a missing file whose name is no secret", async () => {
+test("an error names a missing file whose name is not a secret", async () => {
   const file = "/run/secrets/hearsay/missing";
   await expect(fingerprintsOf({ secret: { file } })).rejects.toThrow(`${file} can't be read: no such file`);
 });
