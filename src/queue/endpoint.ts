@@ -73,7 +73,11 @@ export class Endpoint implements GroupListener {
     this.#isObserver = isObserver === true;
     this.group = new Group(peer, hooks, { queue, self: sender.name }, this);
     this.slot = new ReplicaSlot(peer, this.group, this.#totals);
-    this.client = new Client(this.group, sender, (at) => this.#replica?.follower.reaches(at) ?? false);
+    this.client = new Client(
+      this.group,
+      sender,
+      (at, timeoutMs) => this.#replica?.follower.reaches(at, timeoutMs) ?? false,
+    );
     this.listeners = new Listeners(this.group);
     this.worker = new Worker(this.group, this.client, Endpoint.#starterOf(peer, hooks));
     this.#troubles = new TroubleWatch(peer, this.group, {

@@ -470,6 +470,6 @@ export class Replica implements OwnReplica, Tenant {
     this.#wasOnDisk = this.copy.isOnDisk;
     if (isMember(this.state)) this.#reportVoters();
     this.#group.changes.notify();
-    this.leader?.changed();
+    this.leader?.progressed();
   }
 }

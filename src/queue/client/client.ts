@@ -69,7 +69,11 @@ export class Client {
   #reason: string | undefined;
 
   /** @param reaches - see `Follower.reaches` */
-  constructor(group: Group, sender: Sender, reaches: (at: StreamPosition) => Promise<boolean> | false) {
+  constructor(
+    group: Group,
+    sender: Sender,
+    reaches: (at: StreamPosition, timeoutMs: number) => Promise<boolean> | false,
+  ) {
     this.#group = group;
     const onReason = (reason: string | undefined): void => {
       this.#reason = reason;
@@ -81,7 +85,7 @@ export class Client {
           if (name !== "status" && name !== "read") sender.unanswered += change;
         },
         onReason,
-        ...(name === "add" && { reaches }),
+        ...((name === "add" || name === "work") && { reaches }),
       });
     this.lanes = {
       status: lane("status"),

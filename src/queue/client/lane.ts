@@ -1,11 +1,19 @@
 /** The only way to the leader's commands: in order, one batch at a time, and repeated until a leader answers. */
 
 import type { Group } from "../group/group.js";
+import type { Member } from "../group/members.js";
 import type { QueueRecord } from "../model/records.js";
 import { itemBytes, pack, unpack } from "../protocol/batch.js";
 import type { Command, CommandName, CommandResult, LaneName } from "../protocol/commands.js";
 import { lanes } from "../protocol/commands.js";
 import type { Answer, Reply, StreamPosition } from "../protocol/messages.js";
+
+/** After this wait for its own replica, a producer resends its jobs, so that any follower can confirm them. */
+const ownCopyTimeoutMs = 250;
+
+/** A worker waits this long for its own replica. Then it leaves its confirmations to the leader for `slowCopyPauseMs`. */
+const slowCopyMs = 50;
+const slowCopyPauseMs = 10_000;
 
 /** Gets the outcome of one command. */
 export interface Caller {
@@ -30,7 +38,7 @@ export interface LaneOwner {
   /** The leader has refused a request for this reason, or has answered it. */
   onReason(reason: string | undefined): void;
   /** If the owner has this, its process may be the second copy of a change. See `Follower.reaches`. */
-  reaches?(at: StreamPosition): Promise<boolean> | false;
+  reaches?(at: StreamPosition, timeoutMs: number): Promise<boolean> | false;
 }
 
 interface Pending {
@@ -54,6 +62,7 @@ export class Lane {
   readonly #owner: LaneOwner;
   readonly #pending = new Set<Pending>();
   #isSending = false;
+  #mayConfirmAt = Number.NEGATIVE_INFINITY;
 
   constructor(group: Group, name: LaneName, owner: LaneOwner) {
     this.#group = group;
@@ -97,9 +106,10 @@ export class Lane {
       const batch = this.#nextBatch(failures > 0);
       if (batch.length === 0) break;
       const [commands, records] = pack(batch.map(({ command }) => command));
-      // After a failure, any follower may confirm the change.
-      const mayConfirm = (failures === 0 && this.#owner.reaches !== undefined) || undefined;
       const sentAt = group.schedule.now;
+      // After a failure, any follower may confirm the change.
+      const mayConfirm =
+        (failures === 0 && this.#owner.reaches !== undefined && sentAt >= this.#mayConfirmAt) || undefined;
       const { inDoubtSince } = batch[0]!;
       this.#owner.countUnanswered(1);
       let reply: Reply<"commands"> | undefined = await group.call(leader, {
@@ -112,7 +122,7 @@ export class Lane {
         resentForMs: inDoubtSince === undefined ? undefined : Math.ceil(sentAt - inDoubtSince),
       });
       if (reply !== undefined) this.#owner.countUnanswered(-1);
-      if (reply?.ok && reply.awaits !== undefined && !(await this.#owner.reaches!(reply.awaits))) reply = undefined;
+      if (reply?.ok && reply.awaits !== undefined && !(await this.#confirm(leader, reply.awaits))) reply = undefined;
       this.#owner.onReason(reply?.ok ? undefined : reply?.reason);
       if (reply?.ok) this.#take(batch, reply);
       else this.#fail(batch, reply === undefined || reply.isApplied === true, sentAt);
@@ -121,6 +131,16 @@ export class Lane {
       await (reply?.ok ? group.schedule.runner.nextTurn() : group.backOff(leader, failures++ - tried!.afterFailures));
     }
     this.#isSending = false;
+  }
+
+  /** Waits for the second copy of a batch. A claim can't be resent, so a worker whose own copy is late asks the leader. */
+  async #confirm(leader: Member | undefined, at: StreamPosition): Promise<boolean> {
+    const group = this.#group;
+    if (this.#name !== "work") return await this.#owner.reaches!(at, ownCopyTimeoutMs);
+    if (await this.#owner.reaches!(at, slowCopyMs)) return true;
+    if (group.changes.isEnded) return false;
+    this.#mayConfirmAt = group.schedule.now + slowCopyPauseMs;
+    return (await group.call(leader, { op: "confirm", ...at }))?.ok === true;
   }
 
   #nextBatch(isResend: boolean): Pending[] {

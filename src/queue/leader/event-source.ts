@@ -12,7 +12,10 @@ const announcementMs = 60_000;
 /** A listener that was taken for dead may come back, and must then find what it has missed. */
 const absenceMs = 600_000;
 
+/** How long events are gathered for a page while jobs wait, and while more than `longBacklog` do. */
 const gatherMs = 5;
+const longGatherMs = 25;
+const longBacklog = 100;
 
 class ListenerLink extends Link {
   /** Whether the listener is behind, in which case the next page is sent without a wait. */
@@ -47,7 +50,7 @@ class ListenerLink extends Link {
     const isBacklogged = (): boolean => index.waiting > 1 && index.running.size > 0;
     if (after === undefined || this.isGreeted || !events.hasAfter(after)) return;
     if (!isBacklogged() || this.#wasPageFull) await group.schedule.runner.nextTurn();
-    else await changes.until(() => !isBacklogged(), gatherMs);
+    else await changes.until(() => !isBacklogged(), index.waiting > longBacklog ? longGatherMs : gatherMs);
   }
 }
 

@@ -44,7 +44,7 @@ export class Leader implements Term {
   readonly number: number;
   readonly handover: Handover;
   readonly changes: Condition;
-  readonly changed: () => void;
+  readonly progressed: () => void;
   readonly #replication: Replication;
   readonly #placement: Placement;
   readonly #scheduler: Scheduler;
@@ -116,14 +116,13 @@ export class Leader implements Term {
     });
     this.handover = new Handover(this, this.#replication, this.#placement, this.#scheduler);
     this.#commands = new CommandRequests(this, executor, this.#replication, this.#scheduler, this.handover);
-    this.changed = group.schedule.once(() => {
+    this.progressed = group.schedule.once(() => {
       // Losing the lock ends the term, before any further job is sent to a worker.
       if (!this.changes.isEnded) copy.journal?.checkLock();
       if (this.changes.isEnded) return;
       this.#replication.advance();
       this.#placement.update();
-      this.#scheduler.run();
-      activity.sample();
+      if (this.#scheduler.refresh()) activity.sample();
       this.changes.notify();
       group.statusChanged();
       if (replica.state === "draining") group.changes.notify();
@@ -180,6 +179,11 @@ export class Leader implements Term {
     return this.#replication.log.atomically(change);
   }
 
+  changed(): void {
+    this.#scheduler.invalidate();
+    this.progressed();
+  }
+
   merged(): void {
     if (this.changes.isEnded) return;
     this.#placement.merged();
@@ -218,6 +222,8 @@ export class Leader implements Term {
     switch (request.op) {
       case "commands":
         return this.#commands.respond(request, from);
+      case "confirm":
+        return this.#commands.confirm(request);
       case "release":
         return this.handover.release(request.member);
       case "recover":

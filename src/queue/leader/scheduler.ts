@@ -82,6 +82,10 @@ export class Scheduler implements Work {
   #leads: (() => boolean) | undefined;
   #timer: { readonly at: number; cancel(): void } | undefined;
   #turn = 0;
+  /** The log's position and the consensus's revision when the last run began. -1 after any other change. */
+  #seenPosition = -1;
+  #seenRevision = -1;
+  #hasRun = false;
 
   constructor(parts: SchedulerParts) {
     this.#parts = parts;
@@ -159,6 +163,9 @@ export class Scheduler implements Work {
 
   /** Audits the workers, starts due jobs and applies retention. Then it sets the timer for the next run. */
   run(): void {
+    this.#seenPosition = this.#replication.log.position;
+    this.#seenRevision = this.#replication.consensus.revision;
+    this.#hasRun = true;
     if (!this.isReconciled) return;
     const { store, now } = this.#term.copy;
     // A leader that is cut off must not use up the attempts of jobs that run on the other side.
@@ -183,6 +190,31 @@ export class Scheduler implements Work {
       limitedMs > 0 ? now + limitedMs : Number.POSITIVE_INFINITY,
     );
     if (!this.#term.isClockInDoubt) this.#wakeAt(isAudited ? Math.min(this.#auditAt, workAt) : workAt, now);
+  }
+
+  /** Notes a change that neither the log nor the consensus shows, such as a free slot. */
+  invalidate(): void {
+    this.#seenPosition = -1;
+  }
+
+  /** Runs if anything has changed that a run reads. @returns whether there has been a run since the last call */
+  refresh(): boolean {
+    if (this.#isStale) this.run();
+    const hasRun = this.#hasRun;
+    this.#hasRun = false;
+    return hasRun;
+  }
+
+  /** Runs if anything has changed, or the timer is late. */
+  catchUp(): void {
+    if (this.#isStale || this.#timer === undefined || this.#timer.at <= this.#term.copy.now) this.run();
+  }
+
+  /** Only a check of the lead and a handover depend on how far the followers have come. */
+  get #isStale(): boolean {
+    const { log, consensus } = this.#replication;
+    if (this.#leads !== undefined || this.#term.replica.state !== "serving") return true;
+    return this.#seenPosition !== log.position || this.#seenRevision !== consensus.revision;
   }
 
   /** The job that a worker may claim now. */

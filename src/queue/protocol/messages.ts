@@ -87,6 +87,8 @@ interface ToLeader {
     },
     { results: readonly Packed<CommandResult>[]; awaits?: StreamPosition | undefined },
   ];
+  /** From a worker whose replica is slow to reach `awaits`. Release 0.7 sends no `awaits` to workers. */
+  confirm: [StreamPosition, Nothing];
   hello: [{ member: string }, Nothing];
   report: [{ member: string; session: string }, Nothing];
   /** `isAtRisk`: running jobs could crash all the replicas that stay, or find none to take their results. */

@@ -20,9 +20,6 @@ import {
 } from "../protocol/messages.js";
 import type { LocalCopy } from "./local-copy.js";
 
-/** After this wait for its own replica, a producer resends its jobs, so that any follower can confirm them. */
-const ownCopyTimeoutMs = 250;
-
 /** The states of a session, each with the requests that it takes. `vote` begins a new session in any state. */
 const takes = {
   /** The replica has voted, and will take no change from an earlier term again. */
@@ -107,9 +104,9 @@ export class Follower {
   }
 
   /** Waits until this replica has the leader's changes up to a position, on disk if it has a file. */
-  reaches({ session, position }: StreamPosition): Promise<boolean> {
+  reaches({ session, position }: StreamPosition, timeoutMs: number): Promise<boolean> {
     const isReached = (): boolean => this.#session?.name === session && this.#session.position >= position;
-    return this.#group.changes.until(isReached, ownCopyTimeoutMs);
+    return this.#group.changes.until(isReached, timeoutMs);
   }
 
   #begin(name: string): void {

@@ -91,7 +91,8 @@ export abstract class Link<Remote extends Member = Member> {
       this.#cancelTimeout = undefined;
     }
     take?.(reply);
-    this.term.changed();
+    if (op === "append" || op === "events") this.term.progressed();
+    else this.term.changed();
     return reply;
   }
 

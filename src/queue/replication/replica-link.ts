@@ -44,6 +44,11 @@ export interface LinkOwner {
   adopt(merge: Merge, hasCopy: boolean): void;
 }
 
+/** Whether a follower's new allowance may call for evictions. The space for new jobs is read only when one is added. */
+function mayEvictAfter(before: Allowance | undefined, after: Allowance | undefined): boolean {
+  return before?.share !== after?.share || (after?.completed ?? after?.failed ?? after?.producers) !== undefined;
+}
+
 const keyOf = ({ producer, seq }: JobKey): JobKey => ({ producer, seq });
 
 /** The leader's view of one other replica. Positions are those of the leader's {@link Log}. */
@@ -310,7 +315,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
       if (isComplete) {
         if (this.state === "copying") this.#enter("following");
         this.#step({ type: "copied", replica: this.member.name, position });
-        this.term.changed();
+        this.term.progressed();
         const toldConfirmed = Math.min(position, confirmed);
         const hasNews = (): boolean => this.#flushed.position > position || this.#flushed.confirmed > toldConfirmed;
         const isAsked = (): boolean => this.isGreeted || this.progress.grant.round < consensus.round;
@@ -454,6 +459,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
       this.#compareClocks(reply);
       if (copyId !== undefined) this.#retiredId = undefined;
       this.#writable.fileError = reply.reason;
+      if (mayEvictAfter(this.allowance, reply.heap)) this.term.changed();
       this.#writable.allowance = reply.heap;
       this.#holding.hasFileError = reply.reason !== undefined;
       this.#holding.isOnDisk = member.replica.hasFile && reply.reason === undefined;

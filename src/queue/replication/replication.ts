@@ -278,7 +278,7 @@ export class Replication implements Followers, LinkOwner {
     for (const link of links) link.flush();
     this.safeFollower?.flush();
     this.#term.copy.flush();
-    this.#term.changed();
+    this.#term.progressed();
   }
 
   /**

@@ -3,7 +3,14 @@
 import { leaseMs } from "../../consensus/leases.js";
 import type { Handover } from "../../placement/handover.js";
 import type { ArgsOf, BulkPage } from "../../protocol/commands.js";
-import { type Answer, type Refusal, type Reply, type Request, refusal } from "../../protocol/messages.js";
+import {
+  type Answer,
+  type Refusal,
+  type Reply,
+  type Request,
+  refusal,
+  type StreamPosition,
+} from "../../protocol/messages.js";
 import type { Replication } from "../../replication/replication.js";
 import { holdMs, type Term } from "../../replication/term.js";
 import type { Scheduler } from "../scheduler.js";
@@ -57,7 +64,15 @@ export class CommandRequests {
     this.#term.copy.journal?.checkLock();
     if (this.#term.changes.isEnded) return Promise.resolve(refusal);
     if (batch.lane === "status" || batch.lane === "read") return this.#read(batch);
-    return batch.lane === "work" ? this.#work(batch) : this.#change(batch, from);
+    return batch.lane === "work" ? this.#work(batch, from) : this.#change(batch, from);
+  }
+
+  /** Makes a reply valid through other followers. The session shows that the position is one of this term. */
+  async confirm({ session, position }: StreamPosition): Promise<Reply<"confirm">> {
+    const replication = this.#replication;
+    if (!replication.links.some((link) => link.session === session)) return refusal;
+    replication.flush(replication.links);
+    return (await this.#whileReplicated(() => replication.log.confirmed >= position)) ? { ok: true } : refusal;
   }
 
   async #read(batch: Batch): Promise<Reply<"commands">> {
@@ -110,7 +125,7 @@ export class CommandRequests {
    * Applies what a worker has done, and replies once that is `recorded`. While replicas are missing, no job starts, and
    * those that run must still be able to finish. So then the copies that exist are enough.
    */
-  async #work(batch: Batch): Promise<Reply<"commands">> {
+  async #work(batch: Batch, from: string): Promise<Reply<"commands">> {
     const replication = this.#replication;
     // Followers that are still catching up will soon make the reply safer, and let a claim succeed.
     const isReady = (): boolean =>
@@ -121,6 +136,11 @@ export class CommandRequests {
     if (expiresLeases && !(await this.#whileReplicated(replication.mayAnswer()))) return this.#unready;
     const { answer, isApplied, hasStartedJob } = this.#run(batch);
     if (batch.commands.every(mayBeRepeated) && replication.writeUnsynced()) return answer;
+    const mayConfirm = batch.mayConfirm && isApplied && replication.isReplicated && replication.consensus.needsMajority;
+    const follower = mayConfirm ? replication.soleFollower(from) : undefined;
+    const awaits = follower && (await replication.commitWith(follower));
+    if (awaits !== undefined) return { ...answer, awaits };
+    if (this.#term.changes.isEnded) return { ok: false, isApplied };
     const isEverywhere = replication.barrier("everywhere");
     replication.flush();
     if (replication.isReplicated) {
@@ -135,7 +155,8 @@ export class CommandRequests {
   #run(batch: Batch): { answer: Answer<"commands">; isApplied: boolean; hasStartedJob: boolean } {
     const { log } = this.#replication;
     // The timer for due jobs may be late, and a command must see a job that is due as waiting.
-    if (batch.lane !== "add" && batch.lane !== "status") this.#scheduler.run();
+    if (batch.lane === "work") this.#scheduler.catchUp();
+    else if (batch.lane !== "add" && batch.lane !== "status") this.#scheduler.run();
     const { position } = log;
     const { hasStartedJob, ...results } = this.#executor.run(batch);
     if (batch.lane !== "status") this.#term.changed();
