@@ -23,12 +23,7 @@ test.each([
   };
   const advertise = `127.0.0.1:${await serve(createServer(pass))}`;
   const others = await linkedPeers(3, { ...security, listen: "127.0.0.1" });
-  const proxied = await startPeer({
-    ...security,
-    listen: `127.0.0.1:${port}`,
-    advertise,
-    peers: [others[0]!.address],
-  });
+  const proxied = await startPeer({ ...security, listen: `127.0.0.1:${port}`, advertise, peers: [others[0]!.address] });
   atEnd(() => proxied.crash());
   await proxied.join();
   const states = () => others.map((peer) => peer.peers().find(({ id }) => id === proxied.peer.id)?.status).join();

@@ -72,7 +72,7 @@ test("a cut-off leader does not delete a job that the others have retried", asyn
   expect((await until(replicas[0].queue.get("failed")))?.state).toBe("waiting");
 });
 
-test("the failure of an attempt whose worker was taken for dead does not undo a later delay", async () => {
+test("the failure of an attempt whose worker was declared dead does not undo a later delay", async () => {
   const { network, app, start, until } = await cluster("ABC");
   const worker = await start("worker", {});
   const failers = [];

@@ -82,7 +82,7 @@ test("a reader that knows no sections sees a bulk as one block with the same rec
   expect(decodePage(bodyAt(blockOf(jobs, marker), 0)!)).toEqual(jobs);
 });
 
-test("a damaged length in the last block is not taken for an incomplete write", async () => {
+test("a damaged length in the last block is not mistaken for an incomplete write", async () => {
   const block = blockOf(jobsOf(1), marker);
   block[at.length + 1]! ^= 1;
   expect((await readContent(fileOf("shop", block))).condition).toBe("damaged");
@@ -138,7 +138,7 @@ test("without its first sector, a file still keeps its pause, and is still refus
   expect(status.counts.waiting).toBeGreaterThan(750);
 });
 
-test("a replica says so if it can't tell the network of a damaged file, and a follower's damage is in the status", async () => {
+test("a replica reports a damaged file whose network is unknown, and the status shows a follower's damage", async () => {
   const { network, client, replica, events } = await queueWorld();
   await replica();
   await replica({ file: diskWith(fileOf("shop", ...jobsOf(50).map((job) => blockOf([job], marker))).fill(0, 0, 512)) });
@@ -147,7 +147,7 @@ test("a replica says so if it can't tell the network of a damaged file, and a fo
   expect(replicas.map(({ damagedFiles }) => damagedFiles)).toEqual([undefined, ["mail.queue.damaged"]]);
 });
 
-test("a large block of release 0.7 opens whole, and is divided", async () => {
+test("a large block of release 0.7 is read completely, and is split", async () => {
   const { network, replica, counts } = await queueWorld();
   const block = encodePage(
     jobsOf(600).map((job) => ({ ...job, payload: job.payload.padEnd(1_000) })),

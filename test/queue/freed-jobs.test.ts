@@ -40,7 +40,7 @@ test.each(["drain", "crash"])("replicas free the jobs that they had when each re
   expect(await survivorsOf(watched())).toBe(0);
 });
 
-test("a long error is cut to a copy, which does not keep the whole message", () => {
+test("a long error is truncated into a copy, so that the full message can be freed", () => {
   // No WeakRef can watch a string. But a slice would end with half of the last character, which the copy replaces.
   const head = "x".repeat(errorCharactersMax - 1);
   expect(messageOf(new Error(`${head}😀`))).toBe(`${head}\ufffd`);

@@ -215,7 +215,7 @@ test.each([
   expect(events.filter(({ message }) => message.includes("earlier jobs"))).toHaveLength(warnings);
 });
 
-test("the follower of an emptied leader does not pass for a copy after a restart", async () => {
+test("the follower of an emptied leader does not count as a copy after a restart", async () => {
   const { network, replica, events } = await queueWorld();
   const files = [new TestDisk(), new TestDisk()];
   files[0]!.content = contentOf([

@@ -142,7 +142,7 @@ test("a file is read in pieces, an unreadable sector costs a few jobs, and the s
   await expect.poll(damagedFiles).toBeUndefined();
 });
 
-test("a file that lacks only the write that lost its lock is not taken for a backup", async () => {
+test("a file that lacks only the write that lost its lock is not mistaken for a backup", async () => {
   const file = newFile();
   const betweenWrites = watchWrites();
   const { queue } = await start(file);

@@ -31,7 +31,7 @@ test("completion records are kept for only the last 10,000 producers without job
   expect([store.horizon, store.knows({ producer: "p2001", seq: 20 })]).toEqual([2_000, true]);
 });
 
-test("a snapshot has the jobs of its beginning that are still stored, and keeps no others in memory", async () => {
+test("a snapshot has the jobs that existed at its start and are still stored, and keeps no others in memory", async () => {
   const store = new Store();
   const add = (producer, seq) => store.apply({ ...jobOf(producer, "", {}, 100), seq });
   for (const producer of "pq") for (const seq of [3, 1, 2]) add(producer, seq);
@@ -49,7 +49,7 @@ test("a snapshot has the jobs of its beginning that are still stored, and keeps 
   expect(seen).toEqual(["p3", "p2"]);
 });
 
-test.each([0, 2 ** 32 - 20])("notes on jobs tell neighbors apart, from the order of arrival %i", (first) => {
+test.each([0, 2 ** 32 - 20])("job sets and revisions distinguish consecutive jobs, starting at order %i", (first) => {
   const jobs = Array.from({ length: 100 }, (_, index) => ({ order: first + index }));
   const [set, revisions] = [new JobSet(), new JobRevisions()];
   const noted = jobs.filter((_, index) => index % 3 === 0);

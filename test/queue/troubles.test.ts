@@ -132,7 +132,7 @@ test.each([{ maxJobs: 10 }, { maxBytes: 10 }])("a queue that hovers at 80% of %o
   }
 });
 
-test("a change of leader neither ends nor repeats a trouble", async () => {
+test("a change of leader neither ends nor repeats a trouble report", async () => {
   const { network, add, leader, replica, watches } = await watchedWorld();
   await replica();
   await add(["waits"]);

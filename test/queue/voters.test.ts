@@ -92,7 +92,7 @@ test("the directories of another service don't raise a chosen copies: 1 while it
   expect(await network.until(billing.status())).toMatchObject({ copies: 1, missingCopies: 0, counts: { waiting: 1 } });
 });
 
-test("an emptied voter does not help one that has missed its replacement to a majority", async () => {
+test("an emptied voter can't form a majority with a voter that has missed its replacement", async () => {
   const { start, drain, crash, add, count } = await machines("abc");
   await add("a");
   await crash("c");

@@ -148,13 +148,13 @@ describe("the programs of docs/redis.md", () => {
   const publish = ([program, words]: [string, string[]]) =>
     run(program, words, { env: { ...process.env, REDIS_URL: there } });
 
-  test.runIf(hasPython && hasRuby)("Python hears what Ruby publishes", async () => {
+  test.runIf(hasPython && hasRuby)("Python receives what Ruby publishes", async () => {
     const printed = await subscribing("news", ...python(programOf("python", 0)));
     await publish(ruby(programOf("ruby", 0)));
     await expect.poll(printed).toBe("hello from Ruby\n");
   });
 
-  test.runIf(hasPython && hasRuby)("Ruby hears a pipeline of Python", async () => {
+  test.runIf(hasPython && hasRuby)("Ruby receives the messages of a Python pipeline", async () => {
     const listening = `require "redis"; Redis.new(id: "rails").subscribe("ruby") { |on| on.message { |_, text| puts text } }`;
     const printed = await subscribing("ruby", ...ruby(listening));
     const client = `import os, redis; r = redis.from_url(os.environ["REDIS_URL"], health_check_interval=1)`;

@@ -10,7 +10,7 @@ import { dial, request, subscriber, WireClient } from "./wire-client.js";
 
 describe("three peers with clients", () => {
   test.each(["SIGKILL", "SIGSTOP"] as const)(
-    "after %s of one, the others' clients lose nothing, and NUMSUB counts the living",
+    "after %s of one, the others' clients lose nothing, and NUMSUB counts live peers",
     async (signal) => {
       const [one, other, victim] = await redisPeers(new Workshop(), 3);
       const listeners = [await subscriber(one!, "SUBSCRIBE", "a"), await subscriber(other!, "SUBSCRIBE", "a")];

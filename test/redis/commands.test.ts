@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
 import { dial, request, servedPeer, subscriber } from "./wire-client.js";
 
-test("a command for keys gets an error that says why, and the connection stays", async () => {
+test("a key-value command gets an explanatory error, and the connection stays open", async () => {
   const client = await dial(await servedPeer());
   for (const words of [["SET", "a", "b"], ["get", "a"], ["BLPOP", "a", "0"], ["EVALSHA", "0", "0"], ["XADD"]]) {
     expect(await client.call(...words)).toMatch(/^-ERR unknown command '\w+': Hearsay is not a key-value store/);
@@ -43,13 +43,13 @@ test("UNSUBSCRIBE without names ends all subscriptions of its kind, oldest first
   ]);
 });
 
-test("a client that has said its last word still gets all replies", async () => {
+test("a client that has finished sending still gets all replies", async () => {
   const client = await dial(await servedPeer());
   client.socket.end("PUBSUB NUMPAT\nPUBSUB NUMPAT\nPING\n");
   expect(await client.rest()).toBe(":0\r\n:0\r\n+PONG\r\n");
 });
 
-test("a pattern with a long literal beginning matches, also where an escape is cut", async () => {
+test("a pattern with a long literal prefix matches, even where an escape is cut", async () => {
   const server = await servedPeer();
   const start = "x".repeat(255);
   await subscriber(server, "PSUBSCRIBE", `${start}\\**`);
@@ -98,7 +98,7 @@ test("a refused command is logged once, without its arguments, and counted each 
   expect(await client.call("INFO", "hearsay")).toContain("hearsay_refused_commands:9\r\n");
 });
 
-test("a refusal that a full log has left out is logged at its next time", async () => {
+test("a refusal that a full log has dropped is logged when it next occurs", async () => {
   const server = await servedPeer();
   const client = await dial(server);
   client.write([..."abcdefghijk"].map((name) => request(name)).join(""));

@@ -24,8 +24,8 @@ function dialTls(port: number, cert: string): WireClient {
   return new WireClient(connectTls({ port, host: "127.0.0.1", ca: readFileSync(cert) }));
 }
 
-describe("where it listens", () => {
-  test("by default only on loopback", async () => {
+describe("the listen address", () => {
+  test("is loopback by default", async () => {
     const { url, port } = await servedPeer();
     expect(url).toBe(`redis://127.0.0.1:${port}`);
   });
@@ -68,7 +68,7 @@ describe("where it listens", () => {
     expect(await (await dial(await served(other!))).call("PING")).toBe("PONG");
   });
 
-  test("a Unix socket replaces that of a killed process, but no living one and no other file", async () => {
+  test("a Unix socket replaces that of a killed process, but not a live socket or any other file", async () => {
     const [peer] = await linkedPeers(1);
     const path = join(tempFolder(), "redis.sock");
     const program = `require("net").createServer().listen(process.argv[1], () => console.log())`;
@@ -123,7 +123,7 @@ describe("the password", () => {
     ]);
   });
 
-  test("must come within 30 seconds", async () => {
+  test("must be sent within 30 seconds", async () => {
     const server = await servedPeer({ password });
     takeTimers();
     const [known, stranger] = [await dial(server), await dial(server)];
@@ -154,7 +154,7 @@ test("an HTTP request is closed before the commands in its body run", async () =
   expect(server.warnings).toEqual([0, 1].map(() => expect.stringContaining("it sent an HTTP request")));
 });
 
-test("a client beyond the limit gets Redis' error, and the next one gets a freed place", async () => {
+test("a client beyond the limit gets Redis' error, and the next one gets a freed slot", async () => {
   const server = await servedPeer({ maxClients: 1 });
   const first = await subscriber(server, "SUBSCRIBE", "a");
   expect(await (await dial(server)).rest()).toBe("-ERR max number of clients reached\r\n");
@@ -162,7 +162,7 @@ test("a client beyond the limit gets Redis' error, and the next one gets a freed
   expect(await (await dial(server)).call("PING")).toBe("PONG");
 });
 
-test("a flood of faulty clients gives ten lines a second, and the number of the others", async () => {
+test("a flood of faulty clients logs ten lines a second, and a count of the rest", async () => {
   const server = await servedPeer();
   takeTimers();
   const clients = await Promise.all(Array.from({ length: 25 }, () => dial(server)));

@@ -99,7 +99,7 @@ test("a payload of 64 MiB arrives, also on a wrapped channel, and so does the ne
   expect(digestOf(listener.text)).toBe(digestOf(expected));
 });
 
-test("Redis clients and the API hear each other, once, at the same peer and at another", async () => {
+test("Redis clients and the API exchange messages exactly once, on the same peer and at another", async () => {
   const { here, there, publisher } = await twoServers();
   const channel = Buffer.from("grüße").toString("latin1");
   const listeners = [await subscriber(here, "SUBSCRIBE", channel), await subscriber(there, "SUBSCRIBE", channel)];
@@ -114,7 +114,7 @@ test("Redis clients and the API hear each other, once, at the same peer and at a
   }
 });
 
-test("two servers of one peer share their channels, and each closes alone", async () => {
+test("two servers of one peer share their channels, and each closes independently", async () => {
   const first = await servedPeer();
   const second = await served(first.peer);
   const [gone, staying] = [await subscriber(first, "SUBSCRIBE", "a"), await subscriber(second, "SUBSCRIBE", "a")];
@@ -124,7 +124,7 @@ test("two servers of one peer share their channels, and each closes alone", asyn
   expect(await staying.take(2)).toEqual([message("a", "1"), message("a", "2")]);
 });
 
-test("a server ends with its peer, after what its clients have published", async () => {
+test("a server closes with its peer, after sending its clients' messages", async () => {
   const { here, there, publisher } = await twoServers();
   const listener = await subscriber(here, "SUBSCRIBE", "a");
   publisher.write(request("PUBLISH", "a", "x".repeat(1_000)).repeat(5_000));
@@ -135,7 +135,7 @@ test("a server ends with its peer, after what its clients have published", async
   await expect(served(there.peer)).rejects.toMatchObject({ code: "closed" });
 });
 
-test("a subscriber gets nothing that the network remembers from before", async () => {
+test("a subscriber gets no retained messages from before its subscription", async () => {
   const first = await servedPeer();
   const publisher = await dial(first);
   await publisher.call("PUBLISH", "a", "old");
@@ -210,7 +210,7 @@ test("a new peer's subscribers stay, though the network has dropped messages fro
   expect(server.warnings).toEqual([]);
 });
 
-test("nothing is confirmed before the peer has joined, and INFO tells its status", async () => {
+test("nothing is confirmed before the peer has joined, and INFO reports its status", async () => {
   const network = closedAtEnd(await createTestNetwork({ peers: 2, config: { reconcile: { history: "none" } } }));
   const writer = network.peers[0]!;
   await network.until(writer.publish("a", "earlier"));
@@ -249,7 +249,7 @@ test("a subscriber of a peer that has started alone gets what was published afte
   expect(await listener.next()).toEqual(message("a", "since"));
 });
 
-test("a server that closes waits until another peer has its messages, and then has nothing to tell", async () => {
+test("a server that closes waits until another peer has its messages, and reports no loss", async () => {
   const { here, there, publisher } = await twoServers();
   const listener = await subscriber(here, "SUBSCRIBE", "a");
   publisher.write(request("PUBLISH", "a", "x".repeat(1_000)).repeat(500));
@@ -260,7 +260,7 @@ test("a server that closes waits until another peer has its messages, and then h
   await listener.take(500);
 });
 
-test("PUBLISH can count the whole network, with one question for a pipeline", async () => {
+test("PUBLISH can count the whole network, with one request per pipeline", async () => {
   const [here, there] = await servedPeers(2, { publishCount: "network" });
   for (const server of [here!, here!, there!]) await subscriber(server, "SUBSCRIBE", "a");
   await subscriber(here!, "PSUBSCRIBE", "[ab]");
@@ -275,7 +275,7 @@ test("PUBLISH can count the whole network, with one question for a pipeline", as
   expect(await publisher.take(2_500)).toEqual(Array(2_500).fill(1));
 });
 
-test("a transaction of more messages than the peer's queue takes arrives", async () => {
+test("a transaction is delivered even if it exceeds the peer's queue limit", async () => {
   const { here, publisher } = await twoServers();
   const [listener, count] = [await subscriber(here, "SUBSCRIBE", "a"), 500_000];
   publisher.write(request("MULTI") + request("PUBLISH", "a", "x".repeat(50)).repeat(count) + request("EXEC"));

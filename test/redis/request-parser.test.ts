@@ -27,13 +27,13 @@ function chunksOf(bytes: string, dice: Dice): string[] {
   return cuts.slice(1).map((end, index) => bytes.slice(cuts[index], end));
 }
 
-seededRuns("any words come out as they went in, however they are cut", 1000, (randomSeed) => {
+seededRuns("arguments round-trip, however the stream is split", 1000, (randomSeed) => {
   const dice = new Dice(randomSeed);
   const requests = dice.list(5, () => dice.list(dice.below(5), () => dice.text("a*$1\r\n\0\xff", 12)));
   expect(parse(chunksOf(requests.map((words) => request(...words)).join(""), dice))).toEqual(requests);
 });
 
-seededRuns("random bytes give the same requests and errors, however they are cut", 3000, (randomSeed) => {
+seededRuns("random bytes give the same requests and errors, however they are split", 3000, (randomSeed) => {
   const dice = new Dice(randomSeed);
   const pieces = [
     "*",
@@ -68,7 +68,7 @@ test.each([
   expect(parse([header], isAuthenticated)).toEqual([message]);
 });
 
-test("a request of more than 128 MiB is refused at the header that makes it so", () => {
+test("a request of more than 128 MiB is refused at the header that exceeds the limit", () => {
   const largest = [`$${2 ** 26}\r\n`, "x".repeat(2 ** 26), "\r\n"];
   expect(parse(["*3\r\n", ...largest, ...largest, "$70000\r\n"])).toEqual(["too big request: the limit is 128 MiB"]);
 });

@@ -70,7 +70,7 @@ async function answerTo(server: Server, bytes: string, dice?: Dice): Promise<str
   return comparable(await client.rest());
 }
 
-describe.runIf(hasRedisServer)("beside a real Redis", () => {
+describe.runIf(hasRedisServer)("compared with a real Redis", () => {
   let open: [ours: Server, real: Server];
   let locked: [ours: Server, real: Server];
   beforeAll(async () => {
@@ -162,7 +162,7 @@ describe.runIf(hasRedisServer)("beside a real Redis", () => {
     },
   );
 
-  test("every command of Redis that takes a key is known as one", async () => {
+  test("every Redis command that takes a key is recognized as a key-value command", async () => {
     const described = (await (await dial(open[1])).call("COMMAND")) as [string, number, string[], number][];
     const withKeys = described.filter(([, , flags, firstKey]) => firstKey > 0 && !flags.includes("pubsub"));
     expect(withKeys.length).toBeGreaterThan(100);

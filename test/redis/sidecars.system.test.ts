@@ -18,7 +18,7 @@ const composed = parse(readFileSync("deploy/redis/compose.yaml", "utf8"), { merg
 const deployment = parseAllDocuments(readFileSync("deploy/redis/kubernetes.yaml", "utf8"))[0]!.toJS();
 const [sidecar] = deployment.spec.template.spec.initContainers;
 
-test("the API of Kubernetes takes the deployment", () => {
+test("the deployment is valid for the Kubernetes API", () => {
   const folder = tempFolder();
   const file = join(folder, "manifest.ts");
   symlinkSync(resolve("node_modules"), join(folder, "node_modules"));
@@ -34,7 +34,7 @@ test("the API of Kubernetes takes the deployment", () => {
   });
 });
 
-test("the Compose specification allows the file", () => {
+test("the Compose file conforms to the Compose specification", () => {
   // The schema names its dialect and its parts in an old way, which Ajv refuses.
   const isOld = (key: string, value: unknown) => key === "$schema" || (key === "id" && typeof value === "string");
   const schema = JSON.parse(JSON.stringify(compose.composeSchema), (key, value) =>

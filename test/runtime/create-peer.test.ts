@@ -38,11 +38,11 @@ test.each([
   [{ config: { overlay: { activeViewMx: 5 } } }, "there is no config.overlay.activeViewMx"],
   [{ listen: "127.0.0.1:79460" }, expect.stringContaining("expected a port, an IP, ip:port, or ip:first-last")],
   [{ listen: { address: "127.0.0.1" } }, expect.stringContaining("listen must be an object")],
-])("an option that is impossible is named: %j", async (options, message) => {
+])("an invalid option is named in the error: %j", async (options, message) => {
   await expect(start(options as unknown as PeerOptions)).rejects.toMatchObject({ code: "bad-option", message });
 });
 
-test("a peer that keeps its identity is the same one after a restart, in another life", async () => {
+test("a peer with a saved identity restarts with the same id and a new epoch", async () => {
   const folder = tempFolder();
   const identity = join(folder, "peer.pem");
   const elder = await start({});
@@ -58,7 +58,7 @@ test("a peer that keeps its identity is the same one after a restart, in another
   expect(others).toMatchObject([{ id: first.id, status: "alive" }]);
 });
 
-test("with an identity an epoch is higher than the last one, whatever the clock says, and no nonsense is counted on from", async () => {
+test("a saved identity's epoch increases regardless of the clock, and an invalid saved epoch is ignored", async () => {
   const folder = tempFolder();
   const identity = join(folder, "peer.pem");
   const epochOf = async () => (await start({ identity })).peers()[0]!.epoch;
@@ -74,7 +74,7 @@ test("with an identity an epoch is higher than the last one, whatever the clock 
   }
 });
 
-test("an identity that others may read is refused, and nothing is open", async () => {
+test("an identity file that other users can read is refused, and nothing is left open", async () => {
   const folder = tempFolder();
   const identity = join(folder, "peer.pem");
   await (await start({ identity })).close();
@@ -82,7 +82,7 @@ test("an identity that others may read is refused, and nothing is open", async (
   await expect(start({ identity })).rejects.toMatchObject({ name: "IdentityError", code: "exposed" });
 });
 
-test("what it gets of the past may be said among the tunables, too; the option of its own goes before", async () => {
+test("history can also be set in the tunables, but the top-level option takes precedence", async () => {
   const elder = await start({});
   await elder.publish("news", "old", { allowAlone: true });
   const peers = [elder.address];
@@ -94,7 +94,7 @@ test("what it gets of the past may be said among the tunables, too; the option o
   expect((await without.subscribe("news").next()).value?.text()).toBe("new");
 });
 
-test("who listens right after the start hears of all that happened until then, the first neighbor included", async () => {
+test("a listener added right after the start gets all earlier events, including the first neighbor", async () => {
   const elder = await start({});
   const peer = await start({ peers: [elder.address] });
   const heard: string[] = [];
@@ -106,13 +106,13 @@ test("who listens right after the start hears of all that happened until then, t
   await expect.poll(() => heard.sort()).toEqual([`join ${elder.id}`, "joined false", `link ${elder.id}`]);
 });
 
-test("a start may wait for ever: until somebody is there, or there is nobody to ask", async () => {
+test("a peer can join with an infinite joinTimeoutMs", async () => {
   const elder = await start({});
   const peer = await start({ peers: [elder.address], joinTimeoutMs: Number.POSITIVE_INFINITY });
   expect(peer.neighbors()).toHaveLength(1);
 });
 
-test("who is alone because a seed does not answer is told so", async () => {
+test("a peer that is alone because a seed does not answer reports that cause", async () => {
   const peer = await start({ seeds: ["127.0.0.1:1"] });
   expect(peer.isAlone).toBe(true);
   await expect(peer.publish("t", "x")).rejects.toMatchObject({
@@ -121,7 +121,7 @@ test("who is alone because a seed does not answer is told so", async () => {
   });
 });
 
-test("the event alone, and its error, say what the last address did", async () => {
+test("the alone event and its error say how the last address failed", async () => {
   const peer = await start({ peers: ["127.0.0.1:1"] });
   const message = expect.stringMatching(/; 127\.0\.0\.1:1 refuses connections$/);
   await expect(peer.publish("t", "x")).rejects.toMatchObject({ code: "alone", message });

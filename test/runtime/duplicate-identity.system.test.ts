@@ -52,7 +52,7 @@ describe.each([
     await expectBothReport(original, await start({ identity: copyOf(identity), peers: [original.peer.address] }));
   });
 
-  test("they do so when they only know a third peer", async () => {
+  test("both report the duplicate when they only know a third peer", async () => {
     const identity = newFile();
     const peers = [(await start({})).peer.address];
     const original = await start({ identity, peers });
@@ -63,7 +63,7 @@ describe.each([
   test.each([
     ["older", 0],
     ["newer", 60_000],
-  ])("they do so when they only know a seed, and the %s registers first", async (_age, aheadMs) => {
+  ])("both report it when they only know a seed, and the %s registers first", async (_age, aheadMs) => {
     const identity = newFile();
     writeFileSync(`${identity}.epoch`, `${Date.now() + aheadMs}\n`);
     const seed = closedAtEnd(await createSeed({ listen, ...security, config: { leaseMs: 3_000 } }));

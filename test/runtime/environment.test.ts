@@ -10,7 +10,7 @@ function setVariables(values: Readonly<Record<string, string>>): void {
   for (const [name, value] of Object.entries(values)) vi.stubEnv(`HEARSAY_${name}`, value);
 }
 
-test("variables stand in for options that are not given, of a seed and of a peer", async () => {
+test("environment variables supply the missing options of a seed and of a peer", async () => {
   setVariables({ LISTEN: "127.0.0.1:0", NETWORK: "staging" });
   await using seed = await createSeed();
   expect(seed).toMatchObject({ network: "staging", address: `127.0.0.1:${seed.port}` });
@@ -32,7 +32,7 @@ test("without a variable or an option, the network is called hearsay", async () 
   expect([seed.network, peer.network]).toEqual(["hearsay", "hearsay"]);
 });
 
-test("a wrong value is named with its variable, and only where it is needed", async () => {
+test("an invalid variable is named in an error, but only if its value is needed", async () => {
   setVariables({ SEEDS: "10.0.0.1", LISTEN: "70000", ADVERTISE: "0.0.0.0", NETWORK: "n".repeat(256) });
   for (const name of ["seeds", "listen", "advertise", "network"] as const) {
     expect(() => environment[name]).toThrow(`the variable HEARSAY_${name.toUpperCase()} is "`);
@@ -41,7 +41,7 @@ test("a wrong value is named with its variable, and only where it is needed", as
   await expect(createPeer()).rejects.toMatchObject({ code: "bad-option" });
 });
 
-test("where to listen: a port, an IP or name, or both", () => {
+test("the listen address may be a port, a host, or both", () => {
   const places = ["7946", "0", "10.0.0.1", "10.0.0.1:0", "[::1]:80", "::1", "name:80"];
   expect(places.map(readListenPlace)).toEqual([
     { port: 7946 },

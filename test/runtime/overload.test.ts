@@ -30,7 +30,7 @@ function workClock() {
   };
 }
 
-test.each(["request", "dispatch"] as const)("the event loop turns within a burst of %s", async (call) => {
+test.each(["request", "dispatch"] as const)("a peer yields to the event loop during a burst of %s", async (call) => {
   const [caller, server] = await linkedPeers(2);
   const inTurn = { now: 0, most: 0 };
   const handle = async () => {
@@ -45,7 +45,7 @@ test.each(["request", "dispatch"] as const)("the event loop turns within a burst
   expect(inTurn.most).toBeLessThanOrEqual(3);
 });
 
-test("behind a backlog a request is busy or moves, and a cancelled backlog is not begun", async () => {
+test("a request behind a backlog fails as busy or moves to another responder, and cancelled requests never start", async () => {
   const [caller, slow, other] = await linkedPeers(3);
   const measured = deferred();
   const clock = workClock();

@@ -47,7 +47,7 @@ const address = joinAddress(loopback, 6001)!;
 const knock = helloOf(1, { address, network: environment.network }, { type: "register" });
 
 describe("a seed on a real port", () => {
-  test("registers native and classic peers side by side, and tells each of all", async () => {
+  test("registers both native and classic peers, and lists all of them to each", async () => {
     const seed = await startSeed();
     const peers = [await registering(1, [seed.address]), await registering(2, [seed.address])];
     await until(() => seed.seed.size === 2, "both are registered");
@@ -63,7 +63,7 @@ describe("a seed on a real port", () => {
     expect(seed.warnings).toEqual([]);
   });
 
-  test("is renewed by its peers, tests those that don't renew, and hears of those that leave", async () => {
+  test("accepts renewals, probes peers that don't renew, and notices those that leave", async () => {
     const config = { leaseMs: 3_000, recheckMs: 50 };
     const seed = await startSeed({ config });
     const [stays, leaves, dies] = [
@@ -91,7 +91,7 @@ describe("a seed on a real port", () => {
     );
   });
 
-  test("understands a peer byte by byte, and answers it in frames behind its own preamble", async () => {
+  test("parses a peer's input byte by byte, and replies with its own preamble and frames", async () => {
     const seed = await startSeed();
     const wire = await openWire(seed.port);
     await wire.sayInPieces(
@@ -108,7 +108,7 @@ describe("a seed on a real port", () => {
     expect(seed.seed.peers()).toEqual([address]);
   });
 
-  test("tells a peer of another network which one this is, and its owner too", async () => {
+  test("reports a network mismatch to both the peer and the seed's operator", async () => {
     const seed = await startSeed({ network: "blue" });
     const wire = await openWire(seed.port);
     await wire.say(bytesOf(...knock)).isHungUp();
@@ -123,7 +123,7 @@ describe("a seed on a real port", () => {
     expect(seed.seed.size).toBe(0);
   });
 
-  test("ends every conversation, however it goes wrong, and serves honest peers all the while", async () => {
+  test("closes every faulty connection, and keeps serving honest peers", async () => {
     const seed = await startSeed({ config: { conversationTimeoutMs: 500 }, connectionLifeMs: 1_000 });
     const hello = bytesOf(knock[0]!);
     const wires: Wire[] = [];
@@ -147,7 +147,7 @@ describe("a seed on a real port", () => {
     expect(seed.seed.size).toBe(1);
   });
 
-  test("speaks the classic dialect alone when it is told to", async () => {
+  test("can be configured to speak only the classic dialect", async () => {
     const seed = await startSeed({ dialects: ["classic"] });
     const peer = await registering(1, [seed.address]);
     await until(() => peer.core.told.length > 0, "the peer knows");
@@ -155,7 +155,7 @@ describe("a seed on a real port", () => {
     expect(await askOnce(seed.port, `${loopback}:7001`)).toBe(`${loopback}:7001`);
   });
 
-  test("that is an original is left to the classic side: one that hangs up, one that says nothing", async () => {
+  test("is treated as classic if it hangs up or stays silent, as an original does", async () => {
     const hangsUp = await startListener((text) => (text === "" ? undefined : ""));
     const saysNothing = await startListener();
     const answersText = await startListener(() => `${loopback}:7001`);
@@ -167,7 +167,7 @@ describe("a seed on a real port", () => {
     }
   });
 
-  test("is made by createSeed, and ends with its block", async () => {
+  test("is created by createSeed, and disposed at the end of its block", async () => {
     let port = 0;
     {
       await using seed = await createSeed({ listen: { host: loopback }, network: "blue" });
@@ -179,11 +179,11 @@ describe("a seed on a real port", () => {
     expect(again).toMatchObject({ network: environment.network, port });
   });
 
-  test.each(["", "é".repeat(128)])("refuses a network's name of no bytes, or of more than 255", async (network) => {
+  test.each(["", "é".repeat(128)])("refuses a network name that is empty or longer than 255 bytes", async (network) => {
     await expect(createSeed({ network })).rejects.toMatchObject({ code: "bad-option" });
   });
 
-  test.each([-1, 65_536, 1.5, Number.NaN])("refuses a port that is none: %d", async (port) => {
+  test.each([-1, 65_536, 1.5, Number.NaN])("refuses the invalid port %d", async (port) => {
     await expect(createSeed({ listen: { port } })).rejects.toMatchObject({ code: "bad-option" });
   });
 });

@@ -15,7 +15,7 @@ async function outputOf(code: string): Promise<string> {
   return stdout;
 }
 
-test("a process ends while its seed and its linked peers are open, when it has let go of them", async () => {
+test("a process exits while its seed and linked peers are open, if it has called unref on them", async () => {
   const code = `
     import { createPeer, createSeed } from "${library}";
     const listen = { host: "127.0.0.1" };
@@ -28,7 +28,7 @@ test("a process ends while its seed and its linked peers are open, when it has l
   expect(await outputOf(code)).toBe("1\n");
 });
 
-test("it may still leave in good order", async () => {
+test("a peer can still leave gracefully after unref", async () => {
   await using stays = await createPeer({ listen: { host: "127.0.0.1" } });
   const ends: string[] = [];
   for (const type of ["dead", "leave"] as const) stays.on(type, () => ends.push(type));

@@ -114,8 +114,8 @@ const anOperation = fc.oneof(
 );
 type Operation = typeof anOperation extends fc.Arbitrary<infer T> ? T : never;
 
-describe("a registry does the same as a dumb list of peers", () => {
-  test("whatever is registered, renewed, removed and listed", () => {
+describe("a registry matches a plain list of peers", () => {
+  test("for any sequence of registrations, renewals, removals and listings", () => {
     const steps = fc.array(fc.record({ passMs: fc.nat(leaseMs), operation: anOperation }), { maxLength: 200 });
     fc.assert(
       fc.property(steps, fc.integer(), (given, randomSeed) => {
@@ -150,7 +150,7 @@ describe("a list that does not fit is a random sample", () => {
   const asker = all[7]!;
   const maxListBytes = 1_024;
 
-  test("as long as the limit allows", () => {
+  test("that fills the size limit", () => {
     const random = seededRandom(1);
     const longest = Math.max(...all.map((address) => address.length));
     for (let i = 0; i < 100; i++) {
@@ -160,7 +160,7 @@ describe("a list that does not fit is a random sample", () => {
     }
   });
 
-  seededRuns("in which everybody stands equally often", 2, (randomSeed) => {
+  seededRuns("in which every peer appears equally often", 2, (randomSeed) => {
     const random = seededRandom(randomSeed);
     const times = new Map(all.map((address) => [address, 0]));
     const lists = 6_000;
@@ -182,7 +182,7 @@ describe("a list that does not fit is a random sample", () => {
     }
   });
 
-  seededRuns("for an asker that is not registered too", 3, (randomSeed) => {
+  seededRuns("even for an unregistered requester", 3, (randomSeed) => {
     const stranger = addressOf(1_000);
     const list = registry.listFor(stranger, maxListBytes, seededRandom(randomSeed));
     expect(list.at(-1)).toBe(stranger);

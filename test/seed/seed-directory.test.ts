@@ -47,7 +47,7 @@ function report(world: SeedWorld, from: string, dead: Address, reporterIp: strin
 }
 
 describe("a seed's directory", () => {
-  test("names all that are registered, page after page, each once, classic ones by their address", () => {
+  test("lists each registered peer once across its pages, and classic peers by address", () => {
     const world = new SeedWorld(1, { seeds: 1, seed: { leaseMs: 3_600_000 } });
     for (let i = 0; i < 300; i++) world.startPeer(i);
     const classic = world.startSpeaker("10.4.0.1:7002");
@@ -70,7 +70,7 @@ describe("a seed's directory", () => {
     expect(directoryOf(world)[7]!.forMs).toBeGreaterThan(60 * secondMs);
   });
 
-  test("may be asked for again and again on one link, for the time of a conversation", () => {
+  test("can be queried repeatedly on one link, until the connection's timeout", () => {
     const world = new SeedWorld(2, { seeds: 1 });
     world.startPeer(1);
     world.run(secondMs);
@@ -87,7 +87,7 @@ describe("a seed's directory", () => {
     expect(idler.core.ends).toEqual(["closed"]);
   });
 
-  test("registers nobody who only asks, and is told before a registration but not after it", () => {
+  test("can be queried without registering, but not after a registration on the same link", () => {
     const world = new SeedWorld(3, { seeds: 1 });
     expect(pagesOf(answers(world, everything).heard)).toMatchObject([{ entries: [], isLast: true }]);
     expect(world.seeds[0]!.core.size).toBe(0);
@@ -101,7 +101,7 @@ describe("a seed's directory", () => {
     expect(world.seeds[0]!.eventsOf("refused")).toMatchObject([{ what: "directory-request", why: "unexpected" }]);
   });
 
-  test("is told so often in a second, and not more often to who asks in a flood", () => {
+  test("is rate-limited under a flood of queries", () => {
     const world = new SeedWorld(8, { seeds: 1 });
     const { heard, ends } = answers(world, ...Array.from({ length: 2_000 }, () => everything));
     expect(pagesOf(heard).length).toBeGreaterThan(100);
@@ -114,7 +114,7 @@ describe("a seed's directory", () => {
     expect(pagesOf(answers(world, everything).heard)).toHaveLength(1);
   });
 
-  test("is not for strangers of another network, nor for those who say no hello", () => {
+  test("is refused to peers of another network, and to clients that send no hello", () => {
     const world = new SeedWorld(4, { seeds: 1 });
     const other = world.startSpeaker("10.3.0.2:7001");
     other.call((core) => core.say(seed, ...helloOf(1, { network: "other" }), everything));
@@ -127,7 +127,7 @@ describe("a seed's directory", () => {
   });
 });
 
-describe("a seed that is told of a death", () => {
+describe("a seed that receives a death report", () => {
   /** A network in which tests take long: nobody answers them at the victim's address, and nobody refuses. */
   function worldWithVictim(randomSeed: number): SeedWorld {
     const world = new SeedWorld(randomSeed, { seeds: 1, seed: { checkTimeoutMs: 20_000, leaseMs: 3_600_000 } });
@@ -154,7 +154,7 @@ describe("a seed that is told of a death", () => {
     expect(world.seeds[0]!.eventsOf("removed")).toMatchObject([{ peer: victim, evidence: "silent", reporters: 2 }]);
   });
 
-  test("believes none of them when the peer answers, and it is alive again in the directory", () => {
+  test("dismisses all reports if the peer answers, and lists it as alive again", () => {
     const world = new SeedWorld(6, { seeds: 1, seed: { leaseMs: 3_600_000 } });
     world.startPeer(0);
     world.run(secondMs);
@@ -165,7 +165,7 @@ describe("a seed that is told of a death", () => {
     expect(directoryOf(world)).toMatchObject([{ id: idOf(0), status: "alive" }]);
   });
 
-  test("names newcomers those that nobody reports, and the reported only where there are too few others", () => {
+  test("gives newcomers reported peers as contacts only if there are too few others", () => {
     const world = new SeedWorld(7, { seeds: 1, seed: { checkTimeoutMs: 20_000, leaseMs: 3_600_000 } });
     for (let i = 0; i < 80; i++) world.startPeer(i);
     world.run(2 * secondMs);

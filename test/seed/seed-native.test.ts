@@ -31,8 +31,8 @@ function conversation(world: SeedWorld, from: string, ...lines: Message[]) {
   return { speaker, heard, ends, answer: heard.find((one): one is Registered => one.type === "registered") };
 }
 
-describe("a seed, to a peer of Hearsay's own protocol", () => {
-  test("says hello as a seed, and answers with the lease, where it sees the peer, and who else is there", () => {
+describe("a seed that serves a native peer", () => {
+  test("identifies itself as a seed, and returns the lease, the peer's observed address and contacts", () => {
     const world = new SeedWorld(1, { seeds: 1 });
     const { heard } = conversation(world, "10.3.0.1:7001", ...helloOf(1, { address: peerAddress(1) }, register));
     const contact = world.seeds[0]!.core.self.contact;
@@ -60,7 +60,7 @@ describe("a seed, to a peer of Hearsay's own protocol", () => {
     expect(classic.core.heard).toEqual([{ type: "peer-list", peers: [peerAddress(1), "10.3.0.2:7002"] }]);
   });
 
-  test("names a random sample: never more than 64 contacts and 32 classic addresses, never the asker", () => {
+  test("returns a random sample of at most 64 contacts and 32 classic addresses, without the requester", () => {
     const world = new SeedWorld(3, { seeds: 1, seed: { leaseMs: 3_600_000 } });
     for (let i = 0; i < 150; i++) world.startPeer(i);
     const classic = world.startSpeaker("10.3.0.2:7002");
@@ -86,7 +86,7 @@ describe("a seed, to a peer of Hearsay's own protocol", () => {
     expect(Math.min(...named.values())).toBeGreaterThan(8);
   });
 
-  test("names few to who renews when that is due, and many to who comes sooner or in a new life", () => {
+  test("returns few contacts for a regular renewal, and many for an early one or a restarted peer", () => {
     const world = new SeedWorld(3, { seeds: 1, seed: { leaseMs: 60_000 } });
     for (let i = 0; i < 30; i++) world.startPeer(i);
     world.run(5 * secondMs);
@@ -104,7 +104,7 @@ describe("a seed, to a peer of Hearsay's own protocol", () => {
     expect(namedTo(2)).toBe(30);
   });
 
-  test.each(["0.0.0.0:6001", "[::]:6001"])("puts its own view in the place of %s", (says) => {
+  test.each(["0.0.0.0:6001", "[::]:6001"])("substitutes the observed address for %s", (says) => {
     const world = new SeedWorld(4, { seeds: 1 });
     const peer = world.startPeer(1, { says: parseAddress(says)! });
     world.run(secondMs);
@@ -115,7 +115,7 @@ describe("a seed, to a peer of Hearsay's own protocol", () => {
     expect(answer!.observedIp).toBe("10.3.0.3");
   });
 
-  test("knows a peer by its id: a new address takes the place of the old one, and an earlier life of it is over", () => {
+  test("identifies a peer by its id, so a new address or epoch replaces the old one", () => {
     const world = new SeedWorld(5, { seeds: 1 });
     const [here, there] = [peerAddress(1), peerAddress(2)];
     const core = world.seeds[0]!.core;
@@ -137,7 +137,7 @@ describe("a seed, to a peer of Hearsay's own protocol", () => {
     expect(world.seeds[0]!.eventsOf("unregistered")).toEqual([{ type: "unregistered", at, peer: there }]);
   });
 
-  test("gives an address to whoever came last: by another id, or by text when the native lease has ended", () => {
+  test("reassigns an address to a newer id, or to a classic registration once the native lease has ended", () => {
     const world = new SeedWorld(6, { seeds: 1 });
     const address = parseAddress("10.3.0.9:7009")!;
     const contacts = () => {
@@ -195,7 +195,7 @@ describe("a seed, to a peer of Hearsay's own protocol", () => {
     expect(world.seeds[0]!.eventsOf("kept")).toMatchObject([{ peer: peerAddress(0), reporters: 1 }]);
   });
 
-  test("tells a peer of another network its own name, and no more", () => {
+  test("sends only its network name to a peer of another network", () => {
     const world = new SeedWorld(8, { seeds: 1 });
     const { heard, ends } = conversation(world, "10.3.0.1:1", ...helloOf(1, { network: "other" }, register));
     expect(heard).toMatchObject([{ type: "hello", network: "test" }]);
@@ -219,7 +219,7 @@ describe("a seed, to a peer of Hearsay's own protocol", () => {
     expect(world.seeds[0]!.eventsOf("refused")).toMatchObject([{ what: lines.at(-1)!.type, why: "unexpected" }]);
   });
 
-  test("gives nobody more than five seconds, neither those who say nothing nor those who stay after the answer", () => {
+  test("closes a connection after five seconds, whether it is silent or lingers after the reply", () => {
     const world = new SeedWorld(10, { seeds: 1, network: { latencyMs: [10, 10] } });
     for (const lines of [[], helloOf(1), helloOf(2, {}, register)]) {
       const { speaker, ends } = conversation(world, "10.3.0.1:1", ...lines);
@@ -231,7 +231,7 @@ describe("a seed, to a peer of Hearsay's own protocol", () => {
     }
   });
 
-  test("talks to so many at once and no more, and has room again", () => {
+  test("limits concurrent connections, and accepts new ones when others close", () => {
     const world = new SeedWorld(11, { seeds: 1, seed: { conversationsMax: 3 } });
     const silent = world.startSpeaker("10.3.0.1:1");
     for (let i = 0; i < 5; i++) silent.call((core) => core.say(seed));
@@ -245,7 +245,7 @@ describe("a seed, to a peer of Hearsay's own protocol", () => {
     expect(conversation(world, "10.3.0.2:1", ...helloOf(1, {}, register)).answer).toBeDefined();
   });
 
-  test("bounds its registrations, whatever the dialect, and still knows those that it has", () => {
+  test("limits registrations in both dialects, and keeps the existing ones", () => {
     const world = new SeedWorld(12, { seeds: 1, seed: { registrationsMax: 2 } });
     for (const i of [1, 2]) conversation(world, `10.3.0.1:${i}`, ...helloOf(i, {}, register));
     const third = conversation(world, "10.3.0.1:3", ...helloOf(3, {}, register));
@@ -256,7 +256,7 @@ describe("a seed, to a peer of Hearsay's own protocol", () => {
     expect(world.seeds[0]!.core.peers()).toEqual([peerAddress(1), peerAddress(9)]);
   });
 
-  test("leaves: every conversation ends, and nothing happens after it", () => {
+  test("closes every connection when it leaves, and does nothing afterwards", () => {
     const world = new SeedWorld(13, { seeds: 1 });
     world.startPeer(2);
     const { speaker, ends } = conversation(world, "10.3.0.1:1", ...helloOf(1));

@@ -42,7 +42,7 @@ describe("a network of stand-ins", () => {
     expect([...listed].sort()).toEqual(peers.map(({ address }) => address).sort());
   });
 
-  test("a registration that comes twice stands in the list twice, and a glued one poisons it", async () => {
+  test("a repeated registration is listed twice, and a concatenated one corrupts the list", async () => {
     const seed = seeds[0]!;
     await ask(seed.port, "0.0.0.0:2");
     expect(await ask(seed.port, "0.0.0.0:2")).toMatch(/127\.0\.0\.1:2,127\.0\.0\.1:2$/);
@@ -56,7 +56,7 @@ describe("a network of stand-ins", () => {
     );
   });
 
-  test("a text of three fields ends the connection, not the peer", async () => {
+  test("a message with three fields closes the connection, but the peer keeps running", async () => {
     expect(await ask(peers[0]!.port, "1700000000:127.0.0.1:Msg1")).toBe("");
     expect(await ask(peers[0]!.port, "Liveness Request:1:2")).toBe("Liveness Reply:1:2:127.0.0.1");
   });

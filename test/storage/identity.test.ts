@@ -21,7 +21,7 @@ test("an id is the first half of the hash of the public key, and the private key
   expect(createIdentity().id).not.toBe(id);
 });
 
-test("an identity that was saved is the same the next time, and nobody else may read the file", async () => {
+test("a saved identity loads unchanged, and only its owner can read the file", async () => {
   const path = join(folder, "identity.pem");
   const first = await loadIdentity(path);
   expect((await loadIdentity(path)).id).toBe(first.id);
@@ -56,7 +56,7 @@ test("a file that PowerShell has copied is the same identity, and an encrypted k
   });
 });
 
-test("what cannot be used is said, with a code", async () => {
+test("an unusable identity file causes an error with a code", async () => {
   const path = join(folder, "identity.pem");
   await writeFile(path, "what is this?", { mode: 0o600 });
   await expect(loadIdentity(path)).rejects.toMatchObject({ code: "not-a-key", message: expect.stringContaining(path) });

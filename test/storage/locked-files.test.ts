@@ -29,7 +29,7 @@ test.each([
   ["win32", "EPERM", Number.POSITIVE_INFINITY],
   ["win32", "ENOSPC", 1],
   ["linux", "EPERM", 1],
-] as const)("on %s, a write fails after %s × %d, and leaves no draft", async (platform, code, failures) => {
+] as const)("on %s, a write fails after %s × %d, and leaves no temporary file", async (platform, code, failures) => {
   const folder = tempFolder();
   await expect(write(folder, platform, code, failures)).rejects.toThrow(code);
   expect(readdirSync(folder)).toEqual([]);

@@ -51,7 +51,7 @@ async function fileMethods() {
   return Object.getPrototypeOf(handle) as typeof handle;
 }
 
-test("close saves a write from before ready, beside the saved values", async () => {
+test("close saves a write made before ready, together with the saved values", async () => {
   expect([await visit("first"), await visit("second"), await keysIn()]).toEqual([[], [], ["first", "second"]]);
 });
 
@@ -69,7 +69,7 @@ test("a save is appended, and a crash at any byte of it leaves the earlier state
   expect([await visit("third"), await keysIn()]).toEqual([[], ["first", "third"]]);
 });
 
-test("no file with a flipped bit or a missing end is believed", async () => {
+test("a file with a flipped bit or a truncated end is rejected", async () => {
   const { save } = await start();
   await save("first");
   await save("second");
@@ -84,7 +84,7 @@ test("no file with a flipped bit or a missing end is believed", async () => {
   }
 });
 
-test("the head has the format and the time of the save", async () => {
+test("the header has the format and the time of the save", async () => {
   const startedAt = Date.now();
   await visit("first");
   const bytes = fs.readFileSync(file);
@@ -108,7 +108,7 @@ test.each([
   expect([fs.readFileSync(file), fs.readdirSync(folder)]).toEqual([bytes, ["map"]]);
 });
 
-test("a file that can't be read stays, and is taken in once it can", async () => {
+test("an unreadable file is kept, and merged once it can be read", async () => {
   await visit("saved");
   const { size } = fs.statSync(file);
   // Permissions do not stop root. But Node.js reads no file above 2 GiB, and a sparse one takes no room.
@@ -142,7 +142,7 @@ test("a new file is synced, and then its folder", async () => {
   expect(synced).toEqual(["file", "folder"]);
 });
 
-test("a symbolic link stays, and no second map gets its target", async () => {
+test("a symbolic link is preserved, and a second map can't open its target", async () => {
   const link = join(folder, "link");
   fs.symlinkSync("map", link);
   const { peer, save } = await start(link);
@@ -151,21 +151,21 @@ test("a symbolic link stays, and no second map gets its target", async () => {
   expect(() => peer.latest("other", { file })).toThrow("give each map a file of its own");
 });
 
-test("stale drafts are removed, and earlier damaged files are not", async () => {
+test("stale temporary files are removed, and earlier damaged files are not", async () => {
   for (const name of ["map", "map.0123456789ab", "map.backup", "map.damaged"])
     fs.writeFileSync(join(folder, name), "?");
   await visit("first");
   expect(fs.readdirSync(folder).sort()).toEqual(["map", "map.backup", "map.damaged", "map.damaged.2"]);
 });
 
-test("a backup whose name ends in a date and a time is not taken for a draft", async () => {
+test("a backup whose name ends in a date and a time is not mistaken for a temporary file", async () => {
   await visit("first");
   fs.copyFileSync(file, `${file}.202601311200`);
   await visit("second");
   expect(fs.readdirSync(folder).sort()).toEqual(["map", "map.202601311200"]);
 });
 
-test("a file that was replaced is taken in, and one that was removed is written again", async () => {
+test("a replaced file is merged, and a deleted one is written again", async () => {
   const { save } = await start();
   await save("first");
   await visit("backup", `${file}.backup`);

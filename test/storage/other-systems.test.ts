@@ -50,7 +50,7 @@ test.each([
   expect([(await list.running()).length, list.names().length]).toEqual([count, count]);
 });
 
-test("a busy pipe counts as running within two seconds, and its timeouts are not taken for answers", async () => {
+test("a busy pipe counts as running within two seconds, and its timeouts are not mistaken for answers", async () => {
   const list = listWith(process.ppid);
   vi.useFakeTimers();
   system.code = undefined;

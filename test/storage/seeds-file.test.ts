@@ -39,7 +39,7 @@ test.each([
   expect(await readSeedsFile(path)).toEqual(two);
 });
 
-test("seeds may be named by IPv6 and by name, and two spellings of one place are one seed", () => {
+test("seeds may be IPv6 addresses or host names, and two spellings of one address count once", () => {
   const text =
     "[::1]:5001\n[0:0:0:0:0:0:0:1]:5001\nSeed-1.Example:5001\nseed-1.example:5001\nseed-1.example.:5001\n[::ffff:127.0.0.1]:5001";
   // Without its last dot, a resolver may find another machine for a name.
@@ -68,7 +68,7 @@ test.each([
   ["the sum of a spreadsheet", "Total,10003"],
   ["two ports", "127.0.0.1,5001,5002"],
   ["a port after an address", "127.0.0.1:5001 5002"],
-])("a line with %s is refused, and the message says which line and what stands there", (_what, line) => {
+])("a line with %s is refused, and the error gives its number and content", (_what, line) => {
   const text = `# seeds\r\n\r\n127.0.0.1:5001\n${line}\n127.0.0.1:5002`;
   expect(failureOf(() => parseSeeds(text, "config.txt"))).toEqual([
     "bad-line",
@@ -134,14 +134,14 @@ test.each([
   expect([code, message]).toEqual(["bad-line", expect.stringContaining(`config.txt:1: "${line}" is not a seed`)]);
 });
 
-test("a long garbled line is shown cut, and its control characters as escapes", () => {
+test("a long garbled line is shown truncated, with its control characters escaped", () => {
   const [code, message] = failureOf(() => parseSeeds(`\u001b[31m${"x".repeat(10_000)}`, "config.txt"));
   expect(code).toBe("bad-line");
   expect(message).toMatch(/^config\.txt:1: "\\u001b\[31mx{55}…" is not a seed address/);
 });
 
 test.each(["", "\n", "# nothing\n\n", "\uFEFF", "\r\n \r\n"])(
-  "a file that names nobody (%j) is refused",
+  "a file without any seed (%j) is refused",
   async (text) => {
     const path = join(folder, "empty.txt");
     writeFileSync(path, text);
@@ -165,7 +165,7 @@ test("a missing file, a folder and a huge file are unreadable, and the message s
   );
 });
 
-test.skipIf(isRoot)("a file that is not ours to read", async () => {
+test.skipIf(isRoot)("a file without read permission is reported as unreadable", async () => {
   const path = join(folder, "secret.txt");
   writeFileSync(path, "127.0.0.1:5001");
   chmodSync(path, 0o000);
@@ -174,7 +174,7 @@ test.skipIf(isRoot)("a file that is not ours to read", async () => {
   );
 });
 
-test.skipIf(process.platform === "win32")("a device that never ends is not read to its end", async () => {
+test.skipIf(process.platform === "win32")("reading from an endless device stops at the size limit", async () => {
   const pieces = vi.spyOn(ReadStream.prototype, "push");
   atEnd(() => pieces.mockRestore());
   await expect(readSeedsFile("/dev/zero")).rejects.toThrow(/^\/dev\/zero: too large/);
@@ -189,7 +189,7 @@ test.skipIf(process.platform === "win32")("a pipe is read as a file is", async (
   expect(seeds).toEqual(two);
 });
 
-test("whatever a file holds, it gives seeds or says which line is wrong", () => {
+test("any file content gives either seeds or an error that names the bad line", () => {
   const line = fc.oneof(fc.constantFrom(...two, "", "# x", "[::1]:1"), fc.string({ maxLength: 40 }));
   fc.assert(
     fc.property(fc.array(line, { maxLength: 20 }), (lines) => {

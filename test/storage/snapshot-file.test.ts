@@ -16,7 +16,7 @@ async function peerWith(file: string) {
   return { peer, told, config };
 }
 
-test("a map in a file is there after a restart, and the file is never half written", async () => {
+test("a map with a file survives a restart, and the file is never partly written", async () => {
   const file = join(folder, "whole");
   const first = await peerWith(file);
   for (let i = 0; i < 2_000; i++) first.config.set(`key ${i}`, `value ${i}`);
@@ -37,7 +37,7 @@ test.each([
   ["cut between two of its parts", (bytes: Buffer) => bytes.subarray(0, 4 + 4 + 1 + bytes.readUInt32BE(4))],
   ["empty", () => Buffer.alloc(0)],
   ["something else", () => Buffer.from("[Desktop Entry]\n".repeat(1_000))],
-])("a file that is %s is set aside, and told", async (what, damage) => {
+])("a file that is %s is set aside, and reported", async (what, damage) => {
   const file = join(folder, what);
   const { peer, config } = await peerWith(file);
   for (let i = 0; i < 2_000; i++) config.set(`key ${i}`, `value ${i}`);
@@ -54,7 +54,7 @@ test.each([
   await again.peer.close();
 });
 
-test("a folder that is not there is told once, and the map works without it until the peer closes", async () => {
+test("a folder that is missing is reported once, and the map works without it until the peer closes", async () => {
   const { peer, told, config } = await peerWith(join(folder, "missing", "file"));
   config.set("color", "red");
   await until(() => told.length > 0, "it is told");

@@ -99,7 +99,7 @@ describe("a user's program, checked by the compiler", () => {
     expect(await complaints(["hearsay", "hearsay/sim"], options)).toBe("");
   });
 
-  test("is content with the types of Node.js, where those of browsers are left out", async () => {
+  test("compiles with Node.js types and without DOM types", async () => {
     expect(await complaints(["hearsay", "hearsay/sim"], { lib: ["es2023"], types: ["node"] })).toBe("");
   });
 });

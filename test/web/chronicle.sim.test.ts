@@ -47,7 +47,7 @@ function statusesOf(chronicle: Chronicle): number[] {
   return [...into];
 }
 
-describe("what the playground makes of a run", () => {
+describe("the playground's record of a run", () => {
   const twoMessages = {
     peers: 12,
     workload: { everyMs: 0 },
@@ -55,7 +55,7 @@ describe("what the playground makes of a run", () => {
     steps: [at(3_000, publish(these(1), 1, 64)), at(4_000, publish(these(1), 1, 64))],
   } as const;
 
-  test("a straight message has a line and a flight to every peer, and takes one latency", () => {
+  test("a direct fan-out message has a line and a flight to every peer, and takes one latency", () => {
     const stage = new LiveStage(scenario(twoMessages));
     stage.to(3_900);
     stage.takeFlights();
@@ -74,7 +74,7 @@ describe("what the playground makes of a run", () => {
     expect(stage.chronicle.last!.lastHop).toBeGreaterThan(1);
   });
 
-  test("a partition with a length ends, in both networks", () => {
+  test("a partition with a duration ends in both networks", () => {
     const steps = [at(10_000, partition(these(1, 2), 5_000))];
     const during = played(steps, 14_000);
     for (const { chronicle } of [during, during.twin]) expect(sidesOf(chronicle)).toEqual([1, 1, 0, 0, 0, 0, 0, 0]);
@@ -85,7 +85,7 @@ describe("what the playground makes of a run", () => {
     }
   });
 
-  test("what flooders say is neither expected nor counted", () => {
+  test("the messages of flooders are neither expected nor counted", () => {
     const { chronicle, twin } = played([at(5_000, corrupt(these(3), "flooder"))], 30_000);
     expect(chronicle.published).toBeGreaterThan(50);
     expect(chronicle.published).toBeLessThan(62);
@@ -94,14 +94,14 @@ describe("what the playground makes of a run", () => {
     expect(twin.chronicle.published).toBe(chronicle.published);
   });
 
-  test("whoever is killed while stopped is killed in both", () => {
+  test("a peer that is killed while stopped is killed in both networks", () => {
     const { chronicle, twin } = played([at(8_000, freeze(these(3), 20_000)), at(9_000, crash(these(3)))], 9_100);
     expect(statusesOf(twin.chronicle)[2]).toBe(statusesOf(chronicle)[2]);
     const stopped = played([at(8_000, freeze(these(3), 20_000))], 9_100);
     expect(statusesOf(stopped.chronicle)[2]).not.toBe(statusesOf(chronicle)[2]);
   });
 
-  test("ways are cut in both", () => {
+  test("paths are cut in both networks", () => {
     const { twin } = played([at(10_000, cut(share(1), these(5)))], 20_000);
     const flights = twin.takeFlights();
     const arrivals: number[] = [];

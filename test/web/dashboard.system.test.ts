@@ -54,7 +54,7 @@ describe.skipIf(browserPath === undefined)("the dashboard of a network", () => {
   const url = () => /dashboard: (\S+)/.exec(output())![1]!;
   const pieces = (count: number) => page.waitForSelector(`.caption[data-pieces="${count}"]`);
 
-  test("draws everybody, and says so", async () => {
+  test("draws all peers, and states their number", async () => {
     await page.waitForSelector(`.totals [data-status="alive"]:has-text("${peers} alive")`);
     expect(await page.textContent(".caption")).toMatch(
       new RegExp(`^${peers} peers, 2 seeds, \\d+ links, all connected`),
@@ -66,7 +66,7 @@ describe.skipIf(browserPath === undefined)("the dashboard of a network", () => {
     await page.waitForSelector('.directory [data-peer="p8"][data-status="alive"]');
   });
 
-  test("draws the way of a message that was published on the page", async () => {
+  test("draws the path of a message that was published on the page", async () => {
     const drawn = async () => Number((await page.getAttribute(".canvas", "data-drawn-hops")) ?? 0);
     const before = await drawn();
     await page.fill("#publish", "hello from the page");
@@ -96,7 +96,7 @@ describe.skipIf(browserPath === undefined)("the dashboard of a network", () => {
     await page.getByText(/p5 was declared dead by all peers/).waitFor();
   });
 
-  test("tells the incident in one line", async () => {
+  test("reports the incident in one line", async () => {
     await page.getByRole("tab", { name: "Incidents" }).click();
     await page.getByRole("heading", { name: `${peers - 1} of ${peers} peers are alive: 1 killed` }).waitFor();
     await page
@@ -115,7 +115,7 @@ describe.skipIf(browserPath === undefined)("the dashboard of a network", () => {
     await page.waitForSelector(`.totals [data-status="alive"]:has-text("${peers - 1} alive")`);
   });
 
-  test("everything can be reached and done by keys", async () => {
+  test("every control can be reached and used by keyboard", async () => {
     await page.keyboard.press("Escape");
     await page.keyboard.press("?");
     await page.getByRole("dialog").waitFor();
@@ -135,7 +135,7 @@ describe.skipIf(browserPath === undefined)("the dashboard of a network", () => {
     expect(await page.getAttribute("html", "data-theme")).not.toBe(theme);
   });
 
-  test("nothing is cut off or too small to read, on a phone neither", async () => {
+  test("nothing is cut off or too small to read, even on a phone", async () => {
     await page.setViewportSize({ width: 390, height: 844 });
     for (const part of ["Incidents", "Overlay", "Topics", "Queues", "Directory", "Timeline", "Maps", "Messages"]) {
       await page.getByRole("navigation").getByRole("button", { name: part }).click();
@@ -146,7 +146,7 @@ describe.skipIf(browserPath === undefined)("the dashboard of a network", () => {
     expect(await page.evaluate(misfits)).toEqual([]);
   });
 
-  test("had no errors, and wanted nothing that a strict Content-Security-Policy forbids", () => {
+  test("has no errors, and no violations of a strict Content-Security-Policy", () => {
     expect(watched.complaints).toEqual([]);
   });
 
@@ -166,7 +166,7 @@ describe.skipIf(browserPath === undefined)("the dashboard of one seed, and of on
   const token = "open-sesame-0123456789";
   afterAll(() => workshop.close());
 
-  test("asks for the token, shows what there is, and says why the rest cannot be had", async () => {
+  test("asks for the token, shows the available data, and explains why the rest is unavailable", async () => {
     const env = { HEARSAY_HTTP_TOKEN: token };
     const seed = workshop.run(["seed", "--port", "0", "--http", "0"], undefined, env);
     const said = (pattern: RegExp, running: Running) => pattern.exec(running.stdout() + running.stderr())?.[1];
@@ -239,7 +239,7 @@ describe.skipIf(browserPath === undefined)("the dashboard of one peer, opened af
     for (const one of started) one.crash();
   });
 
-  test("counts and draws everybody that the peer knows, and the links between them", async () => {
+  test("counts and draws all members that the peer knows, and the links between them", async () => {
     await page.waitForSelector('.totals [data-status="alive"]:has-text("4 alive")');
     await page.waitForSelector('.totals [data-status="dead"]:has-text("3 dead")');
     await page.getByRole("tab", { name: "Overlay" }).click();
@@ -254,12 +254,12 @@ describe.skipIf(browserPath === undefined)("the dashboard of one peer, opened af
     await page.waitForSelector('.panel .status[data-status="alive"]');
   });
 
-  test("says who died", async () => {
+  test("names the peer that died", async () => {
     await page.getByRole("tab", { name: "Timeline" }).click();
     for (const victim of victims) await page.getByText(`${victim} is dead`).waitFor();
   });
 
-  test("shows what is true right now, and follows it", async () => {
+  test("shows the current shared state, and updates it live", async () => {
     const [first, second] = started.map(({ peer }) => peer);
     const config = first!.latest("config");
     config.set("color", "green");

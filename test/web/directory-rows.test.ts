@@ -31,7 +31,7 @@ const everything: TableSettings = {
 const names = (change: Partial<TableSettings>) => rowsOf(all, { ...everything, ...change }).map(({ name }) => name);
 
 describe("the rows of the directory", () => {
-  test("are found by name, address and tag, all words together", () => {
+  test("can be searched by name, address and tag, and must match all words", () => {
     expect(names({ text: "p1" })).toEqual(["p1", "p10"]);
     expect(names({ text: "10.0.0.2" })).toEqual(["p2"]);
     expect(names({ text: "ZONE=e" })).toEqual(["p10"]);
@@ -40,12 +40,12 @@ describe("the rows of the directory", () => {
     expect(names({ text: "nobody" })).toEqual([]);
   });
 
-  test("are those of the statuses asked for", () => {
+  test("can be filtered by status", () => {
     expect(names({ statuses: new Set(["dead", "left"]) })).toEqual(["p2"]);
     expect(names({ statuses: new Set() })).toEqual([]);
   });
 
-  test("by name have the living peers first, in both directions", () => {
+  test("list live peers first when sorted by name, in either direction", () => {
     expect(names({})).toEqual(["p1", "p10", "p2"]);
     expect(names({ isDescending: true })).toEqual(["p10", "p1", "p2"]);
     expect(rowsOf([entry("p10"), entry("p2")], everything).map(({ name }) => name)).toEqual(["p2", "p10"]);
@@ -56,7 +56,7 @@ describe("the rows of the directory", () => {
     ["since", ["p2", "p1", "p10"]],
     ["rtt", ["p1", "p10", "p2"]],
     ["tags", ["p1", "p10", "p2"]],
-  ])("by %s are in order, numbers as numbers, and the other way round", (sort, expected) => {
+  ])("sort by %s in both directions, with numbers in numeric order", (sort, expected) => {
     expect(names({ sort })).toEqual(expected);
     expect(names({ sort, isDescending: true })).toEqual([...expected].reverse());
   });

@@ -7,7 +7,7 @@ const frame = (id: string | undefined, value: object) =>
   `${id === undefined ? "" : `id: ${id}\n`}event: healed\ndata: ${JSON.stringify(value)}\n\n`;
 
 describe("server-sent events", () => {
-  test("are the same however the bytes are cut", () => {
+  test("are parsed the same however the stream is split", () => {
     fc.assert(
       fc.property(
         fc.array(
@@ -29,7 +29,7 @@ describe("server-sent events", () => {
     );
   });
 
-  test("signs of life, other fields and what is no JSON are passed over", () => {
+  test("heartbeats, other fields and invalid JSON are skipped", () => {
     const text = new EventText();
     expect(text.take(encoder.encode("retry: 2000\n: nothing happens\n\ndata: {\n\ndata:{}\n\n"))).toEqual([
       { id: undefined, event: {} },

@@ -59,7 +59,7 @@ describe.skipIf(!hasBrowser())("six peers, of which one was killed, and two were
     for (const { crash } of peers.values()) crash();
   });
 
-  test("says in order what has happened, each in one line", async () => {
+  test("the page lists the incidents in order, one per line", async () => {
     await page.getByRole("heading", { name: "5 of 6 peers are alive: 1 killed" }).waitFor();
     const lines = page.locator(".incidents li:not([data-kind=doubted]) .story");
     const told = async () => (await lines.allInnerTexts()).map((text) => text.replace(/\s+/g, " "));
@@ -74,7 +74,7 @@ describe.skipIf(!hasBrowser())("six peers, of which one was killed, and two were
       ]);
   });
 
-  test("all of it can be saved", async () => {
+  test("the incident data can be saved", async () => {
     const [download] = await Promise.all([
       page.waitForEvent("download"),
       page.getByRole("button", { name: "Save" }).click(),
@@ -84,7 +84,7 @@ describe.skipIf(!hasBrowser())("six peers, of which one was killed, and two were
     expect(saved.overview.peers).toHaveLength(6);
   });
 
-  test("nobody passes for another peer, or for the page", async () => {
+  test("a peer can't impersonate another peer or the page", async () => {
     const impostor = page.locator(".group button", { hasText: one("p6").peer.address });
     await impostor.waitFor();
     expect(await page.locator(".group button", { hasText: /^\s*p1\s*$/ }).count()).toBe(1);

@@ -19,7 +19,7 @@ describe("labels of many points", () => {
       height: 300,
     });
 
-  test("do not lie upon each other, and the first has the room", () => {
+  test("do not overlap, and earlier labels take precedence", () => {
     expect(
       labelled([
         [100, 100],
@@ -40,7 +40,7 @@ describe("labels of many points", () => {
     ).toEqual([0]);
   });
 
-  test("do not lie upon other points where they must not", () => {
+  test("do not cover points that must stay visible", () => {
     const places = [
       [100, 100],
       [110, 130],
@@ -50,7 +50,7 @@ describe("labels of many points", () => {
     expect(labelled(places, 3, [], false)).toEqual([1, 2]);
   });
 
-  test("are given first to those that must have one, who take the room of others", () => {
+  test("go first to points that require one, and displace other labels", () => {
     const places = [
       [100, 100],
       [104, 103],
@@ -59,7 +59,7 @@ describe("labels of many points", () => {
     expect(labelled(places, 3, [1, 2])).toEqual([1, 2]);
   });
 
-  test("are not cut off at the edges, and nobody outside has one", () => {
+  test("are not clipped at the edges, and off-screen points have none", () => {
     expect(
       labelled([
         [5, 100],
@@ -72,7 +72,7 @@ describe("labels of many points", () => {
   });
 });
 
-describe("lines of a moving picture", () => {
+describe("the lines of an animation", () => {
   const linesAfter = (frameMs: number, frames: number) => {
     const budget = new LineBudget();
     let lines = 0;
@@ -80,7 +80,7 @@ describe("lines of a moving picture", () => {
     return lines;
   };
 
-  test("become fewer where frames come seldom, and more where they come often, within limits", () => {
+  test("are reduced at low frame rates and increased at high ones, within limits", () => {
     expect(linesAfter(60, 3)).toBeLessThan(3_000);
     expect(linesAfter(60, 100)).toBe(400);
     expect(linesAfter(16, 3)).toBeGreaterThan(3_000);
@@ -88,7 +88,7 @@ describe("lines of a moving picture", () => {
     expect(linesAfter(25, 100)).toBe(3_000);
   });
 
-  test("are not judged by the time in which nothing moved", () => {
+  test("are not reduced because of idle time", () => {
     const budget = new LineBudget();
     budget.next(0, 10_000);
     budget.rest();

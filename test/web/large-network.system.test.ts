@@ -43,7 +43,7 @@ describe.skipIf(!hasBrowser())("the dashboard of a large network", () => {
     await show("canvas");
   });
 
-  test("is moved, comes nearer, and shows whom one clicks at", async () => {
+  test("pans, zooms, and shows the peer that is clicked", async () => {
     const { page } = watched;
     await page.waitForSelector('.canvas[data-settled="true"]');
     await page.locator('.directory [data-peer="p1"] button').click();
@@ -68,7 +68,7 @@ describe.skipIf(!hasBrowser())("the dashboard of a large network", () => {
     expect(await page.locator(".panel h2").textContent()).toBe(before);
   });
 
-  test("finds one in thousands, and complains of nothing", async () => {
+  test("finds one peer among thousands, without errors", async () => {
     const { page } = watched;
     await page.fill("#search", "p577");
     await expect.poll(() => page.locator(".directory tr[data-peer]").count()).toBe(1);

@@ -36,7 +36,7 @@ describe("the latest messages", () => {
     expect(deliveredOf(message!)).toBe(2);
   });
 
-  test("what the endpoint answers is joined with what was told meanwhile", () => {
+  test("the endpoint's response is merged with events that arrived meanwhile", () => {
     const messages = new Messages();
     messages.onEvent(published("m", 10));
     messages.onEvent(hop("m", "p1", "p3", 15));
@@ -57,7 +57,7 @@ describe("the latest messages", () => {
     expect(messages.latest[0]!.hops.map(({ peer }) => peer).sort()).toEqual(["p1", "p2", "p3"]);
   });
 
-  test("only so many are remembered, the newest first", () => {
+  test("are limited in number, and listed newest first", () => {
     const messages = new Messages();
     for (let i = 0; i < messagesMax + 7; i++) messages.onEvent(published(`m${i}`, i));
     expect(messages.latest.length).toBe(messagesMax);

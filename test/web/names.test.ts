@@ -9,7 +9,7 @@ function names(...peers: readonly (readonly [tag: string | undefined, status?: N
   return [...labelsOf(named).values()];
 }
 
-test("a peer is called by its tag name, if that is a plain word", () => {
+test("a peer is labeled with its name tag, if that is a plain word", () => {
   const pod = "checkout-service-7d9f8b6c5d-x2k4q";
   expect(names([pod], [undefined], ["10.0.0.0:1"], ["a\u200b"])).toEqual([
     pod,

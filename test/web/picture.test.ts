@@ -44,7 +44,7 @@ const network = (peers: NetworkPeer[], links: NetworkAnswer["links"], change: Pa
 const statusOf = (change: Partial<NetworkPeer>) => network([peer("p1", change)], []).points[0]!.status;
 
 describe("the picture of a network", () => {
-  test("a killed peer is dead when most say so; whoever lives is at most suspected", () => {
+  test("a killed peer is shown as dead once most peers agree, and a live one as suspect at worst", () => {
     const dead = (by: number | null, of: number | null) => ({ type: "dead", by, of }) as const;
     expect(statusOf({ status: "killed", endedAt: 1, liveness: { type: "suspect" } })).toBe("killed");
     expect(statusOf({ status: "killed", endedAt: 1, liveness: dead(3, 6) })).toBe("killed");
@@ -64,7 +64,7 @@ describe("the picture of a network", () => {
     expect(remarkOf({ ...killed, liveness: { type: "suspect" } })).toBe("suspected");
   });
 
-  test("falls into pieces where nothing gets through; the ended are no pieces", () => {
+  test("splits into components where no link works, and ignores peers that have exited", () => {
     const peers = ["p1", "p2", "p3", "p4"].map((name) => peer(name));
     expect(componentCountOf(network(peers, []))).toBe(4);
     expect(componentCountOf(network(peers, [link("p1", "p2"), link("p3", "p4"), link("p2", "p3", true)]))).toBe(2);
@@ -75,7 +75,7 @@ describe("the picture of a network", () => {
     );
   });
 
-  test("of the ended only the latest stay, and lines to others go with them", () => {
+  test("keeps only the most recently exited peers, and drops the lines to the others", () => {
     const ended = Array.from({ length: 30 }, (_, at) => peer(`x${at}`, { status: "killed", endedAt: at }));
     const { points, lines } = network([peer("p1"), ...ended], [link("p1", "x0"), link("p1", "x29")]);
     expect(points.length).toBe(21);
@@ -107,7 +107,7 @@ describe("the picture of one peer", () => {
       entries,
     );
 
-  test("has everybody that its directory knows, and its own links", () => {
+  test("shows all peers in its member list, and its own links", () => {
     const entries = [entry("a", "alive"), entry("b", "dead"), entry("me", "alive"), entry("n", "suspect")];
     const { points, lines } = seen([neighbor("n")], entries);
     expect(points.map(({ key, status }) => [key, status])).toEqual([
@@ -119,7 +119,7 @@ describe("the picture of one peer", () => {
     expect(lines.map(({ a, b }) => [a, b])).toEqual([["me", "n"]]);
   });
 
-  test("tells a dead peer from the living one at the same address", () => {
+  test("distinguishes a dead peer from the live one at the same address", () => {
     const { points } = seen([neighbor(null, "x:1")], [entry("old", "dead", "x:1"), entry("new", "alive", "x:1")]);
     expect(points.map(({ key, title, status }) => [key, title, status])).toEqual([
       ["me", "me:1", "alive"],

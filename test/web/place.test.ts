@@ -10,16 +10,16 @@ test.each<Partial<Place>>([
   { view: "graph", stage: "wall", dock: "timeline" },
   { view: "queues", stage: "queues", inQueues: { sort: "failed" } },
   { view: "queues", stage: "queues", inQueues: { queue: odd, list: "failed", page: 3, range: "1h", job: odd } },
-])("the URL of %j leads back to it", (changes) => {
+])("the URL of %j round-trips", (changes) => {
   const place = { ...first, ...changes };
   expect(placeOf(new URL(fragmentOf(place), "http://localhost").hash)).toEqual(place);
 });
 
-test("a URL says only what does not follow from its view", () => {
+test("a URL omits values that its view implies", () => {
   expect([fragmentOf(first), queueLink({ queue: "mail", page: 1 })]).toEqual(["#/incidents", "#/queues?queue=mail"]);
 });
 
-test("what makes no sense in a URL is ignored", () => {
+test("invalid parts of a URL are ignored", () => {
   expect(["", "#", "#/constructor", "#queues"].map(placeOf)).toEqual(Array(4).fill(undefined));
   expect(placeOf("#/queues?queue=&list=all&page=-1&dock=topics&x=%")).toEqual({
     ...first,

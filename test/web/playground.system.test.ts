@@ -21,8 +21,8 @@ const small = scenario({
   steps: [at(2_030, partition(share(0.5))), at(4_011, heal()), at(4_517, crash(count(1)))],
 });
 
-describe("a scenario as the fragment of an address", () => {
-  test("comes back as it was, whatever its name", () => {
+describe("a scenario in a URL fragment", () => {
+  test("round-trips, whatever its name", () => {
     for (const name of ["plain", "it's (a) [test]~! %22 %27 ü", '{"a":1}']) {
       const whole = { ...small, name };
       const fragment = scenarioFragment(whole);
@@ -32,7 +32,7 @@ describe("a scenario as the fragment of an address", () => {
     expect(scenarioFragment(scenario({}))).toBe("run=()");
   });
 
-  test("what is none is refused in words", () => {
+  test("an invalid fragment is refused with an explanation", () => {
     const fragment = scenarioFragment(small);
     expect(() => scenarioOfFragment("#top")).toThrow(RangeError);
     expect(() => scenarioOfFragment(fragment.slice(0, -9))).toThrow("garbled, or cut off");
@@ -42,7 +42,7 @@ describe("a scenario as the fragment of an address", () => {
 });
 
 describe("the stage, in Node.js", () => {
-  test("makes the same run as the simulator, in whatever steps it is played, with faults injected meanwhile", () => {
+  test("matches the simulator's run for any step size, with faults injected during playback", () => {
     const stage = new LiveStage(small);
     for (let time = 7; !stage.isOver; time += 7) {
       stage.to(time);
@@ -98,7 +98,7 @@ describe("the stage, in Node.js", () => {
     expect(new LiveStage(small).twin).toBeUndefined();
   });
 
-  test("a trace tells the same of each peer as the run that wrote it", () => {
+  test("a trace gives each peer the same state as the run that wrote it", () => {
     const lines: string[] = [];
     runScenario(small, { trace: (line) => lines.push(JSON.stringify(line)) });
     const trace = new TraceStage(lines.join("\n"));
@@ -156,7 +156,7 @@ describe.skipIf(!hasBrowser())("the page, in a browser", () => {
   const moment = async (page: Page) => Number(await page.locator(".at").getAttribute("data-at"));
   const untilEnd = (page: Page) => page.getByText("All guarantees held.").waitFor();
 
-  test("plays a scenario to the hash that the simulator gives it, and its address tells what is done by click", async () => {
+  test("plays a scenario to the simulator's hash, and records clicked actions in its URL", async () => {
     const fragment = `#${scenarioFragment({ ...small, steps: [] })}`;
     const { page, complaints } = await opened(fragment);
     await page.locator("canvas.points").first().waitFor();
@@ -180,7 +180,7 @@ describe.skipIf(!hasBrowser())("the page, in a browser", () => {
     expect(complaints).toEqual([]);
   });
 
-  test("hearsay sim prints the end of the address that plays its run; going back plays it again", async () => {
+  test("hearsay sim prints the URL fragment that plays its run, and Back replays it", async () => {
     const sim = workshop.run(["sim", "--peers", "6", "--for", "3s", "--calm", "2s", "--kill", "1@2s", "--json"]);
     expect(await sim.exit()).toBe(0);
     const { hash, playground } = sim.events()[0] as { hash: string; playground: string };
@@ -257,7 +257,7 @@ describe.skipIf(!hasBrowser())("the page, in a browser", () => {
     expect(complaints).toEqual([]);
   });
 
-  test("says what is wrong with an address, and plays something all the same", async () => {
+  test("explains an invalid URL, and still plays a scenario", async () => {
     const { page, complaints } = await opened("#run=('peers':-3)");
     await page.getByRole("alert").getByText("Peers must be from 1 to 1000000, not -3.").waitFor();
     await expect.poll(() => moment(page)).toBeGreaterThan(0);
@@ -273,7 +273,7 @@ describe.skipIf(!hasBrowser())("the page, in a browser", () => {
     expect(complaints).toEqual([]);
   });
 
-  test("only its own files are served, whatever path is asked for, and only given", async () => {
+  test("the server serves only its own files, read-only, whatever path is requested", async () => {
     const { hostname, port } = new URL(address);
     const status = (path: string, method = "GET") =>
       new Promise<number | undefined>((resolve, reject) => {

@@ -25,8 +25,8 @@ function outcome(number: number, ...choices: number[]): Outcome {
   return outcomeOf(shown);
 }
 
-describe("what the story says is true", () => {
-  test("whichever peer is clicked: the first message floods, and the next one wastes nothing", () => {
+describe("the story's claims", () => {
+  test("whichever peer is clicked, the first message floods, and the next one causes no duplicates", () => {
     for (const peer of [1, 8, 20]) {
       const flood = outcome(2, peer);
       expect(flood.reached).toBe(20);
@@ -36,13 +36,13 @@ describe("what the story says is true", () => {
     }
   });
 
-  test("several peers are behind the one that is killed, and all get the news", () => {
+  test("the peers downstream of the killed one all get the message", () => {
     const { behind, reached } = outcome(4, steps[3]!.acts[0]!.marked!);
     expect(behind).toBeGreaterThan(2);
     expect(reached).toBe(19);
   });
 
-  test("the moments of the story have addresses, and what is none is left out", () => {
+  test("each moment of the story has a URL, and invalid values are ignored", () => {
     expect(placeOf("#6.1.3")).toEqual({ step: 6, choices: [1, 3] });
     expect(fragmentOf({ step: 6, choices: [1, 3] })).toBe("#6.1.3");
     expect(placeOf("")).toEqual({ step: 1, choices: [] });
@@ -51,7 +51,7 @@ describe("what the story says is true", () => {
     expect(placeOf("#2.21.1")).toEqual({ step: 2, choices: [] });
   });
 
-  test("time is slow while something is under way, and quick in between", () => {
+  test("playback is slow while messages are in flight, and fast in between", () => {
     const pace = { slowness: 10, pauseMaxMs: 50, holdMs: 100 };
     const spans = spansOf(
       [
@@ -131,7 +131,7 @@ describe.skipIf(!hasBrowser())("the story's page, in a browser", () => {
     expect(violations, where).toEqual([]);
   }
 
-  test("is read with a mouse on a large screen in the dark, and shows what it says", async () => {
+  test("works with a mouse on a large screen in dark mode, and its pictures match its text", async () => {
     const { page, complaints } = await watchedPage(browser, {
       viewport: { width: 1_440, height: 900 },
       colorScheme: "dark",
@@ -164,7 +164,7 @@ describe.skipIf(!hasBrowser())("the story's page, in a browser", () => {
     expect(complaints).toEqual([]);
   });
 
-  test("is read by keyboard alone on a phone in the light, with stills instead of motion", async () => {
+  test("works by keyboard on a phone in light mode, with reduced motion", async () => {
     const { page, complaints } = await watchedPage(browser, {
       viewport: { width: 390, height: 844 },
       colorScheme: "light",

@@ -20,7 +20,7 @@ const dead = (observer: string, name: string, at: number): StreamEvent => {
 };
 
 describe("the timeline", () => {
-  test("what several say of one peer within seconds is one line, and later it is another", () => {
+  test("reports about one peer within seconds share a line, and a later report starts a new one", () => {
     const timeline = new Timeline();
     for (const [observer, at] of [
       ["p1", 0],
@@ -39,7 +39,7 @@ describe("the timeline", () => {
     ]);
   });
 
-  test("a line gets a name that comes after its event", () => {
+  test("a line is updated with a peer name that arrives after its event", () => {
     let name = "10.0.0.3:7946";
     const timeline = new Timeline(() => name);
     timeline.onEvent(dead("p1", "p3", 0));
@@ -58,7 +58,7 @@ describe("the timeline", () => {
     expect(timeline.latest.map(({ text }) => text)).toEqual(["p1 and p2 are linked"]);
   });
 
-  test("remembers only so much, and joins lines all the same", () => {
+  test("is bounded, and still merges lines when it is full", () => {
     const timeline = new Timeline();
     for (let i = 0; i < linesMax + 5; i++) timeline.onEvent(dead("p1", `p${i}`, i));
     timeline.onEvent(dead("p2", `p${linesMax}`, linesMax + 10));
@@ -66,7 +66,7 @@ describe("the timeline", () => {
     expect(timeline.latest.find(({ text }) => text === `p${linesMax} is dead`)!.observers).toEqual(["p1", "p2"]);
   });
 
-  test("the directory tells of what no event was kept of, at the time when it happened", () => {
+  test("changes without a retained event are taken from the member list, with their original time", () => {
     const timeline = new Timeline();
     timeline.onEvent(dead("p1", "p3", 9_000));
     const recalled = [dead("p1", "p3", 8_990), dead("p1", "p2", 1_000), dead("p1", "p4", 5_000)];
@@ -80,7 +80,7 @@ describe("the timeline", () => {
     ]);
   });
 
-  test("whoever was there before the observer has not joined when it hears of them", () => {
+  test("peers that predate the observer are not shown as joining when it learns of them", () => {
     const timeline = new Timeline();
     const join = { type: "join", observer: someone("p1") } as const;
     timeline.onEvent({ ...join, at: 100_000, peer: { ...entry("p2"), since: 10_000 } });
@@ -100,7 +100,7 @@ describe("the timeline", () => {
     ]);
   });
 
-  test("messages and their hops are told elsewhere", () => {
+  test("omits messages and their hops", () => {
     const timeline = new Timeline();
     const hop = { message: "m", origin: "p1", from: "p1", to: "p2", round: 1, isLast: false } as const;
     expect(timeline.onEvent({ type: "hop", at: 0, ...hop })).toBe(false);

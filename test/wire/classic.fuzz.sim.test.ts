@@ -93,7 +93,7 @@ const stream = fc.oneof(
 );
 
 describe("a reader of the classic protocol", () => {
-  test("never throws and holds bounded bytes, whatever arrives and however it is cut", () => {
+  test("never throws, and buffers a bounded number of bytes, for any input in any chunks", () => {
     fc.assert(
       fc.property(stream, cuts, expectation, fc.array(fc.boolean()), (bytes, places, expects, silences) => {
         const reader = new ClassicReader({ expects, remoteIp, ownPort: 5001 });
@@ -120,7 +120,7 @@ describe("a reader of the classic protocol", () => {
     );
   });
 
-  test("reads what the writer wrote, wherever it is cut", () => {
+  test("reads what the writer wrote, wherever the stream is split", () => {
     fc.assert(
       fc.property(message, cuts, (written, places) => {
         const bytes = encodeClassic(written);
@@ -140,7 +140,7 @@ describe("a reader of the classic protocol", () => {
     );
   });
 
-  test("decides a whole message when quiet, without the end", () => {
+  test("emits a complete message when the connection goes idle, without waiting for its end", () => {
     fc.assert(
       fc.property(message, cuts, (written, places) => {
         const ownPort = written.type === "peer-list" ? Number(written.peers.at(-1)!.split(":").at(-1)) : undefined;
@@ -155,7 +155,7 @@ describe("a reader of the classic protocol", () => {
     );
   });
 
-  test("tells glued gossips apart, with or without junk between them", () => {
+  test("separates concatenated gossip messages, with or without junk between them", () => {
     const junk = fc.constantFrom("", "", "", "\n", "\0\0", "~", "\r\n");
     const run = fc.array(fc.tuple(gossipWith(numberedBody), junk), { minLength: 2, maxLength: 40 });
     fc.assert(
@@ -168,7 +168,7 @@ describe("a reader of the classic protocol", () => {
     );
   });
 
-  test("tells glued requests apart", () => {
+  test("separates concatenated requests", () => {
     const run = fc.array(
       request.filter(
         (one) => one.type !== "registration" && (one.type !== "gossip" || !one.body.startsWith("GOSSIP ")),
@@ -184,7 +184,7 @@ describe("a reader of the classic protocol", () => {
     );
   });
 
-  test("splits glued registrations from its source as a dumb search through all splits does", () => {
+  test("splits concatenated registrations from its source like a brute-force search", () => {
     const digits = fc.array(fc.tuple(fc.constantFrom("127.0.0.1", "1.1.1.1", "11.1.1.1", "0.0.0.0"), port), {
       minLength: 1,
       maxLength: 4,
@@ -203,7 +203,7 @@ describe("a reader of the classic protocol", () => {
     );
   });
 
-  test.each([true, false])("reads pieces as it reads the whole (quiet before the end: %s)", (silent) => {
+  test.each([true, false])("parses chunked and whole input alike (idle before the end: %s)", (silent) => {
     const expects = fc.constantFrom<ClassicExpectation>("requests", "requests", "peer-list", "connect-accepted");
     fc.assert(
       fc.property(stream, cuts, expects, (bytes, places, expected) => {

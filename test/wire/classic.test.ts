@@ -15,7 +15,7 @@ const ts = "1731234567.123456";
 const g1 = `${ts}:127.0.0.1:5001:GOSSIP1`;
 const g2 = "1731234572.89:127.0.0.1:5002:GOSSIP10";
 
-describe("every message has one spelling, both ways", () => {
+describe("every message has one encoding, for reading and writing", () => {
   const spellings: [string, ClassicExpectation, ClassicMessage][] = [
     ["127.0.0.1:5001", "requests", registration("127.0.0.1:5001")],
     ["0.0.0.0:5001", "requests", registration("0.0.0.0:5001")],
@@ -51,7 +51,7 @@ describe("every message has one spelling, both ways", () => {
     expect(encodeClassic(death("[::1]:5001", "::1"))).toEqual(bytes(`Dead Node:[::1]:5001:${ts}:[::1]`));
   });
 
-  test("every message asks for the answer that its direction has", () => {
+  test("each message type expects the matching reply, or none", () => {
     expect(answerTo(registration("127.0.0.1:1"))).toBe("peer-list");
     expect(answerTo(connect("127.0.0.1:1"))).toBe("connect-accepted");
     expect(answerTo(liveness("127.0.0.1"))).toBe("liveness-reply");
@@ -60,12 +60,12 @@ describe("every message has one spelling, both ways", () => {
     expect(answerTo({ type: "connect-accepted" })).toBe("nothing");
   });
 
-  test("the limits are the original's reads", () => {
+  test("the size limits match the original's read buffers", () => {
     expect([maxClassicMessageBytes, maxClassicListBytes]).toEqual([1024, 10_240]);
   });
 });
 
-describe("a gossip alone on its connection keeps every byte", () => {
+describe("a single gossip message on a connection keeps every byte", () => {
   test.each([
     ["a trailing newline", `${g1}\n`],
     ["trailing NULs and tildes", `${g1}\0\0~~`],
@@ -91,12 +91,12 @@ describe("a gossip alone on its connection keeps every byte", () => {
     expect(encodeClassic(gossipOf(text))).toEqual(bytes(text));
   });
 
-  test("the body is what stands from the fourth field on", () => {
+  test("the body is everything from the fourth field on", () => {
     expect(gossipOf(`${g1}:more\n`)).toMatchObject({ timestamp: ts, origin: "127.0.0.1:5001", body: "GOSSIP1:more\n" });
     expect(gossipOf(`${ts}:127.0.0.1:5001:GOSSIP hi there`).body).toBe("GOSSIP hi there");
   });
 
-  test("a mark without a number waits for it, until the end", () => {
+  test("a GOSSIP marker without a number waits for one until the connection ends", () => {
     const reader = requests();
     reader.push(bytes(`${ts}:127.0.0.1:5001:GOSSIP`));
     expect(reader.quiet()).toEqual({ messages: [] });
@@ -104,7 +104,7 @@ describe("a gossip alone on its connection keeps every byte", () => {
   });
 });
 
-describe("glued messages are told apart", () => {
+describe("concatenated messages are separated", () => {
   test.each<[string, string, string[]]>([
     ["gossip after gossip", g1 + g2, [g1, g2]],
     [
@@ -160,7 +160,7 @@ describe("glued messages are told apart", () => {
     expect(reading.messages.map(textOf)).toEqual(expected);
   });
 
-  test("the first of two is decided as soon as the second has begun", () => {
+  test("the first of two messages is emitted as soon as the second begins", () => {
     const reader = requests();
     expect(reader.push(bytes(`${g1}1731234572.89:127.0.0.1:5002:GOSSI`)).messages).toEqual([]);
     expect(reader.push(bytes("P")).messages.map(textOf)).toEqual([g1]);
@@ -168,13 +168,13 @@ describe("glued messages are told apart", () => {
     expect(reader.quiet().messages.map(textOf)).toEqual([g2]);
   });
 
-  test("a message that a separator ends is decided at once", () => {
+  test("a message that ends with a separator is emitted at once", () => {
     const reader = requests();
     expect(reader.push(bytes("127.0.0.1:5001\n")).messages).toEqual([registration("127.0.0.1:5001")]);
     expect(reader.waiting).toBe(false);
   });
 
-  test("a run of many messages may be longer than one message", () => {
+  test("a sequence of messages may exceed the size limit of one message", () => {
     const run = Array.from(
       { length: 300 },
       (_, index) => `1731234567.${index}:127.0.0.1:5001:GOSSIP${(index % 10) + 1}`,
@@ -185,7 +185,7 @@ describe("glued messages are told apart", () => {
   });
 });
 
-describe("registrations glued without a separator", () => {
+describe("registrations concatenated without a separator", () => {
   test.each<[string, string, string, string[]]>([
     [
       "only one split names the source",
@@ -218,13 +218,13 @@ describe("registrations glued without a separator", () => {
     expect(reading.refusal === undefined).toBe(expected.length > 0);
   });
 
-  test("several splits and none of them the source's is ambiguous", () => {
+  test("input is ambiguous if it has several splits and none matches the source address", () => {
     const text = "127.0.0.1:5001127.0.0.1:5002";
     const reading = readAll(text, "requests", "10.0.0.1");
     expect(reading).toEqual({ messages: [], refusal: { reason: "ambiguous", bytes: text.length, preview: text } });
   });
 
-  test("a cut run waits for its rest", () => {
+  test("an incomplete sequence waits for more bytes", () => {
     const reader = requests();
     reader.push(bytes("127.0.0.1:26120127.0.0.1"));
     expect(reader.quiet()).toEqual({ messages: [] });
@@ -233,7 +233,7 @@ describe("registrations glued without a separator", () => {
   });
 });
 
-describe("what is liberal on input", () => {
+describe("tolerated variations of the input", () => {
   test.each<[string, ClassicMessage]>([
     [`Liveness Request:${ts}`, liveness("")],
     [`Liveness Request:${ts}:`, liveness("")],
@@ -256,7 +256,7 @@ describe("what is liberal on input", () => {
   });
 });
 
-describe("what is no message is refused", () => {
+describe("invalid input is refused", () => {
   test.each([
     "GET / HTTP/1.1\r\nHost: x\r\n\r\n",
     "\x16\x03\x01\x02\0\x01\0",
@@ -308,7 +308,7 @@ describe("what is no message is refused", () => {
     [`${ts}:127.0.0.1:5001`, "incomplete"],
     [`${ts}:[::1`, "incomplete"],
     [`${ts}:127.0.0.1:5001:GOS`, "incomplete"],
-  ])("what may still become one waits when quiet, and is refused at the end: %j", (text, reason) => {
+  ])("a possible prefix waits while idle, and is refused at the end: %j", (text, reason) => {
     const reader = requests();
     expect(reader.push(bytes(text))).toEqual({ messages: [] });
     expect(reader.quiet()).toEqual({ messages: [] });
@@ -317,7 +317,7 @@ describe("what is no message is refused", () => {
     expect(reader.waiting).toBe(false);
   });
 
-  test("messages before the refusal count", () => {
+  test("messages before the invalid input are still emitted", () => {
     const reading = readAll(`${g1}Dead Node:127.0.0.1:5001:1:x\nGET / HTTP/1.1`);
     expect(reading.messages.map(textOf)).toEqual([g1, "Dead Node:127.0.0.1:5001:1:x"]);
     expect(reading.refusal).toEqual({ reason: "not-a-message", bytes: 14, preview: "GET / HTTP/1.1" });
@@ -333,7 +333,7 @@ describe("what is no message is refused", () => {
     expect(reader.push(bytes("x")).refusal).toMatchObject({ reason: "too-long", bytes: 1025 });
   });
 
-  test("a broken character is refused, one that is cut waits", () => {
+  test("an invalid character is refused, and an incomplete one waits for more bytes", () => {
     expect(
       requests()
         .push(bytes(`${g1}${g2}`, 0xff))
@@ -357,14 +357,14 @@ describe("what is no message is refused", () => {
   });
 });
 
-describe("when quiet", () => {
-  test("an address is taken as far as it came", () => {
+describe("when the connection is idle", () => {
+  test("an address is accepted as received so far", () => {
     const reader = requests();
     expect(reader.push(bytes("New Connect Request From:127.0.0.1:50"))).toEqual({ messages: [] });
     expect(reader.quiet()).toEqual({ messages: [connect("127.0.0.1:50")] });
   });
 
-  test("a second gossip on the connection is no longer alone", () => {
+  test("a second gossip message on a connection is stripped of surrounding newlines", () => {
     const reader = requests();
     reader.push(bytes(g1));
     expect(reader.quiet().messages.map(textOf)).toEqual([g1]);
@@ -372,7 +372,7 @@ describe("when quiet", () => {
     expect(reader.quiet().messages.map(textOf)).toEqual([g2]);
   });
 
-  test("a connection that ends without a word is no refusal", () => {
+  test("a connection that closes without data is not an error", () => {
     for (const expects of ["requests", "peer-list", "connect-accepted", "liveness-reply", "nothing"] as const) {
       expect(readAll("", expects)).toEqual({ messages: [] });
       expect(new ClassicReader({ expects, remoteIp: "127.0.0.1" }).quiet()).toEqual({ messages: [] });
@@ -384,7 +384,7 @@ describe("when quiet", () => {
 describe("the answer to a registration", () => {
   const list = "127.0.0.1:5002,127.0.0.1:5003,127.0.0.1:5001";
 
-  test("is decided when quiet, if it ends with the asker", () => {
+  test("is complete when the connection is idle, if it ends with the requester", () => {
     const reader = new ClassicReader({ expects: "peer-list", remoteIp: "127.0.0.1", ownPort: 5001 });
     expect(reader.push(bytes(list.slice(0, 29)))).toEqual({ messages: [] });
     expect(reader.quiet()).toEqual({ messages: [] });
@@ -429,7 +429,7 @@ describe("the answer to a registration", () => {
 });
 
 describe("the answer to a connect request", () => {
-  test("is decided at its last character", () => {
+  test("is complete at its last character", () => {
     const reader = new ClassicReader({ expects: "connect-accepted", remoteIp: "127.0.0.1" });
     expect(reader.push(bytes("New Connect Accepte"))).toEqual({ messages: [] });
     expect(reader.quiet()).toEqual({ messages: [] });
@@ -449,14 +449,14 @@ describe("the answer to a connect request", () => {
 });
 
 describe("the answer to a liveness request", () => {
-  test("is decided at the first character of its last field", () => {
+  test("is complete at the first character of its last field", () => {
     const reader = new ClassicReader({ expects: "liveness-reply", remoteIp: "127.0.0.1" });
     expect(reader.push(bytes(`Liveness Reply:${ts}:127.0.0.1:`))).toEqual({ messages: [] });
     expect(reader.push(bytes("1"))).toEqual({ messages: [reply("127.0.0.1", "1")] });
     expect(reader.push(bytes("27.0.0.1"))).toEqual({ messages: [] });
   });
 
-  test("an IPv6 address that is cut in two is not taken for two fields", () => {
+  test("an IPv6 address that is split across chunks is not mistaken for two fields", () => {
     const reader = new ClassicReader({ expects: "liveness-reply", remoteIp: "127.0.0.1" });
     expect(reader.push(bytes(`Liveness Reply:${ts}:[::1`))).toEqual({ messages: [] });
     expect(reader.push(bytes("]:[::2]"))).toEqual({ messages: [reply("[::1]", "[::2]")] });
@@ -483,7 +483,7 @@ describe("the answer to a liveness request", () => {
   });
 });
 
-test("where nothing is expected, bytes are ignored and not held", () => {
+test("bytes are discarded if no reply is expected", () => {
   const reader = new ClassicReader({ expects: "nothing", remoteIp: "127.0.0.1" });
   expect(reader.push(bytes(g1, 0xff))).toEqual({ messages: [] });
   expect(reader.waiting).toBe(false);

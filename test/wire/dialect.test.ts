@@ -24,7 +24,7 @@ describe("the first bytes of a connection", () => {
     expect(dialectBytes).toBe(3);
   });
 
-  test("a first byte of 16 is TLS, any other one classic at once", () => {
+  test("a first byte of 0x16 means TLS, and any other outside the preamble means classic", () => {
     const others = new Map([
       [nativePreamble()[0], "unknown-yet"],
       [0x16, "tls"],

@@ -52,7 +52,7 @@ describe("frames of Hearsay's own protocol", () => {
     );
   });
 
-  test("any messages in any pieces are read as the whole is", () => {
+  test("messages are parsed the same in any chunks as in one", () => {
     fc.assert(
       fc.property(fc.array(message, { maxLength: 8 }), cuts, (written, places) => {
         const writer = new FrameWriter();
@@ -65,7 +65,7 @@ describe("frames of Hearsay's own protocol", () => {
     );
   });
 
-  test("whatever arrives, a reader throws nothing, holds a frame at most, and says nothing more after a refusal", () => {
+  test("for any input, a reader never throws, buffers at most one frame, and emits nothing after a refusal", () => {
     fc.assert(
       fc.property(stream, cuts, fc.boolean(), (bytes, places, greeted) => {
         const reader = new NativeReader({ maxPayloadBytes });
@@ -86,7 +86,7 @@ describe("frames of Hearsay's own protocol", () => {
     );
   });
 
-  test("whatever arrives means the same in pieces, byte by byte, and as a whole", () => {
+  test("any input is parsed the same in chunks, byte by byte, and whole", () => {
     fc.assert(
       fc.property(stream, cuts, (bytes, places) => {
         const whole = read([bytes], { maxPayloadBytes });
@@ -98,7 +98,7 @@ describe("frames of Hearsay's own protocol", () => {
     );
   });
 
-  test("whatever is read can be written, and is read again as the same", () => {
+  test("every parsed message can be encoded, and round-trips", () => {
     fc.assert(
       fc.property(stream, (bytes) => {
         const { messages } = read([bytes]);
@@ -110,7 +110,7 @@ describe("frames of Hearsay's own protocol", () => {
     );
   });
 
-  test("numbers are written as a dumb writer of big integers writes them", () => {
+  test("numbers are encoded as by a reference BigInt writer", () => {
     fc.assert(
       fc.property(fc.oneof(fc.maxSafeNat(), fc.nat(), fc.nat({ max: 300 })), (value) => {
         const to = new ByteWriter();

@@ -34,7 +34,7 @@ describe("the vectors of docs/internals/protocol-vectors.json", () => {
     expect(messages.map(plain)).toEqual([fromJson(message)].map(plain));
   });
 
-  test("there is one for each type", () => {
+  test("every frame type has a vector", () => {
     const documented = readdirSync("docs/internals/protocol")
       .map((name) => readFileSync(`docs/internals/protocol/${name}`, "utf8"))
       .join("\n");
@@ -70,7 +70,7 @@ describe("a reader", () => {
     expect(reader.end()).toBeUndefined();
   });
 
-  test("takes memory for what has come, not for what a length says", () => {
+  test("allocates memory for the bytes received, not for the declared length", () => {
     const reader = new NativeReader({ maxPayloadBytes: 256 * 1024 * 1024 });
     reader.push(nativePreamble());
     const targetBytes: Meter = [typedArray, "set", (target) => target.buffer.byteLength];
@@ -93,7 +93,7 @@ describe("a reader", () => {
     expect(reader.push(encodeNative({ type: "disconnect" })).messages).toEqual([{ type: "disconnect" }]);
   });
 
-  test("takes a payload of just the limit, and none that is longer", () => {
+  test("accepts a payload exactly at the limit, and refuses a longer one", () => {
     const options = { maxPayloadBytes: 1000 };
     expect(read([encodeNative(gossip(1000))], options).messages).toHaveLength(1);
     expect(read([encodeNative(gossip(1001))], options).refusal?.reason).toBe("too-long");
@@ -113,7 +113,7 @@ describe("a reader", () => {
     expect(new NativeReader().end()).toBeUndefined();
   });
 
-  test("holds on to no more of what came in than little pieces, whatever is kept of it", () => {
+  test("returns messages that keep only small parts of the input buffer alive", () => {
     for (const size of [10, 500, 5_000]) {
       const writer = new FrameWriter();
       for (let i = 0; i < 100_000 / size; i++) writer.add(gossip(size));
@@ -125,14 +125,14 @@ describe("a reader", () => {
     }
   });
 
-  test("opens a batch into memory of its own", () => {
+  test("decodes a batch into its own buffer", () => {
     for (const batch of [gossip(10).batch, (read([encodeNative(gossip(10))]).messages[0] as NativeGossip).batch]) {
       batch.open((_seq, _topic, memory) => new Uint8Array(memory).fill(0));
       expect(batch.messages[0]!.payload).toEqual(new Uint8Array(10).fill(7));
     }
   });
 
-  test("makes no more of an inventory than its 65,536 bytes can say: 63,488 numbers, or 1,024 epochs", () => {
+  test("decodes at most 63,488 numbers or 1,024 epochs from an inventory of 65,536 bytes", () => {
     const evens = Array.from({ length: 512 }, (_, i) => 2 * (i >> 1) + 2);
     const numbers = inventory(62, { origin: one, epoch: 1, seen: evens, kept: evens });
     const epochs = inventory(1_024, { origin: one, epoch: 1, seen: [], kept: [] });
@@ -220,7 +220,7 @@ describe("a writer", () => {
     expect(encodeNative({ type: "ihave", entries }).length).toBeLessThanOrEqual(5 + 2 + 22 + 4 * 1024);
   });
 
-  test("throws a RangeError for what every reader would refuse, and writes nothing of it", () => {
+  test("throws a RangeError and writes nothing for a message that readers would refuse", () => {
     const contact = { id: two, address: "10.0.0.1:1" as never };
     const entry = { origin: one, epoch: 1, seq: 1, count: 1, tree: one };
     const life = { origin: one, epoch: 1, seen: [], kept: [] };

@@ -30,7 +30,7 @@ function withFields(message) {
 }
 
 describe("notes as fields", () => {
-  test("each stands before its payload, and the list has only real topics", () => {
+  test("each note precedes its payload, and the topic list has only real topics", () => {
     const frame = withFields(direct([{ topic: "t", payload: Uint8Array.of(7), note: "{}" }]));
     expect(frame.subarray(-9).toString("hex")).toBe("81" + "0174" + "01" + "027b7d" + "0107");
   });
@@ -42,7 +42,7 @@ describe("notes as fields", () => {
     }
   });
 
-  test("a relay writes the form that its reader takes", () => {
+  test("a relay writes the form that its reader supports", () => {
     const [received] = read([withFields(direct())]).messages;
     expect(withFields(received)).toEqual(withFields(direct()));
     expect(encodeNative(received)).toEqual(encodeNative(direct()));
@@ -69,7 +69,7 @@ describe("notes as fields", () => {
   });
 });
 
-test("a reader that remembers the last head reads the same as a new one", () => {
+test("a reader that caches the last header parses the same as a fresh reader", () => {
   const random = seededRandom(1);
   const pick = (...values) => values[random.below(values.length)];
   const frames = Array.from({ length: 500 }, () => {

@@ -27,21 +27,18 @@ test.each([
   { before: 0, after: 3, counts: [3] },
   { before: 2, after: 3, counts: [0] },
   { before: 2, after: 0, counts: [] },
-])(
-  "gaps are exact for a subscription during a partition, after $before messages and before $after",
-  async ({ before, after, counts }) => {
-    const { world, publisher, reader } = await settled(2);
-    world.network.partition([[reader.address]]);
-    await world.run(10_000);
-    await world.stream(publisher, before, 300, live);
-    const { gaps, subscription } = world.read(reader);
-    await world.until(subscription.ready());
-    await world.stream(publisher, after, 300, live);
-    world.network.heal();
-    await world.run(30_000);
-    expect(gaps.map(({ count }) => count)).toEqual(counts);
-  },
-);
+])("a gap omits $before messages before subscribing, and counts $after after it", async ({ before, after, counts }) => {
+  const { world, publisher, reader } = await settled(2);
+  world.network.partition([[reader.address]]);
+  await world.run(10_000);
+  await world.stream(publisher, before, 300, live);
+  const { gaps, subscription } = world.read(reader);
+  await world.until(subscription.ready());
+  await world.stream(publisher, after, 300, live);
+  world.network.heal();
+  await world.run(30_000);
+  expect(gaps.map(({ count }) => count)).toEqual(counts);
+});
 
 test("a returning subscriber gets a loss report although no link reaches it", async () => {
   const { world, publisher, reader } = await settled(4);

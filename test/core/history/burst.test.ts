@@ -34,7 +34,7 @@ test.each([
   },
 );
 
-test("the reserve is limited in bytes and time, and is not for later processes", () => {
+test("the reserve of evicted batches is limited in bytes and time, and is not offered to newer processes", () => {
   const timers = new Timers();
   const history = new History({ ...peerDefaults.history, retainedPerOriginMax: 2, retainedMaxBytes: 110_000 }, timers);
   for (let seq = 1; seq <= 20; seq++) {

@@ -26,7 +26,7 @@ describe("Demers' table", () => {
     },
   );
 
-  test("is a goal at its own size only, and stands beside ours at others", () => {
+  test("is a target only at its published size, and a comparison at other sizes", () => {
     expect(measure("demers", { kinds: ["k1"] }).get("residue-k1")).toMatchObject({
       published: 0.18,
       goal: 0.18,
@@ -41,7 +41,7 @@ describe("Demers' table", () => {
 });
 
 describe("experiments in small networks", () => {
-  test("hyparview: one part, five links each, paths as short as those of a random graph; it heals", () => {
+  test("hyparview: the overlay is connected, has five links per peer and a random graph's path lengths, and heals", () => {
     // With so few peers, the paths are 0 to 10 % longer than in a random graph, depending on the seed: take a median.
     const rows = measure("hyparview", { peers: [80], kinds: ["graph", "50%"], runs: 7 });
     const value = (figure: string) => rows.get(figure)!.median;
@@ -56,7 +56,7 @@ describe("experiments in small networks", () => {
     expect(rows.get("shortest-path")).toMatchObject({ published: 6.385, goal: null });
   });
 
-  test("plumtree: nothing is redundant with one sender, where a flood over the same links sends three too many", () => {
+  test("plumtree: one sender causes no redundant copies, while flooding the same links causes three", () => {
     const rows = measure("plumtree", { peers: [24], kinds: ["steady", "80%"] });
     expect(rows.get("rmr-steady-sender")).toMatchObject({ published: 0, met: true });
     expect(rows.get("rmr-flood")!.median).toBeGreaterThan(2.5);
@@ -66,7 +66,7 @@ describe("experiments in small networks", () => {
     expect(rows.get("all-retained-after-80%-crash")!.median).toBe(1);
   });
 
-  test("gossipsub: its mesh costs what was counted, five payloads too many for each peer; ours next to nothing", () => {
+  test("gossipsub: its mesh sends five redundant payloads per peer, and Hearsay almost none", () => {
     const rows = measure("gossipsub", { peers: [150], kinds: ["gossipsub"] });
     // The mesh is of the same degree in networks of any size.
     expect(rows.get("rmr-gossipsub")!.median).toBeGreaterThan(5.216 * 0.95);
@@ -103,7 +103,7 @@ describe("experiments in small networks", () => {
   );
 
   test.each(experiments.filter(({ ownSize, kinds }) => ownSize(kinds[0]!) === undefined).map(({ name }) => name))(
-    "%s: in the least network that a kind can have each figure has a value",
+    "%s: every figure has a value at the smallest allowed network size",
     (name) => {
       const { kinds, ownSize, leastPeers } = experimentNamed(name)!;
       // An hour with losses says no more than a minute with deaths.
@@ -117,7 +117,7 @@ describe("experiments in small networks", () => {
     },
   );
 
-  test("a network is too small where nobody would be left", () => {
+  test("a network size is too small if no peer would survive", () => {
     const least = (name: string) => {
       const { kinds, leastPeers } = experimentNamed(name)!;
       return Object.fromEntries(kinds.map((kind) => [kind, leastPeers(kind)]));
@@ -132,17 +132,17 @@ describe("experiments in small networks", () => {
     });
   });
 
-  test("peers have an address each, up to the largest network that can be asked for", () => {
+  test("each peer has a unique address, up to the largest allowed network", () => {
     expect(new Set(Array.from({ length: 100_000 }, (_, index) => addressOf(index))).size).toBe(100_000);
     expect(addressOf(99_999)).toBe("10.1.134.159:6000");
   });
 
-  test("the same number makes the same figures", () => {
+  test("the same random seed gives the same figures", () => {
     const once = () => [...measure("gossipsub", { randomSeed: 7, peers: [30], kinds: ["gossipsub"] }).values()];
     expect(once()).toEqual(once());
   });
 
-  test("lifeguard: SWIM's share stands beside the published one", () => {
+  test("lifeguard: SWIM's share is shown with the published one", () => {
     expect(lifeguardTarget("false-deaths-of-swim")).toMatchObject({ published: 0.02, goal: 0.01 });
     expect(lifeguardTarget("stalls-frozen-anywhere-swim")).toEqual({ goal: null });
   });

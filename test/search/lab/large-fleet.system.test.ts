@@ -11,7 +11,7 @@ import { tempFolder } from "../../support/cleanup.js";
 /** As in the command of docs/internals/experiments.md. */
 const flags = ["--max-old-space-size=14000", "--max-semi-space-size=64"];
 
-test("1,000 peers carry the load, with at most twice the upkeep for each that 100 have", async ({ signal }) => {
+test("1,000 peers carry the load with at most twice the per-peer overhead of 100", async ({ signal }) => {
   const script = join(tempFolder(), "fleet.mjs");
   await bundle("tools/lab/fleet/fleet.ts", script);
   async function run(peers: number): Promise<FleetReport> {

@@ -73,7 +73,7 @@ describe.each(Object.entries({ ...libraries, "socket.io": serverSide }))("%s", (
     return result;
   }
 
-  test("closing handles all that the peer has received, and what Redis delivers comes in the same order", async () => {
+  test("closing handles every message that the peer has received, in the same order as with Redis", async () => {
     const heard = await heardUntil(await twoPeers());
     expect(heard).toEqual(burst);
     if (!hasRedisServer) return;
@@ -81,7 +81,7 @@ describe.each(Object.entries({ ...libraries, "socket.io": serverSide }))("%s", (
     expect(heard.slice(0, withRedis.length)).toEqual(withRedis);
   });
 
-  test("so does a drain of the peer", async () => {
+  test("a drain also handles every message that the peer has received", async () => {
     const peers = await twoPeers();
     expect(await heardUntil(peers, () => peers[1].drain())).toEqual(burst);
   });

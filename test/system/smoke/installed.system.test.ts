@@ -76,19 +76,19 @@ describe("npm install hearsay", () => {
     expect(Object.keys(packages)).toEqual([...dependencies, "hearsay"].sort().map((name) => `node_modules/${name}`));
   });
 
-  test("brings all that any of its files loads", async () => {
+  test("installs every module that its files load", async () => {
     expect(await run(process.execPath, "every-file.mjs")).toBe("true\n");
   });
 
-  test("brings the command line", async () => {
+  test("installs the command line", async () => {
     expect(await run("node_modules/.bin/hearsay", "--help")).toContain("Usage: hearsay");
   });
 
-  test("brings the dashboard", async () => {
+  test("installs the dashboard", async () => {
     await expectServed("lib/web", process.execPath, "dashboard.mjs");
   });
 
-  test("brings the playground", async () => {
+  test("installs the playground", async () => {
     await expectServed("lib/playground", "node_modules/.bin/hearsay", "playground");
   });
 
@@ -96,7 +96,7 @@ describe("npm install hearsay", () => {
     expect(await run(process.execPath, name)).toBe("hello\n");
   });
 
-  test("brings a queue that survives a rollout and a crash", async () => {
+  test("provides a queue that survives a rollout and a crash", async () => {
     expect(await run(process.execPath, "queue.mjs", "1")).toBe(
       "after the restart\nbefore the crash\nbefore the rollout\n",
     );
@@ -106,7 +106,7 @@ describe("npm install hearsay", () => {
     expect(await run(process.execPath, "one-copy.cjs")).toBe("true\n");
   });
 
-  test("leaves errors readable that nobody catches", async () => {
+  test("keeps uncaught errors readable", async () => {
     const { stderr } = await run(process.execPath, "wrong.mjs").then(
       () => ({ stderr: "" }),
       (error: { readonly stderr: string }) => error,

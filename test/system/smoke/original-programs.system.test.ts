@@ -10,8 +10,8 @@ beforeEach(() => {
   programs = new Programs();
 });
 
-describe("seeds and peers of both makes", () => {
-  test("every message of anybody reaches all of our peers, and a killed peer of ours leaves every seed's list", async () => {
+describe("original and Hearsay seeds and peers together", () => {
+  test("every message reaches all Hearsay peers, and a killed Hearsay peer is removed from every seed's list", async () => {
     const [one, two, three, ...ports] = await freePorts(8);
     const seeds = [
       await programs.seed("ours", one!),
@@ -39,7 +39,7 @@ describe("seeds and peers of both makes", () => {
     }
   });
 
-  test("with originals lowest and first, ours still hear each other: no link of ours is one-way", async () => {
+  test("Hearsay peers keep two-way links and reach each other if originals start first with the lowest addresses", async () => {
     const [one, two, three, ...ports] = await freePorts(8);
     const seeds = await Promise.all([one!, two!, three!].map((port) => programs.seed("ours", port)));
     const theirs: Program[] = [];

@@ -48,7 +48,7 @@ describe.each(Object.keys(releases))("files of release %s", (version) => {
     ["signed.map", "without", {}],
     ["signed.map", "with", { secret }],
   ])(
-    "%s opens whole %s a secret, reaches a newcomer, and is still whole after a change",
+    "%s opens intact %s a secret, reaches a newcomer, and stays intact after a change",
     async (name, _how, options) => {
       const whole = Object.fromEntries([...values].map(([key, value]) => [key, value.toString("latin1")]));
       whole.default = "standard";
@@ -92,7 +92,7 @@ describe.each(Object.keys(releases))("files of release %s", (version) => {
     expect(troubles).toEqual([]);
   });
 
-  test("an identity gives the same id, and its epoch counts on when the clock is behind", () => {
+  test("an identity gives the same id, and its epoch still increases when the clock is behind", () => {
     const program = `
     Date.now = () => Math.floor(${writtenAt - 3_600_000} + performance.now());
     const { createPeer } = await import(${JSON.stringify(resolve("lib/index.js"))});

@@ -20,7 +20,7 @@ test("natural code and code for each release compile, and wrong topics and paylo
   expect(await complaintsOf("test/types/programs")).toBe("");
 });
 
-test.skipIf(hasNoOthers)("so it is with the oldest supported TypeScript", async () => {
+test.skipIf(hasNoOthers)("the same type checks hold with the oldest supported TypeScript", async () => {
   expect(await complaintsOf("test/types/programs", within("typescript/bin/tsc"))).toBe("");
 });
 

@@ -25,7 +25,7 @@ test.each(readdirSync(folder))("%s", async (name) => {
   expect(violations).toEqual([]);
 });
 
-test("a plan runs alike each time", async () => {
+test("a plan runs deterministically", async () => {
   const [first, second] = [await simulateBullmq(drawBullPlan(3)), await simulateBullmq(drawBullPlan(3))];
   expect(second.hash).toBe(first.hash);
   expect(second.history.lines).toEqual(first.history.lines);

@@ -40,7 +40,7 @@ describe.runIf(hasRelease(releases["0.5"]))("a comparison", () => {
     expect(code).toBe(0);
   });
 
-  describe("with release 0.5, of a narrow subscriber next to an export that it doesn't read,", () => {
+  describe("with release 0.5, of a subscriber on a slow link during an export that it doesn't read,", () => {
     const round = [
       [{ kind: "publish", topic: "rows", bytes: 1_000_000 }],
       [{ kind: "publish", topic: "invalidations" }],

@@ -12,7 +12,7 @@ test("the plans of CI have every layout and every kind of step", () => {
   );
 });
 
-test("a plan keeps all guarantees, and runs alike each time", async () => {
+test("a plan keeps all guarantees, and runs deterministically", async () => {
   const [first, second] = [
     await simulateDirectories(drawDirectoryPlan(3)),
     await simulateDirectories(drawDirectoryPlan(3)),

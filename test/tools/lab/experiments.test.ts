@@ -20,28 +20,28 @@ describe("measures of a graph", () => {
   const ring: Graph = Array.from({ length: 10 }, (_, peer) => [(peer + 9) % 10, (peer + 1) % 10]);
   const complete: Graph = Array.from({ length: 5 }, (_, peer) => [0, 1, 2, 3, 4].filter((other) => other !== peer));
 
-  test("clustering: of all friends none, some, or all are friends", () => {
+  test("clustering is correct when none, some or all of a node's neighbors are linked", () => {
     expect(clusteringOf(ring)).toBe(0);
     expect(clusteringOf(complete)).toBe(1);
     // A triangle with a tail: 1/3 at the corner with the tail, 1 at two, nothing at the end.
     expect(clusteringOf([[1, 2, 3], [0, 2], [0, 1], [0]])).toBeCloseTo((1 / 3 + 1 + 1) / 4);
   });
 
-  test("paths: of a ring they are known", () => {
+  test("path lengths match the known values for a ring", () => {
     const { average, longest } = pathsOf(ring, seededRandom(1), 10);
     expect(average).toBeCloseTo((2 * (1 + 2 + 3 + 4) + 5) / 9);
     expect(longest).toBe(5);
     expect(floodFrom(ring, 3, (peer) => peer !== 5 && peer !== 1)).toEqual({ reached: 3, hops: 2, lastHop: 1 });
   });
 
-  test("what a flood reaches when some are gone: all of a complete graph, less of a ring", () => {
+  test("after node failures, a flood reaches all of a complete graph, but only part of a ring", () => {
     expect(reachedWithout(complete, 0.4, seededRandom(1), 5)).toBe(1);
     const left = reachedWithout(ring, 0.5, seededRandom(1), 5);
     expect(left).toBeGreaterThan(0);
     expect(left).toBeLessThan(1);
   });
 
-  test("a graph with the same degrees, mixed: nobody has more links, hardly any is lost", () => {
+  test("random rewiring raises no node's degree, and loses few links", () => {
     const large: Graph = Array.from({ length: 500 }, (_, peer) => [1, 2, 498, 499].map((step) => (peer + step) % 500));
     const mixed = shuffledGraph(large, seededRandom(1));
     expect(Math.max(...mixed.map((others) => others.length))).toBe(4);
@@ -53,7 +53,7 @@ describe("measures of a graph", () => {
 });
 
 describe("GossipSub's mesh", () => {
-  test("passes on what is new to everybody in the mesh but the one it came from, and asks for what it lacks", () => {
+  test("forwards new messages to all mesh peers except the sender, and requests missing ones", () => {
     const sent: [number, GossipsubMessage][] = [];
     const delivered: number[] = [];
     const core = new GossipsubCore(0, [1, 2, 3, 4, 5, 6, 7, 8], seededRandom(1), {
@@ -97,7 +97,7 @@ describe("GossipSub's mesh", () => {
 });
 
 describe("rows", () => {
-  test("less is better, or more, or as near as can be", () => {
+  test("a figure can be better when it is lower, higher, or closer to a target", () => {
     const met = (values: number[], goal: Parameters<typeof row>[3]) => row("f", 1, values, goal).met;
     expect(met([1, 2, 9], { goal: 2 })).toBe(true);
     expect(met([1, 2, 9], { goal: 2, goalOfWorst: 8 })).toBe(false);
@@ -108,7 +108,7 @@ describe("rows", () => {
     expect(met([1], { goal: null })).toBe(null);
   });
 
-  test("what has no value is the worst", () => {
+  test("a missing value ranks worst", () => {
     expect(row("f", 1, [3, Number.NaN, 1, 2], { goal: null })).toMatchObject({ median: 3, p99: Number.NaN });
     expect(row("f", 1, [1, Number.NaN, 3, 2], { goal: null, isShare: true })).toMatchObject({
       median: 1,
@@ -116,14 +116,14 @@ describe("rows", () => {
     });
   });
 
-  test("a figure that is no number is named, for JSON has only null for it", () => {
+  test("a non-finite figure is reported in words, because JSON would turn it into null", () => {
     const of = (...values: number[]) => lackOf(experimentRow("e", "f", 1_000, values, { goal: null }));
     expect(of(1, 2, 3)).toBeUndefined();
     expect(of(1, Number.NaN)).toBe("f of 1,000 peers has no value in one run at least");
     expect(of(1, Number.POSITIVE_INFINITY)).toBe("f of 1,000 peers never came about in one run at least");
   });
 
-  test("a row has every field, in an order for people", () => {
+  test("a row has every field, in a readable order", () => {
     const one = experimentRow("e", "f", 3, [1], { goal: 1, published: 2, source: "s" });
     expect(JSON.stringify(one)).toBe(
       '{"experiment":"e","figure":"f","peers":3,"runs":1,"median":1,"p99":1,"published":2,"source":"s","goal":1,"met":true}',
@@ -135,7 +135,7 @@ describe("rows", () => {
     });
   });
 
-  test("experiments have names of their own, sizes, runs and kinds", () => {
+  test("each experiment has a unique name, sizes, runs and kinds", () => {
     expect(new Set(experiments.map(({ name }) => name)).size).toBe(experiments.length);
     for (const { peers, runs, kinds } of experiments) {
       expect(peers.length).toBeGreaterThan(0);
@@ -147,7 +147,7 @@ describe("rows", () => {
 });
 
 describe("the network of an experiment", () => {
-  test("remembers what had come to those that are killed", () => {
+  test("keeps the delivery records of killed peers", () => {
     const world = new ExperimentWorld(1);
     world.grow(12, { settleMs: 2_000 });
     for (let i = 0; i < 20; i++) {

@@ -7,7 +7,7 @@ const workshop = new Workshop(undefined, fileURLToPath(new URL("../../../dist/la
 const experiment = (...args: string[]) => workshop.run(args);
 
 describe("npm run lab", () => {
-  test("without a name lists what there is, with what it is measured against", async () => {
+  test("without a name lists the experiments and their baselines", async () => {
     const run = experiment();
     expect(await run.exit()).toBe(0);
     for (const name of ["demers", "hyparview", "plumtree", "lifeguard", "gossipsub", "maelstrom", "broadcast"]) {
@@ -16,7 +16,7 @@ describe("npm run lab", () => {
     expect(run.stdout()).toContain("PODC 1987");
   });
 
-  test("--json: a row a figure; --out: the rows and a picture", async () => {
+  test("--json prints one row per figure, and --out writes the rows and a chart", async () => {
     const run = experiment("demers", "--runs", "1", "--random-seed", "2", "--json", "--out", "figures/new");
     expect(await run.exit()).toBe(0);
     const rows = run.events();
@@ -45,7 +45,7 @@ describe("npm run lab", () => {
     expect(workshop.read("figures/new/demers.svg")).toMatch(/^<\?xml[^>]*>\n<svg .*<\/svg>\n$/s);
   });
 
-  test("--peers is for each kind that makes sense in other sizes, and the files tell the sizes that were run", async () => {
+  test("--peers applies to each kind that supports other sizes, and the files record the sizes used", async () => {
     const run = experiment(
       "liveness",
       "--peers",
@@ -67,7 +67,7 @@ describe("npm run lab", () => {
     expect(written().options.peers).toEqual([32]);
   });
 
-  test("a table for people; a missed goal is exit code 1", async () => {
+  test("prints a readable table, and exits with 1 if a goal is missed", async () => {
     // A number whose one run happens to be too far from the paper's average.
     const run = experiment("demers", "--kinds", "k5", "--runs", "1", "--random-seed", "27");
     expect(await run.exit()).toBe(1);
@@ -86,14 +86,14 @@ describe("npm run lab", () => {
     [["demers", "--kinds", "k1,k9"], /demers has k1, .*not "k9"/],
     [["demers", "--runs", "0"], /from 1 to 100000; see npm run lab -- --help/],
     [["demers", "--out", "/dev/null/x", "--runs", "1"], /cannot make the folder/],
-  ])("wrong use is one line: %j", async (args, text) => {
+  ])("a usage error prints one line: %j", async (args, text) => {
     const run = experiment(...args);
     expect(await run.exit()).toBe(args.includes("--out") ? 6 : 2);
     expect(run.stderr()).toMatch(text);
     expect(run.stderr().trimEnd().split("\n")).toHaveLength(1);
   });
 
-  test("Ctrl-C ends a long one at once", async () => {
+  test("Ctrl-C ends a long run at once", async () => {
     const run = experiment("hyparview", "--peers", "5000");
     await until(() => run.stderr().includes("growing"), "it runs", run);
     run.child.kill("SIGINT");

@@ -73,8 +73,8 @@ const lines: Panel = {
 };
 const picture: Picture = { title: "A & B", subtitle: '"quoted"', source: "somebody, 1987", panels: [bars, lines] };
 
-describe("a picture as SVG", () => {
-  test("is well-formed, and says what is on it: title, axes with units, legend, limits, values, source", () => {
+describe("an SVG chart", () => {
+  test("is well-formed, and has a title, axes with units, a legend, limits, values and a source", () => {
     const texts = textsOf(svgOf(picture));
     const wanted = [
       "A & B",
@@ -90,7 +90,7 @@ describe("a picture as SVG", () => {
     expect(texts).toEqual(expect.arrayContaining([...wanted, "limit", "2.5", "10 %", "published: somebody, 1987"]));
   });
 
-  test("has looks for light and for dark, and tells series apart by more than their colors", () => {
+  test("has light and dark themes, and distinguishes series by more than color", () => {
     const svg = svgOf(picture);
     expect(svg).toContain("prefers-color-scheme:dark");
     expect(svg).toContain("url(#hatch-published)");
@@ -98,7 +98,7 @@ describe("a picture as SVG", () => {
     expect(svg).toMatch(/aria-label="A &amp; B"/);
   });
 
-  test("bars with many names lie on their sides, and make the picture as high as they need", () => {
+  test("draws many named bars horizontally, and grows in height to fit them", () => {
     const points = Array.from({ length: 20 }, (_, index) => [`figure ${index}`, index / 10] as const);
     const long = { ...bars, series: [{ label: "ours", whose: "ours", mark: "bar", points } as const] };
     const height = (panel: Panel) => Number(/ height="(\d+)/.exec(svgOf({ ...picture, panels: [panel] }))![1]);
@@ -107,7 +107,7 @@ describe("a picture as SVG", () => {
   });
 
   test.each(experiments.map((one) => [one.name, one] as const))(
-    "%s: with all figures, and with none",
+    "%s renders with all figures, and with none",
     (name, experiment) => {
       const row = (figure: string, median: number) =>
         ({
@@ -131,7 +131,7 @@ describe("a picture as SVG", () => {
   );
 });
 
-test("the pictures of the experiments' page are there, and well-formed", () => {
+test("the charts of the experiments page exist, and are well-formed", () => {
   const page = readFileSync("docs/internals/experiments.md", "utf8");
   const paths = [...page.matchAll(/!\[[^\]]+\]\((experiments\/[a-z]+\.svg)\)/g)].map(([, path]) => path!);
   expect(paths.length).toBeGreaterThan(3);
@@ -139,18 +139,18 @@ test("the pictures of the experiments' page are there, and well-formed", () => {
     expect(textsOf(readFileSync(`docs/internals/${path}`, "utf8")).length, path).toBeGreaterThan(10);
 });
 
-test.each(experiments.map(({ name }) => name))("%s has its place on the page of experiments", (name) => {
+test.each(experiments.map(({ name }) => name))("%s appears on the experiments page", (name) => {
   expect(readFileSync("docs/internals/experiments.md", "utf8")).toContain(`npm run lab -- ${name}`);
 });
 
-describe("texts of a picture", () => {
-  test("what XML takes for its own is escaped; what is too long is cut", () => {
+describe("text in a chart", () => {
+  test("XML special characters are escaped, and long strings are truncated", () => {
     expect(escaped(`<a b="c">&`)).toBe("&lt;a b=&quot;c&quot;&gt;&amp;");
     expect(fitted("short", 12, 200)).toBe("short");
     expect(fitted("much too long", 12, 40)).toMatch(/^\w+.*…$/);
   });
 
-  test("what XML has no place for is replaced, halves of pairs too; what it has stays", () => {
+  test("characters that XML forbids, including lone surrogates, are replaced, and others are kept", () => {
     for (const text of ["\0", "\u0001", "\v", "\u001f", "\ud800", "\udc00", "\ufffe", "\uffff"]) {
       expect(escaped(`a${text}b`)).toBe("a\ufffdb");
       expect(textsOf(svgOf({ title: `a${text}b`, subtitle: "", source: null, panels: [bars] }))).toContain("a\ufffdb");

@@ -57,7 +57,7 @@ test("most plans have up to four peers, half have no seeds, and payloads range f
   expect(new Set(calls.map(({ kind }) => kind)).size).toBe(15);
 });
 
-test("plans have long handlers, declared pauses, every overflow policy, and steady traffic next to a narrow link", () => {
+test("plans have long handlers, declared pauses, every overflow policy, and steady traffic next to a slow link", () => {
   const plans = numbers.map((number) => drawPlan(number));
   const slots = plans.flatMap((plan) => plan.slots);
   expect(Math.max(...plans.flatMap(callsOf).map(({ computeMs = 0 }) => computeMs))).toBe(2_000);
@@ -70,7 +70,7 @@ test("plans have long handlers, declared pauses, every overflow policy, and stea
   expect(callsOf(narrow[0]!).reduce((sum, { bytes = 0 }) => sum + bytes, 0)).toBeGreaterThan(19_000_000);
 });
 
-test("plans have subscribers of only one topic, also on a narrow link next to an export that exceeds all buffers", () => {
+test("plans have subscribers of only one topic, also on a slow link next to an export that exceeds all buffers", () => {
   const plans = numbers.map((number) => drawPlan(number));
   const partial = plans.filter(({ slots }) => slots.some(({ topic }) => topic !== undefined));
   expect(Math.abs(partial.length / plans.length - 0.2)).toBeLessThan(0.1);

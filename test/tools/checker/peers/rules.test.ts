@@ -107,7 +107,7 @@ describe("an error", () => {
     expect(isReported(paused(8_000), { kind: "publish" }, "alone")).toBe(true);
   });
 
-  test("of a publish is not excused by a narrow bystander, unless that is the only other peer", () => {
+  test("of a publish is not excused by a bystander's slow link, unless that is the only other peer", () => {
     const bystander = { concurrency: 0, isBystander: true, bytesPerS: 100_000 };
     const call: Call = { kind: "publish", bytes: 1_000_000 };
     expect(isReported(new Story([{}, {}, bystander]), call, "timeout")).toBe(true);
@@ -145,13 +145,13 @@ describe("progress", () => {
     expect([isLate(withBusyWorker(), 8_000), isLate(withBusyWorker(), 25_000)]).toEqual([false, true]);
   });
 
-  test("does not depend on a narrow bystander, nor on an outage of a third process", () => {
+  test("does not depend on a bystander's slow link, nor on an outage of a third process", () => {
     expect(isLate(new Story([{}, {}, { isBystander: true, bytesPerS: 1_000 }]), 10_000)).toBe(true);
     expect(isLate(new Story(three).outage(19_000, freeze(2)), 10_000)).toBe(true);
     expect(isLate(new Story(three).outage(19_000, freeze(1)), 10_000)).toBe(false);
   });
 
-  test("depends on a narrow link once the process behind it subscribes to any of the publisher's messages", () => {
+  test("depends on a slow link once the process behind it subscribes to any of the publisher's messages", () => {
     const isLateAfter = (publisher: number, topic: string) => {
       const story = new Story([{}, {}, { topic: "invalidations", bytesPerS: 1_000 }]);
       story.call(10_000, publisher, { kind: "publish", topic }, { at: 10_010, code: "resolved" });
@@ -214,7 +214,7 @@ describe("a gap", () => {
     expect(isReported(new Story(three).add(21_020, 1, { event: "ending", how: "crash" }), "publish")).toBe(false);
   });
 
-  test("is explained by a narrow link only if the reader subscribes to nothing of that publisher, or to too much", () => {
+  test("is explained by a slow link only if the reader subscribes to nothing of that publisher, or to too much", () => {
     const reported = [{ topic: "invalidations" }, {}, { topic: "other" }, { isBystander: true }].map((reader) => {
       const story = new Story([{}, { ...reader, bytesPerS: 100_000 }], { retainedMaxBytes: 1_000_000 });
       story.call(20_000, 1, { kind: "publish", topic: "invalidations" }, { at: 20_010, code: "resolved", seq: 1 });
@@ -225,7 +225,7 @@ describe("a gap", () => {
     expect(reported).toEqual([true, false, false, false]);
   });
 
-  test("is explained by a narrow link if the publisher may have used a tree, which has no backpressure", () => {
+  test("is explained by a slow link if the publisher may have used a tree, which has no backpressure", () => {
     const isReportedWith = (others: number, outage?: Outage) => {
       const slots = [{}, { bytesPerS: 100_000 }, ...Array.from({ length: others }, () => ({}))];
       const story = new Story(slots, { retainedMaxBytes: 1_000 });
