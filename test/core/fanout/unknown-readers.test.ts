@@ -27,7 +27,7 @@ test.each([
   { before: 0, after: 3, counts: [3] },
   { before: 2, after: 3, counts: [0] },
   { before: 2, after: 0, counts: [] },
-])("a gap omits $before messages before subscribing, and counts $after after it", async ({ before, after, counts }) => {
+])("gaps after subscribing in a partition ($before sent before, $after after)", async ({ before, after, counts }) => {
   const { world, publisher, reader } = await settled(2);
   world.network.partition([[reader.address]]);
   await world.run(10_000);
