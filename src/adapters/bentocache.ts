@@ -28,7 +28,9 @@ export class HearsayTransport implements BusDriver {
   readonly #peer: Peer;
   readonly #messenger: Messenger;
   readonly #isForCache: boolean;
-  /** One of these is the store's prefix, which bentocache does not tell a bus. Clearing it clears all namespaces. */
+  /**
+   * Candidates for the store's prefix, which bentocache hides from a bus. Clearing that prefix clears all namespaces.
+   */
   readonly #prefixes = new Set<string>();
   readonly #channels = new Map<string, AbortController>();
   #id: string | undefined;

@@ -27,7 +27,7 @@ export function hearsay(options: HearsaySyncOptions): SyncAdapter {
   try {
     createRequire(import.meta.url).resolve("crossws/sync");
   } catch (error) {
-    // An older version ignores `sync`. This is no error, because a framework may bring a newer one of its own.
+    // An older version ignores `sync`. That is only a warning, because a framework may bring a newer one of its own.
     const isOld = (error as NodeJS.ErrnoException).code === "ERR_PACKAGE_PATH_NOT_EXPORTED";
     if (isOld) process.emitWarning("hearsay/crossws needs crossws 0.4.7 or newer", "HearsayWarning");
   }

@@ -12,11 +12,11 @@ export interface HearsayPubSubOptions {
   readonly history?: "none" | "retained";
   /** Prefix of each topic. It keeps events apart from other messages in the network. Default: `graphql/`. */
   readonly prefix?: string;
-  /** Changes values while JSON is parsed, as in `JSON.parse`. For example, it can turn texts into dates. */
+  /** Changes values while JSON is parsed, as in `JSON.parse`. For example, it can turn strings into dates. */
   readonly reviver?: (key: string, value: unknown) => unknown;
   /** Converts a payload to text or bytes. Default: bytes stay bytes, and all else becomes JSON. */
   readonly serializer?: (payload: unknown) => string | Uint8Array;
-  /** Converts the serializer's text or Buffer to a payload. If it throws, subscribers get what it got. */
+  /** Converts the serializer's text or Buffer to a payload. If it throws, subscribers get its input. */
   // biome-ignore lint/suspicious/noExplicitAny: the serializer decides which of the two it is.
   deserializer?(content: any): unknown;
   /** Returns the trigger to subscribe to. Default: `triggerName`, unchanged. */
@@ -49,10 +49,13 @@ const optionNames: OptionNames<HearsayPubSubOptions> = {
   triggerTransform: true,
 };
 
-/** These only put an event into an iterator. There may be thousands for one event, and a drain need not hold them. */
+/**
+ * Subscribers that only put an event into an iterator. There may be thousands for one event, and a drain need not hold
+ * them.
+ */
 const iteratorSubscribers = new WeakSet<Subscriber>();
 
-/** Marks an event that is no text. */
+/** Marks an event whose payload is binary. */
 const bytesHeaders = { "content-type": "application/octet-stream" };
 
 /**

@@ -22,7 +22,7 @@ export class Messenger {
   readonly #peer: Peer;
   readonly #unconfirmed = new Set<Promise<unknown>>();
   readonly #listeners = new Set<Listening>();
-  /** A listener that has ended. Its `drain` still waits for the peer's queue. */
+  /** A listener that has ended. It is kept because its `drain` still waits for the peer's queue. */
   #barrier: Listening | undefined;
   #stop = new AbortController();
   #lastError: unknown;
@@ -74,7 +74,7 @@ export class Messenger {
   /** Reports a message that was not sent. Messages that fail together cause one warning. */
   readonly warn = (error: unknown): void => {
     const { code, message } = error as NodeJS.ErrnoException;
-    // A peer that is gone needs no message, and whoever closes this peer knows.
+    // A peer that is gone no longer needs the message, and an application that closes this peer expects the failure.
     if (code === "gone" || code === "closed" || error === this.#lastError) return;
     this.#lastError = error;
     warn(`a message may not have reached other peers: ${message}`);
@@ -118,7 +118,10 @@ export class Messenger {
     if (this.#barrier !== undefined) await drainListener(this.#barrier);
   }
 
-  /** Like {@link delivered}, and includes what is on its way: each peer's refusal comes after its earlier requests. */
+  /**
+   * Like {@link delivered}, but includes messages in flight, because each peer refuses this request only after it has
+   * sent its own earlier ones.
+   */
   async roundTrip(): Promise<void> {
     await Promise.allSettled([this.#peer.ask(barrierTopic, "", { timeoutMs: roundTripMaxMs })]);
     await this.delivered();
@@ -136,7 +139,7 @@ export class Messenger {
   async close(): Promise<void> {
     this.#stop.abort();
     this.#stop = new AbortController();
-    // They stay in the set until then, so that a second call waits too.
+    // Listeners stay in the set until they have drained, so that a second `close` waits for them too.
     const drained = Array.from(this.#listeners, (listener) =>
       drainListener(listener).then(() => this.#listeners.delete(listener)),
     );
@@ -157,7 +160,7 @@ function contentOf({ payload, partCount }: ReceivedMessage): Buffer | undefined 
   return first === escapeHead[0] && payload[1] === escapeHead[1] ? (payload.subarray(2) as Buffer) : undefined;
 }
 
-/** Topics come from others: they must not control a terminal. */
+/** Escapes control characters, because topics come from other peers and must not control a terminal. */
 function warn(text: string): void {
   const escaped = (character: string): string => `\\x${character.codePointAt(0)!.toString(16).padStart(2, "0")}`;
   process.emitWarning(text.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, escaped), "HearsayWarning");

@@ -123,7 +123,7 @@ export class HearsayTransporter extends Transporters.Base {
   /** Queues a packet for its target node, or for all nodes. If the target is gone, `Roll` fails the calls to it. */
   override async send(topic: string, bytes: Buffer, { packet }: Record<string, unknown>): Promise<void> {
     const { type, target, payload } = packet as Packet;
-    // It is published, and would overtake direct responses. Their calls would then fail.
+    // DISCONNECT is published, so it would overtake direct responses and make their calls fail.
     if (type === "DISCONNECT") await this.#messenger.flush();
     // If the target's peer is unknown, the packet is published. Only that node listens to this topic.
     const to = target == null ? undefined : this.#roll?.peerOf(target);

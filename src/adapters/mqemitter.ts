@@ -9,7 +9,7 @@ import { ListenerHolds } from "./mqemitter/listener-holds.js";
 
 type LocalOptions = NonNullable<Parameters<typeof localEmitter>[0]>;
 
-/** What `mqemitter` itself takes, and how messages travel. */
+/** The options of `mqemitter` itself, plus the peer and topic that carry the messages. */
 export interface MQEmitterOptions extends LocalOptions {
   /** Carries the messages. It stays open when the emitter is closed. */
   readonly peer: Peer;
@@ -80,7 +80,7 @@ export function mqemitter({ peer, topic = "mqemitter", ...options }: MQEmitterOp
   messenger.listen(topic, (content) => {
     const { from, message } = read(content);
     if (message.topic.split(separator).length > levelsMax) throw new TypeError("its topic has too many levels");
-    // Listeners here have heard it from `emit`.
+    // Local listeners have already received this emitter's own messages from `emit`.
     return () => from !== id && deliver(message);
   });
   emitter.close = (done = () => {}) => {
@@ -91,7 +91,10 @@ export function mqemitter({ peer, topic = "mqemitter", ...options }: MQEmitterOp
   return emitter;
 }
 
-/** JSON. Bytes in `payload` follow behind a line break, as they are: in JSON they would take four times the room. */
+/**
+ * Encodes a message as JSON. A binary `payload` would be four times as large in JSON, so it follows unchanged after a
+ * line break.
+ */
 function written(from: string, message: localEmitter.Message): string | Uint8Array {
   const { payload, ...others } = message;
   if (!(payload instanceof Uint8Array)) return JSON.stringify({ from, message });

@@ -116,7 +116,7 @@ export class ServerHearsay extends Server<HearsayEvents, HearsayStatus> implemen
   /** The holds of the requests that are being handled, by {@link keyOf}. */
   readonly #holds = new Map<string, RequestHold>();
   #stopAnswering: (() => void) | undefined;
-  /** These end the watch for clients that are gone, which outlives `close` for as long as a request is open. */
+  /** Functions that stop watching for departed clients. The watch outlives `close` while a request is open. */
   readonly #lingering: (() => void)[] = [];
 
   constructor(options: HearsayServerOptions) {
@@ -332,7 +332,7 @@ export class ClientHearsay extends ClientProxy<HearsayEvents> {
     await this.#peer.presence(patternsMap).ready();
   }
 
-  /** Sends an event. NestJS first awaits `connect`, so `close` would not know of it yet. */
+  /** Sends an event, and tracks it at once. NestJS first awaits `connect`, so `close` would otherwise miss it. */
   // biome-ignore lint/suspicious/noExplicitAny: the signature of `ClientProxy.emit`.
   override emit<Result = any, Input = any>(pattern: unknown, data: Input): Observable<Result> {
     const result = super.emit<Result, Input>(pattern, data);

@@ -112,7 +112,7 @@ export class HearsayRunCoordinator implements cron.RunCoordinator {
     });
   }
 
-  /** It goes on during a drain: an owner that has not answered may still have chosen this process. */
+  /** The election continues during a drain, because an owner that has not answered may have chosen this process. */
   async #isElected(key: string): Promise<boolean> {
     const passedOver = new Set<PeerId>();
     for (;;) {

@@ -19,7 +19,7 @@ import { type NamespaceListener, Servers } from "./socket.io/servers.js";
 
 export { Emitter } from "./socket.io/emitter.js";
 
-/** A message that is older has waited for the end of a split. */
+/** A message older than this is assumed to have been held up by a partition. */
 const lateMs = 1_000;
 
 /** How servers find each other. */
@@ -34,7 +34,7 @@ export interface HearsayAdapterOptions {
 
 /** The adapter of one namespace: `io.of("/").adapter as HearsayAdapter`. */
 export interface HearsayAdapter extends ClusterAdapterType {
-  /** The rooms of all servers. Rejects when a server that lives has not answered in time. */
+  /** The rooms of all servers. Rejects if a live server has not answered in time. */
   allRooms(): Promise<Set<Room>>;
 }
 
@@ -51,7 +51,7 @@ export function createAdapter(peer: Peer, options: HearsayAdapterOptions = {}): 
   warnOfUnknown("createAdapter", options, { key: true, requestsTimeout: true, retain: true });
   const { key = "socket.io", requestsTimeout = 5_000, retain = true } = options;
   const servers = new WeakMap<object, Servers>();
-  // Socket.IO calls it with `new`, which an arrow function does not take.
+  // Socket.IO calls this function with `new`, so it can't be an arrow function.
   return function adapterOf(namespace) {
     const { server } = namespace as { readonly server: ServerOfNamespace };
     const awayMaxMs = server.opts.connectionStateRecovery?.maxDisconnectionDuration;
@@ -65,7 +65,7 @@ interface ServerOfNamespace {
   readonly opts: { readonly connectionStateRecovery?: { readonly maxDisconnectionDuration: number } };
 }
 
-/** A question to other servers. */
+/** A pending request to other servers. */
 interface Question {
   /** Takes a response. @returns whether it was the last one of its server */
   take(response: ClusterResponse): boolean;
@@ -74,15 +74,15 @@ interface Question {
 }
 
 /**
- * One namespace of one server. Everything happens here at once, and elsewhere in the same order. Questions end when each server that lives has
- * answered: `presence` tells who that is.
+ * The adapter for one namespace of one server. Operations apply locally at once, and on other servers in the same
+ * order. A request ends when every live server, according to `presence`, has answered.
  */
 class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, NamespaceListener {
   protected override readonly uid: ServerId;
   readonly #servers: Servers;
   readonly #answerTimeoutMs: number;
   readonly #questions = new Map<string, Question>();
-  /** What clients had seen that are coming back, and are not connected yet. */
+  /** The offsets of clients that are recovering their session, but are not connected yet. */
   readonly #returning = new Map<SocketId, Seen>();
   /** Clients that can recover, by the private ids of their sessions. */
   readonly #clients = new Map<string, SocketId>();
@@ -96,7 +96,7 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
     servers.join(this.nsp.name, this);
   }
 
-  /** Resolves when the other servers know. */
+  /** Resolves when the other servers know of the close. */
   override async close(): Promise<void> {
     await this.#servers.leave(this.nsp.name, this);
   }
@@ -106,12 +106,12 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
     return this.#servers.introduction?.then(count) ?? Promise.resolve(count());
   }
 
-  /** For the servers. */
+  /** Called by `Servers` with each message from another server. */
   receive(message: ServerMessage, offset: string | undefined, delayMs: number): void {
     if (delayMs > lateMs && "data" in message && "opts" in message.data) {
       const { flags, rooms, except } = message.data.opts;
       if (flags?.volatile && !("requestId" in message.data)) return;
-      // It was meant for the clients of that time.
+      // A late message was meant only for the clients that were connected when it was sent.
       for (const id of rooms.length > 0
         ? rooms.flatMap((room) => [...(this.rooms.get(room) ?? [])])
         : this.sids.keys()) {
@@ -124,7 +124,7 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
     else if (message.type !== "session") this.onMessage(message as ClusterMessage, offset);
   }
 
-  /** For the servers. */
+  /** Called by `Servers` when another server is gone. */
   lost(server: ServerId): void {
     this.#whenIntroduced(() => {
       for (const question of this.#questions.values()) question.settle(server);
@@ -132,7 +132,7 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
   }
 
   override broadcast(packet: Packet, opts: BroadcastOptions): Promise<void> {
-    // One with an id is for a socket of this server, which waits for the acknowledgement.
+    // A packet with an id is for a local socket, which waits for the acknowledgement.
     const isForAll = !opts.flags?.local && packet.id === undefined;
     const offset = isForAll
       ? this.#tell({ type: MessageType.BROADCAST, data: { packet, opts: written(opts) } })
@@ -169,7 +169,7 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
         }
         return (acknowledged.get(uid) ?? 0) === clients.get(uid);
       };
-      // The caller waits for as many clients as it is told of. Those of a server that dies no longer count.
+      // The caller waits for as many clients as are reported to it, so the clients of a dead server must not count.
       const settled = (server: ServerId) => count(acknowledged.get(server) ?? 0);
       const { requestId } = this.#ask(opts.flags?.timeout, take, settled);
       this.#tell({ type: MessageType.BROADCAST, data: { packet, requestId, opts: written(opts) } });
@@ -192,11 +192,11 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
     Adapter.prototype.disconnectSockets.call(this, opts, close);
   }
 
-  /** @throws Error (as a rejection) when a server that lives has not answered in time */
+  /** @throws Error as a rejection, if a live server has not answered in time */
   override async fetchSockets(opts: BroadcastOptions, call = "fetchSockets"): Promise<unknown[]> {
     const own = Adapter.prototype.fetchSockets.call(this, opts);
     if (opts.flags?.local) return own;
-    // Later, nothing may be sent between this call and the question.
+    // Once the servers are known, don't await: another message could be sent between this call and its request.
     if (this.#servers.introduction !== undefined) await this.#introduced(opts.flags?.timeout);
     const others: unknown[] = [];
     const { requestId, silent } = this.#ask(opts.flags?.timeout, (response) => {
@@ -213,7 +213,7 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
     return new Set(sockets.flatMap(({ rooms }) => [...rooms]));
   }
 
-  /** @throws TypeError for what JSON has no words for: not as a rejection, which Socket.IO would not look at */
+  /** @throws TypeError if JSON can't encode a value. It is thrown synchronously, as Socket.IO ignores a rejection */
   override serverSideEmit(packet: unknown[]): Promise<void> {
     const ack = packet.at(-1);
     if (typeof ack !== "function") {
@@ -242,7 +242,7 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
     try {
       this.#servers.tell({ uid: this.uid, nsp: this.nsp.name, type: "session", session });
     } catch (error) {
-      // Socket.IO calls this when a client goes away: nobody could catch it.
+      // Socket.IO calls this when a client disconnects, so the application could not catch an error.
       process.emitWarning(
         `a client can't recover, since its socket.data can't be serialized as JSON: ${error}`,
         "HearsayWarning",
@@ -256,7 +256,7 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
     this.#letGo(pid);
     this.#servers.tell({ uid: this.uid, nsp: this.nsp.name, type: "return", pid });
     const found = await this.#servers.recovery?.find(this.nsp.name, pid, offset);
-    // The types of Socket.IO know no null, its code does.
+    // Socket.IO handles null, although its types don't allow it.
     if (found === undefined) return null as unknown as Session;
     const { session } = found;
     const { packets, seen } = this.#servers.recovery!.missed(this.nsp.name, session.rooms, found.seen);
@@ -267,12 +267,12 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
   override addAll(id: SocketId, rooms: Set<Room>): void {
     super.addAll(id, rooms);
     const socket = this.nsp.sockets.get(id);
-    // The room of its own is what a socket joins when it is connected.
+    // A socket joins the room named after its id when it has connected.
     if (socket === undefined || !rooms.has(id)) return;
     if (socket.pid !== undefined) this.#clients.set(socket.pid, id);
     const seen = this.#returning.get(id);
     if (seen === undefined) return;
-    // Packets that came since its session was found went to others only.
+    // The client has also missed the packets that were sent since its session was found.
     this.#returning.delete(id);
     const { packets } = this.#servers.recovery!.missed(this.nsp.name, this.sids.get(id)!, seen);
     for (const content of packets) socket.packet({ type: eventPacket, data: content });
@@ -291,7 +291,7 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
     });
   }
 
-  /** Before that, questions don't know whom they wait for. */
+  /** Runs a task once the list of servers is complete. Until then, requests don't know which servers to wait for. */
   #whenIntroduced(task: () => void): void {
     const { introduction } = this.#servers;
     if (introduction === undefined) task();
@@ -306,7 +306,10 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
     return this.#servers.send(requester, response);
   }
 
-  /** Ends the connection of a client that has another one by now: its server has not noticed. That keeps its session, for all servers. */
+  /**
+   * Ends the stale connection of a client that has reconnected before its server noticed the disconnect. That saves its
+   * session for all servers.
+   */
   #letGo(pid: string): void {
     const id = this.#clients.get(pid);
     if (id !== undefined) this.nsp.sockets.get(id)?.client.close();
@@ -331,8 +334,9 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
   }
 
   /**
-   * Waits for the responses of all others: `silent` resolves when none is left to wait for, or after `timeoutMs`, with how many live and have not
-   * answered. `settled` is called for each one when nothing more will come from it.
+   * Waits for the responses of all other servers. `silent` resolves when none is pending, or after `timeoutMs`, with
+   * the number of live servers that have not answered. `settled` is called for each server when nothing more will come
+   * from it.
    */
   #ask(
     timeoutMs = this.#answerTimeoutMs,

@@ -32,7 +32,7 @@ export function mountInFastify(
       const { url = "/" } = raw;
       raw.url = url.replace(prefix, "/");
       handler(raw, reply.raw, url);
-      // The handler has read it. The application's logs get the whole path.
+      // The handler has read the URL, so restore the full path for the application's logs.
       raw.url = url;
     });
   }

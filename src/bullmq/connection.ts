@@ -162,7 +162,7 @@ export class Connection {
     return entries
       .filter(({ key }) => key.startsWith(presencePrefix))
       .map((entry) => {
-        // Release 0.6 does not say since when.
+        // Release 0.6 does not send `since`.
         const { client, since = now } = entry.json<{ client: string; since?: number }>();
         const ageS = Math.max(0, Math.floor((now - since) / 1_000));
         return { id: `${entry.peer.id}/${entry.key}`, address: entry.peer.address, client, ageS };

@@ -19,7 +19,7 @@ export type NextJob = [job: JobJson | null, id: string | undefined, limitedMs: n
 
 /** BullMQ's token for a call that ignores locks. */
 export const anyToken = "0";
-/** A token and a worker's name are stored in the job's state, which must fit beside the largest job. */
+/** A token and a worker's name are stored in the job's state, which must fit together with the largest job. */
 const tokenMaxBytes = 512;
 /** BullMQ asks again at once after an error or an interrupted wait, which would starve the event loop. */
 const errorPauseMs = 1_000;
@@ -41,7 +41,9 @@ export class Fetcher {
   readonly #options: Partial<WorkerOptions>;
   readonly #worker: BullWorker | undefined;
   readonly #warnings: FailureWarnings;
-  /** The number of wake-ups when the last claim found no job. Undefined otherwise, and then no wake-up will come. */
+  /**
+   * The wake-up count when the last claim found no job. In any other case it is undefined, and no wake-up will come.
+   */
   #emptyAt: number | undefined;
   #isInterrupted = false;
   readonly #errorPauses = new Set<() => void>();

@@ -49,7 +49,10 @@ export interface Application {
   close(): Promise<void>;
 }
 
-/** Only requests of `node:http` have bindings. A `source` is not read, because the application's framework may have. */
+/**
+ * Only requests of `node:http` have bindings. The body of a `source` is not read, because the application's framework
+ * may have consumed it.
+ */
 type Env = { Bindings: Partial<HttpBindings> & { source?: IncomingMessage | undefined } };
 
 /** Pages may load files from here only, and may not be put into frames. */

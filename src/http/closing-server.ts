@@ -8,7 +8,10 @@ import type { StreamResponse } from "./event-stream.js";
 
 const checkIntervalMs = 250;
 
-/** A server that is handed its connections, as with sticky sessions, never listens. That one is not closing. */
+/**
+ * The servers that were seen listening. One that is handed its connections, as with sticky sessions, never listens, and
+ * must not be mistaken for a closing one.
+ */
 const listened = new WeakSet<Server>();
 
 /** Whether the server that has received a request has been told to close. False if the request came another way. */

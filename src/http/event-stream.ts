@@ -2,7 +2,7 @@
  * Sends events to many listeners at once, as server-sent events.
  *
  * Listeners have no queues of their own. Each reads from its own position in one ring of recent events, when its socket
- * has room. A slow listener loses the events that the ring forgets. It is told their number, and continues with the
+ * is writable. A slow listener loses the events that the ring forgets. It is told their number, and continues with the
  * oldest remembered event. A listener that reads nothing is disconnected.
  *
  * Messages are collected only while there are listeners, and a minute longer, for listeners that come back. All other
@@ -159,7 +159,7 @@ export class EventStream {
     const hello: StreamEvent = { type: "hello", at, kind: this.#subject.kind, isResumed: seen !== undefined };
     const isForeign = lastEventId !== undefined && seen === undefined;
     const lost = isForeign ? frameOf({ type: "dropped", at, count: null }, undefined) : "";
-    // With an id, so that a listener can continue here even if no event has reached it.
+    // The hello has an id, so that a listener can resume from here even if it has received no event.
     this.#write(client, `retry: 2000\n${frameOf(hello, this.#ring.idOf(client.next - 1))}${lost}`);
     this.#pump(client);
   }
@@ -234,7 +234,7 @@ export class EventStream {
   #pump(client: Client): void {
     while (client.past.length > 0 && client.fullSince === undefined && !client.response.destroyed) {
       const events = client.past.splice(0, replayBatchSize);
-      // Without ids: those are for events in the ring, from which a later connection can continue.
+      // These events get no ids, because a later connection can resume only from an event in the ring.
       this.#write(client, events.map((event) => frameOf(event, undefined)).join(""));
     }
     while (client.fullSince === undefined && client.next <= this.#ring.last && !client.response.destroyed) {

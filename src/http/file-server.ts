@@ -12,7 +12,7 @@ export function fileServer(folder: string): Server {
   const files = new WebFiles(folder);
   const application = new Hono();
   application.use((context, next) => {
-    // Not on pages alone: a worker gets its policy with its script.
+    // Set the policy on every file, not only pages, because a worker takes its policy from its script's response.
     context.header("Content-Security-Policy", securityPolicy);
     context.header("X-Content-Type-Options", "nosniff");
     context.header("Referrer-Policy", "no-referrer");

@@ -75,7 +75,7 @@ export class Guard {
     // With Basic, browsers ask for a password. Only people who open an address need that: the dashboard has a form.
     const mode = headers["sec-fetch-mode"];
     const basic = mode === undefined || mode === "navigate" ? ', Basic realm="hearsay", charset="UTF-8"' : "";
-    // Also for the metrics token: after a 403, neither a browser nor the dashboard would ask for another one.
+    // The metrics token gets a 401 too, because after a 403 neither a browser nor the dashboard asks for another token.
     throw new RequestFailure(401, "unauthorized", message, {
       "WWW-Authenticate": `Bearer realm="hearsay"${basic}`,
     });

@@ -30,7 +30,7 @@ export const reportedTopicsMax = 100;
 
 const topicsMax = 500;
 const namedMax = 10;
-/** Fewer waiting messages are the usual bursts of a healthy subscriber. */
+/** The backlog from which a subscriber counts as slow. Smaller ones are normal bursts. */
 const slowMin = 100;
 
 /** One row for each topic and pattern, sorted by name. With too many, the least used ones are left out. */

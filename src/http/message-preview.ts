@@ -17,7 +17,7 @@ export function previewOf(message: ReceivedMessage): string {
   }
 }
 
-/** The first 100 characters of a text. */
+/** The first 100 characters of a string. */
 export function previewText(text: string): string {
   return text.length <= previewMax ? text : [...text.slice(0, 2 * previewMax)].slice(0, previewMax).join("");
 }

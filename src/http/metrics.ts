@@ -33,8 +33,8 @@ const sampleMs = 5_000;
 const bucketsS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5];
 
 /**
- * How prom-client's cluster mode joins the gauges whose sum means nothing. Where alerts look, the worst process counts.
- * All peers hold the same directory, history and maps.
+ * How prom-client's cluster mode joins the gauges whose sum means nothing. Gauges that alerts use report the worst
+ * process. All peers hold the same directory, history and maps.
  */
 const aggregators: Readonly<Record<string, Aggregator>> = {
   hearsay_start_time_seconds: "max",
@@ -325,7 +325,7 @@ export class Metrics {
   }
 }
 
-/** Changes the type of a metric, and not its name: users' queries have the name. */
+/** Changes a metric's type but keeps its name, which users' queries depend on. */
 function declareType(registry: MetricsRegistry, name: string, type: string): void {
   Object.assign(registry.getSingleMetric(name) ?? {}, { type });
 }

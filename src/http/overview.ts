@@ -35,7 +35,7 @@ const tryMs = 1_000;
 const short = z.string().regex(/^[0-9a-f]{12}$/);
 const size = z.number().min(0).max(Number.MAX_SAFE_INTEGER).transform(Math.round);
 
-/** Answers are checked: other peers may have another version, or bad intentions. */
+/** Answers are validated, because other peers may run another version or be malicious. */
 const reportSchema = z.object({
   at: size,
   version: z.string().regex(/^[\w.+-]{1,40}$/),

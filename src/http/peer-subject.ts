@@ -18,7 +18,7 @@ import { certificateFaults, type Subject, type WriteRequest } from "./subject.js
 
 /** Before a write, the peer waits at most this long for the current entries of the map. */
 const readyMaxMs = 5_000;
-/** Longest wait for a report. Busy machines answer late, and their reports are interesting. */
+/** The timeout for a report. It is long because busy machines answer late, and their reports matter. */
 const reportMaxMs = 15_000;
 
 /** Shows a peer. */

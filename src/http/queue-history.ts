@@ -1,11 +1,11 @@
 /**
- * The last hour of one queue, for its chart. A leader knows only its own term, and takes that along when it dies. So
- * the endpoint keeps what it has heard from each leader, which also shows it the failovers.
+ * The last hour of one queue, for its chart. A leader knows only its own term, and that history is lost when it dies.
+ * So the endpoint keeps what it has heard from each leader, which also shows it the failovers.
  */
 import { type ActivitySample, activitySteps, activityStepsMs, thinned } from "../queue/internal.js";
 import type { PeerRef, QueueHistoryAnswer } from "./schemas.js";
 
-/** The sides of a partition can take turns as the leader without end. */
+/** Limit for the remembered leaderships, because the sides of a partition can alternate as leader indefinitely. */
 const stintsMax = 60;
 const stepsMs = { "5m": activityStepsMs.fine, "1h": activityStepsMs.coarse } as const;
 
@@ -23,7 +23,7 @@ interface Stint extends LeaderProcess {
   samples: ActivitySample[];
 }
 
-/** What one endpoint knows of the past of one queue. */
+/** The history of one queue, as one endpoint has seen it. */
 export class QueueHistory {
   #stints: Stint[] = [];
 

@@ -26,7 +26,7 @@ const leaderGauges: readonly (readonly [name: string, help: string, read: (statu
     "The share of the capacity that this queue alone takes.",
     (status) => status.ownUsage ?? usageOf(status),
   ],
-  // As a state of `jobs`, they would count as backlog in existing sums.
+  // Completed jobs have their own metric. As a state of `jobs`, they would count as backlog in existing sums.
   ["completed_jobs", "Completed jobs that are retained.", ({ completedJobs = 0 }) => completedJobs],
   ["paused", "1 if the queue is paused, else 0.", ({ isPaused }) => Number(isPaused)],
   ["workers", "Processes that can be given jobs.", ({ workers }) => workers],

@@ -33,7 +33,7 @@ const summaries = {
   resume: "Resumes a paused queue.",
 } as const;
 
-/** They work on any peer of the network, whether or not it has opened the queue. */
+/** The queue routes. They work on any peer of the network, whether or not it has opened the queue. */
 export const queueRoutes: readonly Route[] = [
   get("/api/v1/queues", {
     kinds,

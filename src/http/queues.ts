@@ -96,7 +96,7 @@ export class Queues {
     listings.sort((one, other) => (one.name < other.name ? -1 : 1));
     const samples = new Map<string, QueueSample>();
     const processes = new Map(peer.peers().map((state) => [String(state.id), state]));
-    // After a pause without readers, nothing says that a trouble has lasted.
+    // Nothing is polled while there are no readers, so after such a gap it is unknown whether a trouble has persisted.
     const earlier = now() - this.#askedAt > freshMs ? undefined : this.#troubles;
     const histories = new Map<string, LastingTroubles<SurveyedTrouble["cause"]>>();
     const queues = await Promise.all(

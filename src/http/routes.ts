@@ -102,7 +102,7 @@ const readings: readonly Route[] = [
     run({ services, query }) {
       const { who, kept, marks } = peerOf(services.subject, query.peer);
       const all = marks();
-      // Padded, so that their order as text is that of the numbers.
+      // The epoch is padded, so that the keys sort in numeric order.
       const key = ({ origin, epoch }: schemas.WatermarkAnswer) => `${origin.id}-${String(epoch).padStart(16, "0")}`;
       const { page, next } = pageOf(all, key, query);
       return { observer: who, ...kept(), total: all.length, marks: page, next };

@@ -13,7 +13,7 @@ export class StreamedResponse extends EventEmitter implements StreamResponse {
   #isFull = false;
   #isDestroyed = false;
 
-  /** @param signal - that of the request. Some servers say only there that the client has gone */
+  /** @param signal - the request's signal, which is the only way that some servers report a disconnect */
   constructor(signal: AbortSignal) {
     super();
     this.#body = new ReadableStream<Uint8Array>(

@@ -47,7 +47,7 @@ export class Topics {
   }
 }
 
-/** Other peers may have another version, or bad intentions. */
+/** Validates a reported topic, because other peers may run another version or be malicious. */
 function isPlausible(state: TopicState): boolean {
   const numbers = Object.values(state).filter((value) => typeof value === "number");
   return state.topic.length <= 255 && numbers.every((value) => Number.isSafeInteger(value) && value >= 0);

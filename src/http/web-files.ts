@@ -19,14 +19,14 @@ interface WebFile {
   readonly cacheControl: string;
 }
 
-/** Limit of listed files. A folder with more is not that of a page. */
+/** Maximum number of files to list. A folder with more is assumed not to hold a web page. */
 const filesMax = 5_000;
 /** Such as `app.3f9c1a2b.js`: if the content changes, the name changes too. */
 const hashedName = /[.-][0-9A-Za-z_-]{8,}\.\w+$/;
 
 /** The files of one page. */
 export class WebFiles {
-  /** What reads a file, by URL path. */
+  /** The function that reads each file, by URL path. */
   readonly #files = new Map<string, () => Promise<Uint8Array>>();
   readonly #read = new Map<string, Promise<WebFile>>();
 

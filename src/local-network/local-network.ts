@@ -33,9 +33,9 @@ export type NetworkDialect = Dialect | "mixed";
 export interface LocalNetworkOptions {
   readonly seeds: number;
   readonly peers: number;
-  /** The first of a row of ports: seeds first, then peers. Default: any free ports. */
+  /** The first of consecutive ports: seeds first, then peers. Default: any free ports. */
   readonly basePort?: number | undefined;
-  /** The first of a row of ports at which native peers serve Redis clients. 0: any free ports. Default: none. */
+  /** The first of consecutive ports at which native peers serve Redis clients. 0: any free ports. Default: none. */
   readonly redisPort?: number | undefined;
   readonly dialect: NetworkDialect;
   /** Milliseconds between two probes of a neighbor. Default: the dialect's. */
@@ -243,7 +243,7 @@ export class LocalNetwork {
     return this.#names.get(address) ?? address;
   }
 
-  /** Adds a listener, beside {@link LocalNetworkOptions.onEvent}. The returned function removes it. */
+  /** Adds a listener, in addition to {@link LocalNetworkOptions.onEvent}. The returned function removes it. */
   listen(listener: (event: NetworkEvent) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -345,7 +345,7 @@ export class LocalNetwork {
     const seed = await Seed.start({
       port: this.#port(),
       host: loopback,
-      // Also with HEARSAY_SECRET: only this machine can reach the seed, and classic peers can't encrypt.
+      // Accept both even with HEARSAY_SECRET: only this machine can reach the seed, and classic peers can't encrypt.
       dialects: ["native", "classic"],
       logDir: this.#options.logDir,
       wires: this.faults.wires,

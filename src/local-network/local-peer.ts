@@ -157,7 +157,7 @@ interface Arrival {
   readonly at: number;
   readonly round: number;
   readonly from: Address | undefined;
-  /** At the publisher: the reports of other peers, which wait for its own. */
+  /** At the publisher, the delivery reports of other peers. They are held until it has reported the publication. */
   readonly deliveries: (() => void)[];
 }
 

@@ -29,7 +29,7 @@ import { keyOf } from "./faults.js";
 import { type LocalNetwork, type NetworkDialect, type PeerState, peersMax, type RunningPeer } from "./local-network.js";
 import type { StatusChange } from "./local-peer.js";
 
-/** Most ended peers that are shown. Older ones are left out. */
+/** Maximum number of ended peers to show. Older ones are left out. */
 const endedMax = 1_000;
 
 /** How to show a network. */

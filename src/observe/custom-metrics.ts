@@ -25,7 +25,7 @@ export interface CustomMetrics {
 }
 
 const metricsMax = 100;
-/** Not a `WeakMap` of this module: the bundle of each adapter has its own copy of the module. */
+/** Each adapter's bundle has its own copy of this module, so a `WeakMap` would not be shared. A global symbol is. */
 const key = Symbol.for("hearsay.custom-metrics");
 
 /**

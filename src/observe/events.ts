@@ -103,7 +103,7 @@ const events: { readonly [Type in keyof PeerEventMap]: EventTexts<PeerEventMap[T
   unsent: { warning: ({ message }) => printable(message) },
   "attempt-failed": {
     warning({ message, error }) {
-      // The frames of a timeout or a crash are Hearsay's own, and an `AnswerError` is no bug that needs them.
+      // The frames of a timeout or a crash are Hearsay's own, and an `AnswerError` is not a bug that needs them.
       const isOwn = error instanceof HearsayError && (error.code === "timeout" || error.code === "gone");
       return printable([message, ...(isOwn || detailOf(error) !== undefined ? [] : framesOf(error))].join(" "));
     },

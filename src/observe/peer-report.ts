@@ -92,7 +92,7 @@ interface Change {
 
 /** Limit of remembered changes. Ten of them take half a kilobyte in an answer. */
 const changesMax = 256;
-/** Limit of changes without consequences. On a busy machine, there are so many that they would push out the deaths. */
+/** Separate limit for harmless changes. A busy machine has so many that they would otherwise evict the deaths. */
 const triflesMax = 64;
 const notAliveMax = 500;
 /** Only processes younger than this count as new: a peer that starts also hears of all that were there before it. */

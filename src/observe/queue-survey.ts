@@ -22,7 +22,7 @@ import { missingVoterOf } from "./queue-voters.js";
 
 export { usageOf } from "../queue/internal.js";
 
-/** A trouble is shown if it is still there after this time. It is shorter than in the log, because somebody waits. */
+/** A trouble is shown if it is still there after this time. It is shorter than the log's, as a user is waiting. */
 export const confirmationMs = 4_000;
 
 /** A trouble as it is seen from outside, where the leader may also be silent. */
@@ -90,7 +90,7 @@ export async function withQueue<Result>(
     const directory = DirectoryStorage.of(peer);
     const error = directory?.errorOf(name);
     if (error !== undefined) throw new HearsayError("storage", error);
-    // Its holder is changing.
+    // The queue has a file but no replica while the directory's holder changes.
     if (directory?.hasFile(name)) return withHandle(peer, name, use);
     throw new HearsayError("no-responder", `no replica of the queue ${JSON.stringify(name)} is running`);
   }

@@ -39,7 +39,10 @@ function isStream(value: unknown): value is AsyncIterable<unknown> {
   return typeof value === "object" && value !== null && Symbol.asyncIterator in value;
 }
 
-/** Not a generator: one that is ended before its first piece would run no `finally`, and pass the end on to nobody. */
+/**
+ * Traces a stream. A generator would not do: if it is ended before its first value, it runs no `finally` and does not
+ * end its source.
+ */
 function streamIn(
   active: Context,
   span: Span,

@@ -38,7 +38,7 @@ export interface PeerTracing {
   readonly stop: () => void;
 }
 
-/** Topics of Hearsay itself, such as the questions of a dashboard, begin with this character. */
+/** Topics of Hearsay itself, such as the requests of a dashboard, begin with this character. */
 const internal = "\u0001";
 
 /**
@@ -63,7 +63,7 @@ export function tracePeer(peer: Pick<Peer, "id" | "intercept">, options: TraceOp
     const general = template?.(topic);
     const attributes = {
       "messaging.system.name": "hearsay",
-      // Its earlier name, by which most tools still know a span of messaging.
+      // The attribute's earlier name, by which most tools still recognize a messaging span.
       "messaging.system": "hearsay",
       "messaging.operation.name": operation,
       "messaging.operation.type": type,

@@ -9,11 +9,11 @@ import type { Binary } from "./resp/binary.js";
 import { error, type Protocol } from "./resp/replies.js";
 import { ProtocolError, RequestParser } from "./resp/request-parser.js";
 
-/** A publisher that outruns the network is not read for this long at a time. Ruby's client gives up after a second. */
+/** The longest pause in reading from a publisher that outruns the network. Ruby's client times out after a second. */
 const slowDownMaxMs = 400;
 /** Node.js reads this much at a time. */
 const fullChunkBytes = 65_536;
-/** A client without the password must not keep a place, or make the server keep its replies. */
+/** An unauthenticated client must not occupy a connection slot for long, or make the server buffer its replies. */
 const authLimitMs = 30_000;
 const unauthenticatedUnreadMaxBytes = 65_536;
 /** How long a closed connection stays, so that its client can read the last reply. */
@@ -45,7 +45,7 @@ export class Client implements Session {
   /** Messages that the running command causes for this client. They follow its reply, as in Redis 7.2. */
   readonly #ownMessages: Piece[] = [];
   #isRunning = false;
-  /** A request that waits for the peer's join, for room in the outbox, or for earlier replies. */
+  /** A request that waits for the peer's join, for capacity in the outbox, or for earlier replies. */
   #postponed: Binary[] | undefined;
   #hasPublished = false;
   #isPaused = false;
@@ -112,7 +112,7 @@ export class Client implements Session {
   }
 
   refused(cause: Error): void {
-    // Its replies count the message as published, so they must not go out.
+    // The buffered replies report the message as published, so they must not be sent.
     this.#drop(`its message was not published: ${cause.message}`);
   }
 
@@ -211,7 +211,7 @@ export class Client implements Session {
     this.#work();
   }
 
-  /** Ends the connection at once, without what waits for it. */
+  /** Closes the connection at once, and discards its unsent output. */
   #drop(why: string): void {
     this.#socket.destroy();
     this.disconnect(why);

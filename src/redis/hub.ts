@@ -22,8 +22,8 @@ export class Hub {
   readonly census: Census;
   readonly refusals = new Refusals();
   /**
-   * Resolves when a confirmation means something: the peer has joined, knows which messages are new, and is known to
-   * the other servers. Never rejects, and stays open if the hub ends first.
+   * Resolves when subscriptions can be confirmed: the peer has joined, knows which messages are new, and is known to
+   * the other servers. It never rejects, and stays pending if the hub ends first.
    */
   readonly ready: Promise<void>;
   isReady = false;
@@ -77,7 +77,7 @@ export class Hub {
     }
   }
 
-  /** Clients must not stay at a peer that hears nothing any more. */
+  /** Closes the servers with the peer, so that clients don't stay connected to one that receives nothing. */
   async #closeWithPeer(): Promise<void> {
     // Nothing is published there, and a subscription ends with its peer.
     const nothing = this.#peer.subscribe(`${reservedPrefix}end`, { history: "none" });

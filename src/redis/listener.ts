@@ -11,7 +11,7 @@ import { readCertificate, type Settings } from "./settings.js";
 
 /** Keepalive finds clients whose machines are gone. Half-open connections still get their replies. */
 const socketOptions = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000, allowHalfOpen: true };
-/** Room beside the clients for connections that shake hands, or that read their last reply. */
+/** Capacity beyond the client limit, for connections that are in their handshake or are reading their last reply. */
 const spareConnections = 1_024;
 const handshakeLimitMs = 10_000;
 const certificateCheckMs = 10_000;
@@ -28,7 +28,10 @@ export interface ListenerOwner {
 export interface Listener {
   /** 0 for a Unix socket. */
   readonly port: number;
-  /** Accepts no more connections, and resolves when all have ended. `onLimit` comes before the rest is cut. */
+  /**
+   * Accepts no more connections, and resolves when all have ended. At the timeout, it calls `onLimit` and destroys the
+   * remaining ones.
+   */
   close(onLimit: () => void): Promise<void>;
 }
 
@@ -71,7 +74,7 @@ async function tlsServerOf(
   const texts = await readCertificate(tls);
   const server = createTlsServer({ ...socketOptions, ...texts, handshakeTimeout: handshakeLimitMs }, accept);
   server.on("tlsClientError", (error: NodeJS.ErrnoException, socket) => {
-    // Health checks connect, and leave without a word.
+    // Health checks connect and disconnect without sending anything.
     if (error.code !== "ECONNRESET") {
       owner.warn(`refused the Redis client ${addressOf(socket)}: TLS failed (${error.code}); clients need rediss://`);
     }
@@ -81,7 +84,7 @@ async function tlsServerOf(
   return server;
 }
 
-/** Certificates expire sooner than servers restart. New connections get the files' current one. */
+/** A server may outlive its certificate, so new connections get the one that is currently in the files. */
 function renewCertificate(server: TlsServer, tls: RedisTlsOptions, first: RedisTlsOptions, owner: ListenerOwner): void {
   let current = first;
   let lastFault = "";

@@ -9,8 +9,8 @@ export interface RedisOptions {
   /** A Unix socket to listen on, instead of a port. The permissions of its file decide who may connect. */
   readonly path?: string | undefined;
   /**
-   * What clients must give to `AUTH`: a text, or a file with one line. Default: `HEARSAY_REDIS_PASSWORD` or the file in
-   * `HEARSAY_REDIS_PASSWORD_FILE`, else none.
+   * What clients must give to `AUTH`: a string, or a file with one line. Default: `HEARSAY_REDIS_PASSWORD` or the file
+   * in `HEARSAY_REDIS_PASSWORD_FILE`, else none.
    */
   readonly password?: string | { readonly file: string } | undefined;
   /** Makes the port speak only TLS, for `rediss://`. */
@@ -31,7 +31,7 @@ export interface RedisOptions {
   readonly onWarning?: ((line: string) => void) | undefined;
 }
 
-/** The server's certificate. Each field is a PEM file, read again when it changes, or a PEM text. */
+/** The server's certificate. Each field is a PEM file, read again when it changes, or a PEM string. */
 export interface RedisTlsOptions {
   /** The certificate, followed by the intermediate ones. */
   readonly cert: string;

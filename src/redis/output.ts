@@ -1,16 +1,16 @@
-/** What waits to be written to one client: in order, with one write for each turn of the event loop, and limited. */
+/** The bounded output buffer of one client. It keeps the order, and writes once per turn of the event loop. */
 import type { Socket } from "node:net";
 import { Backlog, type Piece } from "./backlog.js";
 import { type Binary, copyOf } from "./resp/binary.js";
 
-/** A reply that needs other peers. It is asked for when all before it is known, and never rejects. */
+/** A reply that depends on other peers. It is called once all earlier replies are known, and never rejects. */
 export type LateReply = () => Promise<Binary>;
 
 /** Redis' limits for a subscriber: this much at any time, or the soft limit for a minute. */
 const unreadMaxBytes = 33_554_432;
 const unreadSoftMaxBytes = 8_388_608;
 const softLimitMs = 60_000;
-/** More is written at once, so that the client can read while the rest of a burst is worked off. */
+/** Output above this size is written at once, so that the client can read while the rest of a burst is processed. */
 const collectedMaxBytes = 65_536;
 /** A backlog goes to the socket in writes of this size. A write counts as unread until all of it is taken. */
 const refillBytes = 262_144;
@@ -19,7 +19,7 @@ const refillBytes = 262_144;
 export interface OutputOwner {
   /** The client reads too slowly. `unread`: how much it has left unread, in words. */
   tooSlow(unread: string): void;
-  /** No late reply is missing any more. */
+  /** No late reply is pending any more. */
   caughtUp(): void;
   /** Bytes were added. */
   counted(bytes: number): void;
@@ -34,7 +34,7 @@ export class Output {
   #isDue = false;
   /** What waits until the socket has drained. */
   readonly #backlog = new Backlog();
-  /** The late replies that are missing, each with what follows it. */
+  /** The pending late replies, each with the output that follows it. */
   readonly #late: { readonly reply: LateReply; readonly behind: Backlog }[] = [];
   #behindBytes = 0;
   /** The largest piece since the client had read everything. One message may be larger than the limits. */
@@ -47,12 +47,12 @@ export class Output {
     socket.on("drain", () => this.#refill()).once("close", () => clearTimeout(this.#softTimer));
   }
 
-  /** Whether a late reply is missing. */
+  /** Whether a late reply is pending. */
   get isWaiting(): boolean {
     return this.#late.length > 0;
   }
 
-  /** Number of late replies since the last time that none was missing. */
+  /** Number of late replies since the last time that none was pending. */
   get lateReplies(): number {
     return this.#late.length;
   }
@@ -62,7 +62,7 @@ export class Output {
     return this.#socket.writableLength + this.#backlog.length + this.#collected.length + this.#behindBytes;
   }
 
-  /** Adds bytes, or the place of a reply. */
+  /** Adds bytes, or a placeholder for a late reply. */
   add(piece: Piece | LateReply): void {
     if (!this.#socket.writable) return;
     if (typeof piece === "function") {
@@ -100,7 +100,7 @@ export class Output {
       if (buffer !== undefined) this.#backlog.add(buffer);
     } else {
       if (buffer !== undefined) socket.cork();
-      // Behind an unfinished write, the socket keeps the string itself, with all that it was cut from.
+      // During an unfinished write the socket retains the string, and any larger one that it is a slice of. So copy it.
       if (collected !== "") socket.write(socket.writableLength > 0 ? copyOf(collected) : collected, "latin1");
       if (buffer !== undefined) {
         socket.write(buffer);

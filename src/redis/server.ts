@@ -68,7 +68,7 @@ export class Server implements Host {
     client.disconnect(`the limit is ${this.maxClients} clients`);
   }
 
-  /** The time that this takes says nothing about the password. */
+  /** Compares in constant time, so that the duration reveals nothing about the password. */
   isPassword(guess: Binary): boolean {
     return !this.hasPassword || timingSafeEqual(digestOf(bytesOf(guess)), this.#passwordDigest);
   }
@@ -93,7 +93,7 @@ export class Server implements Host {
   }
 
   async #close(): Promise<void> {
-    // These lines are the last ones, so the limit of lines must not hide them.
+    // These are the last warnings, so the rate limit must not hide them.
     const tellLoss = (line: string): void => queueMicrotask(() => this.#settings.onWarning(line));
     await this.hub.bridge.delivered();
     const clients = [...this.clients];

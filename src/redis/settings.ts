@@ -32,7 +32,7 @@ const optionTypes = {
 } as const satisfies Record<keyof RedisOptions, string>;
 
 const passwordVariable = "HEARSAY_REDIS_PASSWORD";
-/** A longer one could not be sent before `AUTH`. */
+/** A longer password would exceed the argument limit of an unauthenticated client. */
 const passwordMaxBytes = 16_384;
 const fileMaxBytes = 1_048_576;
 /** The shortest limit among the systems. A longer path is cut without an error. */

@@ -11,7 +11,7 @@ export type Kind = (typeof kinds)[number];
 /** What a message can be published on. */
 export type ChannelKind = Exclude<Kind, "pattern">;
 
-/** A client, as far as messages go. */
+/** The part of a client that message delivery uses. */
 export interface Subscriber {
   readonly protocol: Protocol;
   /** Its subscriptions, oldest first. {@link Subscriptions} keeps them up to date. */
@@ -20,7 +20,7 @@ export interface Subscriber {
   disconnect(): void;
 }
 
-/** The subscribers of one name, and since when each is one, by the clock of the peer. */
+/** The subscribers of one name, and when each subscribed, by the peer's clock. */
 interface Audience {
   readonly name: Binary;
   readonly since: Map<Subscriber, number>;

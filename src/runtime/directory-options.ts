@@ -28,7 +28,7 @@ export interface OpenDirectory {
   readonly options: PeerOptions;
   /** The generated secret, if the peer uses it. */
   readonly secret: string | undefined;
-  /** Whether the peer was told nothing of a network, so that the directory's processes are all that it can reach. */
+  /** Whether the peer has no network settings, and so can reach only the directory's processes. */
   readonly isLocal: boolean;
   readonly processes: ProcessList;
 }

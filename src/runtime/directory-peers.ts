@@ -35,9 +35,9 @@ export class DirectoryPeers {
   readonly directory: DiskDirectory;
   readonly #open: OpenDirectory;
   readonly #peer: DirectoryPeer;
-  /** For each process that is not a member of this peer's network: the checks in a row that have found that. */
+  /** For each process that is not a member of this peer's network, how many checks in a row have found it missing. */
   #strangers = new Map<string, number>();
-  /** The running processes from before this one, until it has joined them. */
+  /** The running processes that started before this one, until it has joined them. */
   #unmet: readonly ProcessEntry[] = [];
 
   constructor(open: OpenDirectory, peer: DirectoryPeer) {
@@ -132,7 +132,7 @@ export class DirectoryPeers {
       const { holder } = this.directory.readLock();
       return this.#unmet.every(({ name, id }) => name !== holder || isKnown(id));
     } catch {
-      // The next check of the directory reports it.
+      // The next check of the directory reports the error.
       return true;
     }
   }
@@ -212,7 +212,7 @@ export function routeTo(address: Address, { processes }: OpenDirectory): Address
   try {
     return onSharedNetwork(address, () => processes.entries());
   } catch {
-    // The next check of the directory reports it.
+    // The next check of the directory reports the error.
     return address;
   }
 }

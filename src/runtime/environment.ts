@@ -89,7 +89,8 @@ export function listenPlace(place: ListenPlace = {}): ListenPlace {
  */
 export function readListenPlace(text: string): ListenPlace | undefined {
   const [, name, digits, last] = /^(?:(.+):|:)?(\d{1,5})(?:-(\d{1,5}))?$/.exec(text) ?? [];
-  // First, because an IPv6 address without brackets may end in digits too. A range alone would pass for a name.
+  // Try the whole string as an IP first, because an IPv6 address without brackets may end in digits too. A port range
+  // is excluded, because it would pass for a host name.
   const whole = last === undefined ? canonicalIp(text) : undefined;
   if (whole !== undefined) return { host: whole };
   const host = name === undefined ? undefined : canonicalIp(name);
@@ -111,7 +112,7 @@ export function readAdvertised(text: string): string | undefined {
  * `port` is used. Undefined if others can't reach the address.
  */
 export function reachableAddress(advertised: string, port: number): Address | undefined {
-  // First as an IP: otherwise the end of an IPv6 address without brackets would be read as a port.
+  // Try it as an IP first, or the end of an IPv6 address without brackets would be read as a port.
   const address = joinAddress(advertised, port) ?? parseWireAddress(advertised);
   return address === undefined || isWildcard(address) ? undefined : address;
 }

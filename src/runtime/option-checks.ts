@@ -35,7 +35,7 @@ export function checkNetwork(network: string): void {
 
 /** @throws HearsayError `bad-option` for anything but an AbortSignal */
 export function checkSignal(signal: AbortSignal | undefined): void {
-  // Not by `instanceof`: in the sandbox of a test runner, there may be two classes of that name.
+  // `instanceof` would fail in a test runner's sandbox, which may have a second AbortSignal class.
   if (signal === undefined || typeof signal?.aborted === "boolean") return;
   throw new HearsayError("bad-option", "signal must be an AbortSignal");
 }

@@ -43,7 +43,10 @@ export function warnOfNewDirectory(path: string, { dataDir = path, logger }: Giv
   }
 }
 
-/** A deployment names its volume in the variable, and jobs that are stored elsewhere end with the container. */
+/**
+ * Warns if the option overrides the variable. A deployment names its volume there, and jobs that are stored elsewhere
+ * are lost with the container.
+ */
 export function warnOfOverriddenDirectory({ dataDir, logger }: GivenOptions): void {
   if (typeof dataDir !== "string" || dataDir === "") return;
   const variable = readVariable("HEARSAY_DATA_DIR")?.trim();

@@ -1,6 +1,6 @@
 /** The names of the environment variables that Hearsay reads, and of those that resemble them. */
 
-/** How all of them begin. */
+/** The prefix of all of Hearsay's variables. */
 export const variablePrefix = "HEARSAY_";
 
 /** The variables that describe a service. */

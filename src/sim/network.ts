@@ -239,7 +239,7 @@ export class VirtualNetwork<Message> {
     this.#tcp.uplinks.set(of, bandwidth);
   }
 
-  /** Limits each link to the process at this address to so many bytes a second. Needs `measure`. */
+  /** Limits each link to the process at this address to this many bytes a second. Needs `measure`. */
   setIncomingBandwidth(address: Address, bytesPerS: number): void {
     this.#tcp.uplinks.setIncoming(address, bytesPerS);
   }

@@ -69,7 +69,7 @@ async function epochAt(address: Address, witnesses: EpochWitnesses, isNamed = fa
   const pageAfter = (key: string) =>
     queryDirectory({ address, network, timeoutMs: askMs, signal, security, pageAfter: key });
   try {
-    // The id without its last digit comes right before the id.
+    // Without its last digit, the id sorts just before the full id, so that page starts at this peer.
     const { entries, isSeed } = await pageAfter(id.slice(0, -1));
     const epoch = entries.find((entry) => entry.id === id)?.epoch ?? 0;
     if (epoch > 0 || !isSeed || isNamed) return credible(epoch);

@@ -16,7 +16,7 @@ function followLinks(path: string): string {
   try {
     return realpathSync.native(path);
   } catch {
-    // It is missing, or its first use reports the error.
+    // The path is missing, or its first use reports the error.
     const parent = dirname(path);
     return parent === path || !mayUsePath(parent) ? path : join(followLinks(parent), basename(path));
   }

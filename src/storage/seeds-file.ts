@@ -80,6 +80,6 @@ function adviceFor(line: string, isFirst: boolean, columns: Columns | undefined)
 }
 
 function isHeader(line: string): boolean {
-  // `seed:port` is not one: `seed` may be the name of a machine.
+  // `seed:port` is not a header, because `seed` may be the name of a machine.
   return line.length <= 80 && headerWords.test(line) && /(?:(?:ip|host|addr).*[ :]|[,;\t]).*port/i.test(line);
 }

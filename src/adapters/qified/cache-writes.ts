@@ -11,7 +11,7 @@ export class CacheWrites {
   /** By the JSON of namespace and key. */
   readonly #last = new Map<string, { readonly at: number; readonly by: string }>();
 
-  /** Notes a write of this process, and returns its headers. It is later than all known ones, whatever clocks say. */
+  /** Records a local write, and returns its headers. It is ordered after all known writes, even with clock skew. */
   stamp(topic: string, data: unknown, by: string): MessageHeaders | undefined {
     const name = nameOf(topic, data);
     if (name === undefined) return undefined;
@@ -45,7 +45,7 @@ export class CacheWrites {
     this.#last.delete(name);
     this.#last.set(name, { at, by });
     if (this.#last.size < 1.1 * keysMax) return;
-    // Many at once: finding the first key of a Map takes longer with each deletion.
+    // Evict in batches, because finding the first key of a Map gets slower with each deletion.
     for (const oldest of [...this.#last.keys()].slice(0, -keysMax)) this.#last.delete(oldest);
   }
 }

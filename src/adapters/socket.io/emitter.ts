@@ -1,4 +1,4 @@
-/** Sends to the clients of Socket.IO servers, from a process that is no server. */
+/** Sends to the clients of Socket.IO servers, from a process that is not a server. */
 import type { Room } from "socket.io-adapter";
 import { warnOfUnknown } from "../../api/options/unknown-options.js";
 import type { Peer } from "../../index.js";

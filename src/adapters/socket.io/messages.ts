@@ -5,7 +5,7 @@ import { MessageType } from "./library.js";
 /** Socket.IO's number for a packet that brings an event. */
 export const eventPacket = 2;
 
-/** To which clients a message applies, as it travels. */
+/** The wire form of the options that select the clients for a message. */
 export type WrittenOptions = Extract<ClusterMessage, { data: { opts: unknown } }>["data"]["opts"];
 
 /** What is kept of a client that went away, until it comes back: its ids, rooms and `socket.data`. */
@@ -19,7 +19,7 @@ export interface SessionMessage {
   readonly session: KeptSession;
 }
 
-/** A client asks for its session at this server: no other one has it any more. */
+/** Announces that a client is restoring its session at this server, so the other servers drop it. */
 export interface ReturnMessage {
   readonly uid: ServerId;
   readonly nsp: string;
@@ -28,15 +28,15 @@ export interface ReturnMessage {
   readonly pid: string;
 }
 
-/** A message from one server. `place`: the how-manieth packet of that server it is, of those that clients may miss. */
+/** A message from one server. `place` is its sequence number among that server's recoverable packets. */
 export type ServerMessage = ((ClusterMessage | ClusterResponse) & { place?: number }) | SessionMessage | ReturnMessage;
 
-/** Something that was read, and not looked at. */
+/** A parsed value that has not been validated. */
 interface Unchecked {
   readonly [name: string]: Unchecked | undefined;
 }
 
-/** What a message must have for its receiver to make sense of it. */
+/** The check for the required fields of each message type. */
 const forms: Readonly<Record<string, (body: Unchecked | undefined) => boolean>> = {
   [MessageType.BROADCAST]: (body) => hasOptions(body) && Array.isArray(body?.packet?.data),
   [MessageType.SOCKETS_JOIN]: (body) => hasOptions(body) && Array.isArray(body?.rooms),
@@ -53,7 +53,7 @@ const forms: Readonly<Record<string, (body: Unchecked | undefined) => boolean>> 
   return: () => true,
 };
 
-/** Takes what was read for a message. @throws TypeError when it is none: another version may have sent it */
+/** Validates a parsed message. @throws TypeError if it is invalid, as one from another version may be */
 export function checkedMessage(read: unknown): ServerMessage {
   const message = read as Unchecked | null;
   const { uid, nsp, type, session } = message ?? {};

@@ -1,17 +1,17 @@
 /**
  * What clients may have missed, for Socket.IO's "connection state recovery".
  *
- * Each server keeps the packets of the last minutes, and the sessions of clients that went away. So a client can come back to any server, also
- * when its own one has ended.
+ * Each server keeps the packets of the last minutes, and the sessions of clients that went away. So a client can come
+ * back to any server, also when its own one has ended.
  *
- * Servers hear packets of different senders in different orders. So the offset that goes to the client with each packet says how far each
- * sender had come: `k3_Zx9` + `1f` is the 51st packet of the server whose short name is `k3_Zx9`.
+ * Servers hear packets of different senders in different orders. So the offset that goes to the client with each packet
+ * holds each sender's sequence number: `k3_Zx9` + `1f` is the 51st packet of the server whose short name is `k3_Zx9`.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { MessageType } from "./library.js";
 import { eventPacket, type KeptSession, type ServerMessage } from "./messages.js";
 
-/** How far each server had come, by its short name. */
+/** The last sequence number seen from each server, by its short name. */
 export type Seen = ReadonlyMap<string, number>;
 
 /** A client's session, and what it had seen. */
@@ -23,7 +23,7 @@ export interface FoundSession {
 /** Packets that a client has missed, each with its offset. */
 export interface Missed {
   readonly packets: unknown[][];
-  /** What the client has seen when it has these. */
+  /** The client's position after it has received these packets. */
   readonly seen: Seen;
 }
 
@@ -40,16 +40,19 @@ interface KeptPacket {
 
 /** Characters of a server's short name: the end of its id. */
 export const shortNameLength = 6;
-/** A server may notice so late that a client is gone. Packets are kept for longer than sessions by this. */
+/** A server may take this long to notice a disconnect, so packets are retained this much longer than sessions. */
 const unnoticedMs = 60_000;
-/** Packets that are kept. Clients that have missed older ones can't recover. */
+/** Maximum number of retained packets. Clients that have missed older ones can't recover. */
 const packetsMax = 100_000;
-/** A client may be quicker than the news that it went away. */
+/** How long to wait for a session, because a client may reconnect before its old server has reported it gone. */
 const waitMs = 300;
-/** From one look for that news to the next. */
+/** The polling interval during that wait. */
 const lookMs = 10;
 
-/** Whether clients that miss a message get it later. Those with acknowledgements, and volatile ones, are for who is there now. */
+/**
+ * Whether a message is replayed to clients that miss it. Volatile messages and those with acknowledgements only go to
+ * connected clients.
+ */
 export function canBeMissed(message: ServerMessage): boolean {
   if (message.type !== MessageType.BROADCAST || message.data.requestId !== undefined) return false;
   const { type, id } = message.data.packet as { readonly type: number; readonly id?: number };
@@ -59,13 +62,13 @@ export function canBeMissed(message: ServerMessage): boolean {
 /** The packets and sessions that one server keeps, of all servers and namespaces. */
 export class Recovery {
   readonly #sessionMaxMs: number;
-  /** In an order in which those of each server come one after the other. */
+  /** The retained packets. Those of each server are in sequence. */
   readonly #packets = new Map<string, KeptPacket>();
   readonly #sessions = new Map<string, { readonly nsp: string; readonly session: KeptSession; readonly at: number }>();
-  /** The last place of each server that has packets here. */
+  /** The last sequence number of each server that has packets here. */
   readonly #seen = new Map<string, number>();
 
-  /** The last place of each server that was given up for want of room. */
+  /** The last sequence number of each server that was evicted at the capacity limit. */
   readonly #lost = new Map<string, number>();
 
   /** @param sessionMaxMs - how long a client may be away */
@@ -73,24 +76,24 @@ export class Recovery {
     this.#sessionMaxMs = sessionMaxMs;
   }
 
-  /** Messages from before that are of no use any more, in milliseconds since 1970. */
+  /** The time before which messages have expired, in milliseconds since 1970. */
   get #since(): number {
     return Date.now() - this.#sessionMaxMs - unnoticedMs;
   }
 
-  /** Keeps a message that somebody may miss. @returns the offset that its clients get with it */
+  /** Retains a message that a client may miss. @returns the offset to send to clients with it */
   take(message: ServerMessage, at = Date.now()): string | undefined {
     this.#forget();
-    // A new server gets the past of other servers in any order.
+    // A new server receives the replayed messages of other servers in any order.
     if (message.type === "session" && at >= (this.#sessions.get(message.session.pid)?.at ?? 0)) {
       const { nsp, session } = message;
-      // Sessions are forgotten in the order in which they stand there.
+      // Sessions expire in insertion order, so move this one to the end.
       this.#sessions.delete(session.pid);
       this.#sessions.set(session.pid, { nsp, session, at });
     }
     if (message.type !== MessageType.BROADCAST) return undefined;
     const { uid, nsp, place } = message;
-    // Nobody gets it later, or its server has no recovery.
+    // The packet is not recoverable, or its server has recovery turned off.
     if (place === undefined) return writeOffset(this.#seen);
     const { opts, packet } = message.data;
     const server = uid.slice(-shortNameLength);
@@ -106,13 +109,13 @@ export class Recovery {
     this.#sessions.delete(pid);
   }
 
-  /** The session of a client that comes back; undefined when it was away for too long, or what it says makes no sense. */
+  /** The session of a reconnecting client. Undefined if it was away for too long, or its offset is invalid. */
   async find(nsp: string, pid: string, offset: string): Promise<FoundSession | undefined> {
     const seen = readOffset(offset);
     for (let waitedMs = 0; seen !== undefined && waitedMs <= waitMs; waitedMs += lookMs) {
       this.#forget();
       const kept = this.#sessions.get(pid);
-      // The client may have got what is still on its way to this server, and must not get it again.
+      // The client may already have packets that are still in flight to this server, and must not get them twice.
       const isAhead = [...seen].some(([server, place]) => place > (this.#seen.get(server) ?? place));
       if ([...this.#lost].some(([server, place]) => place > (seen.get(server) ?? 0))) return undefined;
       if (kept?.nsp === nsp && kept.at >= this.#since + unnoticedMs && !isAhead) return { session: kept.session, seen };
@@ -121,7 +124,7 @@ export class Recovery {
     return undefined;
   }
 
-  /** What was sent to one of these rooms since. */
+  /** The packets that were sent to any of these rooms after `since`. */
   missed(nsp: string, rooms: Iterable<string>, since: Seen): Missed {
     const its = [...rooms];
     const seen = new Map(since);

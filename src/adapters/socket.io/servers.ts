@@ -19,13 +19,13 @@ export interface NamespaceListener {
 /** Digits of a peer's id, with which the id of each of its servers begins. */
 const peerIdLength = 32;
 
-/** One server, and what it knows of the others. It is there for them while it has a namespace. */
+/** One server and its view of the others. They see it as long as it has a namespace. */
 export class Servers {
   /** This server's id: its peer's, and a short name of its own. */
   readonly id: ServerId;
   /** What clients may have missed; undefined without `connectionStateRecovery`. */
   readonly recovery: Recovery | undefined;
-  /** Resolves when all are known that were there before this server; undefined from then on. */
+  /** Resolves when all servers that started before this one are known. Undefined from then on. */
   introduction: Promise<void> | undefined;
   /** Resolves when `recovery` has what was sent before this server began. */
   past: Promise<void> | undefined;
@@ -48,13 +48,16 @@ export class Servers {
     this.#presence = peer.presence(key);
   }
 
-  /** From now on this server has a namespace. */
+  /** Adds a namespace to this server. */
   join(namespace: string, listener: NamespaceListener): void {
     if (this.#namespaces.size === 0) this.#open();
     this.#namespaces.set(namespace, listener);
   }
 
-  /** Ends that, after the messages that have arrived. With the last namespace, it resolves when the others know. */
+  /**
+   * Removes a namespace after delivering the messages that have arrived. For the last namespace, it resolves when the
+   * other servers know.
+   */
   async leave(namespace: string, listener: NamespaceListener): Promise<void> {
     await this.#messenger.delivered();
     // The goodbye is published, and would overtake direct responses. Their requests would then end without them.
@@ -68,7 +71,7 @@ export class Servers {
     await this.#messenger.close();
   }
 
-  /** All others. */
+  /** The ids of all other servers. */
   others(): ServerId[] {
     return this.#presence.list().flatMap(({ key }) => (key === this.id ? [] : [key]));
   }
@@ -84,7 +87,7 @@ export class Servers {
    * Tells all others.
    *
    * @returns the offset that this server's clients get with it, if they may miss it
-   * @throws TypeError for what JSON has no words for
+   * @throws TypeError if JSON can't encode the message
    */
   tell(message: ServerMessage): string | undefined {
     const told = canBeMissed(message) ? { ...message, place: ++this.#lastPlace } : message;
@@ -93,7 +96,7 @@ export class Servers {
     return told === message ? undefined : offset;
   }
 
-  /** Tells one of them. What a client has put into the message must not end this process, so errors are warnings. */
+  /** Sends a message to one server. Data from a client must not crash this process, so errors become warnings. */
   async send(server: ServerId, message: ServerMessage): Promise<void> {
     try {
       await this.#messenger.send(this.#key, writeJson(message), { to: peerOf(server) });
@@ -124,7 +127,7 @@ export class Servers {
     const offset = this.recovery?.take(message);
     const listener = this.#namespaces.get(nsp);
     if (listener !== undefined) listener.receive(message, offset, delayMs);
-    // Who asks must not wait for a namespace that this server does not have.
+    // The requesting server must not wait for a namespace that this server does not have.
     else if ("data" in message && "requestId" in message.data) {
       void this.send(uid, { uid: this.id, nsp, type: MessageType.ADAPTER_CLOSE });
     }
@@ -134,12 +137,12 @@ export class Servers {
     this.#messenger.signal.addEventListener("abort", () => changes.return?.());
     for await (const { key, value } of changes) {
       if (value !== undefined) continue;
-      // What a listener throws is the application's, and must not end this.
+      // A listener's error belongs to the application, and must not end this loop.
       for (const listener of this.#namespaces.values()) void (async () => listener.lost(key))();
     }
   }
 
-  /** Reads what the network remembers, for clients that went away before this server began. */
+  /** Replays the retained messages, for clients that disconnected before this server started. */
   async #remember(recovery: Recovery): Promise<void> {
     const read = (json: Buffer, { publishedAt }: ReceivedMessage) => void recovery.take(messageIn(json), publishedAt);
     const end = this.#messenger.listen(this.#key, read, { history: "retained" });

@@ -55,7 +55,7 @@ export async function moveQueue(
 /** The passes over a paused source, and their outcome. */
 class Move {
   readonly moved = { jobs: 0, schedulers: 0 };
-  /** Those of the latest pass, since each pass tries everything again. */
+  /** The items skipped in the latest pass. Each pass retries everything. */
   skipped: SkippedItem[] = [];
   readonly #source: MovableQueue;
   readonly #target: IQueueBackend;

@@ -27,7 +27,7 @@ class MissedCopies {
   readonly #registered = new WeakSet<object>();
   /** The files and packages that need no further look. */
   readonly #settled = new Set<string>();
-  /** A registered function does not reveal its file, so bundles are no evidence once any of them has registered. */
+  /** A registered function does not reveal its file. So once any bundle has registered, finding one proves nothing. */
   #searchesBundles = true;
 
   constructor() {
@@ -63,7 +63,7 @@ class MissedCopies {
     );
   }
 
-  /** A copy whose default the application has chosen itself is not missed. */
+  /** Whether the registration has missed a copy. One whose default the application has set itself does not count. */
   #isMissed({ version, exports = {} }: LoadedCopy): boolean {
     const { setDefaultBackendFactory, getDefaultBackendFactory, createRedisBackend } = exports;
     if (setDefaultBackendFactory === undefined) return isTooOld(version);

@@ -8,7 +8,7 @@ import { shutdownSignal } from "./shutdown-signal.js";
 const flushTimeoutMs = 2_000;
 
 /**
- * Exits when stdout and stderr have written everything. Output that is given up never ends with exit code 0.
+ * Exits when stdout and stderr have written everything. If output is dropped, the exit code is not 0.
  *
  * @param isUrgent - the process is in an unknown state, and must not go on for long
  */

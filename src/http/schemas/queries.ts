@@ -53,7 +53,7 @@ export const entriesQuerySchema = z.strictObject({
   key: z.string().optional().describe("only entries with this key"),
   search: z.string().optional().describe("only entries whose map or key contains this text, in upper or lower case"),
   ...page,
-  // Longer, because names in it are escaped.
+  // This cursor may be longer than others, because the names in it are escaped.
   after: z.string().max(2_000).optional().describe("the value of `next` on the previous page"),
 });
 

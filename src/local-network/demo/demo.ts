@@ -29,7 +29,7 @@ export class Demo {
   #instances: readonly Instance[] = [];
   #orders = 0;
   #leader: string | undefined;
-  /** It happens only once, so that a schedule which the user removes stays away. */
+  /** The shop is set up only once, so that a schedule which the user removes does not come back. */
   #isSetUp = false;
 
   /** Runs until {@link stop}. */

@@ -18,7 +18,7 @@ export interface BulkParts {
   readonly group: Group;
   readonly lanes: { readonly add: Lane; readonly change: Lane };
   readonly numbers: JobNumbers;
-  /** Is called for each page that the leader has taken. */
+  /** Called for each page that the leader has accepted. */
   progressed(): void;
 }
 
@@ -28,16 +28,16 @@ function leastOf(jobs: readonly JobRecord[]): Footprint {
   return least;
 }
 
-/** Is thrown to stop sending a bulk whose call has ended. */
+/** Thrown to stop sending a bulk whose call has ended. */
 class GivenUp extends Error {}
 
 /** Sends the pages of one `addBulk`, and begins again if the leader changes. */
 export class Bulk {
   readonly #parts: BulkParts;
   readonly #jobs: readonly JobRecord[];
-  /** By number: the name of the job that stays in place of a duplicate. */
+  /** For each duplicate's sequence number, the name of the job that was kept instead. */
   readonly #kept = new Map<number, string>();
-  /** Whether a leader may have added the jobs without saying so. */
+  /** Whether a leader may have added the jobs without acknowledging them. */
   #isInDoubt = false;
   #isOver = false;
   #giveUp: (() => void) | undefined;

@@ -69,8 +69,8 @@ export class DeclaredSchedules {
   }
 
   /**
-   * Gives up a declaration that has timed out. One whose call still waits goes on, and the lane keeps it before any
-   * later command.
+   * Cancels a declaration that has timed out. If its call is still waiting, it continues, and the lane keeps it ahead
+   * of any later command.
    */
   cancel(name: string): void {
     const declaration = this.#declared.get(name);

@@ -13,7 +13,7 @@ const httpWords: ReadonlySet<string> = new Set(["post", "host:"]);
 const probes: ReadonlySet<string> = new Set(["client|maint_notifications"]);
 const noKeys = "Hearsay is not a key-value store. It has pub/sub, but no keys or scripts";
 
-/** Works off a request of at least one word. */
+/** Handles a request of at least one word. */
 export function dispatch(session: Session, words: readonly Binary[]): void {
   const first = keywordOf(words[0]!);
   const name = words.length > 1 && containers.has(first) ? `${first}|${keywordOf(words[1]!)}` : first;

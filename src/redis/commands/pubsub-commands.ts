@@ -66,7 +66,7 @@ function publish(kind: ChannelKind): Command {
       const here = hub.bridge.publish(session, kind, words[1]!, words[2]!);
       if (!countsNetwork) return integer(here);
       const count = async (): Promise<Binary> => integer(here + (await hub.census.receivers(kind, words[1]!)));
-      // It starts now, so that a pipeline shares one question.
+      // Start counting now, so that the commands of a pipeline share one request.
       const reply = completeOrError(session, count, "the message was published, but its count is incomplete")();
       return () => reply;
     },

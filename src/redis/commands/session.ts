@@ -61,15 +61,15 @@ export interface Session extends Subscriber, Publisher {
   reply(reply: Binary | LateReply): void;
   /** Writes the confirmation of a subscription, which `CLIENT REPLY` does not silence. */
   confirm(confirmation: Binary): void;
-  /** Closes the connection behind the replies so far. */
+  /** Closes the connection after sending the pending replies. */
   end(): void;
-  /** The same, against the client's will. With a reason, the log gets a line. */
+  /** Like `end`, but on the server's initiative. A reason is logged. */
   disconnect(why?: string): void;
 }
 
 /** A command, or a subcommand. */
 export interface Command {
-  /** Number of words with the command's own, as in Redis. Negative: at least so many. */
+  /** Number of words including the command's name, as in Redis. A negative value gives the minimum. */
   readonly arity: number;
   /** Its arguments, for `HELP`. Only subcommands have it. */
   readonly usage?: string;
@@ -105,7 +105,7 @@ export function isSubscribed({ names }: Session): boolean {
   return names.channel.size + names.pattern.size + names.shard.size > 0;
 }
 
-/** The words of Redis for a wrong number of arguments. */
+/** Redis' error message for a wrong number of arguments. */
 export function wrongArity(name: string): string {
   return `ERR wrong number of arguments for '${name}' command`;
 }

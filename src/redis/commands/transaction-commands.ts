@@ -4,7 +4,7 @@ import { error, ok } from "../resp/replies.js";
 import { argumentOverheadBytes, requestMaxBytes } from "../resp/request-parser.js";
 import { type Command, type Commands, runCommand, type Session, type Transaction } from "./session.js";
 
-/** What a queued command counts beside its words. */
+/** The bytes charged for a queued command in addition to its words. */
 const commandOverheadBytes = 64;
 
 /** Adds a command to a transaction. @returns the reply */

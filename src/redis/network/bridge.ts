@@ -21,13 +21,13 @@ export class Bridge {
   #lastName: Binary = "";
   #lastTopic: string | undefined;
 
-  /** @param signal - ends it */
+  /** @param signal - stops the bridge */
   constructor(peer: Peer, subscriptions: Subscriptions, warn: (line: string) => void, signal: AbortSignal) {
     this.outbox = new Outbox(peer);
     this.#peer = peer;
     this.#subscriptions = subscriptions;
-    // All topics, and not only the subscribed ones. Publishers would hold the others back, and send them behind the
-    // next SUBSCRIBE. This way a subscription begins without a word to any peer, and a frozen one can't delay it.
+    // Publishers would hold back unsubscribed topics, and send them after the next SUBSCRIBE. So listen to all topics.
+    // A subscription then starts without contacting any peer, and a frozen peer can't delay it.
     peer.listen("*", (message, { publishedBy }) => this.#received(message, publishedBy), { signal });
     this.#barrier = peer.listen(`${reservedPrefix}end`, () => {}, { signal });
     peer.on("gap", (gap) => this.#lost(gap, warn), { signal });
@@ -64,7 +64,7 @@ export class Bridge {
   }
 
   #received(message: ReceivedMessage, publishedBy: number): void {
-    // Clients have had each other's messages already.
+    // Messages of local clients were already delivered when they were published.
     if (message.origin === this.#peer.id && !message.isDirect && this.outbox.takeEcho(message)) return;
     this.#heardEarly?.add(message.origin);
     const unwrapped = this.#unwrapper.unwrap(message);

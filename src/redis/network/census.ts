@@ -1,6 +1,6 @@
 /**
- * Counts and lists the subscriptions at the other peers that serve Redis clients. The table of topics says who these are.
- * They are asked: a copy kept here would be behind, unless each SUBSCRIBE waited for all peers.
+ * Counts and lists the subscriptions at the other peers that serve Redis clients. The topic table identifies those
+ * peers. They are asked each time, because a local copy would be stale unless each SUBSCRIBE waited for all peers.
  */
 import { json, type Peer, type PeerState, type Presence, type ReceivedMessage } from "../../index.js";
 import { inNextTurn } from "../../net/platform/next-turn.js";
@@ -11,12 +11,12 @@ import { reservedPrefix } from "./wrapping.js";
 const topic = `${reservedPrefix}census`;
 /** Longest delay of a new server's first replies. Ruby's client gives up after one second. */
 const announceMaxMs = 700;
-/** Limit for the names in a question or an answer. JSON takes up to six bytes for one, and a payload has 1 MiB. */
+/** Limit for the names in a request or an answer. JSON needs up to six bytes per byte, and a payload holds 1 MiB. */
 const pageMaxBytes = 131_072;
 /** Other peers can't be asked about longer names and patterns. */
 const nameMaxBytes = 65_536;
 
-/** The answer to `names` is their counts. The answer to the other is a {@link Page}. */
+/** A request with `names` is answered with their counts, and the other kind with a {@link Page}. */
 type Question =
   | { readonly kind: Kind; readonly names: readonly Binary[]; readonly withPatterns?: boolean }
   | { readonly kind: Kind; readonly pattern: Binary | undefined; readonly after: Binary | undefined };
@@ -36,12 +36,12 @@ interface Page {
 export class Census {
   readonly #peer: Peer;
   readonly #signal: AbortSignal;
-  /** The channels whose receivers the next question asks for. */
+  /** The channels whose receivers the next request asks for. */
   readonly #wanted = new Map<Kind, { readonly names: Binary[]; readonly counts: Promise<Map<Binary, number>> }>();
   /** Lists the servers too: a draining peer withdraws its responders from the table, but still has its clients. */
   readonly #presence: Presence | undefined;
 
-  /** @param signal - ends it */
+  /** @param signal - stops the census */
   constructor(peer: Peer, subscriptions: Subscriptions, signal: AbortSignal) {
     this.#peer = peer;
     this.#signal = signal;
@@ -55,16 +55,16 @@ export class Census {
     });
   }
 
-  /** Resolves when the other peers know that they must ask this one, or have had their time. Rejects at the end. */
+  /** Resolves when the other peers know that they must ask this one, or at a timeout. Rejects if the census stops. */
   async announce(): Promise<void> {
     // A peer that knows of a subscription also knows of the earlier responders.
     const marker = this.#peer.listen(topic, () => {}, { signal: this.#signal });
     await within(announceMaxMs, marker.ready()).finally(marker);
   }
 
-  /** The deliveries that a message causes at other peers. The messages of a pipeline share one question. */
+  /** The deliveries that a message causes at other peers. The messages of a pipeline share one request. */
   async receivers(kind: Kind, name: Binary): Promise<number> {
-    // Its failure must not be shared.
+    // An overlong name gets its own request, so that its failure does not affect the rest of the batch.
     if (isTooLong(name)) return (await this.counts(kind, [name], true)).get(name) ?? 0;
     if (!this.#wanted.has(kind)) {
       const names: Binary[] = [];

@@ -7,7 +7,7 @@ import { Queue } from "../../core/collections/queue.js";
 import type { Peer, ReceivedMessage } from "../../index.js";
 import { reservedPrefix } from "./wrapping.js";
 
-/** A client, as far as publishing goes. */
+/** The part of a client that the outbox uses. */
 export interface Publisher {
   /** The peer has not taken one of its messages. */
   refused(error: Error): void;
@@ -26,9 +26,9 @@ interface Burst {
   state: "waiting" | "taken" | "refused";
 }
 
-/** Limit for what waits for room in the peer's queue. One more transaction may come on top. */
+/** Limit for the bytes that wait for capacity in the peer's queue. One transaction may exceed it. */
 const waitingMaxBytes = 67_108_864;
-/** What a waiting message counts beside its payload. */
+/** The bytes charged for a waiting message in addition to its payload. */
 const overheadBytes = 1_024;
 /** No client waits for an acknowledgement, and asking for one costs a packet and keeps the message in memory. */
 const howToPublish = { inParts: true, ack: false, [inBursts]: true } as const;
@@ -53,7 +53,7 @@ export class Outbox {
     this.#peer = peer;
   }
 
-  /** Whether messages wait for room in the peer's queue. For a moment, every message does. */
+  /** Whether messages are waiting for capacity in the peer's queue. Every message does so briefly. */
   get isBehind(): boolean {
     return this.#waitingBytes > 0;
   }
@@ -96,8 +96,8 @@ export class Outbox {
   }
 
   /**
-   * Whether a message of this peer is one of its clients', and not one of its own program. Those come back in order.
-   * If the program has published the very same bytes, it does not matter which is which.
+   * Whether a message from this peer was published by a Redis client rather than by the application. Clients' messages
+   * come back in order. If the application has published identical bytes, confusing the two is harmless.
    */
   takeEcho({ topic, payload }: ReceivedMessage): boolean {
     while (this.#echoes.first?.burst.state === "refused") this.#echoes.shift();

@@ -1,16 +1,16 @@
-/** How a channel travels: as the topic of the same name, or wrapped on a reserved topic if there can be none. */
+/** Maps a channel to the topic of the same name, or wraps it on a reserved topic if that name can't be used. */
 import { isUtf8 } from "node:buffer";
 import type { PeerId, ReceivedMessage } from "../../index.js";
 import { type Binary, bytesOf } from "../resp/binary.js";
 import { argumentMaxBytes } from "../resp/request-parser.js";
 import type { ChannelKind } from "../subscriptions.js";
 
-/** All topics that this server uses for itself begin so. */
+/** The prefix of the server's internal topics. */
 export const reservedPrefix = "$redis/";
 
 /** Four bytes with the length of the name, the name, and the payload. */
 const wrappedTopics = { channel: `${reservedPrefix}channel`, shard: `${reservedPrefix}shard` };
-/** If those are too large for one message: the name alone. The publisher's next message has the payload. */
+/** If name and payload don't fit in one message, these topics carry the name, and the next message the payload. */
 const nameTopics = { channel: `${reservedPrefix}channel-name`, shard: `${reservedPrefix}shard-name` };
 const payloadTopic = `${reservedPrefix}payload`;
 const lengthBytes = 4;
@@ -76,7 +76,7 @@ export class Unwrapper {
     return topic === payloadTopic && named !== undefined ? { ...named, payload } : undefined;
   }
 
-  /** A publisher's next message will not come. */
+  /** Drops a publisher's pending name, because the message with its payload will not arrive. */
   forget(origin: PeerId): void {
     this.#names.delete(origin);
   }

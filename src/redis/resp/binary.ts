@@ -9,7 +9,7 @@ export function bytesOf(binary: Binary): Buffer {
   return Buffer.from(binary, "latin1");
 }
 
-/** A copy to keep. A part of a string would keep the whole request in memory that it was cut from. */
+/** Copies a string for long-term storage. A slice would keep its whole request in memory. */
 export function copyOf(binary: Binary): Binary {
   return bytesOf(binary).toString("latin1");
 }

@@ -1,4 +1,4 @@
-/** Cuts the bytes of a client into requests. It accepts and refuses what Redis does, with the same words. */
+/** Splits a client's bytes into requests. It accepts and refuses what Redis does, with the same error messages. */
 import { type Binary, integerOf } from "./binary.js";
 import { wordsOf } from "./inline.js";
 
@@ -6,13 +6,13 @@ import { wordsOf } from "./inline.js";
 export const argumentMaxBytes = 67_108_864;
 /** Limit for one request, or for those of one transaction: the longest name with the longest payload. */
 export const requestMaxBytes = 2 * argumentMaxBytes + 65_536;
-/** What an argument counts beside its bytes, because empty ones take memory too. */
+/** The bytes charged for an argument in addition to its length, because empty ones take memory too. */
 export const argumentOverheadBytes = 32;
 const argumentsMax = 1_048_576;
 const lineMaxBytes = 65_536;
 const beforeAuth = { argumentsMax: 10, argumentMaxBytes: 16_384 };
 
-/** The client's bytes are no request, or are past a limit. Nothing after them can be read. */
+/** The client has sent an invalid request, or exceeded a limit. Nothing after that can be parsed. */
 export class ProtocolError extends Error {}
 
 /** The parser of one connection. */

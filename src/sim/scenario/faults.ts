@@ -14,7 +14,7 @@ import type { SimulatedPeer } from "./simulated-peer.js";
 
 /** From this loss rate on, a peer may seem unresponsive to the others. */
 const unresponsiveLossRate = 0.2;
-/** Up to this bandwidth, answers wait for seconds behind other data. */
+/** At or below this bandwidth, a link is slow: replies wait for seconds behind other data. */
 const narrowBytesPerS = 100_000;
 /** Up to this loss rate, the network counts as fault-free. */
 const calmLossRate = 0.1;

@@ -151,7 +151,7 @@ export class DiskDirectory implements DataDirectory {
     this.#listeners.push(listener);
   }
 
-  /** To the others, the process has ended. If it still has the lock, they take it. */
+  /** After this, other processes consider this one ended, and take the lock if it still holds it. */
   close(): void {
     this.#closing.abort();
     clearTimeout(this.#timer);
@@ -193,7 +193,7 @@ export class DiskDirectory implements DataDirectory {
       if (!this.#isClosed) this.#listing!.update(user.entry());
       const unknown = this.#others().filter((name) => !user.knows(name));
       const strangers = await this.#list.running(unknown);
-      // Another machine gets in if all processes of this one stall during its start.
+      // Another machine can start using the directory if all local processes stall while it starts.
       if (strangers.length < unknown.length) await this.#list.refuseOtherMachines(this.#closing.signal);
       this.#failure = undefined;
       if (!this.#isClosed) user.meet(strangers);

@@ -19,7 +19,10 @@ export function startHeartbeat(folder: string, name: string): void {
   writeFileSync(join(folder, heartbeatFileOf(name)), "", { mode: 0o600 });
 }
 
-/** It never rejects: the checks of the directory and its queues report a deleted folder or a failing disk. */
+/**
+ * Touches the heartbeat file. It never rejects, because the checks of the directory and its queues report a deleted
+ * folder or a failing disk.
+ */
 export async function renewHeartbeat(folder: string, name: string): Promise<void> {
   await utimes(join(folder, heartbeatFileOf(name)), new Date(), new Date()).catch(() => {});
 }

@@ -56,7 +56,7 @@ export async function prepareDirectory(directory: string, network: string): Prom
   mustOwn(directory, "it", true);
   for (const path of [manifest, secret, processes]) mustOwn(path, path, false);
   await createFolder(directory, 0o700);
-  // An existing directory works without it, and the next write reports what is wrong with a new one.
+  // An existing directory works without `.gitignore`. In a new one, the next write reports the problem.
   await createOnce(join(directory, ".gitignore"), gitIgnore).catch(() => {});
   await createOnce(manifest, `${JSON.stringify({ format, network })}\n`);
   const stored = await networkOfDirectory(directory);
@@ -99,7 +99,7 @@ function ownerOf(path: string): number | undefined {
   try {
     return statSync(path).uid;
   } catch {
-    // It is missing, or its first use reports the error.
+    // The path is missing, or its first use reports the error.
     return undefined;
   }
 }
@@ -121,7 +121,7 @@ export async function networkOfDirectory(directory: string): Promise<string> {
   try {
     stored = JSON.parse(text);
   } catch {
-    // It is reported like a file without the fields.
+    // Invalid JSON is reported below, like a manifest that lacks its fields.
   }
   if (typeof stored?.format === "number" && stored.format > format)
     throw new Error(`it has format ${stored.format}, and this release reads up to ${format}`);

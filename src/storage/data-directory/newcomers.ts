@@ -26,7 +26,7 @@ const pausesMax = 3;
 export interface Host {
   /** Whether a process is this one, or a member of its network. */
   knows(process: string): boolean;
-  /** Whether it is this one, or its messages arrive without a handshake. */
+  /** Whether a process is this one, or is connected so that its messages need no handshake. */
   isLinkedTo(process: string): boolean;
   /** Any other process gets no jobs while it has no link to the holder, and so pauses by itself. */
   isHolder(): boolean;
@@ -80,7 +80,7 @@ export class Newcomers {
       );
       return names;
     } catch {
-      // The next check of the directory reports it.
+      // The next check of the directory reports the error.
       return [];
     }
   }

@@ -11,7 +11,7 @@ import { heartbeatFileOf, heartbeatIntervalMs, lastHeartbeatOf, silenceMsOf } fr
 import { layoutOf, removeIfPossible } from "./layout.js";
 import { connectTo, type SocketEnd, socketNameOf } from "./sockets.js";
 
-/** A process creates its socket just before its entry. A socket that is this much older has lost its process. */
+/** A process creates its socket just before its entry, so a socket this old without an entry is an orphan. */
 const orphanedMs = 60_000;
 /** The system refuses a connection at once. Only the pipe of a stalled process takes longer: 30 s on Windows. */
 const refusalMaxMs = 1_000;
@@ -52,7 +52,7 @@ export class ProcessList {
     return listProcesses(this.folder);
   }
 
-  /** Includes those of processes that have ended. @throws the errors of Node.js */
+  /** All entries, including those of processes that have ended. @throws the errors of Node.js */
   entries(): ProcessEntry[] {
     return this.names().flatMap((name) => this.entryOf(name) ?? []);
   }
@@ -71,7 +71,7 @@ export class ProcessList {
     for (const file of filesOf(name)) removeIfPossible(join(this.folder, file));
   }
 
-  /** The entries of those of these processes that run on this machine. Those that have ended are removed. */
+  /** The entries of the named processes that run on this machine. Entries of ended processes are removed. */
   async running(names: readonly string[] = this.names()): Promise<ProcessEntry[]> {
     const entries = await Promise.all(
       names.map(async (name) => {
@@ -104,7 +104,7 @@ export class ProcessList {
     await Promise.all(this.entries().filter(isOfOtherMachine).map(watch));
   }
 
-  /** Removes what processes have left that were killed before they were listed. @throws the errors of Node.js */
+  /** Removes the files of processes that were killed before they were listed. @throws the errors of Node.js */
   removeOrphans(): void {
     const used = new Set(this.names().flatMap(filesOf));
     for (const file of readdirSync(this.folder)) {
@@ -186,7 +186,10 @@ function otherMachineError(pid: number): Error {
   );
 }
 
-/** An ID from before the last boot belongs to some other process. This process's own says nothing about a thread. */
+/**
+ * Whether a process ID is in use. An ID from before the last boot doesn't count, because it belongs to another process.
+ * Neither does this process's own ID, which can't show whether a thread still runs.
+ */
 function exists(pid: number, silenceMs: number): boolean {
   try {
     // Signal 0 only checks that the process exists.

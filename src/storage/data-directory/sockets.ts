@@ -49,7 +49,7 @@ export interface SocketOwner {
 export class ProcessSocket {
   readonly #owner: SocketOwner;
   readonly #servers: Server[] = [];
-  /** With what each has sent, which is the name of a process that asks for the lock, and a line break. */
+  /** The text received on each connection: the name of a process that asks for the lock, and a line break. */
   readonly #connections = new Map<Socket, string>();
 
   constructor(owner: SocketOwner) {
@@ -92,7 +92,7 @@ export class ProcessSocket {
     this.#connections.clear();
   }
 
-  /** Open connections stay. */
+  /** Stops accepting connections, but keeps the open ones. */
   stopListening(): void {
     for (const server of this.#servers.splice(0)) server.close();
   }
@@ -113,7 +113,7 @@ const endsByCode: Readonly<Record<string, SocketEnd>> = {
   ETIMEDOUT: "full",
 };
 
-/** What comes of {@link connectTo}. */
+/** Receives the outcome of {@link connectTo}. */
 export interface SocketListener {
   /** The name with which to ask for the lock. */
   readonly asker?: string | undefined;

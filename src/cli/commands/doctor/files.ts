@@ -25,7 +25,7 @@ const gapRecords = new Set(["clear", "horizon", "replicaCount", "vote", "voters"
 /** The service that uses a directory. */
 export interface DirectoryUse {
   readonly isRunning: boolean;
-  /** Whether it is stopped, and has no seeds or peers. */
+  /** Whether the service is stopped, and has no seeds or peers. */
   readonly isAlone: boolean;
 }
 
@@ -40,7 +40,7 @@ export async function checkFiles(directory: string, use: DirectoryUse, findings:
     const path = targetOf(folder.pathOf(queue));
     const report = (text: string, remedy: string): void =>
       findings.problem("queues", { cause: "damaged-file", text: `the queue ${JSON.stringify(queue)} ${text}`, remedy });
-    // A running replica reports its copies itself.
+    // A running replica reports its damaged copies itself.
     const earlier = use.isRunning ? undefined : damageAt(damagedCopiesOf(path, await siblingsOf(path)));
     if (earlier !== undefined) report(earlier.text, earlier.remedy);
     try {

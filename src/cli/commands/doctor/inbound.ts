@@ -58,7 +58,7 @@ async function advertisedFault(
   const [own] = running;
   const address = own?.hello.self.address ?? (ports.length === 1 ? reachableAddress(advertise!, ports[0]!) : undefined);
   if (address === undefined) return undefined;
-  // No answer proves nothing, because many routers don't support NAT hairpinning.
+  // A failed dial proves nothing, because many routers don't support NAT hairpinning.
   const { answers, faults } = await reach(address, service);
   if (answers.some(({ hello }) => hello.self.id === own?.hello.self.id)) return undefined;
   const [stranger] = answers;

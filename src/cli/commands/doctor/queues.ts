@@ -56,7 +56,7 @@ export async function checkQueues(peer: Peer, timeoutMs: number, findings: Findi
   }
 }
 
-/** Names the voters of replicated queues that have all of theirs. Queues with the same voters are one finding. */
+/** Names the voters of replicated queues that lack none. Queues with the same voters are one finding. */
 function reportVoters(votings: readonly VotingStatus[], findings: Findings): void {
   const counts = new Map<string, number>();
   for (const voting of votings) {

@@ -35,7 +35,7 @@ export function withObserverQueue(
     options,
     { access, name, unfinished: `stopped before ${unfinished}` },
     async (peer, output) => {
-      // These two say themselves what the queue lacks.
+      // These two commands report what the queue lacks themselves.
       const timer = command === "export" || command === "recovery" ? undefined : explainWait(peer, name, output);
       try {
         if (creates && DirectoryStorage.of(peer)?.hasFile(name) === false)

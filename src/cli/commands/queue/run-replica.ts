@@ -77,7 +77,7 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
     await withProgress(output, "handing the jobs over", peer.drain({ timeoutMs: options.drainTimeout }));
   } finally {
     await peer.close();
-    // After the handover, because a failed liveness probe would cut it short.
+    // Close the endpoint only after the handover, which a failed liveness probe would cut short.
     await endpoint?.close();
     await journal.close();
   }
