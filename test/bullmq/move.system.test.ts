@@ -242,6 +242,14 @@ describe.runIf(hasServers)("moveQueue", () => {
     expect([await queue.count(), await queue.isPaused()]).toEqual([2, false]);
   });
 
+  test("rejects only after the removals in progress have ended", async () => {
+    const [source, target] = [await open("Redis"), await open("Redis")];
+    await addNumbers(source, 3);
+    const remove = vi.spyOn(source.getBackend(), "remove").mockRejectedValueOnce(new Error("connection lost"));
+    await expect(moveQueue(source, target)).rejects.toThrow("connection lost");
+    expect(remove.mock.settledResults.map(({ type }) => type)).toEqual(["rejected", "fulfilled", "fulfilled"]);
+  });
+
   test("rejects invalid arguments", async () => {
     const [one, other] = [await open("Redis"), await open("Redis")];
     for (const args of [

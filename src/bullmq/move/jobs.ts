@@ -62,9 +62,10 @@ export async function moveJobs(
     code: "started",
     message: "a worker has started it during the move, so it is in both queues",
   };
-  return Promise.all(
-    transfers.map(async ({ job, skip }) => skip ?? ((await removeJob(source, job)) ? "moved" : started)),
-  );
+  const outcomes = transfers.map(async ({ job, skip }) => skip ?? ((await removeJob(source, job)) ? "moved" : started));
+  // No removal may outlast a failed move. A move back would take that job for a copy, and delete the only other one.
+  await Promise.allSettled(outcomes);
+  return Promise.all(outcomes);
 }
 
 /** Copies a scheduler's overdue run as a job of its own, unless the target has it. */
