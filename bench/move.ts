@@ -48,10 +48,13 @@ export async function benchMove({ jobs, postgres, dir, progress }: MoveBenchOpti
   }
   try {
     const peer = await createPeer({ dataDir, network: randomUUID(), listen: { host: "127.0.0.1" } });
+    // The queue has no worker on purpose.
+    peer.on("queue-trouble", () => {});
     const queues = {
       Hearsay: open({ connection: {}, stop: () => peer.close() }, createBackendFactory(peer)),
-      Redis: open(await startRedis(dir, "everysec"), createRedisBackend),
       PostgreSQL: open(await startPostgres(dir, programs), createPostgresBackend),
+      // Last, because creating the database blocks this process, and could time out a connection.
+      Redis: open(await startRedis(dir, "everysec"), createRedisBackend),
     };
     await fill(queues.Redis, jobs);
     const figures: MoveFigure[] = [];

@@ -250,6 +250,20 @@ describe.runIf(hasServers)("moveQueue", () => {
     expect(remove.mock.settledResults.map(({ type }) => type)).toEqual(["rejected", "fulfilled", "fulfilled"]);
   });
 
+  test("spares Redis a search of its whole list for each job", async () => {
+    const [source, target] = [await open("Redis"), await open("Redis")];
+    await addNumbers(source, 3);
+    const backend = source.getBackend();
+    const remove = backend.remove.bind(backend);
+    const states = [];
+    backend.remove = async (id, ...rest) => {
+      states.push(await backend.getState(id));
+      return remove(id, ...rest);
+    };
+    expect((await moveQueue(source, target)).left).toEqual(nothing);
+    expect(states).toEqual(["prioritized", "prioritized", "prioritized"]);
+  });
+
   test("rejects invalid arguments", async () => {
     const [one, other] = [await open("Redis"), await open("Redis")];
     for (const args of [

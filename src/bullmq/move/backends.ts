@@ -40,9 +40,33 @@ export async function dueTimeOf(queue: MovableQueue, job: JobJson): Promise<numb
   return rows[0]?.state === "delayed" ? Number(rows[0].process_at_ms) : undefined;
 }
 
+/** Moves a job from one of two lists to a sorted set. It searches the lists from their oldest job. */
+const unlist = {
+  numberOfKeys: 3,
+  lua: `if redis.call("LREM", KEYS[1], -1, ARGV[1]) == 1 or redis.call("LREM", KEYS[2], -1, ARGV[1]) == 1 then
+    redis.call("ZADD", KEYS[3], 0, ARGV[1])
+  end`,
+};
+const clientsWithUnlist = new WeakSet<object>();
+
+/**
+ * To remove a waiting job, BullMQ searches Redis's list from the newest job. A move takes the oldest first, so it would
+ * need quadratic time. BullMQ looks among the prioritized jobs before that, and a job that a crash leaves there still
+ * runs or moves.
+ */
+async function makeCheapToRemove(backend: RedisQueueBackend, id: string): Promise<void> {
+  const client = await backend.client;
+  if (!clientsWithUnlist.has(client)) client.defineCommand("hearsayUnlist", unlist);
+  clientsWithUnlist.add(client);
+  const keys = ["paused", "wait", "prioritized"].map((name) => backend.toKey(name));
+  await client.runCommand("hearsayUnlist", [...keys, id]);
+}
+
 /** Removes a job whose scheduler, if any, is gone. @returns false if a worker has the job */
-export async function removeJob(queue: MovableQueue, { id, repeatJobKey }: JobJson): Promise<boolean> {
+export async function removeJob(queue: MovableQueue, { id, opts, repeatJobKey }: JobJson): Promise<boolean> {
   const backend = queue.getBackend();
+  // Jobs with `lifo` move in reverse, which suits BullMQ's search.
+  if (isRedis(backend) && !opts.lifo) await makeCheapToRemove(backend, id);
   // PostgreSQL refuses to remove a scheduler's job even after that scheduler has been removed.
   if (repeatJobKey && isPostgres(backend))
     await backend.connection.pool.query("UPDATE job SET scheduler_id = NULL WHERE queue = $1 AND id = $2", [
