@@ -6,14 +6,20 @@ import type { Group } from "./group/group.js";
 import { isBullmqName } from "./host/requests.js";
 import type { EventLog } from "./model/event-log.js";
 
-/** Well above the ten minutes for which a leader logs events for a listener that was taken for dead. */
+/**
+ * Events expire after this time without a listener. It is well above the ten minutes for which a leader keeps logging
+ * them for a listener that was declared dead.
+ */
 const unheardMs = 1_800_000;
-/** A listener of a quiet queue still misses nothing after a longer absence. Any other one gets a gap. */
+/**
+ * The bytes of events that survive expiry. On a quiet queue, a listener then misses nothing even after a longer
+ * absence. On a busier one, it gets a gap.
+ */
 const nativeKeptBytes = 65_536;
 /** `QueueEvents` may begin at any `lastEventId`. On Redis, it finds this many events by default. */
 const bullmqKeptEvents = 10_000;
 
-/** Has a timer only while there are events to free. */
+/** Expires one replica's events. It has a timer only while there are events to free. */
 export class EventExpiry {
   readonly #group: Group;
   readonly #events: EventLog;

@@ -30,7 +30,7 @@ const jobOverheadBytes = 1_024;
 export interface ReplicaDirectory {
   /** The `copies` that the directory remembers for new queues. */
   readonly copies: number | undefined;
-  /** Is called with a queue's stored list when its file has been read, and whenever that list has changed. */
+  /** Called with a queue's stored list when its file has been read, and whenever that list has changed. */
   votersChanged(queue: string, list: VoterList): void;
 }
 

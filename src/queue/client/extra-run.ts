@@ -1,4 +1,4 @@
-/** Makes the job for a run of a schedule outside of its times. */
+/** Makes the job for an extra, unscheduled run of a schedule. */
 import type { JobRecord, JobSettings } from "../model/records.js";
 import type { JobTemplate } from "../model/schedule-entry.js";
 import { jobOf } from "../options.js";

@@ -23,9 +23,9 @@ export interface Caller {
    * If the caller has this, the command is not resent after a failed request. `isInDoubt`: a leader may have run it.
    */
   onFailure?(isInDoubt: boolean): void;
-  /** Is called instead of `onResult` if the queue is closed first. */
+  /** Called instead of `onResult` if the queue is closed first. */
   onEnd?(): void;
-  /** Is asked before each resend for the records that are still wanted. With none, the command is given up. */
+  /** Asked before each resend for the records that are still wanted. With none, the command is given up. */
   recordsToResend?(isInDoubt: boolean): readonly QueueRecord[];
 }
 

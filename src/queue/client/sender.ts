@@ -15,17 +15,20 @@ const closedMax = 1_000;
 /** BullMQ closes a queue while its metadata is still under way, so the next opening may need another sender. */
 const sendersPerQueueMax = 4;
 
-/** What must continue together with a name, or new calls would be taken for resends. */
+/** A sender's name and counters. They are reused together, or new calls would be mistaken for resends. */
 export interface Sender {
   readonly name: string;
   readonly jobNumbers: JobNumbers;
   /** The number of each lane's last command. */
   readonly commandNumbers: Record<LaneName, number>;
-  /** The changes that may still reach a leader. It relies on one batch per lane, so the name is not reused before. */
+  /**
+   * The number of changes that may still reach a leader. A leader relies on one batch per lane being in flight, so the
+   * name is not reused until this is 0.
+   */
   unanswered: number;
 }
 
-/** By queue, least recently closed first. */
+/** The senders of each peer's closed queues, by queue, least recently closed first. */
 const closedByPeer = new WeakMap<Peer, Map<string, Sender[]>>();
 
 /** The sender that {@link keepSender} has kept for a queue, or else a new one. */

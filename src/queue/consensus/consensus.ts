@@ -194,7 +194,7 @@ export class Consensus {
     const replica = this.#other(from);
     Object.assign(replica, { state: nextState(replica.state, "merging"), copyId, isDurable });
     if (this.phase === "voting") this.#leases.set(from, leases);
-    // An open quorum does not depend on the list, so a later one is no reason to give up a term.
+    // An open quorum does not depend on the list, so a later list is not a reason to resign.
     const matters = this.phase === "voting" || this.needsMajority || isBinding(known.list);
     const isLater = matters && supersedes(known, this.#known);
     if (isLater) this.#known = known;
@@ -260,7 +260,10 @@ export class Consensus {
     return list;
   }
 
-  /** Nothing counts before the term's first list. A quorum may have an earlier term's change, and still lose it. */
+  /**
+   * Advances the confirmed position. A change from an earlier term can still be lost although a quorum has it, so
+   * nothing is confirmed until a quorum has this term's first list.
+   */
   #confirm(): void {
     this.#confirmUpTo(this.self.position);
     if (this.confirmed < this.self.position)

@@ -33,7 +33,7 @@ export interface Membership {
 
 /** A membership and its version. Lists are ordered by `since`, then by `term`, and then by `index`. */
 export interface VoterList extends Membership {
-  /** Is drawn for a queue's first list, and inherited by all later ones. */
+  /** Drawn for a queue's first list, and inherited by all later ones. */
   readonly lineage: string;
   /** The last term in which the list was set without needing a majority. So a recovery outranks the voters that it drops. */
   readonly since: number;

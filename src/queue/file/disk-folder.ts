@@ -56,14 +56,14 @@ export class DiskFolder implements QueueFolder {
 
   readCopies(): number | undefined {
     try {
-      // A write that was cut short must not weaken the guarantee.
+      // Anything but "1" means 2, because a truncated write must not weaken the guarantee.
       return readFileSync(join(this.#path, copiesFile), "utf8").trim() === "1" ? 1 : 2;
     } catch {
       return undefined;
     }
   }
 
-  /** It needs no sync, because each start derives it again from the queues' files. */
+  /** This write needs no sync, because each start derives the value again from the queues' files. */
   writeCopies(copies: number | undefined): void {
     const path = join(this.#path, copiesFile);
     if (copies === undefined) unlinkSync(path);

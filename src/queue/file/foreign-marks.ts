@@ -13,7 +13,7 @@ import type { ForeignMarks } from "./queue-folder.js";
  */
 export function foreignMarksIn(folder: string, report: (path: string, message: string) => void): ForeignMarks {
   const root = resolve(folder, "foreign");
-  // Without the suffix, so that a search for queue files does not find the marks.
+  // Marks omit the `.queue` suffix, so that a search for queue files does not find them.
   const pathOf = (queue: string): string => join(root, fileNameOf(queue).replace(/\.queue$/, ""));
   const change = (queue: string, isMarked: boolean): void => {
     const path = pathOf(queue);

@@ -15,7 +15,7 @@ export class KnownFile {
   readonly #path: string;
   readonly #inode: bigint;
   readonly #sample: Buffer | undefined;
-  /** They differ during a write, and after one that has failed. */
+  /** The bounds of the file's expected size. They differ during a write, and after a failed one. */
   #minBytes: number;
   #maxBytes: number;
   /** The file's time of change when its first bytes were last compared. */

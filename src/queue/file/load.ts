@@ -11,7 +11,7 @@ import { type FileCondition, readPages } from "./read-pages.js";
 /** What a file has apart from the state. */
 export interface Loaded {
   readonly condition: FileCondition;
-  /** That of its last `clock` record. */
+  /** The clock skew in the file's last `clock` record. */
   readonly skewMs: number | undefined;
   /** Whether many jobs share one checksum, as in the files of releases up to 0.7. */
   readonly isCoarse: boolean;

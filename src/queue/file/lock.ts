@@ -129,7 +129,7 @@ export class FileLock {
   /** All locks share one timer. A process may have a hundred files, and a timer for each would keep waking it. */
   static readonly #held = new Set<FileLock>();
   static #timer: NodeJS.Timeout | undefined;
-  /** Is called with each renewal, so that other checks of the file need no timer of their own. */
+  /** Called with each renewal, so that other checks of the file need no timer of their own. */
   onRenewal: (() => void) | undefined;
   #isRenewing = false;
   readonly #path: string;

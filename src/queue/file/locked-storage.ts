@@ -14,7 +14,7 @@ export interface OwnStorage extends QueueStorage {
 
 /** What a real file tells its journal. */
 export interface FileListener {
-  /** Is called every few seconds while the file is locked, unless the holder of a data directory checks it. */
+  /** Called every few seconds while the file is locked, unless the holder of a data directory checks it. */
   check(): void;
   /** `replace` has found another file at the path, and has kept it under this one. */
   keptOther(path: string): void;

@@ -28,7 +28,7 @@ export interface FileHead extends FileIdentity {
 /** The search for a marker begins a run only at a block of up to this size. */
 const searchedMaxBytes = pieceBytes / 2;
 
-/** Reads only the first bytes of an intact file. */
+/** Reads a file's marker and identity. If the file is intact, only its first bytes are needed. */
 export async function readHead(file: FileBytes): Promise<FileHead> {
   const head = await file.read(0, headBytes);
   let [format, name, network] = [formatOf(head), queueNameOf(head), networkOf(head)];

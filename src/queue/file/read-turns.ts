@@ -8,11 +8,11 @@
 import type { Schedule } from "../../api/scheduling/schedule.js";
 import { perProcess } from "./per-process.js";
 
-/** As many as Node.js has threads for files. */
+/** The limit for concurrent reads, which is the size of the thread pool of Node.js. */
 const readersMax = 4;
-/** What the contents of more than {@link readersMax} custom storages are expected to take together. */
+/** More than {@link readersMax} custom storages are read at once only if their expected total size fits into this. */
 const wholeMaxBytes = 16_777_216;
-/** A file that is large or hangs keeps the others waiting only for this long. It then continues next to them. */
+/** A file that is large or hangs keeps the others waiting only for this long. It then continues in parallel. */
 const turnMaxMs = 1_000;
 
 /** The replica that wants to read its file. */

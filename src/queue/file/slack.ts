@@ -9,7 +9,7 @@ import { perProcess } from "./per-process.js";
 
 /** Slack up to this size is not worth the syncs of a compaction. */
 export const slackMinBytes = 16_384;
-/** The limit for one file. */
+/** The limit for the slack of one file. */
 export const slackMaxBytes = 4_194_304;
 /**
  * The common limit is this part of the memory limit, and enough for two files. With a fixed one that suits a small

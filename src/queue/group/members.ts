@@ -23,7 +23,7 @@ export type Standing = "opened" | "found" | "volunteer";
 export interface VoterShortage {
   readonly voters: number;
   readonly absent: readonly string[];
-  /** These run, but can't store the queue. */
+  /** The voters that are running, but can't store the queue. */
   readonly failing: readonly string[];
 }
 
@@ -34,9 +34,9 @@ export interface ReplicaTraits {
    * leads.
    */
   readonly rank: number;
-  /** The number in force, as far as the replica knows. */
+  /** The `copies` in force, as far as the replica knows. */
   readonly copies: number;
-  /** The number that its own options give, if that is another. */
+  /** The `copies` in the replica's own options, if that differs. */
   readonly wantedCopies?: number | undefined;
   /** Whether its own process has chosen that number, as opposed to a default or another process. */
   readonly asksForCopies?: boolean | undefined;

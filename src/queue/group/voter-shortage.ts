@@ -12,7 +12,7 @@ export function voterShortageOf(voting: VotingStatus | undefined): VoterShortage
   return { voters: voters.length, absent, failing };
 }
 
-/** @returns a text that continues "the queue …", and what to do */
+/** @returns a string that continues "the queue …", and what to do */
 export function describeShortage(
   queue: string,
   { voters, absent, failing }: VoterShortage,

@@ -23,7 +23,7 @@ const openingKey = "opening";
 /** Programs may switch over all values of `QueueTroubleCause`, so a later cause is a `detail` of an earlier one. */
 type Cause = QueueTroubleCause | "differing-copies";
 
-/** `isNotice`: it is meant for older releases. This one emits `storage` instead. */
+/** With `isNotice`, the trouble is meant only for older releases. This release emits `storage` instead. */
 type PublishedTrouble = Trouble & { readonly isNotice?: boolean };
 
 const resolutions: Readonly<Record<Cause, string>> = {

@@ -65,7 +65,7 @@ export function damageOf({ replicas }: QueueStatus): Trouble<"damaged-file"> | u
   );
 }
 
-/** The same for the paths of the copies that were set aside. */
+/** Like {@link damageOf}, given the paths of the copies that were set aside. */
 export function damageAt(places: readonly string[]): Trouble<"damaged-file"> | undefined {
   if (places.length === 0) return undefined;
   return {

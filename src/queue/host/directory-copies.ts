@@ -8,15 +8,18 @@ import { isBinding, type VoterList } from "../consensus/voter-list.js";
 import type { QueueFolder } from "../file/queue-folder.js";
 import type { ReplicaDirectory } from "../options.js";
 
-/** What the memory needs of its directory. */
+/** What {@link DirectoryCopies} needs of its directory. */
 export interface DirectoryView {
   /** Whether no process of another directory is in sight. */
   isAlone(): boolean;
-  /** The lists of the queues that are open. */
+  /** The voter lists of the open queues. */
   lists(): readonly VoterList[];
 }
 
-/** Remembers 2 once a queue needs a majority, and 1 once an operator has recovered all such queues to one copy. */
+/**
+ * Stores the `copies` for new queues: 2 once a queue needs a majority, and 1 once an operator has recovered all such
+ * queues to one copy.
+ */
 export class DirectoryCopies implements ReplicaDirectory {
   readonly #hooks: ExtensionHooks;
   readonly #folder: QueueFolder;

@@ -60,7 +60,7 @@ class FactoryPolicy implements StoragePolicy {
   readonly #foreign = new Set<string>();
   /** The queues of other processes that have had a replica with a file, which may only be restarting. */
   readonly #onDisk = new Set<string>();
-  /** The queues that it has stored while they had no replicas of their own. */
+  /** The queues that this factory has stored while they had no replicas of their own. */
   readonly #ownerless = new Set<string>();
   #hasOpenedQueue = false;
 

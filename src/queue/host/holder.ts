@@ -104,8 +104,8 @@ export class Holder {
     for (let repeats = 0; !this.changes.isEnded; ) {
       try {
         const lock = directory.readLock();
-        // The same holder twice in a row means a backoff, because a connection to it can also fail when this process
-        // has too many open files.
+        // A connection to a live holder can fail too, if this process has too many open files. So back off when the
+        // lock names the same holder twice in a row.
         repeats = lock.holder === before ? repeats + 1 : 0;
         before = lock.holder;
         if (!this.#awaitsRestore(lock)) this.#known = lock;

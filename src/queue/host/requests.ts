@@ -89,7 +89,7 @@ export class Requests {
   readonly #hooks: ExtensionHooks;
   readonly #presence: Presence;
   readonly #self: Published<object>;
-  /** By queue, the part of each handle and of each stored replica. */
+  /** By queue, what each handle and each stored replica contributes to this peer's request. */
   readonly #own = new Map<string, Map<object, QueueRequest>>();
   /** By key, this peer's entries in JSON. */
   readonly #published = new Map<string, string>();

@@ -37,15 +37,15 @@ export interface StoragePolicy {
   optionsOf(queue: QueueFacts): ReplicaOptions;
   /** The standing of a file that is there at the start. Undefined if it is opened only when a process asks for it. */
   standingOfFile(queue: string): Standing | undefined;
-  /** Is called when the application of this process first opens a queue. */
+  /** Called when the application of this process first opens a queue. */
   opened?(queue: string): void;
   /** Whether another process of the same application has the queue open. */
   isOpenedBySibling?(requests: QueueFacts["requests"]): boolean;
 }
 
 /**
- * Whether a request needs replicas. The replicas of an obliterated queue must not keep each other running, so theirs do
- * not.
+ * Whether a request needs replicas. The replicas of an obliterated queue must not keep each other running, so their
+ * requests don't count.
  */
 export function needsReplicas({ use, stored }: QueueRequest): boolean {
   return use !== undefined || stored === "serving";
@@ -271,7 +271,8 @@ export class StoredQueues {
     if (others > 0) await this.#pause();
     const isUnused = (): boolean => queue.isErased && !queue.isOpen;
     if (this.#isRunning && isUnused()) {
-      // A factory that is the only replica has nobody to answer, and no successor that sees its requests.
+      // A factory that is the only replica need not remember the deletion: no other replica will ask about it, and no
+      // successor sees its requests.
       if (others > 0 || !this.#context.isBullmq) this.#obliterations.add(queue.name);
       this.#announceDeletion(queue.name);
       await this.#drop(queue, isUnused);
@@ -279,7 +280,10 @@ export class StoredQueues {
     this.#leaving.delete(queue.name);
   }
 
-  /** A lone replica ends before its `erased` is published, and factories would remember its queue for ever. */
+  /**
+   * A lone replica ends before its `erased` is published, so factories would remember its queue forever. The deletion
+   * is therefore announced separately.
+   */
   #announceDeletion(name: string): void {
     const { requests, hooks } = this.#context;
     const owner = {};

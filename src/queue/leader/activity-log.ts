@@ -28,7 +28,7 @@ export class ActivityLog {
   read(): Activity {
     this.sample();
     const { copy, group } = this.#term;
-    // A replica that starts may lead by itself for a moment, until it hears of the others. That is no failover.
+    // A replica that starts may lead by itself for a moment, until it hears of the others. That is not a failover.
     const { history } = copy.store;
     const own = history.find(({ leader }) => leader === group.self)?.term ?? Number.POSITIVE_INFINITY;
     const hasPredecessor = history.some(({ term }) => term < own);

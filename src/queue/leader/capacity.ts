@@ -66,7 +66,7 @@ export class Capacity {
     const smallest = this.#smallest;
     const share = Math.max(1, smallest?.share ?? unlimited);
     const ownUsage = Math.max(jobs / maxJobs, bytes / maxBytes, heapBytes / share);
-    // What this queue may not take of the share is taken by the others.
+    // The part of the share beyond this queue's allowance is in use by other queues.
     const sharedUsage = smallest === undefined ? 0 : (share - this.#heapMax("pinned") + heapBytes) / share;
     return {
       maxJobs: Math.min(maxJobs, fitting),

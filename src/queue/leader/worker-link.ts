@@ -19,7 +19,10 @@ import { Link } from "../replication/link.js";
 import type { Replication } from "../replication/replication.js";
 import type { Term } from "../replication/term.js";
 
-/** A worker that has not replied after one or two such times is probably running a job that blocks its event loop. */
+/**
+ * A worker that has not replied after one or two of these intervals is probably running a job that blocks its event
+ * loop.
+ */
 const stallMs = 1_000;
 
 /** Applies a result. `isExpected`: it is about the attempt that has occupied a slot of the worker. */

@@ -1,4 +1,4 @@
-/** The recent past of a queue, for charts. It is kept only in memory. */
+/** The recent activity of a queue, for charts. It is kept only in memory. */
 
 /** A queue at one time. The values hold until the next sample. `completed` and `failed` are the leader's totals. */
 export type ActivitySample = [at: number, waiting: number, delayed: number, completed: number, failed: number];

@@ -8,7 +8,9 @@ import { type CallsRecord, recordBytes } from "./records.js";
 const sendersMax = 4_096;
 const bytesMax = 4_194_304;
 
-/** A sender is remembered for this long, even if other queues need the space. See `late-resends.ts` for later ones. */
+/**
+ * A sender is remembered for this long, even if other queues need the space. See `late-resends.ts` for later resends.
+ */
 export const resendMaxMs = 600_000;
 /** No lane has this sender. Its record carries {@link CallResults.forgottenUntil} into snapshots and files. */
 const forgottenSenders = "forgotten";

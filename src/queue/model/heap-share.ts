@@ -27,8 +27,8 @@ const callsReviewMs = 60_000;
 /** The part of the share for producers without stored jobs. Each script that adds a job leaves one behind. */
 const producersShare = 1 / 8;
 /**
- * After an outage, the last senders of a queue may resend however long ago they were heard. So each queue keeps this
- * many producers, and about as many results.
+ * After an outage, the last senders of a queue may resend, no matter how long they have been silent. So each queue
+ * keeps this many producers, and about as many results.
  */
 export const producersMin = 32;
 const callsMinBytes = 8_192;
@@ -75,7 +75,7 @@ export interface Tenant {
   readonly followerShare: number;
   /** The time by the machine's clock. */
   readonly clockMs: number;
-  /** Is called when the queue's leader must read this replica's {@link Allowance} again. */
+  /** Called when the queue's leader must read this replica's {@link Allowance} again. */
   allowanceChanged(): void;
 }
 

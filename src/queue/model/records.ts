@@ -229,11 +229,12 @@ export interface TermSpan {
 
 /** The start of a queue from nothing. Its first term is its ID. See `recovery/foundings.ts`. */
 export interface Founding extends Pick<TermSpan, "term" | "leader"> {
-  /** None of its jobs was added earlier. */
+  /** No job of this founding was added before this time. */
   readonly at: number;
   /**
-   * Set while the copy has only some of its jobs: when their merge began. If that has broken off, the founding counts as
-   * seen once the horizon has passed this time, since the copy may then have forgotten those jobs.
+   * When the merge of this founding's jobs began. It is set while the copy has only some of them. If the merge was
+   * interrupted, the founding counts as seen once the horizon has passed this time, since the copy may then have
+   * forgotten those jobs.
    */
   readonly partialAt?: number;
 }

@@ -13,14 +13,14 @@ export type Wish = Pick<ReplicaTraits, "kind" | "standing" | "asksForCopies"> & 
 
 const isLent = ({ kind, standing }: Wish): boolean => kind === "directory" && standing !== "opened";
 
-/** Who has chosen the number in force. Only a choice of one copy needs to be protected from defaults. */
+/** Who has chosen the `copies` in force. Only a choice of one copy needs to be protected from defaults. */
 export function chooserOf(stored: Membership, copies: number, wishes: readonly Wish[]): Membership["chosenBy"] {
   const own = wishes.filter((wish) => !isLent(wish));
   if (copies === stored.copies && (stored.chosenBy === "operator" || own.length === 0)) return stored.chosenBy;
   return copies === 1 && own.some(({ asksForCopies }) => asksForCopies) ? "application" : undefined;
 }
 
-/** The highest number that the voters' processes have passed, if each of them has passed one. */
+/** The highest `copies` that the voters' processes have passed, if each of them has passed one. */
 export function agreedCopies({ voters }: Membership, wishes: readonly Wish[]): number | undefined {
   const asked = voters.map(({ id }) => wishes.find(({ copyId }) => copyId === id));
   if (!asked.every((wish) => wish?.asksForCopies)) return undefined;
@@ -28,8 +28,8 @@ export function agreedCopies({ voters }: Membership, wishes: readonly Wish[]): n
 }
 
 /**
- * The number in force. Any directory can raise it, and only all voters together can lower it. Under a list that is not
- * binding, a leader that has too few replicas for that number continues with its own.
+ * The `copies` in force. Any directory can raise it, and only all voters together can lower it. Under a list that is
+ * not binding, a leader that has too few replicas for that number continues with its own.
  *
  * @param wishes - the leader's first
  */

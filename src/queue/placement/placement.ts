@@ -27,14 +27,14 @@ export class Placement {
     this.#plan = new CopyPlan(term, replication, this.voters);
   }
 
-  /** Is called when a replica's copy has been merged, or is no longer awaited. */
+  /** Called when a replica's copy has been merged, or is no longer awaited. */
   merged(): void {
     this.#plan.merged();
     this.#revision = undefined;
     this.update();
   }
 
-  /** It is cheap if only positions have changed. */
+  /** Reviews the placement. The call is cheap if only log positions have changed. */
   update(): void {
     const { consensus } = this.#replication;
     if (this.#revision === consensus.revision) this.voters.advance();

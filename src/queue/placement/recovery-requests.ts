@@ -10,7 +10,7 @@ export class RecoveryRequests {
   readonly #term: Term;
   readonly #replication: Replication;
   readonly #voters: Voters;
-  /** The last recovery. Its resend would otherwise be told that a majority is in reach. */
+  /** The last recovery. It is remembered because a resend would otherwise be told that a majority is in reach. */
   #last: { readonly call: string; readonly missing: readonly VoterStatus[] } | undefined;
 
   constructor(term: Term, replication: Replication, voters: Voters) {

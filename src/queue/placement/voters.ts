@@ -116,7 +116,7 @@ export class Voters {
     this.#setCopies(copiesInForce(this.#stored, this.#wishes));
   }
 
-  /** A queue without a list has what its directory remembers of the others. */
+  /** The stored membership. A queue without a list inherits `copies: 1` if its directory remembers that for others. */
   get #stored(): Membership {
     const { list } = this.#replication.consensus;
     const copies = list.copies === 0 ? this.#term.settings.directory?.copies : undefined;
@@ -209,7 +209,10 @@ export class Voters {
     else this.#change({ voters: current, copies, chosenBy });
   }
 
-  /** A number that the replicas can't meet, or that only a script wants, lasts only as long as its process. */
+  /**
+   * The `copies` to persist. A value that the replicas can't meet, or that only a script wants, is not stored, and so
+   * lasts only as long as its process.
+   */
   get #copiesToStore(): number {
     const { consensus, seats } = this.#replication;
     const asked = this.#wishes.flatMap(({ asksForCopies, wantedCopies }) => (asksForCopies ? wantedCopies : []));

@@ -160,7 +160,10 @@ function readResult(from: PageReader, producer: string): QueueRecord {
   return attempt.seq === 0 && outcome.outcome === "completed" ? JSON.parse(outcome.value) : resultOf(attempt, outcome);
 }
 
-/** The copy's ID follows the leader's name. Release 0.7 keeps that string until it votes, and the ID must end just then. */
+/**
+ * The copy's ID is appended to the leader's name. Release 0.7 preserves that string until it casts a vote, which is
+ * exactly when the ID must become invalid.
+ */
 function readVote(from: PageReader): QueueRecord {
   const term = from.varint();
   const [leader = "", copyId] = from.string().split(" ");

@@ -220,7 +220,10 @@ export class Merge {
     this.#term.write({ type: "foundings", list: unitedFoundings(store, this.#origin, now) });
   }
 
-  /** A completion record gives an empty leader a past, which must not pass for that of a founding of its own. */
+  /**
+   * A completion record would make an empty leader look as if it had founded a queue of its own. So the other copy's
+   * foundings are written first.
+   */
   #mergeCompletion(record: QueueRecord): void {
     const { store, now } = this.#term.copy;
     if (!hasPast(store)) this.#term.write({ type: "foundings", list: unitedFoundings(store, this.#origin, now) });

@@ -32,7 +32,10 @@ function definitionOf({ schedule: { timing, template }, fields }: Pending): stri
   return JSON.stringify([{ ...fields, offset: undefined, ic: undefined, previousAt: undefined }, template.base64]);
 }
 
-/** Whether a run of BullMQ is one that the other side has had: the same time of a pattern, or an interval's first. */
+/**
+ * Whether a BullMQ run repeats one that has already happened on the other side: the same time of a pattern, or the
+ * first run of an interval.
+ */
 function repeats({ fields, schedule }: Pending, { fields: { previousAt } }: Pending): boolean {
   if (previousAt === undefined) return false;
   return fields.every ? fields.previousAt === undefined : schedule.nextAt <= previousAt;
@@ -49,7 +52,7 @@ export class Union {
     this.#shiftMs = Math.abs(leadMs) < toleranceMs ? 0 : leadMs;
   }
 
-  /** Leaves a job of the other copy the rest of its delay. */
+  /** Shifts a job of the other copy to the leader's clock, so that it keeps its remaining delay. */
   moveJob(job: StoredJob): void {
     if (this.#shiftMs !== 0 && stateOf(job) === "waiting" && dueAtOf(job) !== job.record.addedAt)
       this.#term.write(retimed(job, dueAtOf(job) + this.#shiftMs));

@@ -46,7 +46,7 @@ export class BootClocks {
     const times = [...others, ...(own ? [own.now] : [])].sort((one, other) => one - other);
     const now = clock.isFinal ? clock.now : times[(times.length - 1) >> 1]!;
     const agrees = (time: number): boolean => Math.abs(time - now) < toleranceMs;
-    // Jobs that have become due stay so, and an elected leader's clock therefore never goes back.
+    // A job that has become due can't become delayed again by itself, so an elected leader's clock never goes back.
     const stays = agrees(copy.now) || (now < copy.now && this.#consensus.phase === "elected");
     const isFinal = clock.isFinal || times.length >= votersMin || times.filter(agrees).length > 1;
     copy.setClock(stays ? copy.now : now, isFinal);

@@ -84,7 +84,7 @@ export class Follower {
   }
 
   /**
-   * Is called once the file is read. The file's last process may have granted a lease just before it ended, so one is
+   * Called once the file is read. The file's last process may have granted a lease just before it ended, so one is
    * assumed.
    */
   opened(): void {

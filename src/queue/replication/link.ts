@@ -10,7 +10,7 @@ import type { Term } from "./term.js";
 /** How long the queue waits for a member that is alive, but makes no progress in reconciling. */
 const reconcileTimeoutMs = 10_000;
 
-/** Is thrown to end a session, after which the link begins a new one. */
+/** Thrown to end a session, after which the link begins a new one. */
 export class SessionEnded extends Error {
   /** Undefined unless the member has refused a request. */
   readonly refusal: Refusal | undefined;

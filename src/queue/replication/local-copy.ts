@@ -108,7 +108,7 @@ export class LocalCopy {
     return this.store.vote.copyId || this.renewId();
   }
 
-  /** Makes this copy another voter. @returns its new ID */
+  /** Gives this copy a new ID, so that it counts as a different voter. @returns the ID */
   renewId(): string {
     const copyId = this.#group.newCopyId();
     this.apply({ ...this.store.vote, copyId });
@@ -160,7 +160,7 @@ export class LocalCopy {
     this.#saveSkew(skewStepMs);
   }
 
-  /** Makes the clock the queue's as it is. */
+  /** Accepts this replica's clock, unchanged, as the queue's final clock. */
   finishClock(): void {
     const wasSet = this.#clockState === "provisional";
     this.#clockState = "final";

@@ -1,5 +1,6 @@
 /**
- * The lone reads of a queue whose voters are not binding. Release 0.7 reads the same record.
+ * Decides whether a leader without a quorum may answer reads, if its voters are not binding. Release 0.7 reads the same
+ * record.
  *
  * A leader without enough replicas can't learn whether it still leads. Refusing all reads then would hide the queue
  * from whoever runs one or two replicas, or shuts the last one down. So it refuses them only if enough other replicas
@@ -68,7 +69,7 @@ export class ReplicaCount {
     this.raise(1 + answered);
   }
 
-  /** Sets the number to that of a binding list's voters, next to which no other replica matters. */
+  /** Sets the count to the number of voters in a binding list. Under such a list, other replicas don't matter. */
   fix(voters: number): void {
     this.end();
     if (this.#released.size > 0) this.#released.clear();

@@ -187,7 +187,7 @@ export class Replication implements Followers, LinkOwner {
     const { history } = store;
     const { relation } = merge;
     merge.finish(hasCopy);
-    // The other founding's times are now on this clock, and its absent voters must not bring their own back.
+    // The other founding's times are now on this clock, and its absent voters must not restore their own clock.
     if (merge.isUnion) this.#term.copy.finishClock();
     this.#hasMergedCopy ||= hasCopy;
     // A copy that is behind may be from before some replicas were released.

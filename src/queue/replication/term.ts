@@ -33,11 +33,11 @@ export interface OwnReplica {
   readonly allowance: Allowance | undefined;
   /** How many producers without stored jobs its heap allows. Set only while there are more. */
   readonly producersMax: number | undefined;
-  /** Is called as a merge ends, so that its jobs count as loaded, and not as new ones for which history is evicted. */
+  /** Called as a merge ends, so that its jobs count as loaded, and not as new ones for which history is evicted. */
   merged(): void;
   /** Ends this term and begins a higher one, because a replica has voted for a term that is at least as high. */
   outranked(votedTerm: number): void;
-  /** Is called when the voters, their presence or `copies` may have changed. */
+  /** Called when the voters, their presence or `copies` may have changed. */
   votingChanged(): void;
 }
 

@@ -174,7 +174,7 @@ export class Worker {
     await group.schedule.runner.settle(isOver, lastReportMs);
   }
 
-  /** Is called when the queue ends. @throws HearsayError `storage` if finished attempts have reached no leader */
+  /** Called when the queue ends. @throws HearsayError `storage` if finished attempts have reached no leader */
   reportUnsaved(): void {
     const { queue, hooks, schedule } = this.#group;
     const jobIds = [...this.#unreported]

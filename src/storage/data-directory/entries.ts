@@ -55,8 +55,9 @@ export function readEntry(folder: string, name: string): ProcessEntry | undefine
 }
 
 /**
- * Writes an entry atomically. It is not synced, because it is only valid while the process runs. @throws the errors of
- * Node.js
+ * Writes an entry atomically. It is not synced, because it is only valid while the process runs.
+ *
+ * @throws the errors of Node.js
  */
 export function writeEntry(folder: string, { name, ...entry }: ProcessEntry): void {
   const draft = join(folder, `${name}.draft`);

@@ -9,7 +9,10 @@ import type { Term } from "../../replication/term.js";
 
 /** Allows for the time that the request has taken, and for differences between the replicas' clocks. */
 const marginMs = resendMaxMs / 2;
-/** No caller may be waiting for an error of these. They are tied to one attempt, or declare a state. */
+/**
+ * Commands that run however late they are resent, because there may be no caller to receive an error. Each is tied to
+ * one attempt, or declares a state.
+ */
 const alwaysRun: ReadonlySet<CommandName> = new Set(["finish", "reclaim", "withdraw", "setSchedule"]);
 
 /** As after any other timeout, the caller does not learn whether its call has taken effect. */

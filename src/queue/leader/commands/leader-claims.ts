@@ -155,7 +155,7 @@ export class LeaderClaims {
     if (refusal !== undefined) return { refusal };
     this.#scheduler.links.get(workerOf(job)!)?.revoke(job.record);
     const data = attributes.find(({ name }) => name === "result" || name === "error")?.value ?? "";
-    // A failure must always be recorded, even if its stack trace does not fit beside the payload.
+    // A failure must always be recorded, even if its stack trace does not fit together with the payload.
     if (reason !== undefined) attributes = [];
     // A job that will be retried stays pinned, so nothing would free the space of its stack trace.
     if (destination.to === "waiting" && !this.#capacity.hasReserve(noFootprint())) attributes = [];
