@@ -334,15 +334,8 @@ export class Replica implements OwnReplica, Tenant {
    * processes of this directory may be about to end too, and then none of them would pass its seat on.
    */
   get #hasHeirs(): boolean {
-    const { voters: list } = this.store;
-    const { replicas, self } = this.#group;
-    const others = replicas.filter(({ name, replica }) => name !== self && replica.kind === "directory");
-    const isSeated = list.voters.some(({ id }) => id === this.store.vote.copyId);
-    return (
-      isSeated &&
-      isBinding(list) &&
-      others.some(({ address }) => !list.voters.some((voter) => voter.address === address))
-    );
+    const isHeir = ({ kind, isVoter }: ReplicaTraits): boolean => kind === "directory" && !isVoter;
+    return this.#announced?.isVoter === true && this.#group.replicas.some(({ replica }) => isHeir(replica));
   }
 
   get #kind(): CopyKind {
@@ -364,6 +357,7 @@ export class Replica implements OwnReplica, Tenant {
       wantedCopies: wanted === copies ? undefined : wanted,
       asksForCopies: asksForCopies || undefined,
       kind: this.#kind,
+      isVoter: (isSeated && isBinding(voters)) || undefined,
       followsDeletion: (this.settings.followsDeletion && !isSeated) || undefined,
       shortage: voterShortageOf(this.leader?.voting),
       hasFile: storage !== undefined,

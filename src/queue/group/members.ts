@@ -42,6 +42,8 @@ export interface ReplicaTraits {
   readonly asksForCopies?: boolean | undefined;
   /** Release 0.7 leaves it out, and knows no voters. */
   readonly kind?: CopyKind | undefined;
+  /** Whether it has a seat in a binding list, as far as it knows. */
+  readonly isVoter?: boolean | undefined;
   /** Whether its folder has deleted the file of this queue after `obliterate`, and the new copy has no seat yet. */
   readonly followsDeletion?: boolean | undefined;
   /** Set by a leader that waits for a majority of the voters. */
