@@ -9,7 +9,7 @@ import { Store } from "../../src/queue/model/store.js";
 import { tempFolder } from "../support/cleanup.js";
 import { hooksOf, queueWorld } from "./world.js";
 
-type Call = "rmSync" | "statSync" | "fstatSync" | "closeSync";
+type Call = "unlinkSync" | "statSync" | "fstatSync" | "closeSync";
 
 const disk = vi.hoisted(() => ({
   open: new Set<number>(),
@@ -34,7 +34,7 @@ vi.mock("node:fs", async (original) => {
     };
   return {
     ...fs,
-    rmSync: failing("rmSync"),
+    unlinkSync: failing("unlinkSync"),
     statSync: failing("statSync"),
     fstatSync: failing("fstatSync"),
     openSync(...args: Parameters<typeof fs.openSync>) {
@@ -80,10 +80,10 @@ async function* chunks(): AsyncIterable<Uint8Array> {
 }
 
 test.each<[string, Call, boolean, boolean]>([
-  ["deleting the lock", "rmSync", false, true],
+  ["deleting the lock", "unlinkSync", false, true],
   ["checking the lock", "statSync", false, true],
   ["closing the lock", "closeSync", false, true],
-  ["deleting the file", "rmSync", true, false],
+  ["deleting the file", "unlinkSync", true, false],
   ["checking the lock before deleting the file", "statSync", true, false],
   ["closing the file before deleting it", "closeSync", true, false],
 ])("if %s fails, close reports that and closes each descriptor once", async (_, call, deletes, leavesLock) => {
