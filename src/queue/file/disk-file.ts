@@ -21,6 +21,7 @@ import { asFileBytes, type FileBytes, wholeOf } from "./file-bytes.js";
 import { type Found, KnownFile } from "./known-file.js";
 import { FileLock, hasOwnerEnded, type LockKind, LockWatch, lockKindOf } from "./lock.js";
 import { type FileListener, goneMessage, type LockedStorage, lockLostMessage } from "./locked-storage.js";
+import { explainOpenElsewhere } from "./open-elsewhere.js";
 import { inUseMessage, type StoredFile } from "./queue-folder.js";
 
 /**
@@ -29,15 +30,6 @@ import { inUseMessage, type StoredFile } from "./queue-folder.js";
  */
 const syncFlag =
   process.platform === "linux" && !("bun" in process.versions || "deno" in process.versions) ? constants.O_DSYNC : 0;
-
-/** Rethrows an error. Windows says only "not permitted" if the file to replace is open, as it is in a stalled holder. */
-function explainOpenFile(cause: NodeJS.ErrnoException): never {
-  if (process.platform !== "win32" || cause.syscall !== "rename" || cause.code !== "EPERM") throw cause;
-  throw new Error(
-    "Windows can't replace it while it is read-only or open in another process. If that process is stalled, resume or end it",
-    { cause },
-  );
-}
 
 /** A locked file that is synced on each append, and replaced by renaming a temporary file. */
 export class DiskFile implements LockedStorage, StoredFile {
@@ -151,7 +143,11 @@ export class DiskFile implements LockedStorage, StoredFile {
     this.wasEmpty = false;
     if (this.#isHolder?.() === false) throw new Error(lockLostMessage);
     if (this.#isSpareInUse) throw new Error(inUseMessage);
-    this.#lock = new FileLock(target, this.#kind);
+    try {
+      this.#lock = new FileLock(target, this.#kind);
+    } catch (error) {
+      explainOpenElsewhere(error);
+    }
     if (this.#isHolder === undefined) this.#lock.onRenewal = () => this.#listener?.check();
     try {
       this.#hasOpenedOther = this.#find() === "other";
@@ -210,7 +206,7 @@ export class DiskFile implements LockedStorage, StoredFile {
       if (this.#find() === "other") await this.#keepOther();
       await rename(draft, this.target);
       this.#known = new KnownFile(this.target, bytes);
-    }).catch(explainOpenFile);
+    }).catch(explainOpenElsewhere);
     this.#file = await open(this.target, constants.O_WRONLY | constants.O_APPEND | syncFlag);
   }
 
