@@ -38,7 +38,7 @@ jobs:
       matrix:
         os: [windows-latest, macos-latest]
     runs-on: ${{ matrix.os }}
-    timeout-minutes: 20
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
@@ -48,6 +48,10 @@ jobs:
       - run: npm run lint
       - name: Test the protocol, the API and the formats
         run: npx vitest run --mode quick test/api/ test/classic/ test/core/ test/seed/ test/sim/ test/web/ test/wire/
+      - name: Test the queues and their files
+        run: npx vitest run --mode quick test/queue/ test/data-directory/ test/storage/directory-closing.test.ts
+      - name: Test data directories on the real disk
+        run: npx vitest run --mode system test/data-directory/peers test/data-directory/presence test/data-directory/project
       - name: Peers find each other on real sockets
         run: node lib/cli/main.js up --for 10s
       - run: npm pack --dry-run --ignore-scripts
