@@ -6,6 +6,7 @@ import type { Call, Plan } from "./common/plan.js";
 import { directoryBugs } from "./directory-bugs.js";
 import type { Edit } from "./edits.js";
 import { queueRuleBugs } from "./queue-rule-bugs.js";
+import { voterRuleBugs } from "./voter-rule-bugs.js";
 import type { Workload } from "./workloads.js";
 
 /** A change to the sources, and the guarantee that it violates. */
@@ -37,6 +38,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   ...bullmqBugs,
   ...directoryBugs,
   ...queueRuleBugs,
+  ...voterRuleBugs,
   // A leader that stalls within its pause is waited for.
   "awaited-stall": {
     violates: "a stall is not a crash",

@@ -1,15 +1,11 @@
 import { expect, test } from "vitest";
-import { sample, seededRandom } from "../../../src/core/random.js";
 import { leaseMs } from "../../../src/queue/consensus/leases.js";
+import { startedRegister, walk } from "../../../tools/checker/consensus/walk.js";
 import { seededRuns } from "../../support/seeded.js";
-import { Register } from "./register.js";
 
 /** A leads, and all voters have its first write. */
 function started(names = "ABCDE", voters = "ABC") {
-  const register = new Register(names, voters);
-  register.elect("A", voters.slice(1));
-  register.write("A");
-  register.copy("A", voters.slice(1));
+  const register = startedRegister(names, voters);
   expect(register.confirmed).toBe("1,");
   return register;
 }
@@ -127,36 +123,5 @@ test("a recovery outranks the later terms of the voters that it has dropped", ()
 seededRuns(
   "no order of elections, changes, late replies and disk failures undoes a write or outdates a read",
   2,
-  (seed) => {
-    const random = seededRandom(seed);
-    const totals = { elections: 0, changes: 0, reads: 0 };
-    for (let run = 0; run < 400; run++) {
-      const names = [..."ABCDE".slice(0, 4 + random.below(2))];
-      const register = started(names.join(""), "ABCD".slice(0, 3 + random.below(2)));
-      const late: (() => void)[] = [];
-      for (let step = 0; step < 60; step++) {
-        const leaders = names.filter((one) => register.of(one) !== undefined);
-        const kind = random.below(40);
-        const [name] = sample(random, kind < 11 || leaders.length === 0 ? names : leaders, 1) as [string];
-        const rest = names.filter((one) => one !== name);
-        const others = sample(random, rest, 1 + random.below(2)).join("");
-        if (kind < 6) register.elect(name, others);
-        else if (kind < 8) register.stand(name, others);
-        else if (kind < 10) register.restart(name);
-        else if (kind < 11) register[random.below(3) === 0 ? "wipe" : "failDisk"](name);
-        else if (kind < 13) register.collect(name, others);
-        else if (kind < 23) register.setVoters(name, sample(random, names, 3 + random.below(2)).join(""));
-        else if (kind < 25) late.push(register.send(name, others[0]!));
-        else if (kind < 27) late.shift()?.();
-        else if (kind < 28) register.pass(random.below(leaseMs));
-        else {
-          register.write(name);
-          register.copy(name, others);
-        }
-        for (const reader of names) register.read(reader);
-      }
-      for (const key of ["elections", "changes", "reads"] as const) totals[key] += register.counts[key];
-    }
-    expect(Math.min(...Object.values(totals))).toBeGreaterThan(400);
-  },
+  (seed) => expect(Math.min(...Object.values(walk(seed)))).toBeGreaterThan(400),
 );

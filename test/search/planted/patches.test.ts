@@ -5,10 +5,12 @@ import { expect, test } from "vitest";
 import { applyEdits } from "../../../tools/checker/edits.js";
 import { plantedBugs } from "../../../tools/checker/planted-bugs.js";
 import { swarmBugs } from "../../../tools/checker/swarm-bugs.js";
+import { consensusBugs } from "../../../tools/checker/voter-rule-bugs.js";
 import { silentChanges } from "../../tools/silent-changes.js";
 
 test.each([
   ...Object.entries(plantedBugs).map(([name, { edits }]) => [name, edits] as const),
+  ...Object.entries(consensusBugs).map(([name, { edits }]) => [`${name}, in the consensus alone`, edits] as const),
   ...[...swarmBugs, ...silentChanges].map((bug) => [bug.name, [bug]] as const),
 ])("a planted bug still applies, and leaves valid syntax: %s", (_name, edits) => {
   for (const { file } of edits) {

@@ -102,7 +102,7 @@ function drawSplits(dice: Dice): Fault[] {
     // A replaced voter still has the old list, by which it has a majority with any other of the old voters.
     [split(0, "follower"), split(2, "follower", "previous")],
     // Two leaders in turn remove different voters of four. The first one then meets a voter that has neither change.
-    [split(0, "follower"), split(2, "leader"), split(dice.between(1, 2), "previous", "newest")],
+    [split(0, "follower"), split(2, "leader"), split(dice.between(2, 3), "previous", "newest")],
     [split(0, dice.pick(["leader", "follower"])), ...drawAimedFaults(dice)],
   ]);
 }
