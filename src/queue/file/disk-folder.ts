@@ -1,5 +1,5 @@
 /** A directory with one file for each queue, on a real disk. */
-import { closeSync, openSync, readdirSync, readFileSync, readSync, unlinkSync, writeFileSync } from "node:fs";
+import { closeSync, existsSync, openSync, readdirSync, readFileSync, readSync, unlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { shellWord } from "../model/shell-word.js";
 import { DiskBytes } from "./disk-bytes.js";
@@ -54,12 +54,13 @@ export class DiskFolder implements QueueFolder {
     return new DiskFile(this.pathOf(queue), this.#options.isHolder);
   }
 
+  /** A file that is unreadable or was cut short must not weaken the guarantee, so it counts as 2. */
   readCopies(): number | undefined {
+    const path = join(this.#path, copiesFile);
     try {
-      // Anything but "1" means 2, because a truncated write must not weaken the guarantee.
-      return readFileSync(join(this.#path, copiesFile), "utf8").trim() === "1" ? 1 : 2;
+      return readFileSync(path, "utf8").trim() === "1" ? 1 : 2;
     } catch {
-      return undefined;
+      return existsSync(path) ? 2 : undefined;
     }
   }
 
