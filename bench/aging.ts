@@ -83,6 +83,22 @@ async function age(site: Site, layout: Layout, options: AgingOptions): Promise<A
   const emptied = (): Promise<Usage> => step(`${title}, emptying`, () => days.empty().then(() => site.usage(true)));
   const young = await emptied();
 
+  // A night is a jump of the clocks, which can end the sessions between replicas, and free what those have kept. So the
+  // jobs of a rollout are deleted on the same day.
+  const cleaned = (rollsOut: boolean): Promise<Usage> =>
+    step(`${title}, first rollout`, async () => {
+      await days.fill(warmUpDays);
+      for (let day = 1; rollsOut && day <= servers; day++) await deploy(day);
+      await site.servers[0]!.run("clean");
+      return await site.usage(true);
+    });
+  const rolloutRows = emptiedRows(
+    `${title}, emptied after a rollout`,
+    servers,
+    await cleaned(false),
+    await cleaned(true),
+  );
+
   const daily = `${title}, daily deployments`;
   const deployments: Deployment[] = [];
   const crashDay = random.below(crashEveryDays);
@@ -94,6 +110,7 @@ async function age(site: Site, layout: Layout, options: AgingOptions): Promise<A
   const old = await emptied();
   const lost = days.missingJobs;
   return [
+    ...rolloutRows,
     ...dailyRows,
     ...deploymentRows(daily, deployments),
     ...frozenRows,

@@ -51,6 +51,14 @@ export class Days {
     await site.servers[0]!.run("idle");
   }
 
+  /** Runs the jobs of several days at once, and delays none. */
+  async fill(days: number): Promise<void> {
+    for (let day = 0; day < days; day++) {
+      await this.#anyServer().run("add", { jobs: Array.from({ length: dailyJobs }, () => this.#job(mailMaxBytes)) });
+      await this.#site.servers[0]!.run("idle");
+    }
+  }
+
   /** Stops the application in these servers, and then starts it again. */
   async deploy(servers: readonly number[]): Promise<Deployment> {
     const site = this.#site;
