@@ -11,9 +11,9 @@ const minBlockBytes = 512;
 const maxBlockBytes = 16_384;
 const shortTextMax = 64;
 
-/** The bytes of recently written ids. At its limit, of some 1 MB, the cache is cleared. */
+/** The bytes of recently written ids. Each deployment brings new ones, so the cache is cleared at about 130 kB. */
 const idBytes = new Map<PeerId, Uint8Array>();
-const idBytesMax = 4_096;
+const idBytesMax = 512;
 
 /** Size of a frame's header: four bytes for the length of the body, and one for its type. */
 export const frameHeadBytes = 5;

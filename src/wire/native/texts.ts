@@ -12,7 +12,9 @@ const maxBytes = 64;
 /** A table of fixed size. Each string has one possible slot, and replaces the string that was there. */
 export class RecentTexts {
   readonly #spell: (bytes: Uint8Array) => string;
-  readonly #bytes: Uint8Array[] = new Array<Uint8Array>(slotCount).fill(new Uint8Array(0));
+  /** An array for each slot would take 200 bytes more, and make the heap grow for months as new peers fill the table. */
+  readonly #bytes = new Uint8Array(slotCount * maxBytes);
+  readonly #lengths = new Uint8Array(slotCount);
   readonly #texts: string[] = new Array<string>(slotCount).fill("");
 
   /** @param spell - turns bytes into text. The result must depend on the bytes only. May throw */
@@ -27,16 +29,17 @@ export class RecentTexts {
     let hash = length;
     for (let at = start; at < end; at++) hash = Math.imul(hash ^ bytes[at]!, 0x01000193);
     const slot = (hash ^ (hash >>> 15)) & (slotCount - 1);
-    const known = this.#bytes[slot]!;
-    if (known.length === length) {
+    const known = this.#bytes;
+    const knownAt = slot * maxBytes;
+    if (this.#lengths[slot] === length) {
       let same = 0;
-      while (same < length && known[same] === bytes[start + same]) same++;
+      while (same < length && known[knownAt + same] === bytes[start + same]) same++;
       if (same === length) return this.#texts[slot]!;
     }
-    // The `slice` of a Buffer is a view, which would keep a whole file or message in memory.
-    const own = new Uint8Array(bytes.subarray(start, end));
-    const text = this.#spell(own);
-    this.#bytes[slot] = own;
+    const source = bytes.subarray(start, end);
+    const text = this.#spell(source);
+    known.set(source, knownAt);
+    this.#lengths[slot] = length;
     this.#texts[slot] = text;
     return text;
   }
