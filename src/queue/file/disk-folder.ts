@@ -1,5 +1,14 @@
 /** A directory with one file for each queue, on a real disk. */
-import { closeSync, existsSync, openSync, readdirSync, readFileSync, readSync, unlinkSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  readSync,
+  unlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join, resolve } from "node:path";
 import { shellWord } from "../model/shell-word.js";
 import { DiskBytes } from "./disk-bytes.js";

@@ -42,7 +42,8 @@ function unseenBy(own: Origin, other: Origin): Founding[] {
   const seen = foundingsOf(own).filter(({ partialAt = -1 }) => partialAt <= own.horizon);
   return foundingsOf(other).filter((founding) => {
     if (seen.some((one) => isSame(one, founding))) return false;
-    if (other.foundings.every((one) => isSame(one, unnamed))) return !seen.some((one) => mayStemFrom(other.history, one));
+    if (other.foundings.every((one) => isSame(one, unnamed)))
+      return !seen.some((one) => mayStemFrom(other.history, one));
     return !(seen.some((one) => isSame(one, unnamed)) && mayStemFrom(own.history, founding));
   });
 }
