@@ -63,7 +63,7 @@ export class Machine {
   /** Updates {@link hasBindingList}. It reads the replica, because no status shows what a follower has stored. */
   observeList(): void {
     const copy = this.#copy;
-    if (!copy?.isOnDisk || copy.journal!.isOpening) this.#isListWritten = undefined;
+    if (!copy?.isOnDisk) this.#isListWritten = undefined;
     else {
       this.#isListWritten = isBinding(copy.store.voters) ? (this.#isListWritten ?? copy.barrier()) : undefined;
       this.hasBindingList = this.#isListWritten !== undefined && (this.hasBindingList || this.#isListWritten());
@@ -73,7 +73,8 @@ export class Machine {
   get #copy(): LocalCopy | undefined {
     if (this.isDown || this.process!.library.recoverQueue === undefined) return undefined;
     const [endpoint] = registryOf<Endpoint>(this.process!.host.virtual.peer).byName.values();
-    return endpoint?.slot.replica?.copy;
+    const replica = endpoint?.slot.replica;
+    return replica?.state === "opening" ? undefined : replica?.copy;
   }
 
   /** Notes that a queue's file has been synced. */
