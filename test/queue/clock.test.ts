@@ -100,3 +100,36 @@ test.each(["while it runs", "between two starts"])(
     expect(runs).toEqual(["a"]);
   },
 );
+
+test("a replica whose fast clock is corrected while it leads delays no job after a restart", async () => {
+  const { network, replica, add, runs } = await worldWithClocks();
+  const file = new TestDisk();
+  const [first, second] = [await replica({}), await replica({ file }, 2 * hourMs)];
+  await add(["a"], { delayMs: 60_000 });
+  await network.until(first.peer.drain());
+  second.step(-2 * hourMs);
+  await network.until(second.peer.drain());
+  await network.advance(60_000);
+  await replica({ file });
+  await network.advance(1_000);
+  expect(runs).toEqual(["a"]);
+});
+
+test.each([2, -2])(
+  "after a restart of three replicas, the first one's error of %i hours moves no job",
+  async (hours) => {
+    const { network, replica, add, runs } = await worldWithClocks();
+    const options = [0, 1, 2].map(() => ({ copies: 2, file: new TestDisk() }));
+    const all = [];
+    for (const one of options) all.push(await replica(one));
+    await add(["a"], { delayMs: 60_000 });
+    await network.advance(1_000);
+    for (const { peer } of all) network.crash(peer);
+    await network.advance(30_000);
+    for (const one of options) await replica(one, one === options[0] ? hours * hourMs : 0);
+    await network.advance(20_000);
+    expect(runs).toEqual([]);
+    await network.advance(10_000);
+    expect(runs).toEqual(["a"]);
+  },
+);

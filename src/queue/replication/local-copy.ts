@@ -21,6 +21,9 @@ import { QueueClock } from "./queue-clock.js";
 /** A smaller rise of the clock's skew is not worth a write to the file. */
 const skewStepMs = 100;
 
+/** A machine whose clock is this close to the queue's has the right time. */
+const agreementMs = 1_000;
+
 const isEvent = ({ type }: QueueRecord): boolean => type === "event";
 
 /** Applies records to a replica's store, and queues them for its file. */
@@ -170,6 +173,7 @@ export class LocalCopy {
   /** Writes what is left, and closes the file. */
   async close(): Promise<void> {
     this.#saveSkew(Number.POSITIVE_INFINITY);
+    this.#saveCorrection();
     await this.journal?.close();
   }
 
@@ -206,6 +210,7 @@ export class LocalCopy {
 
   /** Starts to write the file. @returns a {@link barrier} */
   flush(): () => boolean {
+    this.#saveCorrection();
     this.journal?.flush();
     return this.barrier();
   }
@@ -267,5 +272,15 @@ export class LocalCopy {
     const skewMs = Math.floor(this.now - this.#group.schedule.clockMs());
     const riseMs = skewMs - journal.skewMs;
     if (riseMs < 0 || riseMs >= riseMinMs) journal.append({ type: "clock", skewMs });
+  }
+
+  /**
+   * A machine's clock that is set back may be wrong, so the higher skew is usually not saved. But a fast clock that now
+   * agrees with the queue's has been corrected, and the old skew would delay all jobs after a restart.
+   */
+  #saveCorrection(): void {
+    if (this.journal === undefined || this.journal.skewMs > -agreementMs || !this.isClockFinal) return;
+    const { schedule } = this.#group;
+    if (!schedule.isEnded && Math.abs(this.now - schedule.clockMs()) < agreementMs) this.#saveSkew(0);
   }
 }
