@@ -59,8 +59,8 @@ export function freshRanges(commands: Commands, files: readonly RandomizedFile[]
   };
 }
 
-/** The benchmark takes all cores for about half of this time, and has no result if it is cut off. */
-const agingMinMs = 20 * 60_000;
+/** The benchmark runs alone for about 20 minutes. A shorter search than this would do little else, or cut it off. */
+const agingMinMs = 60 * 60_000;
 
 /** Runs `bench aging` once, if there is enough time before `endAt`, on the clock of `performance.now()`. */
 export function aging(commands: Commands, endAt: number, randomSeed: number): Source {

@@ -99,7 +99,7 @@ test("a file's next range follows its last one and fills a minute, unless the fi
 });
 
 test("the aging benchmark runs once and alone, and only if it can finish", () => {
-  const [short, long] = [10, 30].map((minutes) => aging({}, performance.now() + minutes * minuteMs, 7));
+  const [short, long] = [30, 90].map((minutes) => aging({}, performance.now() + minutes * minuteMs, 7));
   expect([short.next(), short.notReached()]).toEqual([undefined, ["bench aging with seed 7"]]);
   expect([long.next()?.runsAlone, long.next(), long.notReached()]).toEqual([true, undefined, []]);
 });
