@@ -56,7 +56,7 @@ export class Admission {
     // `busy` guarantees that the job will not run, but an unreachable replica may have a resent job. So a resent job is
     // never refused as `busy`.
     for (const record of this.#unknown(records, isResent)) {
-      const verdict = this.#admit(record, { mustFit: isResent, hasEvents: true });
+      const verdict = this.#admit(record, { mayOverfill: isResent, hasEvents: true });
       if (verdict === "added") continue;
       verdicts ??= { refused: {}, duplicates: {}, reasons: {} };
       if (verdict === "full") {
@@ -76,7 +76,7 @@ export class Admission {
     const duplicates: [number, string, boolean][] = [];
     let left = records.length;
     for (const record of this.#unknown(records, isResent)) {
-      const verdict = this.#admit(record, { mustFit: true, hasEvents: left-- <= bulkEventsMax });
+      const verdict = this.#admit(record, { mayOverfill: true, hasEvents: left-- <= bulkEventsMax });
       if (typeof verdict === "object")
         duplicates.push([record.seq, verdict.duplicateOf.name, verdict.isParked === true]);
     }
@@ -142,7 +142,7 @@ export class Admission {
   }
 
   /** @param record - a copy whose `dueAt` is still its delay */
-  #admit(record: JobRecord, { mustFit, hasEvents }: { mustFit: boolean; hasEvents: boolean }): Verdict {
+  #admit(record: JobRecord, { mayOverfill, hasEvents }: { mayOverfill: boolean; hasEvents: boolean }): Verdict {
     const writer = this.#writer;
     const { store } = writer.term.copy;
     const settings = record.key === undefined ? noSettings : settingsOf(record);
@@ -159,10 +159,10 @@ export class Admission {
     const holder = record.dedupeKey === "" ? undefined : this.holderOf(record.dedupeKey);
     if (holder !== undefined && (replaced === undefined || holder.job !== replaced)) {
       if (!dedupe.replaces || !store.index.isDelayed(holder.job))
-        return this.#deduplicate(record, dedupe, holder, mustFit);
+        return this.#deduplicate(record, dedupe, holder, mayOverfill);
       replaced = holder.job;
     }
-    if (!this.#fits(record, replaced, mustFit)) return "full";
+    if (!this.#fits(record, replaced, mayOverfill)) return "full";
     // Making space may have evicted the job that is replaced.
     if (replaced?.list !== undefined) writer.remove(replaced);
     if (holder !== undefined && dedupe.replaces) this.#emitDuplicate(record.dedupeKey, nameOf(record), holder.name);
@@ -178,13 +178,13 @@ export class Admission {
     return "added";
   }
 
-  #deduplicate(record: JobRecord, mode: DedupeMode, holder: Holder, mustFit: boolean): Verdict {
+  #deduplicate(record: JobRecord, mode: DedupeMode, holder: Holder, mayOverfill: boolean): Verdict {
     const { index } = this.#writer.term.copy.store;
     const { dedupeKey, addedAt: now, dueAt } = record;
     const { job } = holder;
     const isParked = mode.follows === true && job?.list === index.running;
     if (isParked) {
-      if (!this.#fits(record, index.parkedByDedupeKey.first(dedupeKey), mustFit)) return "full";
+      if (!this.#fits(record, index.parkedByDedupeKey.first(dedupeKey), mayOverfill)) return "full";
       // The parked job must wait for the running one, even if the window closes first. So the running job holds the key
       // again.
       if (holder.expiresAt !== undefined) {
@@ -200,10 +200,10 @@ export class Admission {
     return { duplicateOf: holder, isParked };
   }
 
-  #fits(record: JobRecord, replaced: StoredJob | undefined, mustFit: boolean): boolean {
+  #fits(record: JobRecord, replaced: StoredJob | undefined, mayOverfill: boolean): boolean {
     const more = footprintOf({ record });
     if (replaced !== undefined) addTo(more, footprintOf(replaced), -1);
-    return this.#capacity.makeSpace(more) || mustFit;
+    return this.#capacity.makeSpace(more) || mayOverfill;
   }
 
   /** Opens or extends a deduplication window. From now on the window holds the key, and the job does not. */
