@@ -1,15 +1,13 @@
 /**
  * One replica of a small shop. Each replica takes orders over HTTP, answers requests for prices, and writes invoices from
- * a durable queue. It runs until SIGTERM or Ctrl-C. Orders need two running replicas, because each job is stored twice.
+ * a durable queue. It runs until SIGTERM or Ctrl-C.
  *
  * Copy it into your project as `service.mts`, and start three replicas, each in its own terminal:
  *
  *     npm install tsx @opentelemetry/api
- *     (umask 077; npx --no hearsay secret > secret.txt)
- *     export HEARSAY_SECRET="$(cat secret.txt)" HEARSAY_PEERS=127.0.0.1:7946,127.0.0.1:7947
- *     NAME=one PORT=3001 HEARSAY_LISTEN=127.0.0.1:7946 node --import tsx service.mts
- *     NAME=two PORT=3002 HEARSAY_LISTEN=127.0.0.1:7947 node --import tsx service.mts
- *     NAME=three PORT=3003 HEARSAY_LISTEN=127.0.0.1:7948 node --import tsx service.mts
+ *     HEARSAY_DATA_DIR=data NAME=one PORT=3001 node --import tsx service.mts
+ *     HEARSAY_DATA_DIR=data NAME=two PORT=3002 node --import tsx service.mts
+ *     HEARSAY_DATA_DIR=data NAME=three PORT=3003 node --import tsx service.mts
  *
  *     curl -X POST 'http://127.0.0.1:3001/orders?user=ann&item=tea'
  *     curl http://127.0.0.1:3002/orders
@@ -46,7 +44,7 @@ const recent: (Order & { takenBy: string | undefined })[] = [];
 /** A real shop would also store it, and load it at the start. */
 let banner: Uint8Array = new Uint8Array();
 
-// The addresses and the secret come from the environment.
+// The data directory, and any addresses and secret, come from the environment.
 const peer = await createPeer<Topics>({ logger: console, tags: { name } });
 // It records spans once you set up an SDK of OpenTelemetry.
 tracePeer(peer, { template: (topic) => (topic.startsWith("user:") ? "user:{id}:ordered" : undefined) });
@@ -56,8 +54,8 @@ peer.answer("price", (question) => {
   return json(cents === undefined ? null : { cents });
 });
 
-// Give each replica its own QUEUE_FILE, and the jobs also survive when all replicas stop at once.
-const invoices = await openQueue<Order>(peer, "invoice", { store: true, file: process.env.QUEUE_FILE });
+// The jobs are in the data directory. Without one, `store` keeps them in the memory of two running replicas.
+const invoices = await openQueue<Order>(peer, "invoice", { store: true });
 invoices.work(
   async (job) => {
     await sleep(50, undefined, { signal: job.signal }); // stands for slow work
@@ -141,7 +139,7 @@ await stopped;
 // First this replica's own orders end. Then it finishes its work for the others, hands the queue over, and leaves.
 await new Promise((resolve) => server.close(resolve));
 await peer.drain({ timeoutMs: 10_000 }).catch((error: Error) => {
-  // Work is unfinished, or this was the last replica and had no QUEUE_FILE for its jobs.
+  // Work is unfinished, or this was the last replica and had no data directory for its jobs.
   console.error(error.message);
   process.exitCode = 1;
 });

@@ -2,12 +2,14 @@ import { execFile } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { promisify } from "node:util";
 import { describe, expect, test } from "vitest";
+import { tempFolder } from "../support/cleanup.js";
 import { patienceMs } from "../support/patience.js";
 
 const run = promisify(execFile);
 
-async function runExample(name: string): Promise<string> {
-  const { stdout } = await run(process.execPath, ["--import", "tsx", `examples/${name}.ts`], { timeout: patienceMs });
+async function runExample(name: string, variables: NodeJS.ProcessEnv = {}): Promise<string> {
+  const options = { env: { ...process.env, ...variables }, timeout: patienceMs };
+  const { stdout } = await run(process.execPath, ["--import", "tsx", `examples/${name}.ts`], options);
   return stdout;
 }
 
@@ -33,6 +35,12 @@ describe("the examples", () => {
 
   test("a job in a data directory reaches a worker that starts later", async () => {
     expect(await runExample("data-directory")).toContain("a later worker has sent: welcome, Ann\n");
+  });
+
+  test("the data directory example uses a deployment's volume, and leaves it in place", async () => {
+    const volume = tempFolder();
+    expect(await runExample("data-directory", { HEARSAY_DATA_DIR: volume })).toContain("has sent: welcome, Ann\n");
+    expect(readdirSync(volume)).toContain("example-mail.queue");
   });
 
   test("a simulated network keeps its guarantees under injected faults, and the run is repeatable", async () => {

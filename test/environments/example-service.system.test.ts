@@ -1,4 +1,4 @@
-/** Runs `examples/service.ts` as its comment says: from the packed package, in three processes, with a secret. */
+/** Runs `examples/service.ts` from the packed package: with three replicas in memory, and with a data directory. */
 import { spawn } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -8,6 +8,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, expect, test } from "vitest";
 import { createPeer } from "../../src/index.js";
+import { openQueue } from "../../src/queue/index.js";
 import { closedAtEnd, killedAtEnd, tempFolder } from "../support/cleanup.js";
 import { installPacked } from "../support/pack.js";
 
@@ -34,11 +35,10 @@ beforeAll(async () => {
   await writeFile(join(cwd, "tracing.mjs"), tracing);
 });
 
-async function startReplica(name: string, join: string) {
-  const variables = { NAME: name, PORT: "0", HEARSAY_SECRET: secret, HEARSAY_LISTEN: "127.0.0.1", HEARSAY_PEERS: join };
+async function startReplica(name: string, variables: NodeJS.ProcessEnv) {
   const child = spawn(process.execPath, ["--import", "tsx", "--import", "./tracing.mjs", "service.mts"], {
     cwd,
-    env: { ...process.env, ...variables },
+    env: { ...process.env, NAME: name, PORT: "0", ...variables },
     stdio: ["ignore", "pipe", "inherit"],
   });
   killedAtEnd(child);
@@ -72,7 +72,8 @@ test("three replicas of the example service share their work, and no order or in
   const deaths: unknown[] = [];
   auditor.listen("audit", (message) => audit.push(message.text()));
   auditor.on("dead", ({ peer }) => deaths.push(peer.tags));
-  const start = (name: string) => startReplica(name, auditor.address);
+  const variables = { HEARSAY_SECRET: secret, HEARSAY_LISTEN: "127.0.0.1", HEARSAY_PEERS: auditor.address };
+  const start = (name: string) => startReplica(name, variables);
   const [one, two, three] = await Promise.all([start("one"), start("two"), start("three")]);
 
   const results = [await order(one, "ann")];
@@ -128,4 +129,25 @@ test("three replicas of the example service share their work, and no order or in
     .toEqual(tracesOf(one, "dispatch invoice").sort());
   expect(one.lines).toContainEqual(expect.stringMatching(/^hearsay: Join -- .*name=two/));
   expect(deaths).toEqual([]);
+});
+
+test("the example service keeps its invoices in HEARSAY_DATA_DIR when its only process is killed", async () => {
+  const dataDir = tempFolder();
+  async function control(action: "pause" | "resume"): Promise<void> {
+    const peer = closedAtEnd(await createPeer({ dataDir }));
+    await (await openQueue(peer, "invoice"))[action]();
+    await peer.drain();
+  }
+
+  await control("pause");
+  const one = await startReplica("one", { HEARSAY_DATA_DIR: dataDir });
+  const result = await order(one, "ann");
+  expect(result).toMatch(/^201 /);
+  one.child.kill("SIGKILL");
+  await once(one.child, "exit");
+
+  await control("resume");
+  const two = await startReplica("two", { HEARSAY_DATA_DIR: dataDir });
+  await expect.poll(() => invoicesOf(two)).toEqual([result.slice(4)]);
+  await stop(two);
 });
