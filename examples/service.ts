@@ -89,7 +89,8 @@ async function takeOrder(user: string, item: string): Promise<Result> {
   // After a minute it is no news any more, also for a replica that was cut off.
   const options = { headers: { replica: name }, expiresInMs: 60_000, allowAlone: true };
   await peer.publish(`user:${user}:ordered`, json(order), options);
-  // The customer need not wait for an acknowledgement. `npx --no hearsay subscribe audit` prints these lines.
+  // The customer need not wait for an acknowledgement.
+  // `npx --no hearsay subscribe audit --data-dir data` prints these lines.
   await peer.enqueue("audit", `${user} has ordered ${item}`);
   return [201, order.id];
 }
