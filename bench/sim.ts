@@ -35,7 +35,7 @@ interface Told {
   readonly allMs: number;
 }
 
-/** In larger networks, peers know only their neighbors. Full directories would not fit into memory. */
+/** In larger networks, peers know only their neighbors. Full member lists would not fit into memory. */
 const fullDirectoryMax = 10_000;
 /** Heap limits. The garbage collector uses all of them. Networks above `fullDirectoryMax` must run in 8 GB. */
 const heapMegabytes = { full: 16_384, neighbors: 7_168 };

@@ -2,7 +2,7 @@
 import { ExperimentWorld } from "../../dist/lab/world.js";
 
 const [peers, seconds, directory] = [Number(process.argv[2]), Number(process.argv[3]), process.argv[4]];
-/** Whether the network is too large for full directories. It then gets one message, and no time to settle before. */
+/** Whether the network is too large for full member lists. It then gets one message, and no time to settle before. */
 const isHuge = directory === "neighbors";
 const before = used();
 const world = new ExperimentWorld(1, { directory: { directory } }, { seeds: 3 });

@@ -59,7 +59,7 @@ export class ExtensionHooks {
     return this.#services.drainHooks.deadline;
   }
 
-  /** Looks up a peer in the directory. */
+  /** Looks up a peer in the member list. */
   peer(id: string): PeerState | undefined {
     return this.schedule.runner.call((core) => core.peer(id as PeerId));
   }

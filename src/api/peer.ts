@@ -444,8 +444,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
-   * The one live peer that owns a key; undefined if no peer can own it. All peers with the same directory name the same
-   * owner, without exchanging messages. Observers own nothing. Until this peer has joined, no key has an owner.
+   * The one live peer that owns a key; undefined if no peer can own it. All peers with the same member list name the
+   * same owner, without exchanging messages. Observers own nothing. Until this peer has joined, no key has an owner.
    *
    * **For a moment, two peers may both own a key**: after a death, until all peers know of it; while the network is
    * split; and while a frozen process does not know that it counts as dead. If something must never happen twice, also
@@ -633,8 +633,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
-   * The directory: all known peers as they are now, with this peer and classic neighbors. It is in this peer's memory,
-   * so reading it needs no network. Dead and left peers stay in it for ten minutes. Empty if this peer is closed.
+   * The member list: all known peers as they are now, with this peer and classic neighbors. It is in this peer's
+   * memory, so reading it needs no network. Dead and left peers stay in it for ten minutes. Empty if this peer is
+   * closed.
    *
    * @param options - `where`: only peers that match a filter, such as `{ status: "alive", tags: { role: "worker" } }`, or
    *   those for which a function returns true
@@ -881,7 +882,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     if (this.#isClosed) throw closedError();
   }
 
-  /** Guards methods that need the full directory. Peers that know only their neighbors would disagree on the result. */
+  /**
+   * Guards methods that need the full member list. Peers that know only their neighbors would disagree on the result.
+   */
   #requireFullDirectory(method: string): void {
     this.#requireOpen();
     if (this.#traits.directory === "full") return;

@@ -75,8 +75,8 @@ export class Fetcher {
 
   async claim(claims: Claims, token: string, followsFinish = false): Promise<Grant> {
     const claiming = claims.claim(this, this.#termsOf(token, followsFinish), this.#wantsJobs);
-    // A claim that overtakes the announcement of its worker is refused, and repeated after a backoff. On a test clock
-    // that stands still, that backoff would never end.
+    // A claim that overtakes the announcement of its worker is refused, and repeated after a backoff. On a stopped test
+    // clock, that backoff would never end.
     this.#connection.lease.testClock?.skipBackoffs(claiming);
     const grant = await claiming;
     this.#emptyAt = grant.emptyAt;
@@ -114,7 +114,7 @@ export class Fetcher {
   }
 
   /**
-   * Closing the worker cuts this pause short. BullMQ's close waits for it, and would hang if a fake clock stands still.
+   * Closing the worker cuts this pause short. BullMQ's close waits for it, and would hang if a fake clock is stopped.
    */
   async #pauseAfterError(): Promise<void> {
     if (this.#worker?.closing) return;

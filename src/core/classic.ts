@@ -182,7 +182,7 @@ export interface ClassicIo {
   readonly random: Random;
   /** The Hearsay peers that this one knows: its neighbors and its passive view. */
   hearsayPeers(): Iterable<Address>;
-  /** The live peers in the directory. They get all messages without a classic link. */
+  /** The live peers in the member list. They get all messages without a classic link. */
   members(): Iterable<Address>;
   emit(now: number, event: ClassicSideEvent): void;
 }

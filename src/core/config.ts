@@ -56,16 +56,16 @@ export interface ReconcileConfig {
   readonly holeAfterMs: number;
 }
 
-/** How a peer keeps its directory, and when it declares others dead. */
+/** How a peer keeps its member list, and when it declares others dead. */
 export interface DirectoryConfig {
   /**
    * `full`: each peer knows all others, at some 350 bytes each. `neighbors`: each peer knows its neighbors only, for
    * huge networks. All peers of a network must use the same value.
    */
   readonly directory: "full" | "neighbors";
-  /** Limit for peers in the directory. Further peers are ignored. */
+  /** Limit for peers in the member list. Further peers are ignored. */
   readonly entriesMax: number;
-  /** How long directory gossip is batched in a network of 32 peers. The first change is forwarded at once. */
+  /** How long member list gossip is batched in a network of 32 peers. The first change is forwarded at once. */
   readonly newsHoldMs: number;
   /** Timeout for the dial to a checked peer, and then for its hello. */
   readonly checkTimeoutMs: number;

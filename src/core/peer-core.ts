@@ -58,7 +58,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#components.self;
   }
 
-  /** Whether the directory lists this peer as alive or suspect. */
+  /** Whether the member list lists this peer as alive or suspect. */
   isMember(id: PeerId): boolean {
     return this.#components.directory.table.isPresent(id);
   }
@@ -245,7 +245,9 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#components.gaps.isSkippingBacklog;
   }
 
-  /** Whether this peer has received the directory, or has found no other peer. The `joined` event marks that moment. */
+  /**
+   * Whether this peer has received the member list, or has found no other peer. The `joined` event marks that moment.
+   */
   get isDirectoryKnown(): boolean {
     return this.#components.isDirectoryKnown;
   }
@@ -294,7 +296,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     ];
   }
 
-  /** All peers in the directory, this one included, and the classic neighbors. */
+  /** All peers in the member list, this one included, and the classic neighbors. */
   peers(): readonly PeerState[] {
     return this.#components.peerStates.all();
   }

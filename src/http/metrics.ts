@@ -1,7 +1,7 @@
 /**
  * Metrics for Prometheus, by its conventions: base units, and `_total` for counters. Values are read from the subject
  * when Prometheus asks; only round trips are recorded in between. A network in one process shows sums of its living
- * native peers, and the directory of the first one.
+ * native peers, and the member list of the first one.
  */
 
 import { type Aggregator, Counter, collectDefaultMetrics, Gauge, Histogram, type Metric, Registry } from "prom-client";
@@ -34,7 +34,7 @@ const bucketsS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.
 
 /**
  * How prom-client's cluster mode joins the gauges whose sum means nothing. Gauges that alerts use report the worst
- * process. All peers hold the same directory, history and maps.
+ * process. All peers hold the same member list, history and maps.
  */
 const aggregators: Readonly<Record<string, Aggregator>> = {
   hearsay_start_time_seconds: "max",

@@ -85,7 +85,7 @@ export class Overview {
     this.#subject = subject;
   }
 
-  /** The latest answers, a few seconds old at most. The peers in the directory of `observer` are asked. */
+  /** The latest answers, a few seconds old at most. The peers in the member list of `observer` are asked. */
   read(observer: PeerPages): Promise<OverviewAnswer> {
     return this.#rounds.read(() => this.#ask(observer));
   }

@@ -31,7 +31,7 @@ export const nameless: NameOf = () => null;
 /** Reads a running peer. */
 export function pagesOf(peer: Peer, watch: PeerWatch, nameOf = nameless): PeerPages {
   const who = peerRefOf({ id: peer.id, address: peer.address }, nameOf);
-  /** Finds a peer by its id. Trees and the history contain only ids, and the directory has the addresses. */
+  /** Finds a peer by its id. Trees and the history contain only ids, and the member list has the addresses. */
   const finder = () => {
     const addresses = new Map(peer.peers().map(({ id, address }) => [id, address]));
     return (id: PeerId): PeerRef => {
@@ -109,7 +109,7 @@ function securityOf({ id, dialect }: NeighborState, watch: PeerWatch): Pick<Neig
   return { security, secret: security === "secret" ? proof!.fingerprints[0]! : null };
 }
 
-/** One entry of a directory. */
+/** One entry of a member list. */
 export function entryOf(state: PeerState, nameOf = nameless): DirectoryEntryAnswer {
   const { dialect, epoch, incarnation, tags, since, seenAt, rttMs, isSelf, isObserver } = state;
   const status = shownStatusOf(state);

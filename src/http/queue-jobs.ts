@@ -33,7 +33,8 @@ export function failedJobOf({ id, attempts, error, addedAt, failedAt, payload }:
 }
 
 /**
- * Looks up peers by id, which is all that a queue stores. The address is empty if the directory has forgotten the peer.
+ * Looks up peers by id, which is all that a queue stores. The address is empty if the member list has forgotten the
+ * peer.
  */
 export function peerRefsOf(peer: Peer): (id: string) => PeerRef {
   const addresses = new Map<string | undefined, string>(peer.peers().map(({ id, address }) => [id, address]));

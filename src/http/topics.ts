@@ -12,7 +12,7 @@ export class Topics {
   readonly #rounds = new PollCache<TopicsAnswer>(({ asked }) => asked);
   readonly #reporters = new Map<string | null, TopicReporter>();
 
-  /** The latest answers, a few seconds old at most. The peers in the directory of `observer` are asked. */
+  /** The latest answers, a few seconds old at most. The peers in the member list of `observer` are asked. */
   read(observer: PeerPages): Promise<TopicsAnswer> {
     return this.#rounds.read(() => this.#ask(observer));
   }

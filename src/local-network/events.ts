@@ -40,14 +40,16 @@ export type NetworkEvent =
       /** In milliseconds since 1970. */
       readonly at: number;
     }
-  /** The status of `peer` changed in the directory of `observer`. `isFirst`: the first directory with this status. */
+  /**
+   * The status of `peer` changed in the member list of `observer`. `isFirst`: the first member list with this status.
+   */
   | {
       readonly type: "status";
       readonly peer: string;
       readonly observer: string;
       readonly status: PeerStatus;
       readonly isFirst: boolean;
-      /** The change, and the whole entry of the directory. */
+      /** The change, and the whole entry of the member list. */
       readonly change: StatusChange;
       readonly state: PeerState;
     }

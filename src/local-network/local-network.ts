@@ -218,7 +218,7 @@ export class LocalNetwork {
     return this.#peers.get(name) ?? this.#seeds.find((seed) => seed.name === name);
   }
 
-  /** Whether any directory has a peer as suspect, dead or left. */
+  /** Whether any member list has a peer as suspect, dead or left. */
   isSuspected(name: string): boolean {
     return this.#statusViews.of(name, () => []) !== undefined;
   }

@@ -20,7 +20,7 @@ import { type StartedPeer, startPeer } from "../runtime/create-peer.js";
 /** All seeds and peers of a local network listen here. */
 export const loopback = "127.0.0.1";
 
-/** A change of a peer's status in a directory. */
+/** A change of a peer's status in a member list. */
 export type StatusChange = "join" | "suspect" | "alive" | "dead" | "leave";
 
 /** An event about the neighbor `peer`. The results of probes come from classic peers only. */
@@ -47,7 +47,7 @@ export type LocalPeerEvent =
       readonly round?: number | undefined;
       readonly from?: Address | undefined;
     }
-  /** A peer's status changed in the directory. Native peers only. */
+  /** A peer's status changed in the member list. Native peers only. */
   | { readonly type: "status"; readonly change: StatusChange; readonly peer: PeerState };
 
 /** How to run a peer on loopback. */
@@ -80,7 +80,7 @@ export interface LocalPeer {
   neighbors(): readonly Address[];
   /** Publishes this peer's message number `count`. */
   publish(count: number): void;
-  /** Publishes a text, and returns the whole message. Classic peers only. Throws like `ClassicPeer.say`. */
+  /** Publishes a string, and returns the whole message. Classic peers only. Throws like `ClassicPeer.say`. */
   readonly say: ((text: string) => string) | undefined;
   /** Stops the peer, like SIGSTOP. */
   freeze(): void;

@@ -1,4 +1,7 @@
-/** Records which peers consider which other peers suspect or dead. Classic peers have no directory, so they have no view. */
+/**
+ * Records which peers consider which other peers suspect or dead. Classic peers have no member list, so they have no
+ * view.
+ */
 import type { PeerStatus } from "../core/model/record.js";
 
 /** How many peers consider one peer suspect or dead. */

@@ -99,7 +99,7 @@ export class NetworkSubject implements Subject {
 
   peers(): PeerPages[] {
     const { peers } = this.#network.running;
-    // Awake peers come first, because the directory of a frozen peer is out of date.
+    // Awake peers come first, because the member list of a frozen peer is out of date.
     const awakeFirst = [...peers].sort((a, b) => Number(a.isFrozen) - Number(b.isFrozen));
     const natives = awakeFirst.flatMap(({ peer }) => peer.native ?? []);
     return natives.map(({ peer, watch }) => pagesOf(peer, watch, this.#nameOf));

@@ -109,8 +109,8 @@ export class ClassicPeer {
   }
 
   /**
-   * Publishes a text from a person. On the wire it is `ts:ip:port:GOSSIP <text>`: the original program accepts every
-   * text whose fourth field begins with GOSSIP, and passes it on.
+   * Publishes text that a user has typed. On the wire it is `ts:ip:port:GOSSIP <text>`: the original program accepts
+   * every text whose fourth field begins with GOSSIP, and passes it on.
    *
    * @throws {@link PeerError} `not-joined`; `bad-text` if the text is empty, too long, or would be read as several
    *   messages

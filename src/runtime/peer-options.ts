@@ -84,8 +84,8 @@ export interface PeerOptions extends SecurityOptions {
   /** Changes to the tunables. They override the preset. */
   readonly config?: PeerTuning;
   /**
-   * Longest wait for a neighbor and its directory. Then the peer is returned, and keeps trying. Default: 5,000, or up to
-   * their `maxPauseMs` if the only contacts are busy processes of the `dataDir`.
+   * Longest wait for a neighbor and its member list. Then the peer is returned, and keeps trying. Default: 5,000, or up
+   * to their `maxPauseMs` if the only contacts are busy processes of the `dataDir`.
    */
   readonly joinTimeoutMs?: number;
   /** Gets the peer's events and warnings: a logger of pino, or `console`. Default: no log. */

@@ -14,7 +14,7 @@
  * const { value } = await network.until(news.next());
  * ```
  *
- * A plain `await one.publish(…)` would wait forever, because nothing arrives while time stands still. Use
+ * A plain `await one.publish(…)` would wait forever, because nothing arrives while time is stopped. Use
  * {@link TestNetwork.until}, or let time pass with {@link TestNetwork.advance} before you await.
  *
  * Between two events, the code under test runs until it waits for the network, including its callbacks of

@@ -60,7 +60,7 @@ function credible(epoch: number): number {
 }
 
 /**
- * This peer's epoch in the directory at an address; 0 if nobody answers there, or the directory does not have it.
+ * This peer's epoch in the member list at an address; 0 if nobody answers there, or the member list does not have it.
  *
  * @param isNamed - whether a seed named this address. Then no further peers are asked
  */

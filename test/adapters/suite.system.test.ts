@@ -17,7 +17,7 @@ interface Actor extends Member {
   readonly greetings: Set<string>;
 }
 
-/** An application of several members on a stage. A text is its sender's name, a space, and the rest. */
+/** An application of several members on a stage. A message is its sender's name, a space, and the rest. */
 class Play {
   readonly stage: Stage;
   readonly #library: Library;
@@ -124,7 +124,7 @@ const scripts = {
     return all.reduce((sum, from, i) => sum + lost(texts, from, all[(i + 1) % 3]!), 0);
   },
 
-  /** The only other member stands still, until it counts as dead. */
+  /** The only other member stalls until it counts as dead. */
   async "a frozen member"(play) {
     const [one, frozen] = await play.start(2);
     const texts = numbered(2);

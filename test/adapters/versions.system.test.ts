@@ -1,4 +1,6 @@
-/** The adapters in real processes with a secret: with other versions of their libraries, and beside each release. */
+/**
+ * The adapters in real processes with a secret: with other versions of their libraries, and together with each release.
+ */
 import { fork, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";

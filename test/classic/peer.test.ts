@@ -62,7 +62,7 @@ describe("liveness", () => {
     expect(one.core.neighbors()).toEqual([two.address]);
   });
 
-  test("a peer that was stopped itself accuses nobody", () => {
+  test("a peer that was stopped itself accuses no other peer", () => {
     const world = new ClassicWorld(2, { seeds: 3 }).startPeers(5, 100);
     world.run(10 * secondMs);
     const sleeper = world.peers[1]!;
@@ -308,7 +308,7 @@ describe("strangers", () => {
     const world = new ClassicWorld(3);
     const seed = world.startOriginalSeed();
     world.startPeers(2, 0);
-    // Stopped just before a round, so that a test and a question are waiting unread when it dies.
+    // Stopped just before a round, so that a probe and a request are waiting unread when it dies.
     world.run(12_900);
     const [one, two] = [world.peers[0]!, world.peers[1]!];
     two.process.freeze();

@@ -147,7 +147,7 @@ describe("a seed", () => {
     expect(world.seeds[0]!.core.size).toBe(0);
   });
 
-  test("a dead peer that nobody reports is removed after three leases, and a restarted one stays", () => {
+  test("an unreported dead peer is removed after three leases, and a restarted one stays", () => {
     const world = new ClassicWorld(4, { seeds: 1, peer: { probeIntervalMs: 3_600_000 } }).startPeers(3, 0);
     const seed = world.seeds[0]!;
     const [gone, restarted] = [world.peers[0]!, world.peers[1]!];

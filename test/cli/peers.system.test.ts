@@ -188,7 +188,7 @@ describe("hearsay peer", () => {
     expect(stderr).toMatch(/^error: the identity file \. cannot be read: .*\n$/);
   });
 
-  test("restarts with --identity as the same directory entry, and other peers see it join again", async () => {
+  test("restarts with --identity as the same member list entry, and other peers see it join again", async () => {
     const before = (await peers(address, "--json")).events().find(({ isAsked }) => isAsked === true);
     const identity = ["--identity", "guest.pem"];
     const first = await workshop.listening([

@@ -94,7 +94,7 @@ describe.runIf(process.platform !== "win32")("a busy service", () => {
     expect(outcome).toContain(topic === "prices" ? "they may be lost" : "resolved");
   });
 
-  test("that exceeds its pause loses its queues, and messages are rejected until it has ended", async () => {
+  test("that exceeds its maxPauseMs loses its queues, and messages are rejected until it has ended", async () => {
     const { dataDir, child } = await startService(1_000);
     child.kill("SIGSTOP");
     // More connections than the system keeps waiting.

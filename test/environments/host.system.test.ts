@@ -194,7 +194,7 @@ test.skipIf(hasNoOthers || hasNoMachines)(
 );
 
 test.each(["seed", "peer"])(
-  "hearsay %s runs while its log is full, and logs again when there is room",
+  "hearsay %s runs while its log is full, and logs again when there is space",
   async (role) => {
     const [port] = await freePorts(1);
     const path = join(cwd, `${role}.log`);

@@ -1,4 +1,4 @@
-/** Questions to several processes, one of which is stopped. */
+/** Requests to several processes, one of which is stopped. */
 import { spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";

@@ -84,5 +84,5 @@ test("a subscriber without history gets exactly the new messages, even if publis
   for (const one of origins) expect(one).toMatchObject({ first: 21, last: 40, count: 20 });
 });
 
-// All of them want a processor when they start: on a busy machine the default is too impatient.
+// All of them need CPU time when they start: on a busy machine the default is too impatient.
 testRollingRestarts({ processes: 4, restarts: 8, preset: "wan" });

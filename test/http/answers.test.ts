@@ -100,7 +100,7 @@ describe("responses match the API description", () => {
 });
 
 describe("responses", () => {
-  test("a directory is filtered by status and tags, and read page by page", async () => {
+  test("a member list is filtered by status and tags, and read page by page", async () => {
     const read = async (query: string) => json(await peer.get(`/api/v1/directory${query}`));
     expect(await read("")).toMatchObject({ matching: 2, counts: { alive: 2 }, next: null });
     expect(await read("?tag=role=worker&tag=zone")).toMatchObject({ matching: 1, peers: [{ isSelf: true }] });

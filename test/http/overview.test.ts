@@ -39,7 +39,7 @@ test("any peer reports the views of all peers, and a kill appears as one change 
   expect(after.disagreements).toEqual([]);
 });
 
-test("a killed observer is not an incident in the overview, the directory or the log", async () => {
+test("a killed observer is not an incident in the overview, the member list or the log", async () => {
   const own = await peerScene();
   const { peer } = own.first;
   await peer.ready();

@@ -85,7 +85,7 @@ export interface Report {
 /** What a peer has said of the others, in order: `suspect 127.0.0.1:6001`, … */
 export interface Sayings {
   readonly sayings: readonly string[];
-  /** The directory as it is now. */
+  /** The member list as it is now. */
   readonly peers: readonly PeerState[];
 }
 

@@ -46,7 +46,7 @@ function report(world: SeedWorld, from: string, dead: Address, reporterIp: strin
   reporter.call((core) => core.say(seed, { type: "death-report", dead, timestamp: "1700000000.5", reporterIp }));
 }
 
-describe("a seed's directory", () => {
+describe("a seed's member list", () => {
   test("lists each registered peer once across its pages, and classic peers by address", () => {
     const world = new SeedWorld(1, { seeds: 1, seed: { leaseMs: 3_600_000 } });
     for (let i = 0; i < 300; i++) world.startPeer(i);

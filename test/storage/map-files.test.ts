@@ -111,7 +111,7 @@ test.each([
 test("an unreadable file is kept, and merged once it can be read", async () => {
   await visit("saved");
   const { size } = fs.statSync(file);
-  // Permissions do not stop root. But Node.js reads no file above 2 GiB, and a sparse one takes no room.
+  // Permissions do not stop root. But Node.js reads no file above 2 GiB, and a sparse one takes no disk space.
   fs.truncateSync(file, 2 ** 31);
   const { map, save } = await start();
   await expect(save("new")).rejects.toThrow(/^cannot read/);

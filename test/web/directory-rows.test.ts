@@ -30,7 +30,7 @@ const everything: TableSettings = {
 };
 const names = (change: Partial<TableSettings>) => rowsOf(all, { ...everything, ...change }).map(({ name }) => name);
 
-describe("the rows of the directory", () => {
+describe("the rows of the member list", () => {
   test("can be searched by name, address and tag, and must match all words", () => {
     expect(names({ text: "p1" })).toEqual(["p1", "p10"]);
     expect(names({ text: "10.0.0.2" })).toEqual(["p2"]);

@@ -1,4 +1,4 @@
-/** The rows of the directory's table: searched and sorted. */
+/** The rows of the member list's table: searched and sorted. */
 import type { DirectoryEntryAnswer } from "../../src/http/schemas.js";
 import { titleOf } from "../graph/picture.js";
 

@@ -20,7 +20,7 @@ const columns: readonly (readonly [key: SortKey, title: string, isWide: boolean]
   ["tags", "Tags", true],
 ];
 
-/** The directory of a peer: of the endpoint's own, or of one in its network. For a seed, the registered peers. */
+/** The member list of a peer: of the endpoint's own, or of one in its network. For a seed, the registered peers. */
 export function DirectoryView() {
   if (self.value?.kind === "seed") return <Registrations />;
   const entries = directory.value?.entries ?? [];

@@ -126,7 +126,7 @@ export class EndpointFollower {
   async #follow(signal: AbortSignal): Promise<void> {
     try {
       this.#self = await this.#endpoint.read<SelfAnswer>("self", {}, signal);
-      // The picture of a single peer needs the directory.
+      // The picture of a single peer needs the member list.
       if (this.#self.kind === "peer") await this.#directory.now();
       await this.#structure.now();
       this.#directory.start();
@@ -202,7 +202,7 @@ export class EndpointFollower {
       if (state.network.value !== undefined) state.network.value = changedBy(state.network.value, event);
       if (changing.has(event.type)) this.#structure.soon();
       if (changing.has(event.type) && event.type !== "link" && event.type !== "unlink") this.#overview.soon();
-      // The directory that is shown may belong to a peer that noticed the death later than others.
+      // The member list that is shown may belong to a peer that noticed the death later than others.
       if (event.type === "mourned") this.#directory.soon();
       if (event.type === "dropped" || (event.type === "hello" && !event.isResumed)) {
         this.#structure.soon();
@@ -215,7 +215,9 @@ export class EndpointFollower {
     if (hasLines || hasEntries) state.timeline.value = this.#timeline.latest;
   }
 
-  /** Changes an entry at once if the event comes from the peer whose directory is shown. Else the directory is read. */
+  /**
+   * Changes an entry at once if the event comes from the peer whose member list is shown. Else the member list is read.
+   */
   #changeEntry(event: StreamEvent): boolean {
     const { value } = state.directory;
     if (!("peer" in event) || !("status" in event.peer) || !("observer" in event) || value === undefined) return false;
@@ -299,7 +301,7 @@ export class EndpointFollower {
         after = answer.next ?? undefined;
       } while (after !== undefined && all.size < entriesMax);
     } catch (error) {
-      // Classic peers keep no directory.
+      // Classic peers keep no member list.
       if (error instanceof RequestError && error.status === 404) return;
       throw error;
     }
@@ -350,7 +352,7 @@ function isReplayed({ id, event: { type } }: ReceivedEvent): boolean {
   return id === undefined && type !== "hello" && type !== "dropped";
 }
 
-/** The event that led to this entry of the directory. */
+/** The event that led to this entry of the member list. */
 function lastChange(peer: DirectoryEntryAnswer, observer: PeerRef): StreamEvent {
   const types = { alive: "join", suspect: "suspect", dead: "dead", left: "leave" } as const;
   return { type: types[peer.status], at: peer.since, observer, peer };

@@ -44,7 +44,7 @@ export interface Note {
   readonly text: string;
 }
 
-/** The directory of one peer: the endpoint's own, or one of its network. */
+/** The member list of one peer: the endpoint's own, or one of its network. */
 export interface DirectoryState {
   readonly observer: PeerRef;
   /** Without the observers that have ended. Each call of the command line is one. */
@@ -69,12 +69,12 @@ export const overview = signal<OverviewAnswer | undefined>(undefined);
 export const overviewBefore = signal<OverviewAnswer | undefined>(undefined);
 /** The registered peers, if the endpoint belongs to a seed. */
 export const registrations = signal<RegistrationsAnswer | undefined>(undefined);
-/** The directory. Undefined before it is read, and for classic peers, which have none. */
+/** The member list. Undefined before it is read, and for classic peers, which have none. */
 export const directory = signal<DirectoryState | undefined>(undefined);
 let lastLabels: ReadonlyMap<string, string> = new Map();
 /** The names of peers, by the first digits of their ids. Equal names are the same object, so nothing is drawn again. */
 export const labels = computed(() => {
-  // The directory is fresher, so its entries come last, and win.
+  // The member list is fresher, so its entries come last, and win.
   const peers = [...(overview.value?.peers ?? []), ...(directory.value?.entries ?? [])];
   const next = labelsOf([...new Map(peers.map((peer) => [peer.id, peer])).values()]);
   const isEqual = next.size === lastLabels.size && [...next].every(([id, label]) => lastLabels.get(id) === label);

@@ -66,7 +66,7 @@ export class Timeline {
     return lines.map(({ render, ...line }) => ({ ...line, text: render(this.#nameOf) }));
   }
 
-  /** Sets the lines for the time before the first event, for example from the directory. Replaces earlier ones. */
+  /** Sets the lines for the time before the first event, for example from the member list. Replaces earlier ones. */
   recall(events: readonly StreamEvent[]): void {
     const latest = [...events].sort((a, b) => b.at - a.at).slice(0, linesMax);
     this.#recalled = latest.flatMap((event, at) => {

@@ -57,7 +57,7 @@ export function keyOf({ name, id, address }: PeerRef): string {
   return name ?? id ?? address;
 }
 
-/** The key of a peer in a directory. Also works if only its address is known, as for classic neighbors. */
+/** The key of a peer in a member list. Also works if only its address is known, as for classic neighbors. */
 export function keyIn(entries: readonly DirectoryEntryAnswer[], one: PeerRef): string {
   if (one.name !== null || one.id !== null) return keyOf(one);
   return keyOf(entries.find(({ address, status }) => address === one.address && !isEnded(status)) ?? one);
@@ -102,7 +102,7 @@ export function pictureOfNetwork(network: NetworkAnswer): Picture {
   return { points, lines: [...lines, ...cuts] };
 }
 
-/** What one peer knows: itself, its neighbors, and all others in its directory, but not the links of others. */
+/** What one peer knows: itself, its neighbors, and all others in its member list, but not the links of others. */
 export function pictureOfPeer(
   self: SelfAnswer,
   { observer, neighbors }: NeighborsAnswer,

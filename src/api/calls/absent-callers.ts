@@ -1,6 +1,6 @@
 /**
  * Aborts handlers whose caller has disappeared. The `dead` event covers most cases, but is not emitted for a caller
- * that was already considered dead when its call arrived, or that was never in the directory.
+ * that was already considered dead when its call arrived, or that was never in the member list.
  */
 import type { Schedule } from "../scheduling/schedule.js";
 import type { InboundCall } from "./inbound-call.js";

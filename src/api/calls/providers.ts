@@ -75,9 +75,9 @@ interface ProviderSources extends CallContext {
 
 /**
  * A cache of the peers that may take requests or jobs, including this one. {@link prepare} rebuilds it from the
- * directory and the topic table.
+ * member list and the topic table.
  *
- * It is `unused` until the first call, `joining` until the directory is known, `starting` until the responders and
+ * It is `unused` until the first call, `joining` until the member list is known, `starting` until the responders and
  * workers are up to date, and then `running`. Calls are routed only while it is running. A `Provider` never outlives
  * its process.
  *

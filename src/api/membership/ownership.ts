@@ -1,5 +1,5 @@
 /**
- * Chooses one live peer as the owner of a key. All peers with the same directory choose the same one.
+ * Chooses one live peer as the owner of a key. All peers with the same member list choose the same one.
  *
  * Each peer has a rank for each key, and the peer with the highest rank owns the key (rendezvous hashing; Thaler,
  * Ravishankar, 1998). So when a peer dies, only its own keys move, and they spread over all other peers.

@@ -1,4 +1,4 @@
-/** The option `where`: chooses peers from the directory. */
+/** The option `where`: chooses peers from the member list. */
 
 import type { Dialect } from "../../core/effects.js";
 import type { PeerId } from "../../core/model/identity.js";

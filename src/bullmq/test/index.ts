@@ -8,7 +8,7 @@ const entryPoint = "hearsay/bullmq/test";
 
 /**
  * Makes a factory with a new, empty store in memory, which lasts as long as the factory. Delays, backoffs, schedulers and
- * rate limits follow the global clock, whether it is real or fake. Calls finish even while that clock stands still.
+ * rate limits follow the global clock, whether it is real or fake. Calls finish even while that clock is stopped.
  *
  * ```ts
  * beforeEach(() => setDefaultBackendFactory(createTestBackendFactory()));

@@ -11,7 +11,7 @@ import { onOneLine } from "../terminal/escapes.js";
 import { payloadFields, textOrBase64 } from "../terminal/message-print.js";
 import { withProgress } from "../terminal/output.js";
 
-/** Time for the directory to spread, so that this peer knows whom to ask, and is known to them. */
+/** Time for the member list to spread, so that this peer knows whom to ask, and is known to them. */
 const settleMs = 500;
 
 /** `hearsay ask` joins as an observer, sends one request to every peer, and prints the answers. */

@@ -1,6 +1,6 @@
 /**
  * Anti-entropy repairs what gossip and broadcasts have missed, after a broken link, a partition or a late join. It
- * covers the directory, retained messages, shared maps and the topic table.
+ * covers the member list, retained messages, shared maps and the topic table.
  *
  * About every two seconds, a peer sends one neighbor the digest of each set (`summary`). If one side has far fewer ids,
  * it gets everything. Otherwise they narrow a difference down with digests of ever longer id prefixes (`sums`). Where
@@ -55,7 +55,7 @@ interface NeighborState {
    */
   answersLeft: number;
   readonly sentAllAt: Map<SetName, number>;
-  /** The neighbor's last directory digest, and when it arrived. */
+  /** The neighbor's last member list digest, and when it arrived. */
   last: Digest | undefined;
   lastAt: number;
 }
@@ -125,7 +125,7 @@ export class AntiEntropy {
     if (this.#idleDetector.markActive(now) && this.#neighbors.size > 0) this.#timer.setBy(this.#nextTurn(now));
   }
 
-  /** Whether any neighbor has sent this directory digest after `since`. */
+  /** Whether any neighbor has sent this member list digest after `since`. */
   isOfNeighbor({ lower, upper }: Digest, since: number): boolean {
     for (const { last, lastAt } of this.#neighbors.values()) {
       if (last?.lower === lower && last.upper === upper && lastAt > since) return true;

@@ -2,8 +2,8 @@
  * Digests for anti-entropy: 64 bits per id, which stand for everything known about it.
  *
  * This is range-based set reconciliation (A. Meyer, 2022). The digest of a set is the sum of its ids' digests. So a
- * change takes constant time, and two sets are compared by one number. If it differs, sixteen sums, one for each next
- * digit of the ids, show where.
+ * change takes constant time, and two sets are compared by one number. If it differs, sixteen digests, one for each
+ * next digit of the ids, show where.
  *
  * Digests are added, not xored. For a given xor, 64 linear equations yield a matching set; for a given sum it takes a
  * search. An attacker with enough time can still do that, and hide something from its own neighbors.
@@ -77,7 +77,7 @@ export class DigestIndex {
     return found;
   }
 
-  /** For each prefix: the lower halves of the sums under the sixteen prefixes that are one digit longer. */
+  /** For each prefix: the lower halves of the digests under the sixteen prefixes that are one digit longer. */
   sums(prefixes: readonly string[]): PrefixSums[] {
     return [...this.under(prefixes)].map(([prefix, ids]) => {
       const sums = new Array<number>(16).fill(0);

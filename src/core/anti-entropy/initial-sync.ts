@@ -1,5 +1,5 @@
 /**
- * Decides when a new peer has received a whole set of data: the directory, the retained messages, or the shared maps.
+ * Decides when a new peer has received a whole set of data: the member list, the retained messages, or the shared maps.
  *
  * Usually a full reply from a neighbor that is already synced is enough. If all peers are new, none is synced, and
  * termination detection takes over. Each newcomer tells its neighbors its *distance*: the hops to the nearest peer that

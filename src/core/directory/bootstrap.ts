@@ -1,8 +1,8 @@
 /**
- * Fetches the directory when a peer starts. With a partial one, the peer would consider itself the owner of too many
+ * Fetches the member list when a peer starts. With a partial one, the peer would consider itself the owner of too many
  * keys.
  *
- * The peer sends each new neighbor an empty digest, and so gets the whole directory. A probe follows that request. A
+ * The peer sends each new neighbor an empty digest, and so gets the whole member list. A probe follows that request. A
  * link keeps its order, so the ack comes after the last record. Unlike the other initial syncs, this one waits only for
  * direct neighbors.
  */
@@ -13,14 +13,14 @@ import type { Neighbor } from "../model/identity.js";
 import { never } from "../timing/timers.js";
 
 const rules: SyncRules = { timer: "check-join", distanceMin: 0, distanceMax: 1, searchMinMs: 0, searchMaxMs: never };
-/** A neighbor whose process is younger than this may still be joining itself, and know only part of the directory. */
+/** A neighbor whose process is younger than this may still be joining itself, and know only part of the member list. */
 const youngMs = 5_000;
 
-/** The directory is known, or there is no other peer. */
+/** The member list is known, or there is no other peer. */
 export type JoinEvent = { readonly type: "join-ended"; readonly isAlone: boolean };
 
 /**
- * The initial sync of the directory. Call `neighborUp` before the neighbor is first probed, because the first ack is
+ * The initial sync of the member list. Call `neighborUp` before the neighbor is first probed, because the first ack is
  * taken as the end of its reply.
  *
  * {@link InitialSync} describes the states.
@@ -33,7 +33,7 @@ export class DirectoryBootstrap extends InitialSync {
 
   /** @param searchingSince - when the oldest open dial for a neighbor began; `Infinity` if there is none */
   constructor(searchingSince: () => number, io: ComponentContext<JoinEvent>) {
-    // Peers that start together often meet each other first, so the first reply may hold only part of the directory.
+    // Peers that start together often meet each other first, so the first reply may hold only part of the member list.
     // Also wait for the dials that began before that reply.
     super(rules, io.timers, () => searchingSince() <= this.#firstAnswerAt);
     this.#io = io;

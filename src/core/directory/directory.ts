@@ -1,8 +1,9 @@
 /**
- * The directory: the peers that this peer knows, and which of them are alive.
+ * The member list (`directory` in names; unrelated to the data directory): the peers that this peer knows, and which of
+ * them are alive.
  *
  * Each peer publishes a record about itself, and only that peer can renew it. Changes are gossiped, and anti-entropy
- * repairs what is lost, so all directories converge. The components in `failure/` decide who is dead. The directory
+ * repairs what is lost, so all member lists converge. The components in `failure/` decide who is dead. The member list
  * forwards accusations and stores the verdict. A peer that leaves announces it, and never counts as dead.
  */
 
@@ -24,7 +25,7 @@ import { OwnRecord } from "./own-record.js";
 import { type PartitionEvent, Partitions } from "./partitions.js";
 import { type Changed, type ChangeType, DirectoryTable } from "./table.js";
 
-/** Events of the directory. */
+/** Events of the member list. */
 export type DirectoryEvent =
   | PartitionEvent
   | { readonly type: "changed"; readonly change: ChangeType; readonly record: PeerRecord }
@@ -43,11 +44,11 @@ export type DirectoryEvent =
   | { readonly type: "heard-accusation"; readonly accusation: Accusation; readonly from: Neighbor }
   /** A neighbor that was declared dead says that it is alive. */
   | { readonly type: "returned"; readonly neighbor: Neighbor; readonly record: PeerRecord }
-  /** This peer's directory entries are too old to be trusted. */
+  /** This peer's member list entries are too old to be trusted. */
   | { readonly type: "invalidated" };
 
 /**
- * Old entries would revive dead peers, so a peer empties its directory after it has been stalled or without neighbors
+ * Old entries would revive dead peers, so a peer empties its member list after it has been stalled or without neighbors
  * for this long.
  */
 const outdatedAfterMs = 300_000;
@@ -105,7 +106,7 @@ export class Directory implements ReplicatedSet {
     });
   }
 
-  /** Whether all other peers have died or left. A directory that holds only neighbors cannot tell. */
+  /** Whether all other peers have died or left. A member list that holds only neighbors cannot tell. */
   get isLastMember(): boolean {
     return this.#hasFullDirectory && this.table.present === 1 && !this.own.hasLeft;
   }
@@ -114,7 +115,7 @@ export class Directory implements ReplicatedSet {
     return this.#own.record;
   }
 
-  /** See {@link ReplicatedSet}. Directories that hold neighbors only have nothing in common to compare. */
+  /** See {@link ReplicatedSet}. Member lists that hold neighbors only have nothing in common to compare. */
   digestsFor(): DigestIndex {
     return this.#hasFullDirectory ? this.table.digests : noDigests;
   }
@@ -141,7 +142,7 @@ export class Directory implements ReplicatedSet {
     return this.own.hasLeft ? this.own : this.#own.change({ hasLeft: true });
   }
 
-  /** Tells all neighbors that this peer leaves. The directory does nothing afterwards. */
+  /** Tells all neighbors that this peer leaves. The member list does nothing afterwards. */
   leave(now: number): void {
     if (this.#isStopped) return;
     this.#publishOwn(now, this.issueLastRecord());
@@ -297,7 +298,8 @@ export class Directory implements ReplicatedSet {
   }
 
   /**
-   * Whether a neighbor may add this peer to the directory. It may always add itself, and others within its rate limit.
+   * Whether a neighbor may add this peer to the member list. It may always add itself, and others within its rate
+   * limit.
    */
   #mayAdd(now: number, neighbor: Neighbor, { id }: PeerRecord): boolean {
     return this.#joinLimiter.take(now, neighbor, this.table.present) || id === neighbor.contact.id;

@@ -1,7 +1,7 @@
 /**
- * Gossips directory changes in `news` frames. Each peer forwards what is new to it on all its links, so changes spread
- * quickly even where broadcast trees are broken. Changes in quick succession are batched. Anti-entropy repairs what is
- * lost.
+ * Gossips member list changes in `news` frames. Each peer forwards what is new to it on all its links, so changes
+ * spread quickly even where broadcast trees are broken. Changes in quick succession are batched. Anti-entropy repairs
+ * what is lost.
  */
 
 import type { ComponentContext } from "../component.js";
@@ -37,8 +37,8 @@ const urgentBurst = 2 * burst;
 const accusationBytes = 44 + proofBytes;
 
 /**
- * Batches and sends directory changes, and the entries that anti-entropy asks for. At most one record per peer, and one
- * accusation per accuser and subject, waits for the next flush.
+ * Batches and sends member list changes, and the entries that anti-entropy asks for. At most one record per peer, and
+ * one accusation per accuser and subject, waits for the next flush.
  *
  * Specification: docs/internals/protocol/directory.md, "Records".
  */

@@ -1,5 +1,5 @@
 /**
- * Limits how many unknown peers each neighbor may add to the directory.
+ * Limits how many unknown peers each neighbor may add to the member list.
  *
  * An invented peer looks like a real one until it is dialed. It costs memory at all peers, and dials to an address that
  * the attacker chose. Honest neighbors seldom report many new peers, with two exceptions:
@@ -22,7 +22,7 @@ const burst = 800;
 const newMs = 10_000;
 
 /**
- * Keeps one token bucket per neighbor for the peers that it adds to the directory.
+ * Keeps one token bucket per neighbor for the peers that it adds to the member list.
  *
  * Specification: docs/internals/protocol/directory.md, "Records".
  */
@@ -37,7 +37,7 @@ export class JoinRateLimiter {
   /**
    * Whether a neighbor may add one more peer.
    *
-   * @param known - number of peers in the directory, this one included
+   * @param known - number of peers in the member list, this one included
    */
   take(now: number, neighbor: Neighbor, known: number): boolean {
     if (known === 1) this.#newUntil = now + newMs;

@@ -1,5 +1,5 @@
 /**
- * Answers directory queries, such as those of `hearsay peers`. Each page of the answer fits into one message.
+ * Answers member list queries, such as those of `hearsay peers`. Each page of the answer fits into one message.
  *
  * A request has six bytes, but its answer reads every entry. A kilobyte of requests would keep a peer of a large
  * network busy until others take it for dead. So a token bucket limits the number of entries that are read.
@@ -30,7 +30,7 @@ const pageMaxBytes = 49_152;
 export class PageBudget {
   readonly #budget = new TokenBucket(entriesPerSecond, burstEntries);
 
-  /** Whether one more page may be sent from a directory with this many entries. */
+  /** Whether one more page may be sent from a member list with this many entries. */
   take(now: number, entries: number): boolean {
     return this.#budget.take(now, pageCost + entries);
   }
@@ -39,7 +39,7 @@ export class PageBudget {
 /**
  * The page that follows the key `after`. It needs no memory of earlier requests.
  *
- * @param entryOf - makes the directory entry of a peer on the page
+ * @param entryOf - makes the member list entry of a peer on the page
  */
 export function pageAfter<T extends { readonly id: PeerId | undefined; readonly address: Address }>(
   all: Iterable<T>,
@@ -86,7 +86,7 @@ export function stateWithoutRecord({ address, dialect, since, rttMs }: NeighborS
   };
 }
 
-/** A peer's state as an entry of a directory page. */
+/** A peer's state as an entry of a member list page. */
 export function entryOf(now: number, state: PeerState): DirectoryEntry {
   const { id, address, dialect, status, epoch, incarnation, tags, since, seenAt, rttMs } = state;
   const ago = (at: number) => Math.max(0, Math.floor(now - at));

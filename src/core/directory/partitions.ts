@@ -2,10 +2,10 @@
  * Detects partitions that outlast their cause.
  *
  * Two sides may have no link between them although all peers have neighbors. There are two cases:
- * - Both sides still list each other. Their directories stay equal while nothing changes, so the peer with the lowest
+ * - Both sides still list each other. Their member lists stay equal while nothing changes, so the peer with the lowest
  *   id renews its record every ten seconds (the *pulse*). The sweep of health checks compares digests with random
  *   peers. Several differences in a row, with no recent local change, show that the pulse does not reach everyone.
- * - Each side declared the other dead long ago. A seed then names peers that the directory lacks (*strangers*).
+ * - Each side declared the other dead long ago. A seed then names peers that the member list lacks (*strangers*).
  *
  * One link heals the partition, so this peer then dials a peer on the other side.
  */
@@ -29,7 +29,7 @@ const differencesNeeded = 3;
 const newMs = 5_000;
 /** A single link heals a partition, so peers spread their dials over this time, and the later ones can be skipped. */
 const spreadMs = 10_000;
-/** How many peers, on average, dial a peer that a seed lists but the directory lacks. */
+/** How many peers, on average, dial a peer that a seed lists but the member list lacks. */
 const callersWanted = 3;
 const strangersMax = 64;
 
@@ -74,7 +74,7 @@ export class Partitions {
   }
 
   /**
-   * A random peer has sent the digest of its directory. `isSame`: this peer or one of its neighbors has the same one,
+   * A random peer has sent the digest of its member list. `isSame`: this peer or one of its neighbors has the same one,
    * so all are on the same side. The neighbors count because a peer that was declared dead differs from all others
    * until it is readmitted.
    */
@@ -92,8 +92,8 @@ export class Partitions {
   }
 
   /**
-   * A seed has named these peers. Those that the directory lacks may be across a partition. So that not everyone dials
-   * them, a hash of both ids selects a few peers to do it.
+   * A seed has named these peers. Those that the member list lacks may be across a partition. So that not everyone
+   * dials them, a hash of both ids selects a few peers to do it.
    */
   onSeedContacts(now: number, contacts: readonly Contact[]): void {
     for (const contact of contacts) {
@@ -104,7 +104,7 @@ export class Partitions {
     }
   }
 
-  /** Asks for a link to the next peer that a seed has listed and the directory still lacks. */
+  /** Asks for a link to the next peer that a seed has listed and the member list still lacks. */
   dialStranger(now: number): void {
     for (const [id, contact] of this.#strangers) {
       this.#strangers.delete(id);

@@ -1,4 +1,4 @@
-/** The directory as applications and directory queries see it: records, with this peer's own observations. */
+/** The member list as applications and member list queries see it: records, with this peer's own observations. */
 import type { ClassicSide } from "../classic.js";
 import type { HealthChecker } from "../failure/health-checker.js";
 import type { Keepalive } from "../links/keepalive.js";
@@ -17,7 +17,7 @@ interface Sources {
   readonly keepalive: Keepalive;
 }
 
-/** Builds {@link PeerState} snapshots, and answers directory queries. */
+/** Builds {@link PeerState} snapshots, and answers member list queries. */
 export class PeerStates {
   readonly #sources: Sources;
   readonly #rateLimit = new PageBudget();
@@ -26,7 +26,7 @@ export class PeerStates {
     this.#sources = sources;
   }
 
-  /** All peers in the directory, this one included, and the classic neighbors. */
+  /** All peers in the member list, this one included, and the classic neighbors. */
   all(): readonly PeerState[] {
     const classic = new Map(this.#sources.classic.neighbors().map((neighbor) => [neighbor.address, neighbor]));
     const states: PeerState[] = [];

@@ -1,5 +1,5 @@
 /**
- * The entries of a directory: the newest record of each peer, and whether the peer is alive.
+ * The entries of a member list: the newest record of each peer, and whether the peer is alive.
  *
  * Peers that have *ended* (died or left) stay as tombstones for at least ten minutes, or stale gossip would bring them
  * back. In its last minute a tombstone is no longer replicated, and only blocks such gossip. So all peers forget it at
@@ -31,7 +31,7 @@ interface StatusEntry {
   accusations: readonly Accusation[];
   /** Whether the entry counts in the digest, and is sent to neighbors. */
   isReplicated: boolean;
-  /** Whether the peer was already dead when this directory first heard of it. The death was not judged here. */
+  /** Whether the peer was already dead when this member list first heard of it. The death was not judged here. */
   readonly isHearsay?: boolean;
 }
 
@@ -39,7 +39,7 @@ interface StatusEntry {
 const unconfirmedMaxMs = 15_000;
 /** Tombstones are replicated for at least this long, and longer if messages are retained longer. */
 export const endedMinAgeMs = 600_000;
-/** Tombstones are replicated for at most this long, because the size of a directory is limited. */
+/** Tombstones are replicated for at most this long, because the size of a member list is limited. */
 const endedMostAgeMs = 86_400_000;
 /** Tombstones are kept this much longer than they are replicated. Clock skew and gossip delays are far smaller. */
 const keptOutMs = 60_000;
@@ -202,7 +202,7 @@ export class DirectoryTable implements Members {
     this.#changed(now, "dead", record);
   }
 
-  /** Adds a peer that died before this directory heard of it. The application gets no event. */
+  /** Adds a peer that died before this member list heard of it. The application gets no event. */
   putDead(now: number, record: PeerRecord, accusations: readonly Accusation[], agoMs: number): void {
     if (this.#records.has(record.id) || this.#isFull()) return;
     this.#records.set(record.id, record);

@@ -65,7 +65,7 @@ const deathsMax = 4_096;
  * Keeps returning neighbors on probation, and counts each peer's recent deaths.
  *
  * Probation starts with {@link onReturned}, and ends with a `readmitted` event or the loss of the link. Until then, the
- * directory keeps the peer as dead.
+ * member list keeps the peer as dead.
  *
  * Specification: docs/internals/protocol/directory.md, "Dead and departed peers".
  */

@@ -34,7 +34,7 @@ import { never, type Timer } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
 import { type Suspicion, type SuspicionSources, suspicionMaxMs } from "./suspicion.js";
 
-/** A checked peer sent the digest of its directory. */
+/** A checked peer sent the digest of its member list. */
 export interface HealthCheckEvent {
   readonly type: "compared";
   readonly record: PeerRecord;
@@ -64,7 +64,7 @@ interface Check extends Exchange {
   isFirstHand: boolean;
   /** The peer was active a moment ago. If it can't be dialed now, it is unresponsive rather than silent. */
   wasActive: boolean;
-  /** Whether to compare directories with the peer after it answers. */
+  /** Whether to compare member lists with the peer after it answers. */
   isComparing: boolean;
   /** Whether only the sweep has asked for this check, without any sign of failure. */
   isRoutine: boolean;
@@ -103,7 +103,7 @@ const hurryShare = 1 / 8;
 const unprobedFactor = 1.5;
 /** A busy peer is slow to accept connections, so a routine check of the sweep waits this many times as long. */
 const routineFactor = 4;
-/** Directory entries that one step of the sweep may skip. */
+/** Member list entries that one step of the sweep may skip. */
 const stepsMax = 64;
 
 const silences: ReadonlySet<DownReason> = new Set(["timeout", "unreachable", "reset", "closed"] as const);
@@ -112,7 +112,7 @@ const silences: ReadonlySet<DownReason> = new Set(["timeout", "unreachable", "re
  * Runs one peer's health checks.
  *
  * A check is `dialing`, then `greeting` until the peer's hello proves it alive. A check of the sweep continues to
- * `asked`, to compare directory digests. Each peer has at most one check, which later requests join. A failed check
+ * `asked`, to compare member list digests. Each peer has at most one check, which later requests join. A failed check
  * only accuses: {@link Suspicion} decides who is dead.
  *
  * Specification: docs/internals/protocol/directory.md, "Health checks".
@@ -527,7 +527,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
   }
 
   /**
-   * Slows the sweep down if a pooled peer has the same directory. Connected peers notice each other's deaths anyway.
+   * Slows the sweep down if a pooled peer has the same member list. Connected peers notice each other's deaths anyway.
    */
   #slowDownSweep(now: number, { lower, upper }: Summary): void {
     const own = this.#sources.members.summary;

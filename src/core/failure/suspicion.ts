@@ -437,7 +437,7 @@ export class Suspicion {
 
   /** Whether a peer behind NAT has no relay left. That explains its silence, and a relay may be restarting. */
   #hasLostRelays(subject: PeerId): boolean {
-    // A directory that holds only this peer's neighbors may not list the relays.
+    // A member list that holds only this peer's neighbors may not list the relays.
     if (this.#config.directory !== "full") return false;
     const { members } = this.#sources;
     const relays = relaysOf(members.get(subject));

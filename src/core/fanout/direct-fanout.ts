@@ -226,7 +226,7 @@ export class DirectFanout {
     this.#sources.sessions.onConnectionChanged(now, connection);
   }
 
-  /** The directory or the neighbors have changed. */
+  /** The member list or the neighbors have changed. */
   onMembersChanged(now: number): void {
     this.#table.invalidate();
     if (this.#table.all.size > 0 || this.receiver.isBuffering || this.#hasUsedTable) this.#checkTimer.setBy(now);

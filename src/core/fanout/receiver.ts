@@ -13,7 +13,7 @@ import type { FanoutSources } from "./route-selector.js";
 import { holdMs } from "./sender.js";
 import type { SubscriptionTimes } from "./subscription-times.js";
 
-/** Limit for all frames that wait for their publisher's directory record. */
+/** Limit for all frames that wait for their publisher's peer record. */
 const earlyMaxBytes = 16_777_216;
 
 /** What the receiver needs from the rest of direct fan-out. */
@@ -26,7 +26,7 @@ interface ReceiverSources extends FanoutSources {
  * Handles the incoming frames of direct fan-out: passes each to its session, and emits the new batches and gaps.
  *
  * The application must learn of a peer before it gets that peer's messages. If a batch arrives ahead of its publisher's
- * directory record, the connection's frames are therefore buffered until the record arrives or the connection closes.
+ * peer record, the connection's frames are therefore buffered until the record arrives or the connection closes.
  *
  * Invariants:
  * - The frames of one connection are handled in order.
@@ -40,7 +40,7 @@ export class FanoutReceiver {
   readonly #table: SessionTable;
   readonly #io: ComponentContext<FanoutEvent>;
   readonly #checkTimer: Timer;
-  /** The frames that wait for a directory record. */
+  /** The frames that wait for a peer record. */
   readonly #early = new Map<PooledConnection, StraightMessage[]>();
   #earlyBytes = 0;
   #hasLeft = false;
@@ -176,7 +176,7 @@ export class FanoutReceiver {
     }
   }
 
-  /** Buffers a frame until its publisher's directory record arrives, if necessary. @returns whether it was buffered */
+  /** Buffers a frame until its publisher's peer record arrives, if necessary. @returns whether it was buffered */
   #buffer(connection: PooledConnection, frame: StraightMessage, isEarly: boolean): boolean {
     const early = this.#early.get(connection);
     if (early === undefined && !isEarly) return false;

@@ -50,7 +50,7 @@ export class SubscriptionTimes {
   /**
    * The gap that a report stands for, if any. Its count is 0 if the subscription began between two of the messages.
    *
-   * @param isOutOfReach - whether the directory has yet to hear of the publisher's arrival
+   * @param isOutOfReach - whether the member list has yet to hear of the publisher's arrival
    */
   gapOf(now: number, { id, epoch }: PeerProcess, loss: Loss, isOutOfReach: boolean): Gap | undefined {
     const { kind, topic, first, last, count, firstAgeMs, lastAgeMs } = loss;

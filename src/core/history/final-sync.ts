@@ -10,7 +10,7 @@ const syncMaxMs = 5_000;
 /** What the final sync needs from the other components. */
 export interface FinalSyncSources extends Pick<HistorySources, "fetch" | "gaps"> {
   readonly catchUp: Pick<CatchUp, "isDone" | "isReached" | "addMissing">;
-  /** All peers in the directory. */
+  /** All peers in the member list. */
   origins(): Iterable<PeerId>;
   isSubscribed(): boolean;
   /** Whether some peer is not a neighbor. */

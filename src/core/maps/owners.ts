@@ -18,7 +18,7 @@ export interface Owner extends EpochId {
   isPresent: boolean;
   /** The owner's state when it was last present. */
   peer: PeerState | undefined;
-  /** Since when the directory has no record of this process; undefined if it has one. */
+  /** Since when the member list has no record of this process; undefined if it has one. */
   unknownSince: number | undefined;
   /** Whether the owner's entries need another pass, to show, hide or remove them. */
   isStale: boolean;
@@ -64,7 +64,7 @@ export class Owners {
     return this.#byId.get(origin)?.find((owner) => owner.epoch === epoch);
   }
 
-  /** Whether the directory has the record of this process. */
+  /** Whether the member list has the record of this process. */
   isKnown({ origin, epoch }: EpochId): boolean {
     return this.#sources.members.get(origin)?.epoch === epoch;
   }
@@ -111,7 +111,7 @@ export class Owners {
     }
   }
 
-  /** Drops the entries of owners that the directory has forgotten, which it does without an event. */
+  /** Drops the entries of owners that the member list has forgotten, which it does without an event. */
   tidy(now: number): void {
     for (const { origin, isPresent } of this.#all()) if (!isPresent) this.onMemberChanged(now, origin);
   }

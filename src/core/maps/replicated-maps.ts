@@ -31,7 +31,7 @@ export type MapsEvent = PeerEventOf<"entry" | "state-known">;
 export interface MapsSources extends Pick<ReplicaSources, "members" | "peer" | "signatures" | "clockMs"> {
   /** Whether this peer waits for a seed or a dialed peer. */
   isSearching(): boolean;
-  /** Whether the directory has another present peer that is not an observer. */
+  /** Whether the member list has another present peer that is not an observer. */
   hasOthers(): boolean;
   /** Asks for a call of {@link ReplicatedMaps.work} in a later turn of the event loop. Default: a timer. */
   readonly workLater?: (() => void) | undefined;

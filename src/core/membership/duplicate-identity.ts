@@ -23,7 +23,7 @@ export class DuplicateIdentity {
   }
 
   /**
-   * Whether a hello proves a duplicate. It does not if this peer has dialed itself, or if it belongs to a directory
+   * Whether a hello proves a duplicate. It does not if this peer has dialed itself, or if it belongs to a member list
    * query, whose hello has a wildcard address.
    */
   isProvenBy(hello: Hello): boolean {

@@ -18,7 +18,7 @@ export interface NeighborNegotiation {
 /**
  * Handles frames from peers that are not neighbors. The state of the link's handshake decides what is valid:
  * - `greeting`: only a hello.
- * - `greeted`: a request, such as a neighbor request, a shuffle or a directory query.
+ * - `greeted`: a request, such as a neighbor request, a shuffle or a member list query.
  * - `asked`: the reply to this peer's request.
  * - `parting`: anything, which is ignored until the link closes.
  *

@@ -109,7 +109,7 @@ export class NeighborSearch {
   }
 
   /**
-   * Takes the directory's answer to `contacts-needed`. Those contacts are not new, so a new round would end in
+   * Takes the member list's answer to `contacts-needed`. Those contacts are not new, so a new round would end in
    * `contacts-needed` again, without a pause. They therefore only extend the current round.
    */
   fallBackOn(now: number, contacts: readonly Contact[]): void {

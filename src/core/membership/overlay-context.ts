@@ -33,7 +33,7 @@ export type OverlayEvent =
   /** No peer was found at an address that was configured without an id. */
   | { readonly type: "address-failed"; readonly address: Address; readonly reason: DownReason }
   /**
-   * This peer has no contacts left to ask, and needs new ones from the seeds or the directory. Repeated, with pauses.
+   * This peer has no contacts left to ask, and needs new ones from the seeds or the member list. Repeated, with pauses.
    */
   | { readonly type: "contacts-needed" }
   /** There is no other peer, and all seeds have answered or failed. */
@@ -51,12 +51,12 @@ export type OverlayEvent =
 export interface OverlaySources extends ReconnectSources {
   /** Whether a seed was asked that has neither answered nor failed. */
   isWaitingForSeeds(): boolean;
-  /** Whether the directory lists another peer as alive or suspect. Default: false. */
+  /** Whether the member list lists another peer as alive or suspect. Default: false. */
   listsOthers?(): boolean;
   /** The reply to a request from a peer that is not a neighbor; undefined if it gets none. */
   answerTo(now: number, message: Message): Message | undefined;
   isUndialable?(id: PeerId): boolean;
-  /** Whether the directory has so many peers that dials to them are rate-limited. Default: false. */
+  /** Whether the member list has so many peers that dials to them are rate-limited. Default: false. */
   isLarge?(): boolean;
   /** How many trees would need a repair without this neighbor. */
   usesOf(now: number, neighbor: Neighbor): number;

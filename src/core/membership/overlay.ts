@@ -26,8 +26,8 @@ import { Shuffler } from "./shuffler.js";
 import { Views } from "./views.js";
 
 /**
- * Rate limit for evicting a neighbor for another peer. Each new neighbor gets a copy of the directory, so a peer that a
- * whole fleet joins through would do little else. Beyond the limit it refers newcomers to peers that it knows.
+ * Rate limit for evicting a neighbor for another peer. Each new neighbor gets a copy of the member list, so a peer that
+ * a whole fleet joins through would do little else. Beyond the limit it refers newcomers to peers that it knows.
  */
 const evictionsPerSecond = 2;
 const evictionsBurst = 3;
@@ -69,7 +69,7 @@ export class Overlay {
   #isAlone = false;
   #isRunning = false;
   #isJoined = false;
-  /** The number of joins that the directory has reported so far. */
+  /** The number of joins that the member list has reported so far. */
   #joins = 0;
 
   constructor(self: HelloSelf, config: OverlayConfig, sources: OverlaySources, io: ComponentContext<OverlayEvent>) {
@@ -188,7 +188,7 @@ export class Overlay {
   }
 
   /**
-   * The directory has changed. It provides more contacts than shuffles do, and learns sooner which peers have ended.
+   * The member list has changed. It provides more contacts than shuffles do, and learns sooner which peers have ended.
    */
   onMemberChanged(now: number, change: string, { id, address }: Contact): void {
     this.#shuffler.markActive(now);

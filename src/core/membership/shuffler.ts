@@ -67,7 +67,7 @@ export class Shuffler {
   }
 
   /**
-   * Shuffles with a contact, or else with a neighbor. A full directory has all contacts, so a shuffle is then worth a
+   * Shuffles with a contact, or else with a neighbor. A full member list has all contacts, so a shuffle is then worth a
    * handshake only to find a nearer neighbor.
    */
   shuffle(now: number, contact: Contact | undefined): void {

@@ -18,7 +18,7 @@ export interface Capabilities {
   /** Whether the process keeps the connection open, and accepts channels on it. */
   readonly pooling: boolean;
   /**
-   * Support for the topic table, and for the forwarding of direct batches. A peer whose directory has only neighbors
+   * Support for the topic table, and for the forwarding of direct batches. A peer whose member list has only neighbors
    * lacks both.
    */
   readonly topicTable: boolean;

@@ -2,13 +2,13 @@ import type { PeerId } from "./identity.js";
 import type { Summary } from "./message.js";
 import type { Accusation, PeerRecord, PeerStatus } from "./record.js";
 
-/** What other components read from the directory. */
+/** What other components read from the member list. */
 export interface Members {
-  /** Peers that can accuse another peer. 1 if directories hold neighbors only: then each peer judges alone. */
+  /** Peers that can accuse another peer. 1 if member lists hold neighbors only: then each peer judges alone. */
   readonly possibleAccusers: number;
   /** Number of peers that are alive or suspect. */
   readonly present: number;
-  /** The digest of the directory, as a frame. */
+  /** The digest of the member list, as a frame. */
   readonly summary: Summary;
   get(id: PeerId): PeerRecord | undefined;
   /** All records, those of ended peers included. */

@@ -452,7 +452,7 @@ export interface Ended {
   readonly agoMs: number;
 }
 
-/** Gossip about the directory. Each peer passes on what is new to it. */
+/** Gossip about the member list. Each peer passes on what is new to it. */
 export interface News {
   readonly type: "news";
   /** Peers that are present, or have just left. */
@@ -531,7 +531,7 @@ export interface TopicNews {
 }
 
 /**
- * The sets that anti-entropy compares: the directory and the topics by peer, retained messages by origin, and maps by
+ * The sets that anti-entropy compares: the member list and the topics by peer, retained messages by origin, and maps by
  * key.
  */
 export const setNames = ["directory", "messages", "entries", "topics"] as const;
@@ -552,7 +552,7 @@ export interface Summary {
 export interface PrefixSums {
   /** 0 to 7 hex digits. */
   readonly prefix: string;
-  /** 16 sums of 32 bits. */
+  /** 16 digests of 32 bits. */
   readonly sums: readonly number[];
 }
 
@@ -592,7 +592,7 @@ export interface ProbeRequest {
   readonly subject: PeerId;
 }
 
-/** Asks for the directory. The sender need not be a member, and both peers and seeds answer. */
+/** Asks for the member list. The sender need not be a member, and both peers and seeds answer. */
 export interface DirectoryRequest {
   readonly type: "directory-request";
   /** The key of the last entry on the page before: see {@link entryKey}. Empty for the first page. */
@@ -615,7 +615,7 @@ export function entryKey({ id, address }: { readonly id: PeerId | undefined; rea
   return id ?? `~${address}`;
 }
 
-/** The answer to a directory request. Entries are sorted by their keys. */
+/** The answer to a member list request. Entries are sorted by their keys. */
 export interface DirectoryPage {
   readonly type: "directory-page";
   readonly isLast: boolean;

@@ -1,4 +1,4 @@
-/** Decides from the directory how connections to peers behind NAT are treated. */
+/** Decides from the member list how connections to peers behind NAT are treated. */
 import type { Address } from "../model/address.js";
 import type { PeerId } from "../model/identity.js";
 import type { Members } from "../model/members.js";
@@ -19,7 +19,7 @@ export function mayPauseBehindNat(members: Members, { self: { id }, epoch }: Hel
 /**
  * Whether the sender of a hello uses the peer at `address` as a relay.
  *
- * @param members - undefined without a full directory. Then every sender that can't be dialed counts as a user
+ * @param members - undefined without a full member list. Then every sender that can't be dialed counts as a user
  */
 export function usesRelay(
   members: Members | undefined,

@@ -38,7 +38,7 @@ interface Greeting extends Exchange {
 }
 
 const timeoutMs = 3_000;
-/** Directory entries read in one search for candidates. */
+/** Member list entries read in one search for candidates. */
 const stepsMax = 32;
 /** A candidate that has failed is not tried again for this long. */
 const shunnedMs = 30_000;

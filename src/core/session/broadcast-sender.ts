@@ -223,7 +223,7 @@ export class BroadcastSender {
     const { link, reach } = this.remote;
     this.queue.rewind();
     // A full uplink may have caused the stall, and retransmitting would keep it full. Leave retained batches to gossip.
-    // If the uplink is not full, a subscriber was only busy or paused, and its queue may hold batches that no history
+    // If the uplink is not full, a subscriber was only busy or stalled, and its queue may hold batches that no history
     // retains.
     const isResent = this.isSubscriber && !this.#context.observer.isUplinkFull(now);
     if (reach === "stalled" && !isResent) this.#discard(({ isRetained }) => isRetained);

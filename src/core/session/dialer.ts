@@ -195,13 +195,13 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
 
   #backoffEndsAt({ dials, dialedAt, isListed, reliableOut }: Session, priority: Priority): number {
     const { firstMs, maxMs } = backoffs[priority];
-    // A requester that is missing from the directory is probably gone, so back off further.
+    // A requester that is missing from the member list is probably gone, so back off further.
     const limitMs = reliableOut.isActive && !isListed ? 8 * maxMs : maxMs;
     return dials === 0 ? longAgo : dialedAt + backoffMs(dials - 1, firstMs, limitMs);
   }
 
   /**
-   * The directory's address for a process, which may have changed. An unlisted process keeps the one that it gave us.
+   * The member list's address for a process, which may have changed. An unlisted process keeps the one that it gave us.
    */
   #contactOf({ process }: Session): Contact {
     const record = this.#context.members.get(process.id);

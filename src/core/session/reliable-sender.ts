@@ -123,7 +123,7 @@ function cut(rest: Entry, bytes: number): Entry {
  * - Sequence numbers are assigned at the first write, in queue order.
  * - A frame never overtakes an earlier one with the same {@link OrderingKey}.
  * - Control messages share the numbering, so a cancellation cannot overtake its request, but they have no quota.
- * - A reply goes to the requester even if the directory lacks it, because it may be new or wrongly declared dead.
+ * - A reply goes to the requester even if the member list lacks it, because it may be new or wrongly declared dead.
  *
  * Specification: docs/internals/protocol/sessions.md#direct-messages
  */

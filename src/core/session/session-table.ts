@@ -12,7 +12,7 @@ const absentMax = 256;
  * How many evicted sessions keep their sequence numbers. Without them, a returning process would lose or repeat frames.
  */
 const forgottenMax = 100_000;
-/** A process that publishes counts as present for this long, even if the directory does not say so yet. */
+/** A process that publishes counts as present for this long, even if the member list does not say so yet. */
 const unlistedGraceMs = 10_000;
 /** How long the session with an ended process is kept, to recognize duplicates of its last batches. */
 const endedMs = 60_000;
@@ -20,7 +20,7 @@ const endedMs = 60_000;
 /**
  * Creates, finds and evicts sessions, and decides which processes receive broadcasts.
  *
- * A session is *present* while its process is listed in the directory, is a neighbor, or has just begun to publish.
+ * A session is *present* while its process is listed in the member list, is a neighbor, or has just begun to publish.
  * Otherwise it is *absent*, and may be *forgotten* once idle. Presence is recomputed lazily after {@link invalidate}.
  *
  * Invariants:
@@ -102,7 +102,7 @@ export class SessionTable {
     return this.#present;
   }
 
-  /** The directory or the neighbors have changed. */
+  /** The member list or the neighbors have changed. */
   invalidate(): void {
     this.#validUntil = longAgo;
   }

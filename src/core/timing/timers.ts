@@ -18,7 +18,7 @@ const timerNames = [
   "expire-handshakes",
   "shuffle-contacts", // IDLE: every 10 s; 40 s while quiet
   "redial-lost-peers", // for a day after a loss, with pauses that grow to 8 min
-  "search-neighbors", // IDLE while there is room for a neighbor: pauses grow to 60 s, or 2 s without any neighbor
+  "search-neighbors", // IDLE while a neighbor slot is free: pauses grow to 60 s, or 2 s without any neighbor
 
   // nat/
   "test-own-address",
@@ -40,7 +40,7 @@ const timerNames = [
   "judge-suspects",
   "compare-with-neighbor", // IDLE: every 2 s (`reconcileIntervalMs`); 8 s while quiet
   "bury-unmentioned-peers",
-  "forget-ended-peers", // every 10 s while the directory has dead peers, or those that left
+  "forget-ended-peers", // every 10 s while the member list has dead peers, or those that left
   "call-stranger",
   "send-news", // IDLE: once for each pulse
 

@@ -1,6 +1,6 @@
 /**
  * Fetches missing pages from neighbors: large changes, which are only announced, and pages that were rejected because
- * they arrived out of order or before their author's directory record. Asking one neighbor at a time avoids duplicates.
+ * they arrived out of order or before their author's peer record. Asking one neighbor at a time avoids duplicates.
  */
 
 import { lruSet } from "../collections/lru.js";
@@ -30,7 +30,7 @@ interface PendingFetch {
 }
 
 /**
- * Tracks the logs that are behind. A fetch waits for the author's directory record, then has one request in flight, and
+ * Tracks the logs that are behind. A fetch waits for the author's peer record, then has one request in flight, and
  * ends when the log is current or no neighbor is left to ask.
  *
  * Specification: docs/internals/protocol/topics.md#propagation

@@ -23,7 +23,7 @@ const logMaxBytes = 134_217_728;
 const tableMaxBytes = 536_870_912;
 /**
  * A few huge logs could fill the table and lock out all others, so a log up to this size is always accepted. The
- * directory's member limit bounds the total.
+ * member list's member limit bounds the total.
  */
 const smallLogBytes = 16_384;
 
@@ -92,7 +92,7 @@ export class TopicTable {
     return version <= (log?.epoch === epoch ? log.version : 0) || epoch < (this.#members.get(id)?.epoch ?? 0);
   }
 
-  /** Whether the directory has the record of this process, and it has not left. */
+  /** Whether the member list has the record of this process, and it has not left. */
   isOfKnownProcess({ id, epoch }: Pick<TopicHead, "id" | "epoch">): boolean {
     const record = this.#members.get(id);
     return record?.epoch === epoch && !record.hasLeft;
@@ -132,7 +132,7 @@ export class TopicTable {
     return page.isLast;
   }
 
-  /** The directory has changed for this peer. A dead process keeps its log, because it may return. */
+  /** The member list has changed for this peer. A dead process keeps its log, because it may return. */
   memberChanged(id: PeerId): void {
     const log = this.#logs.get(id);
     if (log === undefined) return;
@@ -140,7 +140,7 @@ export class TopicTable {
     else this.#setInDigest(id, log, this.#members.isPresent(id));
   }
 
-  /** Drops the logs of processes that the directory has forgotten. */
+  /** Drops the logs of processes that the member list has forgotten. */
   prune(): void {
     for (const id of this.#logs.keys()) this.memberChanged(id);
   }

@@ -58,7 +58,7 @@ const mixedLingerMs = 10_000;
  *
  * Invariants:
  * - Only this process appends to its own log.
- * - Pending directory records are sent before new pages, and polls wait until the directory is known.
+ * - Pending peer records are sent before new pages, and polls wait until the member list is known.
  *
  * Specification: docs/internals/protocol/topics.md
  */
@@ -81,7 +81,7 @@ export class Topics implements ReplicatedSet {
   readonly #polls: Polls;
   readonly #throttle = new Throttle(changesBurst);
   readonly #writeTimer: Timer;
-  /** Polls that wait for the directory. */
+  /** Polls that wait for the member list. */
   readonly #early: [PollKind, (now: number) => void][] = [];
   #mixedUntil = longAgo;
   /** The size at which this process's log is compacted into a new snapshot. */
@@ -132,7 +132,9 @@ export class Topics implements ReplicatedSet {
 
   // Reading
 
-  /** Sets the one listener for changes of the table or (`isOfPeers`) the directory. It runs within the core's input. */
+  /**
+   * Sets the one listener for changes of the table or (`isOfPeers`) the member list. It runs within the core's input.
+   */
   onChange(listener: (isOfPeers: boolean) => void): void {
     this.#onChange = listener;
   }
@@ -166,7 +168,7 @@ export class Topics implements ReplicatedSet {
     return this.#table.get(id) === undefined && isObserver(this.#members.get(id) ?? { tags: {} });
   }
 
-  /** False while this peer joins, and while it learns its directory again after a long absence. */
+  /** False while this peer joins, and while it learns its member list again after a long absence. */
   get knowsPeers(): boolean {
     return this.#sources.isDirectoryKnown() && !this.#members.isRelearning;
   }
@@ -227,7 +229,7 @@ export class Topics implements ReplicatedSet {
     this.#peersChanged(now);
   }
 
-  /** If `isJoining`, requests all logs. They arrive after the directory records and before the first probe's ack. */
+  /** If `isJoining`, requests all logs. They arrive after the peer records and before the first probe's ack. */
   neighborUp(neighbor: Neighbor, isJoining: boolean): void {
     this.#feed.neighborUp(neighbor);
     if (!isJoining || this.digestsFor(neighbor) === undefined) return;
@@ -260,10 +262,10 @@ export class Topics implements ReplicatedSet {
     }
   }
 
-  /** The directory has changed for one peer. */
+  /** The member list has changed for one peer. */
   memberChanged(now: number, id: PeerId): void {
     this.#table.memberChanged(id);
-    // The directory evicts dead peers without an event, so scan for their logs. One scan per n deaths among n peers
+    // The member list evicts dead peers without an event, so scan for their logs. One scan per n deaths among n peers
     // keeps the amortized cost constant.
     if (!this.#members.isPresent(id) && ++this.#endsSincePrune >= this.#members.present) this.#prune();
     this.#fetch.onProgress(now, id);
@@ -271,7 +273,7 @@ export class Topics implements ReplicatedSet {
     this.#peersChanged(now);
   }
 
-  /** The directory was emptied. */
+  /** The member list was emptied. */
   onDirectoryInvalidated(now: number): void {
     this.#prune();
     this.#peersChanged(now);

@@ -15,7 +15,7 @@ type Sources = Pick<
 /**
  * Checks the batches that neighbors forward, before the broadcast trees see them.
  *
- * A new batch passes if its signature is valid and its publisher is in the directory. One that overtakes its
+ * A new batch passes if its signature is valid and its publisher is in the member list. One that overtakes its
  * publisher's record waits here. Until a batch passes, none of its sequence numbers count as seen, so a forgery cannot
  * suppress the real message.
  *

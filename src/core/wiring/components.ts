@@ -133,7 +133,7 @@ export class Components {
   readonly repairSender: RepairSender;
   readonly gaps: Gaps;
   readonly directory: Directory;
-  /** Undefined if the directory holds only neighbors. */
+  /** Undefined if the member list holds only neighbors. */
   readonly directoryBootstrap: DirectoryBootstrap | undefined;
   readonly topics: Topics;
   readonly sessions: Sessions;
@@ -164,7 +164,7 @@ export class Components {
     this.self = self;
     this.config = config;
     this.effects = effects;
-    // A topic log is accepted only with its owner's record, so forwarding logs requires the full directory.
+    // A topic log is accepted only with its owner's record, so forwarding logs requires the full member list.
     const capabilities = peerCapabilities & ~(this.hasFullDirectory ? 0 : topicsCapability);
     const links = new ConnectionPool({ ...self, capabilities }, effects, this.timing);
     this.links = links;
@@ -302,19 +302,19 @@ export class Components {
     });
   }
 
-  /** Whether this peer has received the directory of the network, or has found no other peer. */
+  /** Whether this peer has received the member list of the network, or has found no other peer. */
   get isDirectoryKnown(): boolean {
     return this.directoryBootstrap?.isDone ?? true;
   }
 
-  /** All present peers, this one included. If directories hold neighbors only, the passive view adds more. */
+  /** All present peers, this one included. If member lists hold neighbors only, the passive view adds more. */
   *#known(): Generator<Contact> {
     const { table } = this.directory;
     for (const record of table.records()) if (table.isPresent(record.id)) yield record;
     if (!this.hasFullDirectory) yield* this.overlay.passive;
   }
 
-  /** Whether the directory holds all peers, and not only the neighbors. */
+  /** Whether the member list holds all peers, and not only the neighbors. */
   get hasFullDirectory(): boolean {
     return this.config.directory.directory === "full";
   }

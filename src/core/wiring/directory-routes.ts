@@ -26,7 +26,7 @@ type Targets = Pick<
   | "watermarks"
 >;
 
-/** Routes changes of the directory to the components that keep state per member. */
+/** Routes changes of the member list to the components that keep state per member. */
 export class DirectoryRoutes {
   readonly #components: Targets;
   readonly #nat: NatRoutes;
@@ -54,7 +54,7 @@ export class DirectoryRoutes {
     maps.onMemberChanged(now, record.id);
     this.#nat.onRecordRenewed(now, event);
     sessions.resume(now, record);
-    // A peer that reappears after the directory was invalidated causes no `changed` event, so tell the topics here.
+    // A peer that reappears after the member list was invalidated causes no `changed` event, so tell the topics here.
     if (event.before === undefined) topics.memberChanged(now, record.id);
     topics.checkNeighbors(now);
   }
@@ -96,7 +96,7 @@ export class DirectoryRoutes {
     if (directory.partitions.isLikely) healthChecker.speedUpSweep(now, 1);
   }
 
-  /** The directory has changed or differs from another peer's, so maintenance returns from its idle rate. */
+  /** The member list has changed or differs from another peer's, so maintenance returns from its idle rate. */
   markActive(now: number): void {
     const { antiEntropy, idleDetector, healthChecker } = this.#components;
     antiEntropy.markActive(now);

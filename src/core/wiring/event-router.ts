@@ -265,7 +265,7 @@ export class EventRouter {
         this.#failure.onReadmitted(now, event);
         break;
 
-      // The directory
+      // The member list
       case "renewed":
         this.#directory.onRecordRenewed(now, event);
         break;

@@ -1,6 +1,6 @@
 import type { Components, EventOf } from "./components.js";
 
-/** Number of peers from the directory that are dialed when no other contact is left. */
+/** Number of peers from the member list that are dialed when no other contact is left. */
 const contactsInNeed = 8;
 
 type Targets = Pick<
@@ -88,7 +88,7 @@ export class JoinRoutes {
     directoryBootstrap?.alone(now);
   }
 
-  /** With a full directory, the join ends only when `DirectoryBootstrap` has received it. */
+  /** With a full member list, the join ends only when `DirectoryBootstrap` has received it. */
   onOverlayJoined(event: EventOf<"joined">): void {
     const { hasFullDirectory, outbox } = this.#components;
     if (!hasFullDirectory) outbox.push({ type: "join-ended", isAlone: event.alone });

@@ -45,7 +45,7 @@ export class NeighborRoutes {
   }
 
   /**
-   * The order of these calls is the order of the first frames on the link. The request for the directory must precede
+   * The order of these calls is the order of the first frames on the link. The request for the member list must precede
    * the first probe, because the ack of that probe marks the end of the reply.
    */
   onUp(now: number, neighbor: Neighbor): void {
@@ -74,7 +74,7 @@ export class NeighborRoutes {
     relays.neighborUp(now, neighbor);
   }
 
-  /** `neighborDown` may erase the neighbor's state in keepalive and the directory, so that state is read first. */
+  /** `neighborDown` may erase the neighbor's state in keepalive and the member list, so that state is read first. */
   onDown(now: number, { neighbor, how, reason }: EventOf<"neighbor-down">): void {
     const { neighbors, keepalive, directoryBootstrap, plumtree, fanout, repairSender, watermarks } = this.#components;
     const { antiEntropy, catchUp, topics, maps, effects, publisher, directory } = this.#components;

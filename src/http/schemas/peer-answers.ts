@@ -51,7 +51,7 @@ export const selfSchema = z
   })
   .meta({ id: "Self" });
 
-/** One peer of a directory. */
+/** One peer of a member list. */
 export const directoryEntrySchema = z
   .object({
     id: peerId.nullable(),
@@ -73,7 +73,7 @@ export const directoryEntrySchema = z
   })
   .meta({ id: "DirectoryEntry" });
 
-/** How many peers of a directory are in each state. */
+/** How many peers of a member list are in each state. */
 export const statusCounts = z
   .object({ alive: count, suspect: count, dead: count, left: count })
   .meta({ id: "StatusCounts" });

@@ -1,4 +1,4 @@
-/** Asks a running peer or seed for its directory, without joining the network. */
+/** Asks a running peer or seed for its member list, without joining the network. */
 
 import { randomBytes } from "node:crypto";
 import { connect } from "node:net";
@@ -42,7 +42,7 @@ export interface DirectoryQuery {
 export interface DirectoryAnswer {
   /** Whether a seed answered. A seed knows which peers are registered, but not their tags and round trips. */
   readonly isSeed: boolean;
-  /** The peer or seed that answered. A peer is in its own directory, too. */
+  /** The peer or seed that answered. A peer is in its own member list, too. */
   readonly asked: PeerId;
   /** The entries in ascending order of ids. Classic peers have no id, and come last. */
   readonly entries: readonly DirectoryEntry[];
@@ -56,7 +56,7 @@ const busyMs = 250;
 const keyMaxBytes = 255;
 
 /**
- * Reads the whole directory.
+ * Reads the whole member list.
  *
  * @throws HearsayError `wrong-network`; `wrong-secret`; `timeout` if the answer did not come completely in time;
  *   `alone` if no peer or seed answers there; `aborted`

@@ -84,7 +84,7 @@ export class Watchdog {
     return new Promise((resolve, reject) => {
       if (this.#stalled.size > 0) throw stallError();
       let cancel: (() => void) | undefined;
-      // The timeout counts down in seconds, so that a pause of this process uses up only one, and is not blamed on the
+      // The timeout counts down in seconds, so that a stall of this process uses up only one, and is not blamed on the
       // disk.
       const countDown = (leftS: number): void => {
         cancel?.();

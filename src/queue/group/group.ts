@@ -77,7 +77,7 @@ export class Group {
   readonly #stop: () => void;
   readonly #stallDetector: StallDetector;
   readonly #retired: RetiredMembers;
-  /** The open calls to leaders that may pause. */
+  /** The open calls to leaders that may stall. */
   readonly #leaderCalls = new Set<{ readonly leader: string; giveUp(): void }>();
   #announcement: Announcement | undefined;
   /**
@@ -284,7 +284,7 @@ export class Group {
   }
 
   /**
-   * Asks a replica that may pause. A call to a leader is given up when that leader is replaced. It may still run the
+   * Asks a replica that may stall. A call to a leader is given up when that leader is replaced. It may still run the
    * request when it resumes, so the outcome is unknown, as if it had died.
    */
   #askUnlessStalled<Message extends object>(to: Member, request: object): Promise<Message | undefined> {

@@ -39,11 +39,11 @@ interface Check {
   readonly silent: Map<string, { readonly rank: number; readonly seenAt: number }>;
 }
 
-/** Pings replicas, and keeps this process's reports of stalls. It does nothing unless a replica may pause. */
+/** Pings replicas, and keeps this process's reports of stalls. It does nothing unless a replica may stall. */
 export class StallDetector {
   readonly #peer: Peer;
   readonly #owner: DetectorOwner;
-  /** The open calls to replicas that may pause. */
+  /** The open calls to replicas that may stall. */
   readonly #calls = new Set<{ readonly to: string; ticks: number }>();
   /** The ranks that this process has found stalled, by member name. */
   readonly #reports = new Map<string, number>();
@@ -86,7 +86,7 @@ export class StallDetector {
     return this.#reports.size === 0 ? undefined : Object.fromEntries(this.#reports);
   }
 
-  /** Notes a call to a replica that may pause. @returns a function that notes its end */
+  /** Notes a call to a replica that may stall. @returns a function that notes its end */
   watchCall(to: Member): () => void {
     const call = { to: to.name, ticks: 0 };
     this.#calls.add(call);

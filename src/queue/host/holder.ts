@@ -15,7 +15,7 @@ import type { StoredQueues } from "./stored-queues.js";
 
 /** How long a process leaves a free lock to a better one, which may be stalled. */
 const precedenceMs = 250;
-/** A holder that has declared a shorter pause still gets this long, because a takeover reads all files. */
+/** A holder that has declared a shorter `maxPauseMs` still gets this long, because a takeover reads all files. */
 const pauseMinMs = 5_000;
 
 /**

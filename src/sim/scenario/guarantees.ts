@@ -3,7 +3,7 @@
  *
  * Some guarantees are checked all the time: no message comes twice or out of order, and no running peer is declared
  * dead. Others are checked at the end, some time after the last fault: all peers have all messages or know which are
- * lost, all agree on the directory and the shared maps, the overlay is connected, and no limit is exceeded.
+ * lost, all agree on the member list and the shared maps, the overlay is connected, and no limit is exceeded.
  */
 
 import type { PeerConfig } from "../../core/config.js";
@@ -68,7 +68,7 @@ export interface GuaranteeWorld {
   write(line: TraceLine): void;
 }
 
-/** A peer whose directory is wrong about another peer. */
+/** A peer whose member list is wrong about another peer. */
 interface Disagreement {
   readonly peer: SimulatedPeer;
   readonly other: SimulatedPeer;
@@ -107,7 +107,7 @@ const lossReportGraceMs = 10_000;
 
 /**
  * The grace for a replayed record. A new peer knows of earlier deaths only second-hand, so such a record can revive a
- * dead peer in its directory. Correcting that takes a round of its own health checks.
+ * dead peer in its member list. Correcting that takes a round of its own health checks.
  */
 const replayedGraceMs = 30_000;
 
@@ -328,7 +328,7 @@ export class GuaranteeMonitor {
     this.#note({ promise: "everyone agrees", message, lines: [running, believed] });
   }
 
-  /** The first wrong entry in a directory. One without a grace period comes first. */
+  /** The first wrong entry in a member list. One without a grace period comes first. */
   #disagreement(honest: readonly SimulatedPeer[]): Disagreement | undefined {
     const there = new Map(this.#world.processes.filter((peer) => peer.isUp).map((peer) => [peer.id as string, peer]));
     let excusable: Disagreement | undefined;

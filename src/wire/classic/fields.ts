@@ -37,7 +37,7 @@ export function skipSeparators(text: string, at: number): number {
   return index;
 }
 
-/** Removes the separators at the end of a text. */
+/** Removes the separators at the end of a string. */
 export function stripSeparators(text: string): string {
   let end = text.length;
   while (end > 0 && isSeparator(text.charCodeAt(end - 1))) end--;
@@ -45,9 +45,9 @@ export function stripSeparators(text: string): string {
 }
 
 /**
- * Splits a text at its colons, but not inside `[…]`, so that an IPv6 address is one field. The last of at most `limit`
- * fields has the rest of the text, with its colons. A bracket that is not closed reaches to the end of the text: the
- * address may be cut in two, and its rest must not become further fields.
+ * Splits a string at its colons, but not inside `[…]`, so that an IPv6 address is one field. The last of at most
+ * `limit` fields has the rest of the text, with its colons. A bracket that is not closed reaches to the end of the
+ * text: the address may be cut in two, and its rest must not become further fields.
  */
 export function splitFields(text: string, limit: number): string[] {
   const fields: string[] = [];

@@ -28,7 +28,7 @@ import {
 /** What may still come. `open`: more bytes. `quiet`: probably nothing, after a pause. `ended`: nothing. */
 export type Moment = "open" | "quiet" | "ended";
 
-/** The result of reading a text. */
+/** The result of reading a string. */
 export interface TextReading {
   readonly messages: ClassicMessage[];
   /** Number of characters that are decided. */
@@ -37,10 +37,10 @@ export interface TextReading {
   readonly refusal?: TextRefusal;
 }
 
-/** Why a text is not a message. */
+/** Why a string is not a message. */
 export type TextRefusal = "not-a-message" | "ambiguous" | "incomplete";
 
-/** The context that affects how a text is parsed. */
+/** The context that affects how a string is parsed. */
 export interface RequestsContext {
   readonly moment: Moment;
   /** Source of the connection. Decides how registrations without a separator are split. */
@@ -104,7 +104,7 @@ function readGossip(text: string, header: GossipHeader, alone: boolean, moment: 
   const length = next ?? text.length;
   const whole = next === undefined && alone ? text : stripSeparators(text.slice(0, length));
   const body = whole.slice(header.bodyAt);
-  // No program writes a gossip without a number or a text: the rest is still on its way.
+  // No program writes a gossip without a number or a body: the rest is still on its way.
   if (next === undefined && moment === "quiet" && stripSeparators(body) === gossipMark) return "wait";
   const { timestamp, origin } = header;
   return { messages: [{ type: "gossip", text: whole, timestamp, origin, body }], length };

@@ -1,4 +1,4 @@
-/** The fields of the directory's messages. */
+/** The fields of the member list's messages. */
 import type { DirectoryEntry, Ended, VersionOf } from "../../core/model/message.js";
 import {
   type Accusation,
@@ -57,7 +57,7 @@ const incarnation: Field<number> = {
   read: (from) => from.varint(incarnationMax),
 };
 
-/** The fields of a `PeerProfile`, in records and in directory entries. */
+/** The fields of a `PeerProfile`, in records and in member list entries. */
 const profileFields = { tags, secrets };
 
 const recordFields = {

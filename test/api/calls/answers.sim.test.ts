@@ -12,7 +12,7 @@ async function scene(options: TestNetworkOptions = {}) {
   return { network, web, worker, third };
 }
 
-/** Gives a peer a responder that repeats each question, once the returned function was called. */
+/** Gives a peer a responder that repeats each request, once the returned function was called. */
 function answerLater(peer: Peer): () => void {
   let finish = () => {};
   const finished = new Promise<void>((resolve) => {

@@ -130,7 +130,7 @@ describe("request", () => {
     }
   });
 
-  test("a peer that has not joined yet waits for the directory", async () => {
+  test("a peer that has not joined yet waits for the member list", async () => {
     const { world, peers } = await peersOf(2);
     peers[0].answer("t", () => "here");
     expect((await world.until(world.add().request("t"))).text()).toBe("here");

@@ -55,7 +55,7 @@ test.each(pairs.flatMap((pair) => [1_500, 5_000].map((pauseMs) => [...pair, paus
       jobs.push({ by, name, stranded: kind === "isolated" ? await strand(by, name) : undefined });
     }
     const outcomes: Record<string, Promise<string>> = {};
-    // So the dispatcher that will stand still is first in the worker's line.
+    // So the dispatcher that will stall is first in the worker's line.
     for (const { by, name, stranded } of jobs) {
       stranded?.decoy.crash();
       outcomes[name] = stranded?.outcome ?? dispatch(by, "t", name);

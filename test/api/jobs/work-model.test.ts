@@ -1,4 +1,4 @@
-/** Jobs on random histories, beside a dumb model: one central queue, and a script for each job. */
+/** Jobs on random histories, compared with a simple model: one central queue, and a script for each job. */
 import { expect } from "vitest";
 import type { Job } from "../../../src/api/calls/inbound-call.js";
 import { AnswerError } from "../../../src/api/errors.js";

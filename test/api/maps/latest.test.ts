@@ -87,7 +87,7 @@ test("two partitions with many writes each converge soon after they reconnect", 
   world.network.partition([[members[0]!.peer.address]]);
   await world.run(10_000);
   for (const { peer } of members) forKeys(3_000, (key) => peer.latest("settings").set(peer.id + key, ""));
-  // After a restart, only comparisons know what the other side lacks.
+  // After a restart, only anti-entropy finds what the other side lacks.
   for (const [place, { peer }] of members.entries()) {
     peer.latest("settings", { file: `${place}` });
     world.start(place).peer.latest("settings", { file: `${place}` });

@@ -12,7 +12,7 @@ import { dayMs, forKeys } from "./keys.js";
 const places = [0, 1, 2, 3];
 /** The first places have a file. Only one place is away at a time, so one file is always current. */
 const filePlaces = 2;
-/** Enough for links to come back after a partition, and for comparisons. */
+/** Enough for links to come back after a partition, and for anti-entropy. */
 const recoveryMs = 90_000;
 const spreadMs = 5_000;
 const defaultValue = Buffer.from("default");

@@ -29,8 +29,8 @@ async function complete(network: TestNetwork, count = network.peers.length): Pro
   await network.until(() => network.peers.every((peer) => peer.peers().length === count));
 }
 
-describe("the directory", () => {
-  test("the directory lists all peers with their tags, and marks the local one", async () => {
+describe("the member list", () => {
+  test("the member list lists all peers with their tags, and marks the local one", async () => {
     await using network = await createTestNetwork({ peers: 6 });
     const worker = network.addPeer({ tags: { role: "worker", zone: "eu" } });
     await complete(network);
@@ -90,7 +90,7 @@ describe("the directory", () => {
     expect(victim.peers({ where: { status: "alive" } })).toHaveLength(8);
   });
 
-  test("the directory forgets dead peers after about ten minutes", async () => {
+  test("the member list forgets dead peers after about ten minutes", async () => {
     await using network = await createTestNetwork({ peers: 4 });
     await complete(network);
     const [victim, ...others] = network.peers as [Peer, ...Peer[]];

@@ -1,4 +1,4 @@
-/** Questions on random histories, against a model that knows nothing of links or numbers. */
+/** Requests on random histories, against a model that knows nothing of links or numbers. */
 import fc from "fast-check";
 import { expect } from "vitest";
 import type { Answers } from "../../../src/api/outbound/unicast.js";
@@ -39,7 +39,7 @@ const step = fc.oneof(
 );
 type Step = typeof step extends fc.Arbitrary<infer Value> ? Value : never;
 
-/** All that the model knows of a question. */
+/** All that the model knows of a request. */
 interface ReplyHandler {
   readonly ends: readonly [asker: VirtualPeer, responder: VirtualPeer];
   readonly question: Buffer;
@@ -97,7 +97,7 @@ async function play(steps: readonly Step[], randomSeed: number): Promise<ReplyHa
             calls: 0,
           };
           model.push(asked);
-          // Without a time limit, an answer that is lost in silence leaves its question open.
+          // Without a timeout, an answer that is lost in silence leaves its request open.
           void one.peer
             .ask("q", question, { to: ends[1].peer.id, timeoutMs: Number.POSITIVE_INFINITY })
             .then((result) => {

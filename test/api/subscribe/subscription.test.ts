@@ -226,7 +226,7 @@ describe("a slow subscriber", () => {
     const subscription = peer.subscribe("news", { bufferMax: 2 });
     hear(...envelopes(1, 4));
     expect(await read(subscription, 1)).toEqual([1]);
-    // Room alone does not bring it back: nothing may be missing in the middle.
+    // Free capacity alone does not bring it back: nothing may be missing in the middle.
     hear(envelopeOf(5));
     expect(await read(subscription, 1)).toEqual([2]);
     const error = await subscription.next().catch((error: HearsayError) => error);

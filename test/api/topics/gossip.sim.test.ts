@@ -70,7 +70,7 @@ test("a page that arrives before its peer's record is fetched once the record ar
   late.work("t", nothing);
   let isHidden = true;
   world.alter = (message) => {
-    // Comparisons of topics would find the page too, but only seconds later.
+    // Anti-entropy would find the page too, but only seconds later.
     if (message.type === "summary" && message.set === "topics") return { type: "ask", set: "topics", ids: [] };
     if (message.type !== "news" || !isHidden) return message;
     return { ...message, records: message.records.filter(({ id }) => id !== late.id) };

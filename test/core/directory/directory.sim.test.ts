@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { newsOf, PeerWorld } from "../../support/core/peer-world.js";
 import { testIsolation } from "./isolation.js";
 
-describe("a directory", () => {
+describe("a member list", () => {
   testIsolation(1);
 
   test.each([
@@ -10,20 +10,23 @@ describe("a directory", () => {
     ["as itself, elsewhere", true, false],
     ["as somebody else, in its place", false, true],
     ["as somebody else, elsewhere", false, false],
-  ])("the directory recognizes a peer that starts again %s, even with its clock set back", (_how, isSame, isThere) => {
-    for (const backMs of [0, 3_600_000]) {
-      const world = new PeerWorld(12).grow(8);
-      const peer = world.peers[3]!;
-      world.kill(peer);
-      world.run(100);
-      world.start({
-        ...(isSame ? { id: peer.id } : {}),
-        ...(isThere ? { address: peer.address } : {}),
-        epoch: world.now - backMs,
-      });
-      expect(world.agreesWithin(10_000)).toBe(true);
-    }
-  });
+  ])(
+    "the member list recognizes a peer that starts again %s, even with its clock set back",
+    (_how, isSame, isThere) => {
+      for (const backMs of [0, 3_600_000]) {
+        const world = new PeerWorld(12).grow(8);
+        const peer = world.peers[3]!;
+        world.kill(peer);
+        world.run(100);
+        world.start({
+          ...(isSame ? { id: peer.id } : {}),
+          ...(isThere ? { address: peer.address } : {}),
+          epoch: world.now - backMs,
+        });
+        expect(world.agreesWithin(10_000)).toBe(true);
+      }
+    },
+  );
 
   test.each([2, 6])("a peer that was stopped while its links broke is readmitted soon (%i peers)", (count) => {
     const world = new PeerWorld(15).grow(count);
@@ -49,7 +52,7 @@ describe("a directory", () => {
     }
   });
 
-  test("dead and departed peers are forgotten, and stale directories do not bring them back", () => {
+  test("dead and departed peers are forgotten, and stale member lists do not bring them back", () => {
     const world = new PeerWorld(14).grow(8);
     const [leaver, victim, sleeper] = [world.peers[2]!, world.peers[5]!, world.peers[7]!];
     sleeper.process.freeze();

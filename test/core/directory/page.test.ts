@@ -86,7 +86,7 @@ test("classic peers are listed last, sorted by address", () => {
   expect(told.map(({ address }) => address)).toEqual(["10.0.0.2:1", "10.0.0.3:1", "10.0.0.10:1", "10.0.0.9:1"]);
 });
 
-test("a page starts after the requested key, whether or not that key is in the directory", () => {
+test("a page starts after the requested key, whether or not that key is in the member list", () => {
   fc.assert(
     fc.property(
       fc.uniqueArray(directoryEntry, { selector: entryKey, maxLength: 40 }),
@@ -105,7 +105,7 @@ test("a page starts after the requested key, whether or not that key is in the d
   );
 });
 
-/** How many of these budget, asked in one moment, are answered. */
+/** How many of these simultaneous queries are answered. */
 function answered(budget: PageBudget, now: number, entries: number): number {
   let count = 0;
   while (count < 10_000 && budget.take(now, entries)) count++;
@@ -121,7 +121,7 @@ test("the rate limit allows all pages of 10,000 peers at once, and refills over 
   expect(answered(budget, now + 60_000, 10_000)).toBe(answered(new PageBudget(), now, 10_000));
 });
 
-test("the rate limit lets the largest directory be paged, and stops a flood of queries for the smallest", () => {
+test("the rate limit lets the largest member list be paged, and stops a flood of queries for the smallest", () => {
   const now = 1_700_000_000_000;
   expect(answered(new PageBudget(), now, 250_000)).toBeGreaterThan(0);
   expect(answered(new PageBudget(), now, 1)).toBeLessThanOrEqual(500);

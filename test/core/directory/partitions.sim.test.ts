@@ -81,7 +81,7 @@ describe("partitions that know of each other and have no link between them", () 
 });
 
 describe("a peer that only a seed knows", () => {
-  test("a peer that only a seed knows is dialed seconds later, unless the directory has it by then", () => {
+  test("a peer that only a seed knows is dialed seconds later, unless the member list has it by then", () => {
     const present = new Set<PeerId>();
     const { partitions, told, run } = scene({ isPresent: (one: PeerId) => present.has(one), present: 2 });
     const contacts = [7, 8].map((number) => ({ id: idOf(number) }) as Contact);

@@ -33,7 +33,7 @@ function expectSums(table: DirectoryTable): void {
   expect(table.digests).toMatchObject({ lower, upper, count });
 }
 
-describe("a directory's table", () => {
+describe("a member list's table", () => {
   test("the table reports each status change, and keeps its digest up to date", () => {
     const { table, told } = scene();
     const one = record(1);

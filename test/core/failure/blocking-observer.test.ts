@@ -35,7 +35,7 @@ test.each([
   expect(deaths).toEqual([other.id]);
 });
 
-test("the publish and the flush of a peer that blocks time out if nobody acknowledges them", async () => {
+test("the publish and the flush of a peer that blocks time out if no peer acknowledges them", async () => {
   const { network, observer, other, block } = await blocking(2, 1_500, { maxPauseMs: 120_000 });
   network.freeze(other);
   const settings = observer.latest("settings");

@@ -21,7 +21,7 @@ const setups = [2, 3, 5].flatMap((peers) =>
 );
 
 test.each(setups)(
-  "all directories are right soon after each restart ($peers peers, $seeds seeds, $identity identity)",
+  "all member lists are right soon after each restart ($peers peers, $seeds seeds, $identity identity)",
   ({ peers, seeds, identity }) => {
     const world = new PeerWorld(1, { seeds, network: { latencyMs: [1, 3] } }).grow(peers, 1_000);
     const restart = (downMs: number): void => {

@@ -336,7 +336,7 @@ describe("a peer whose connections close without any data", () => {
   });
 });
 
-test("a peer whose accusation was just refuted accuses nobody else of silence for a while", () => {
+test("a peer whose accusation was just refuted accuses no other peer of silence for a while", () => {
   const { checker, damping, accused, run } = scene();
   damping.onOwnAccusationRefuted(1_000);
   checker.check(1_000, record.id);

@@ -371,7 +371,7 @@ describe("an accused peer", () => {
     expect(checks()).not.toEqual([]);
   });
 
-  test("a joining peer declares nobody dead on its own before it has the directory", () => {
+  test("a joining peer declares no peer dead on its own before it has the member list", () => {
     const scene = new Scene(1);
     scene.isDirectoryKnown = false;
     scene.accuse(by(99, "silent"));

@@ -66,7 +66,7 @@ function compute(scene, turnMs) {
 }
 
 const shortRetention = { history: { retainedMaxBytes: 16_777_216 } };
-/** The 50 MB/s of the other links carry 100 MB in 2 s, and the narrow links of these tests need more than 30 s. */
+/** The 50 MB/s of the other links carry 100 MB in 2 s, and the slow links of these tests need more than 30 s. */
 const unslowedMs = 5_000;
 
 describe("a subscriber on a slow link", () => {
@@ -133,7 +133,7 @@ describe("a subscriber on a slow link", () => {
       await world.run(200);
       process.thaw();
     };
-    // The narrow link would need more than two minutes.
+    // The slow link would need more than two minutes.
     expect(await exported(scene, 100)).toBeLessThan(2 * unslowedMs);
   });
 });

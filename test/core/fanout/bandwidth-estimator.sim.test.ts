@@ -1,4 +1,6 @@
-/** A narrow uplink hands the fan-out to others. A busy processor or a slow reader is no narrow uplink. */
+/**
+ * A peer with a slow uplink hands the fan-out to others. A busy CPU or a slow reader does not count as a slow uplink.
+ */
 import { expect, test } from "vitest";
 import { holdMs } from "../../../src/core/fanout/sender.js";
 import { settled, upTo } from "./streams.js";

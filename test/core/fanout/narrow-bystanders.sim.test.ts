@@ -1,4 +1,4 @@
-/** A peer on a narrow link slows only itself, unless it subscribes to a topic of the publisher. */
+/** A peer on a slow link slows only itself, unless it subscribes to a topic of the publisher. */
 import { describe, expect } from "vitest";
 import { ApiWorld } from "../../support/api/api-world.js";
 import { seededRuns } from "../../support/seeded.js";

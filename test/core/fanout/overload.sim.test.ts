@@ -185,7 +185,7 @@ test("a starved caller sends requests on its pooled connections, and opens one m
   const answers = [];
   await starve(world, caller, 2_000, () => answers.push(...upTo(16).map(() => caller.request("price"))));
   expect(await world.until(Promise.all(answers))).toHaveLength(160);
-  // The budget has one dial, and lends a second.
+  // The rate limit allows one dial, and a second on credit.
   expect(caller.counters().dials - dials).toBe(2);
 });
 

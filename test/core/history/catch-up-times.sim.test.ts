@@ -30,7 +30,7 @@ test.each([
   expect(readers.map(({ got, gaps }) => [got.length, gaps])).toEqual(readers.map(() => [each * peers, []]));
 });
 
-test("one of 32 peers, stopped for 20 s, delays nobody, and has every message 5 s after it resumes", async () => {
+test("one of 32 peers, stopped for 20 s, delays no other peer, and has every message 5 s after it resumes", async () => {
   const { world, publisher, reader, other } = await settled(32);
   const [stopped, running] = [world.read(reader), world.read(other)];
   await world.run(100);

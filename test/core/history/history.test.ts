@@ -191,7 +191,7 @@ describe("the history", () => {
     // The last batch of each epoch may stay beyond the limit.
     expect(kept).toBeLessThanOrEqual(60 + seen.size);
 
-    // One that has got there by another way, in one step for each life, has the same sums.
+    // One that has got there by another way, in one step for each life, has the same digests.
     const twin = new History(config);
     for (const { origin, epoch, kept } of history.allEpochs()) {
       if (kept.size === 0) continue;

@@ -173,7 +173,7 @@ describe("anti-entropy between two peers", () => {
     world.run(10_000);
     expect(b.repairs).toBe(before);
     a.congested(world.now, a.links[0]!.neighbor, false);
-    // 12 MB, of which one is under way in each round trip of 40 ms. The next regular comparison would come later.
+    // 12 MB, of which one is under way in each round trip of 40 ms. The next anti-entropy round would come later.
     expect(world.runUntil(() => b.history.size === 3_000, 2_000)).toBeLessThan(500);
   });
 
@@ -378,7 +378,7 @@ describe("a peer that wants no history", () => {
     const all = messages(seededRandom(1), 300, 5);
     for (const peer of peers) give(peer, world.now, all);
     const late = world.start({ reconcile: { history: "none" } });
-    // Gossip is there before any comparison is.
+    // Gossip arrives before any anti-entropy round.
     const early = batch(all[0]!.origin, epoch, 6);
     for (const peer of [...peers, late]) peer.take(world.now, early);
     world.connect(late, peers[0]!);

@@ -39,7 +39,7 @@ test("more watermarks than a message holds reach all peers, and give a newcomer 
   expect(counters().map(({ gaps }) => gaps)).toEqual([2_000, 2_000, 0]);
 });
 
-test("a new neighbor is told the highest dropped number of each epoch, and its age", () => {
+test("a new neighbor receives the highest dropped number of each epoch, and its age", () => {
   const { io, sent } = partIo();
   const self = { contact: { id: idOf(9) }, epoch: 1 };
   const watermarks = new Watermarks(self, peerConfig({}), { isCaughtUp: () => true }, io);

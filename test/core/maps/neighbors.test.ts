@@ -23,7 +23,7 @@ describe("a forged entry", () => {
     expect(events.filter(({ type }) => type !== "state-known")).toMatchObject([{ entry: { key: "true" } }]);
   });
 
-  test("a forged entry that poses as a roster removes nobody", () => {
+  test("a forged entry that poses as a roster removes no entry", () => {
     const { hear, pass, keys } = stateScene([current], signed);
     const roster = entryOf("", { kind: "presence", map: "", time: 3_000, value: new Uint8Array() });
     hear(current, [entryOf("ann", { kind: "presence", proof: goodProof }), { ...roster, proof: badProof }]);

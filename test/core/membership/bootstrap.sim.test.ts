@@ -81,7 +81,7 @@ function reachOf(world: PeerWorld): number {
 
 describe("two racks that start while the line between them is down", () => {
   for (const directory of ["full", "neighbors"] as const) {
-    test(`merge some minutes after the line is restored, with ${directory} directories`, () => {
+    test(`merge some minutes after the line is restored, with ${directory} member lists`, () => {
       const world = startRacks(1, directory);
       world.run(10 * minuteMs);
       expect(reachOf(world)).toBe(6);

@@ -165,7 +165,7 @@ describe.each<[number, number, Barrier]>([
   });
 });
 
-test("nobody is suspected when a NAT forgets its connections, or a relay is killed or frozen", async () => {
+test("no peer is suspected when a NAT forgets its connections, or a relay is killed or frozen", async () => {
   const scene = await Scene.of(5, 5);
   await scene.until(scene.peers[9]!.ask("ping", ""));
   scene.network.resetLinks(scene.peers[9]!.address);
@@ -178,7 +178,7 @@ test("nobody is suspected when a NAT forgets its connections, or a relay is kill
   expect(await scene.timeOf(scene.peers[8]!.ask("ping", ""))).toBeLessThan(500);
 });
 
-test("nobody else is suspected when the relay of a meeting freezes, though packets take 30 ms", async () => {
+test("no other peer is suspected when the relay of a meeting freezes, though packets take 30 ms", async () => {
   for (const place of [0, 1, 2]) {
     const scene = await Scene.of(3, 9);
     scene.network.setLatency([30, 30]);

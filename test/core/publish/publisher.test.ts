@@ -190,7 +190,7 @@ describe("a publisher", () => {
     expect(world.log.at(-1)).toBe("failed 4 timeout");
   });
 
-  test("with allowAlone, a message is kept and counts as published when nobody acknowledges it in time", () => {
+  test("with allowAlone, a message is kept and counts as published when no peer acknowledges it in time", () => {
     const world = scene({ publishTimeoutMs: 1_000 });
     world.publish(1, { allowAlone: true });
     world.run(999);
@@ -205,7 +205,7 @@ describe("a publisher", () => {
     expect(world.log.at(-1)).toBe("published 2 #2 to 0");
   });
 
-  test("a publish without ack succeeds when sent, but is still resent if nobody acknowledges it", () => {
+  test("a publish without ack succeeds when sent, but is still resent if no peer acknowledges it", () => {
     const world = scene();
     world.publish(1, { ack: false });
     expect(world.log).toEqual(["spread #1", "published 1 #1 to 2", "request 0 1"]);

@@ -1,4 +1,4 @@
-/** The time limit of a message that waits for the first link to its reader. */
+/** The timeout of a message that waits for the first link to its reader. */
 import { expect, test } from "vitest";
 import { peerDefaults } from "../../../src/core/config.js";
 import { helloOf } from "../../../src/core/links/hello.js";

@@ -12,7 +12,7 @@ import { addressOf, idOf } from "../../support/numbered.js";
 
 export const processOf = (number: number) => ({ id: idOf(number), address: addressOf(number), epoch: 1 });
 
-/** Peer 1, whose directory has these others. */
+/** Peer 1, whose member list has these others. */
 export function sessionsWith(others: readonly number[], topics = {}) {
   const config = peerConfig({});
   const self = { contact: processOf(1), epoch: 1, network: "test", signatures: noSignatures };

@@ -102,7 +102,7 @@ test("a newcomer that waits for slow contacts does not also dial them for a shuf
   const newcomer = world.startPeer([first.address]);
   world.run(300);
   world.dialed = [];
-  // It has no directory yet.
+  // It has no member list yet.
   newcomer.core.isLarge = false;
   for (const { process, contact } of contacts) {
     process.freeze();

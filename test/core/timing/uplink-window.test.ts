@@ -68,7 +68,7 @@ test.each([
   expect(bytes).toBe(250_000);
 });
 
-/** The bytes of each round trip of a flow that starts beside two others, which never get an ack. */
+/** The bytes of each round trip of a flow that starts alongside two others, which never get an ack. */
 function thirdFlow(delayMs, rounds, ackDelayMs = 0) {
   const uplink = new UplinkWindow({ lagMs: 0 });
   uplink.resize(1_000_000);

@@ -45,12 +45,12 @@ function page(isLast: boolean, ...entries: DirectoryEntry[]): DirectoryPage {
 /** One who answers as the test says. */
 interface Liar {
   readonly address: Address;
-  /** The `after` of each question. */
+  /** The `after` of each request. */
   readonly questions: string[];
   connections: number;
 }
 
-/** Says hello, and answers each question; `answer` may also write to the socket, or end it. */
+/** Says hello, and answers each request; `answer` may also write to the socket, or end it. */
 async function liar(
   answer: (count: number, after: string, socket: Socket) => readonly Message[],
   hello: Partial<Hello> = {},
@@ -91,8 +91,8 @@ async function listener(onConnection: (socket: Socket) => void): Promise<Address
   return `127.0.0.1:${await serve(server)}` as Address;
 }
 
-describe("asking for the directory", () => {
-  test("a queried peer returns its whole directory, and does not gain a neighbor", async () => {
+describe("asking for the member list", () => {
+  test("a queried peer returns its whole member list, and does not gain a neighbor", async () => {
     const listen = { host: "127.0.0.1" };
     const elder = closedAtEnd(await createPeer({ listen, tags: { role: "elder" } }));
     const other = closedAtEnd(await createPeer({ listen, peers: [elder.address], tags: { role: "other" } }));
@@ -121,7 +121,7 @@ describe("asking for the directory", () => {
     ]);
   });
 
-  test("a directory query pages by key, and reconnects if the connection ends", async () => {
+  test("a member list query pages by key, and reconnects if the connection ends", async () => {
     const all = Array.from({ length: 1_000 }, (_, i) => entryOf(i + 1, { tags: { n: String(i) } }));
     const one = await liar((count, after, socket) => {
       const from = after === "" ? 0 : all.findIndex(({ id }) => id === after) + 1;
@@ -133,7 +133,7 @@ describe("asking for the directory", () => {
     expect(one.questions).toHaveLength(11);
   });
 
-  test("a rate-limited directory query continues after a pause", async () => {
+  test("a rate-limited member list query continues after a pause", async () => {
     const all = [1, 2, 3].map((index) => entryOf(index));
     const one = await liar((count, after, socket) => {
       if (count === 1 || count === 2) socket.end();
@@ -143,7 +143,7 @@ describe("asking for the directory", () => {
     expect(one.questions).toEqual(["", idOf(2), idOf(2), idOf(2)]);
   });
 
-  test("a directory query lists classic peers last, and pages through them by address", async () => {
+  test("a member list query lists classic peers last, and pages through them by address", async () => {
     const classic = ["10.0.0.1:9", "10.0.0.2:1"].map((address) =>
       entryOf(0, { id: undefined, dialect: "classic", address: address as Address }),
     );
@@ -169,13 +169,13 @@ describe("a misbehaving server", () => {
       "a key that nobody can ask on from",
       () => [page(false, entryOf(0, { id: undefined, dialect: "classic", address: `${longName}:65535` as Address }))],
     ],
-  ])("an invalid directory page fails the query at once: %s", async (_name, answer) => {
+  ])("an invalid member list page fails the query at once: %s", async (_name, answer) => {
     const one = await liar(answer);
     await expect(ask(one.address)).rejects.toMatchObject(nonsense);
     expect(one.questions.length).toBeLessThan(3);
   });
 
-  test("endless directory pages end at the query's timeout", async () => {
+  test("endless member list pages end at the query's timeout", async () => {
     // Time passes only with the pages, or a busy host could use it up before the first one.
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     onTestFinished(() => void vi.useRealTimers());
@@ -202,7 +202,7 @@ describe("a misbehaving server", () => {
     expect((await ask(one.address)).entries).toEqual([entryOf(1)]);
   });
 
-  test("a directory query times out on a silent server, and fails if the server hangs up", async () => {
+  test("a member list query times out on a silent server, and fails if the server hangs up", async () => {
     const silent = await listener(() => {});
     await expect(ask(silent, { timeoutMs: 200 })).rejects.toMatchObject({
       code: "timeout",
@@ -220,7 +220,7 @@ describe("a misbehaving server", () => {
     });
   });
 
-  test("a directory query rejects garbage and unexpected messages", async () => {
+  test("a member list query rejects garbage and unexpected messages", async () => {
     const web = await listener((socket) => socket.end("HTTP/1.1 400 Bad Request\r\n\r\n"));
     await expect(ask(web)).rejects.toMatchObject({ code: "alone", message: `${web} does not speak this protocol` });
     const one = await liar(() => [{ type: "disconnect" }]);
@@ -236,7 +236,7 @@ describe("a misbehaving server", () => {
     await expect(ask(torn.address)).rejects.toMatchObject({ code: "alone" });
   });
 
-  test("a directory query names a wrong network, and sends it no request", async () => {
+  test("a member list query names a wrong network, and sends it no request", async () => {
     const one = await liar(() => [page(true)], { network: "staging" });
     await expect(ask(one.address)).rejects.toMatchObject({
       code: "wrong-network",
@@ -245,14 +245,14 @@ describe("a misbehaving server", () => {
     expect(one.questions).toEqual([]);
   });
 
-  test("a directory query fails at once if nothing is listening", async () => {
+  test("a member list query fails at once if nothing is listening", async () => {
     await expect(ask("127.0.0.1:1")).rejects.toMatchObject({
       code: "alone",
       message: "127.0.0.1:1 refuses connections",
     });
   });
 
-  test("a signal aborts a directory query, before or after it has started", async () => {
+  test("a signal aborts a member list query, before or after it has started", async () => {
     const silent = await listener(() => {});
     const control = new AbortController();
     const asked = ask(silent, { signal: control.signal });

@@ -150,7 +150,7 @@ test("an expiring certificate causes a warning, and after expiry the process run
   expect(told).toEqual(["expiring", "expired"]);
 });
 
-test("an authority is replaced in three steps: nobody dies, and no message is lost", async () => {
+test("an authority is replaced in three steps: no peer is declared dead, and no message is lost", async () => {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   const both = join(folder, "old-and-new.crt");
   writeFileSync(both, readFileSync(ours.ca, "utf8") + readFileSync(theirs.ca, "utf8"));

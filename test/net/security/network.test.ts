@@ -100,7 +100,7 @@ test("an eavesdropper sees no topic, tag or payload", async () => {
   expect(words.filter((word) => encrypted.includes(word))).toEqual([]);
 });
 
-test("a directory query shows each peer's secrets, and a seed answers a client that also has the next secret", async () => {
+test("a member list query shows each peer's secrets, and a seed answers a client that also has the next secret", async () => {
   const [old, next] = [createSecret(), createSecret()];
   const fingerprints = await Promise.all(
     [old, next].map(async (secret) => (await authorityOf(secret)).fingerprint.slice(0, 8)),
@@ -213,7 +213,7 @@ test("a network changes from plain to encrypted, one peer at a time", async () =
   }
 });
 
-test("a secret is replaced in three steps: nobody dies, and no message is lost", async () => {
+test("a secret is replaced in three steps: no peer is declared dead, and no message is lost", async () => {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   atEnd(() => vi.useRealTimers());
   const folder = tempFolder();

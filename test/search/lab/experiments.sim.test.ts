@@ -98,7 +98,7 @@ describe("experiments in small networks", () => {
       expect(rows.get("median-last-delivery-ms-tuned")!.median).toBeGreaterThanOrEqual(200);
       statistically(() => expect(unmet).toEqual([]));
     },
-    // With rare comparisons, one run in sixteen has a message that is later than the limit.
+    // With infrequent anti-entropy, one run in sixteen has a message that is later than the limit.
     { share: 0.8 },
   );
 

@@ -1,4 +1,4 @@
-/** Random faults for peers whose directories are judged. */
+/** Random faults for peers whose member lists are judged. */
 import { newsOf, PeerWorld, type StartOptions, type TestPeer } from "./peer-world.js";
 
 /** Who is dead for so long is so by mistake, and nobody has noticed. */

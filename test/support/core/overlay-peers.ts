@@ -18,7 +18,7 @@ import { type Member, World, type WorldOptions } from "./world.js";
 /** A core that holds an overlay alone. A neighbor that says anything else is given up. */
 class OverlayCore extends ToyCore<OverlayEvent> {
   readonly overlay: Overlay;
-  /** Whether its directory would say that the network is large. */
+  /** Whether its member list would say that the network is large. */
   isLarge = false;
 
   constructor(self: HelloSelf, config: OverlayConfig, random: Random, effects: Effects<AnyMessage, OverlayEvent>) {

@@ -117,7 +117,7 @@ export class PeerWorld extends World<TestPeer> {
     this.kill(peer);
   }
 
-  /** What is wrong with the directories. Each must hold just the running peers as alive, with their epochs. */
+  /** What is wrong with the member lists. Each must hold just the running peers as alive, with their epochs. */
   directoryFaults(): string[] {
     const found: string[] = [];
     for (const { core, address: at } of this.peers) {
@@ -138,7 +138,7 @@ export class PeerWorld extends World<TestPeer> {
     return found;
   }
 
-  /** Whether all directories become true within this time. */
+  /** Whether all member lists become true within this time. */
   agreesWithin(limitMs: number): boolean {
     return this.network.runUntil(() => this.directoryFaults().length === 0, limitMs);
   }

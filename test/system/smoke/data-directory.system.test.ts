@@ -48,7 +48,7 @@ test("an API joins a holder whose jobs block it for longer than a dial waits, an
   expect(runs).toEqual([...new Set(runs)]);
 });
 
-test("a holder that stalls beyond its pause is replaced, and continues as a client", async () => {
+test("a holder that stalls beyond its maxPauseMs is replaced, and continues as a client", async () => {
   const app = new Application();
   const stalled = app.start({ adds: true, options: { maxPauseMs: 1_000 } });
   await stalled.goesOn("added");

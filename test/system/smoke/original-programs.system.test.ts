@@ -21,7 +21,7 @@ describe("original and Hearsay seeds and peers together", () => {
     const peers: Program[] = [];
     // Which guarantee holds: ours are one piece among themselves, because each keeps a link to a lower address, and
     // those lowest here are ours. Originals come later, so each has a way, be it one-way, to one of ours. What ours
-    // can't mend: an original that its own kind has refused, and that no one of ours is linked to, may hear nothing.
+    // can't fix: an original that its own kind has refused, and that no one of ours is linked to, may hear nothing.
     for (const port of shuffled(ports.slice(0, 3))) peers.push(await programs.peer("ours", port, seeds, pace));
     const ours = [...peers];
     await until(() => ours.every((peer) => peer.told("joined").length > 0), "ours have joined");

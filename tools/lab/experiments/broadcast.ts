@@ -57,13 +57,13 @@ const churnPauseMs = 1_000;
 /** Time between the last join and the first message. */
 const settleMs = 120_000;
 
-/** Avoids work that does not affect these figures: frequent probes, and the directories of large networks. */
+/** Avoids work that does not affect these figures: frequent probes, and the member lists of large networks. */
 function tuningFor(peers: number): PeerTuning {
   const quietProbes: PeerTuning = { links: { probeIntervalMs: 10_000 } };
   return peers <= fullDirectoryMax ? quietProbes : { ...quietProbes, directory: { directory: "neighbors" } };
 }
 
-/** Larger networks have directories of neighbors. Full ones would have 100 million entries with 10,000 peers. */
+/** Larger networks have member lists of neighbors. Full ones would have 100 million entries with 10,000 peers. */
 const fullDirectoryMax = 2_000;
 
 /**

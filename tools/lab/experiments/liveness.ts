@@ -60,7 +60,7 @@ class LivenessWorld extends ExperimentWorld {
     this.opinions = opinions;
   }
 
-  /** Starts all peers at the same moment, with seeds. Returns the time until all directories are complete. */
+  /** Starts all peers at the same moment, with seeds. Returns the time until all member lists are complete. */
   joinAtOnce(count: number): number {
     const begin = this.network.now;
     for (let i = 0; i < count; i++) this.join();

@@ -4,8 +4,8 @@
  * reads. After ten quiet seconds, each peer gets a last read.
  *
  * The figures are Maelstrom's. **Messages per operation** counts all messages between peers, also probes and gossip of
- * the directory, and divides them by all operations, also reads. **Latency** is the time from the acknowledgement of a
- * broadcast, which comes at once, to the last read that did not see it.
+ * the member list, and divides them by all operations, also reads. **Latency** is the time from the acknowledgement of
+ * a broadcast, which comes at once, to the last read that did not see it.
  *
  * In addition, the time until the last peer had each message is measured. Maelstrom tells its peers their neighbors.
  * Our peers find each other before the clock starts.
@@ -45,7 +45,7 @@ export interface Way {
 /**
  * Kinds of runs. A new peer exchanges neighbors twice within its first half minute, so a network of two minutes has
  * settled. Maelstrom's peers get operations right after their start, like those of `young`. In `tuned`, peers compare
- * their directories and histories less often, and announce messages in larger batches. A network of 25 can do without
+ * their member lists and histories less often, and announce messages in larger batches. A network of 25 can do without
  * more.
  */
 const ways: Readonly<Record<string, Way>> = {

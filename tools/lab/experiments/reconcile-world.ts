@@ -1,6 +1,6 @@
 /**
  * Peers that have messages, and compare and repair their histories over links of constant latency. They have no trees
- * and no directory.
+ * and no member list.
  */
 
 import { AntiEntropy, type AntiEntropyEvent } from "../../../src/core/anti-entropy/anti-entropy.js";

@@ -6,7 +6,7 @@ import { shortIdOf } from "../incidents.js";
 import { nameOf } from "../state.js";
 import { localNameOf } from "./queue-state.js";
 
-/** The name of a replica or a worker. Of one that the directory has forgotten, only the id is known. */
+/** The name of a replica or a worker. Of one that the member list has forgotten, only the id is known. */
 export function peerName(peer: PeerRef): string {
   return printableText(localNameOf(peer) ?? (nameOf(peer) || shortIdOf(peer.id ?? "")));
 }

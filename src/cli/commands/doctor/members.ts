@@ -10,17 +10,17 @@ import type { Fault, Findings } from "./findings.js";
 import { type Answer, isAbsent, reach } from "./reach.js";
 import type { Service } from "./service.js";
 
-/** A peer or seed that has answered, with the living peers in its directory. A peer lists itself too. */
+/** A peer or seed that has answered, with the living peers in its member list. A peer lists itself too. */
 export interface View extends Answer {
   readonly living: readonly Member[];
 }
 
-/** A directory entry of a native peer that is alive or suspect. */
+/** A member list entry of a native peer that is alive or suspect. */
 export type Member = DirectoryEntry & { readonly id: PeerId };
 
 /** Maximum number of peers to dial. More would load the network without revealing other causes. */
 const dialedMax = 32;
-/** Maximum number of peers whose directory is read. */
+/** Maximum number of peers whose member list is read. */
 const viewsMax = 8;
 
 /** Whether the answer came from a seed, and not from a peer. */
@@ -34,7 +34,7 @@ export function isLocalAddress(address: Address): boolean {
   return isLoopback(ip) || isLocalIp(ip);
 }
 
-/** Reads the directory of a peer or seed. Undefined if the query fails or times out. */
+/** Reads the member list of a peer or seed. Undefined if the query fails or times out. */
 export async function viewOf(answer: Answer, service: Service): Promise<View | undefined> {
   const { network, security, timeoutMs } = service;
   const directory = await queryDirectory({ address: answer.address, network, security, timeoutMs }).catch(() => {});
@@ -48,7 +48,7 @@ export async function viewOf(answer: Answer, service: Service): Promise<View | u
  * Dials the peers that the contacts know, and reports those that can't be reached, and a split network.
  *
  * @param ownIds - the running processes of the service, which are checked elsewhere
- * @returns the directories of the contacts that are peers, and of up to {@link viewsMax} other peers
+ * @returns the member lists of the contacts that are peers, and of up to {@link viewsMax} other peers
  */
 export async function checkMembers(
   contacts: readonly Answer[],
@@ -106,7 +106,7 @@ async function viewsOf(answers: readonly Answer[], service: Service): Promise<Vi
   return views.filter((view) => view !== undefined);
 }
 
-/** Merges the directories. A peer's entry takes precedence over a seed's, which has no tags. */
+/** Merges the member lists. A peer's entry takes precedence over a seed's, which has no tags. */
 function membersOf(views: readonly View[]): Member[] {
   const seedsFirst = views.toSorted((a, b) => Number(isSeed(b)) - Number(isSeed(a)));
   return [...new Map(seedsFirst.flatMap(({ living }) => living).map((member) => [member.id, member])).values()];
@@ -159,7 +159,7 @@ function checkForSplit(views: readonly View[], findings: Findings): void {
     };
     groups = [...groups.filter((group) => !met.includes(group)), joined];
   }
-  // With `directory: "neighbors"`, disjoint views don't prove a split. So one group must show that its directories are
+  // With `directory: "neighbors"`, disjoint views don't prove a split. So one group must show that its member lists are
   // full, by having two peers that each know all of its members.
   const isWhole = ({ ids, views: own }: (typeof groups)[number]) =>
     own.filter(({ living }) => living.length === ids.size).length >= Math.min(2, ids.size);

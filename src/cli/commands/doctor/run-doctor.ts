@@ -92,7 +92,7 @@ async function examineNetwork(
   const traits = { observer: true, history: "none", joinTimeoutMs: timeoutMs } as const;
   const started = await startPeer({ peers: [entry.address], network, ...place, ...traits, ...secretOf(options) });
   holder.started = started;
-  // Two processes with one id keep replacing each other in the directory, so each `join` may show the other address.
+  // Two processes with one id keep replacing each other in the member list, so each `join` may show the other address.
   started.peer.on("join", ({ peer: { id, address } }) => id !== undefined && sightings.push({ id, address }));
   try {
     await started.join();
@@ -102,7 +102,7 @@ async function examineNetwork(
   }
   if (mayWork && far !== undefined) await checkInbound(running, far, started.peer.address, service, findings);
   sightings.push(...(await checkReports(started.peer, timeoutMs, findings)));
-  // If one of those replaces the other, the report request fails before the `join` event arrives. So the directory is
+  // If one of those replaces the other, the report request fails before the `join` event arrives. So the member list is
   // read too.
   for (const { id, address } of started.peer.peers()) if (id !== undefined) sightings.push({ id, address });
   await checkQueues(started.peer, timeoutMs, findings);

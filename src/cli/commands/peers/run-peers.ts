@@ -1,4 +1,4 @@
-/** `hearsay peers`: prints the directory of a running peer, or the registrations of a seed. */
+/** `hearsay peers`: prints the member list of a running peer, or the registrations of a seed. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { createLogUpdate } from "log-update";
@@ -36,7 +36,7 @@ export interface PeersCommandOptions extends OutputOptions, ContactOptions, Secr
 }
 
 /**
- * Prints the directory once, or with `watch` each change. Resolves with the exit code.
+ * Prints the member list once, or with `watch` each change. Resolves with the exit code.
  *
  * @throws {@link Failure} if no peer or seed is named; HearsayError if none answers
  */

@@ -1,4 +1,4 @@
-/** Counts which secrets the peers of a directory have. It shows the progress while a network changes its secret. */
+/** Counts which secrets the peers of a member list have. It shows the progress while a network changes its secret. */
 import type { Address } from "../../../core/model/address.js";
 import type { DirectoryEntry } from "../../../core/model/message.js";
 

@@ -4,9 +4,9 @@ import { getHeapStatistics } from "node:v8";
 import type { Scenario } from "../../../sim/scenario/scenario.js";
 import { usageFailure } from "../../failure.js";
 
-/** Memory of a virtual peer without its directory, in bytes. Measured with 1,000 to 100,000 peers, and rounded up. */
+/** Memory of a virtual peer without its member list, in bytes. Measured with 1,000 to 100,000 peers, and rounded up. */
 const peerBytes = 60_000;
-/** Memory of a directory entry, in bytes. Measured with 10,000 peers that have just joined. */
+/** Memory of a member list entry, in bytes. Measured with 10,000 peers that have just joined. */
 const entryBytes = 100;
 
 /** Factor for the suggested memory limit, because garbage collection needs free memory. */
