@@ -10,7 +10,7 @@ import { embedDashboard } from "./tools/build/embed-dashboard.js";
 import { isPackage, licenses, withoutUnusedParts } from "./tools/build/packages.js";
 import { skipQueueEntry } from "./tools/build/skip-queue-entry.js";
 
-/** All that one module needs at run time, itself included: what its imports lead to, but for those of types. */
+/** The paths of a module and of its transitive static imports, except type-only ones. */
 function reach(entry: string, reached = new Set<string>()): ReadonlySet<string> {
   const path = resolve(entry);
   if (reached.has(path)) return reached;
@@ -22,10 +22,10 @@ function reach(entry: string, reached = new Set<string>()): ReadonlySet<string> 
   return reached;
 }
 
-/** What the command line needs for its help. */
+/** The modules that the CLI loads to print its help. */
 const beginning = reach("src/cli/main.ts");
 const library = reach("src/index.ts");
-/** What scenarios need: the cores and the virtual network, and nothing of Node.js. */
+/** The modules that scenarios load: the cores and the virtual network, which don't depend on Node.js. */
 const simulator = reach("src/sim/index.ts");
 
 const entries = {
@@ -38,7 +38,7 @@ const entries = {
   "bullmq/test/index": "src/bullmq/test/index.ts",
   "redis/index": "src/redis/index.ts",
 };
-/** Each adapter is an entry; what it is for, its users have already. */
+/** Each adapter is an entry point. The library that it adapts is not bundled, because its users have installed it. */
 const adapters = Object.fromEntries(
   Object.keys(packageJson.exports).flatMap((name) => {
     const path = `src/adapters/${name.slice(2)}.ts`;
@@ -64,15 +64,16 @@ const commonJs = {
 } as const;
 
 export default [
-  // What is installed is a few files: loading a hundred and fifty small ones took three times as long as all they do at the
-  // start. `dist` has every module beside it, with its types, for benches.
+  // The package is bundled into a few files, because loading 150 small modules takes three times as long as running
+  // their startup code. `dist` has the unbundled modules and their types, for benchmarks.
   {
     ...common,
     external: installed,
     // Otherwise an unused import of `node:module` stays among the bundler's helpers, and every entry loads them.
     treeshake: { moduleSideEffects: "no-external" },
     input: { ...entries, "cli/main": "src/cli/main.ts", "queue/hearsay-storage": "src/queue/hearsay-storage.ts" },
-    // Entries are files beside the chunks that hold their sources. A test sees to it that they export the same.
+    // Lets the bundler add exports to an entry file. A test checks that each entry exports the same names as its
+    // source.
     preserveEntrySignatures: "allow-extension",
     plugins: [
       // Otherwise `require` comes from `import.meta.url`, which an application's bundle in CommonJS lacks.
@@ -89,8 +90,9 @@ export default [
       comments: true,
       minify: false,
       chunkFileNames: "chunks/[name]-[hash].js",
-      // The library is three files, whoever else needs parts of it: each file more takes a millisecond at every start. Sockets
-      // and files are in the last one alone, which neither `hearsay/sim` nor the command line's help loads.
+      // Each extra file adds a millisecond to startup, so the library stays in three chunks even though other entries
+      // share parts of it. Only the third has socket and file code, and neither `hearsay/sim` nor the CLI's help loads
+      // it.
       codeSplitting: {
         groups: [
           {
@@ -104,7 +106,8 @@ export default [
             includeDependenciesRecursively: false,
           },
           { name: "library", test: (id) => library.has(id), includeDependenciesRecursively: false },
-          // One file for the flags of all commands. Not the entry: it awaits a command, which may import this file.
+          // One chunk holds the flags of all commands. It excludes the entry, which awaits a command that may import
+          // this chunk.
           {
             name: "commands",
             test: (id) => beginning.has(id) && !simulator.has(id) && id !== resolve("src/cli/main.ts"),
@@ -114,7 +117,7 @@ export default [
       },
     },
   },
-  // For those who can't load the other one: Jest, TypeScript's `node16`, old bundlers.
+  // CommonJS, for tools that can't load the ES modules: Jest, TypeScript's `node16` and old bundlers.
   {
     ...common,
     external: [/^node:/, ...installed],

@@ -34,7 +34,7 @@ const filesByMode: Record<string, string[]> = {
  */
 const workersByMode: Record<string, number> = { quick: 5, sim: 2, system: 3 };
 
-/** Whether a test file has this pattern, or a helper in test/ that it imports. */
+/** Whether the pattern occurs in a test file, or in a helper that it imports from test/. */
 function uses(path: string, pattern: RegExp): boolean {
   const paths = new Set([path]);
   for (const one of paths) {
@@ -48,12 +48,12 @@ function uses(path: string, pattern: RegExp): boolean {
   return false;
 }
 
-/** Whether a test replaces modules. That needs the sources. */
+/** Whether a test mocks modules, which works only on the sources. */
 const replacesModules = (path: string) => uses(path, /\bvi\.(?:mock|resetModules)\(/);
 
 /**
- * Whether a test changes its process, or expects a warning that a process gives only once. A false clock is such a
- * change: the peers' clock never goes back, so it stays ahead by each step.
+ * Whether a test changes process-wide state, or expects a warning that is emitted once per process. Faking the clock
+ * counts: the peers' clock never goes back, so it would stay ahead in later tests.
  */
 const needsOwnProcess = (path: string) =>
   uses(
@@ -66,7 +66,7 @@ export default defineConfig(({ mode }) => {
   /** Each file belongs to the first project that takes it. */
   const take = (wanted: (path: string) => boolean) => [...left].filter((path) => wanted(path) && left.delete(path));
 
-  // What a developer's shell says of a network must not reach the tests, nor the programs that they start.
+  // Network settings in the developer's environment must not reach the tests or their child processes.
   const ofNetwork = ["DATA_DIR", "SEEDS", "PEERS", "LISTEN", "ADVERTISE", "SECRET"].map((name) => [
     `HEARSAY_${name}`,
     "",
@@ -84,17 +84,18 @@ export default defineConfig(({ mode }) => {
       "test/support/equal-bytes.ts",
       "test/support/property-seed.ts",
     ],
-    // Limits only end what hangs: a test that waits (see test/support/patience.ts) says for what, before its own time is over.
+    // This timeout only ends hangs. The waits in test/support/patience.ts expire earlier, and report what they waited
+    // for.
     testTimeout: timeoutMs,
     hookTimeout: timeoutMs,
     // A failure on another machine leaves only its message, so that must show the values.
     chaiConfig: { truncateThreshold: 600 },
     expect: { poll: { timeout: 60_000 } },
-    // Simulations make much short-lived garbage, and the workers leave no processor free for the collector's threads.
+    // Simulations create a lot of short-lived garbage, and the workers leave no core free for the collector's threads.
     execArgv: ["--min-semi-space-size=32", "--max-semi-space-size=64", "--single-threaded-gc"],
     maxWorkers: workersByMode[mode] ?? 2,
   };
-  // Node.js loads the files that were just built. From the sources, Vitest turns each use of an import into a call.
+  // Node.js loads the build directly. The sources run slower, because Vitest turns each use of an import into a call.
   const built = mode in filesByMode && {
     alias: [{ find: /^(?:\.\.\/)+src\//, replacement: fileURLToPath(new URL("dist/", import.meta.url)) }],
     server: { deps: { external: [/\/dist\//] } },
@@ -108,7 +109,7 @@ export default defineConfig(({ mode }) => {
       name: "isolated",
       include: take((path) => kindOf(path) === "system" || needsOwnProcess(path)),
     },
-    // A worker runs one of these after the other, and keeps its imports and its compiled code.
+    // These files share workers, and so reuse loaded modules and compiled code.
     { ...common, ...built, name: "shared", include: [...left], isolate: false },
   ];
   return {

@@ -1,4 +1,4 @@
-// Runs a network with faults, and checks all promises. The same `randomSeed` gives the same run.
+// Runs a network with faults, and checks all guarantees. The same `randomSeed` gives the same run.
 import { at, clog, count, crash, heal, partition, restart, runScenario, scenario, share, suspend } from "hearsay/sim";
 
 const storm = scenario({

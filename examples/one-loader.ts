@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { createPeer, json, type Peer } from "hearsay";
 
-/** The part of one process. */
+/** One process's share of the cache. */
 class SharedCache {
   readonly #peer: Peer;
   readonly #loading = new Map<string, Promise<unknown>>();

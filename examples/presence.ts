@@ -1,7 +1,7 @@
 /** The users in a chat room on three servers. When a server ends, its users disappear everywhere. Ends by itself. */
 import { createPeer, json, type Peer } from "hearsay";
 
-/** The part of one server. Call `connected` and `disconnected` from your WebSocket server. */
+/** One server's view of the room. Call `connected` and `disconnected` from your WebSocket server. */
 class Room {
   readonly #presence;
 

@@ -46,7 +46,7 @@ let banner: Uint8Array = new Uint8Array();
 
 // The data directory, and any addresses and secret, come from the environment.
 const peer = await createPeer<Topics>({ logger: console, tags: { name } });
-// It records spans once you set up an SDK of OpenTelemetry.
+// Records spans once you set up an OpenTelemetry SDK.
 tracePeer(peer, { template: (topic) => (topic.startsWith("user:") ? "user:{id}:ordered" : undefined) });
 
 peer.answer("price", (question) => {
@@ -80,13 +80,13 @@ peer.listen("banner", (message) => {
 type Result = [status: number, body: string | Uint8Array];
 
 async function takeOrder(user: string, item: string): Promise<Result> {
-  // A second question does no harm, so another replica may get it if the first one dies.
+  // The request is safe to repeat, so it may go to another replica if the first one dies.
   const price = (await peer.request("price", item, { key: item, retry: true })).json();
   if (price === null) return [404, "there is no such item"];
   const order = { id: randomUUID(), user, item, cents: price.cents };
   // Once this resolves, the invoice is written even if this process crashes.
   await invoices.add(json(order), { timeoutMs: 15_000, waitMs: 5_000 });
-  // After a minute it is no news any more, also for a replica that was cut off.
+  // The message is outdated after a minute, so a replica that was cut off for longer skips it.
   const options = { headers: { replica: name }, expiresInMs: 60_000, allowAlone: true };
   await peer.publish(`user:${user}:ordered`, json(order), options);
   // The customer need not wait for an acknowledgement.
@@ -97,7 +97,7 @@ async function takeOrder(user: string, item: string): Promise<Result> {
 
 async function replaceBanner(request: IncomingMessage): Promise<Result> {
   if (!(Number(request.headers["content-length"]) <= bannerMaxBytes)) return [413, "a banner has at most 20 MB"];
-  // Kept in the history, it would push many small messages out.
+  // If it were retained, this large message would evict many small ones.
   await peer.publish("banner", Buffer.concat(await request.toArray()), {
     inParts: true,
     retain: false,
@@ -128,7 +128,7 @@ const server = createServer(async (request, response) => {
     console.error(error);
     return [503, "try again later"];
   });
-  // A connection that stays open would hold up the stop.
+  // A keep-alive connection would delay the shutdown.
   response.writeHead(status, server.listening ? {} : { connection: "close" }).end(body);
 });
 await once(server.listen(Number(process.env.PORT ?? 0), "127.0.0.1"), "listening");
@@ -137,7 +137,7 @@ const stopped = Promise.race([once(process, "SIGTERM"), once(process, "SIGINT")]
 console.log(`shop at http://127.0.0.1:${(server.address() as AddressInfo).port}/ and dashboard at ${admin.url}`);
 
 await stopped;
-// First this replica's own orders end. Then it finishes its work for the others, hands the queue over, and leaves.
+// Finish the open HTTP requests first. Then finish the work for other replicas, hand the queue over, and leave.
 await new Promise((resolve) => server.close(resolve));
 await peer.drain({ timeoutMs: 10_000 }).catch((error: Error) => {
   // Work is unfinished, or this was the last replica and had no data directory for its jobs.

@@ -23,7 +23,7 @@ const spellings: Readonly<Record<string, string>> = {
   ã: "a",
 };
 
-/** The same program in ASCII. It must not read the raw text of a template that has other characters. */
+/** Converts code to ASCII. The code must not read the raw text of a template literal with non-ASCII characters. */
 export function toAscii(fileName: string, code: string): string {
   const { comments } = parseSync(fileName, code);
   return code.replace(/[\u0080-\uffff]/g, (char: string, at: number) => {

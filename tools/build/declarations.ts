@@ -41,11 +41,11 @@ async function copyReached(entries: readonly string[], from: string, to: string)
 async function read(file: string, folder: string): Promise<[text: string, needed: string[]]> {
   const text = await readFile(join(folder, file), "utf8");
   const names = text.matchAll(/(?:from |import\()"(\.[^"]+)\.js"/g);
-  // The bundler's names have forward slashes on every system, and these are compared with them.
+  // These paths are compared with the bundler's, which use forward slashes on every system.
   return [text, Array.from(names, ([, name]) => posix.join(posix.dirname(file), `${name}.d.ts`))];
 }
 
-/** Those of the exported classes that have any. An alias must name them. */
+/** The type parameters of the exported generic classes, which an alias must repeat. */
 const typeParameters: Readonly<Record<string, string>> = { GlobIndex: "<Value>" };
 
 function referringTo(exported: object, name: string): string {

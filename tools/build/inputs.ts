@@ -1,4 +1,4 @@
-/** Tells whether the last build was made from today's files, so that scripts in a row can share it. */
+/** Detects whether the build is up to date, so that consecutive scripts can share it. */
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -5,7 +5,7 @@ import { isPackage } from "./packages.js";
 await build({
   input: {
     main: "tools/lab/main.ts",
-    // A thread starts from a file of its own.
+    // A worker thread needs its own entry file.
     worker: "tools/lab/worker.ts",
     // For `npm run bench -- sim`.
     world: "tools/lab/experiments/world.ts",

@@ -1,6 +1,7 @@
 /**
- * `npm run build`. It makes `lib/`, which is the package, and `dist/`, which has each module alone for tests and
- * benchmarks. It needs no shell, so it runs on every system. With `--if-changed`, it keeps a build of the same files.
+ * `npm run build`. It makes `lib/`, which is the package, and `dist/`, which has the unbundled modules for tests and
+ * benchmarks. It needs no shell, so it runs on every system. With `--if-changed`, it skips the build if no input has
+ * changed.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -26,7 +27,7 @@ if (process.argv.includes("--if-changed") && isBuiltFrom(inputs)) process.exit(0
 for (const folder of ["dist", "lib"]) rmSync(folder, { recursive: true, force: true });
 
 const compiled = compile();
-// One after the other: they append to one file of licences, whose order must not be left to chance.
+// These builds run in sequence, because they append to one license file whose order must be deterministic.
 for (const configFile of ["web/vite.config.ts", "web/playground.vite.config.ts"]) await buildPage({ configFile });
 writeDashboardModule();
 await import("./lab.js");

@@ -1,4 +1,6 @@
-/** Builds the library of a release from Git's history, for tests and benchmarks that run it beside this one. */
+/**
+ * Builds the library of a release from Git's history, for tests and benchmarks that run it together with this version.
+ */
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";

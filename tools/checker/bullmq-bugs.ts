@@ -9,7 +9,7 @@ function bullBug(violates: Guarantee, foundBy: number, edit: Edit) {
   return { violates, foundBy, workload: "bullmq", edits: [edit] } as const;
 }
 
-/** By their names for `--plant`. `planted-bugs.ts` explains the fields. */
+/** The bugs, keyed by their names for `--plant`. `planted-bugs.ts` explains the fields. */
 export const bullmqBugs = {
   "ignored-renewal": bullBug("leases hold", 1, {
     file: claims,

@@ -36,7 +36,7 @@ const jobWords: Readonly<Record<JobAction, { done(jobs: string): string; none: s
   remove: { done: (jobs) => `Removed ${jobs}.`, none: "Already completed or removed." },
 };
 
-/** The timeout of actions that go through all jobs. The endpoint has a shorter one for each page of them. */
+/** The timeout of actions on all jobs of a queue. The endpoint applies a shorter one to each page of jobs. */
 const wholeQueueMs = 600_000;
 
 /** Sends actions to the endpoint, and shows a note with the result. Each resolves to whether it worked. */

@@ -4,7 +4,7 @@ import { isEnded } from "../graph/picture.js";
 import type { ActionClient } from "./action-client.js";
 import { actions, disabledReason, network, picture, selected, self } from "./state.js";
 
-/** Actions on the whole network, as far as this endpoint has them. Without a connection, they are disabled. */
+/** The network-wide actions that this endpoint supports. They are disabled while it is disconnected. */
 export function ActionsView({ actionClient }: { readonly actionClient: ActionClient }) {
   const why = disabledReason("publish");
   return (
@@ -51,7 +51,7 @@ export function ActionButton({ action, label, title, run }: ActionButtonProps) {
 }
 
 function PublishForm({ actionClient }: { readonly actionClient: ActionClient }) {
-  // In an application, a message may start real work, so its topic is never a default.
+  // In an application, a message may trigger real work, so only test networks get a default topic.
   const [topic, setTopic] = useState(self.value?.kind === "network" ? "demo" : "");
   const [text, setText] = useState("");
   const [isBusy, setBusy] = useState(false);

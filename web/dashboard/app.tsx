@@ -144,7 +144,9 @@ function Parts({ endpoint, actionClient }: Pick<AppProps, "endpoint" | "actionCl
   );
 }
 
-/** Whether a part has its own button on narrow screens. Eight fit, so the actions may stand above the messages. */
+/**
+ * Whether a part has its own button on narrow screens. Only eight fit, so the actions may be shown above the messages.
+ */
 function isPartHere(part: View): boolean {
   if (part === "wall" || part === "topics" || part === "queues") return hasWall.value;
   return part !== "actions" || !hasWall.value;

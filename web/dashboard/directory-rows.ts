@@ -41,7 +41,9 @@ export function rowsOf(
   return found.sort((a, b) => sign * compare(a, b));
 }
 
-/** Entries sorted by name, once for each answer. Sorting thousands of names at each typed letter would be too slow. */
+/**
+ * Caches the entries of each response, sorted by name. Sorting thousands of names on each keystroke would be too slow.
+ */
 const sorted = new WeakMap<readonly DirectoryEntryAnswer[], readonly DirectoryEntryAnswer[]>();
 
 function inOrder(entries: readonly DirectoryEntryAnswer[], nameOf: typeof titleOf): readonly DirectoryEntryAnswer[] {

@@ -1,7 +1,7 @@
 import type { ErrorAnswer } from "../../src/http/schemas.js";
 import { printableJson } from "./escapes.js";
 
-/** A failed request. `status` is that of the answer, or 0 if there was none. */
+/** A failed request. `status` is the HTTP status, or 0 if there was no response. */
 export class RequestError extends Error {
   readonly status: number;
   readonly code: string;
@@ -27,7 +27,7 @@ export class Endpoint {
   token: string | undefined;
   readonly #base: string;
 
-  /** @param base - the address before `api/v1/`, with a slash at its end */
+  /** @param base - the URL before `api/v1/`, with a trailing slash */
   constructor(base: string, token: string | undefined) {
     this.#base = base;
     this.token = token;

@@ -4,7 +4,7 @@
  */
 const unseen = /(?![\u200c\u200d])\p{Cf}/gu;
 
-/** Replaces these characters in JSON by visible codes such as `\x202e`. They can stand only in strings there. */
+/** Replaces these characters in JSON by visible codes such as `\x202e`. They can occur only inside its strings. */
 export function printableJson(json: string): string {
   return json.replace(unseen, (character) => `\\\\x${character.codePointAt(0)!.toString(16)}`);
 }

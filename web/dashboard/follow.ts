@@ -1,7 +1,7 @@
 /**
- * Keeps the page's state equal to the endpoint's. It reads everything once, then follows the stream of events, and
- * reads again what an event says has changed. Slow answers are requested less often, so that a large network is not
- * always busy with them. After a lost connection it tries again, with growing pauses.
+ * Keeps the page's state in sync with the endpoint. It fetches everything once, then follows the event stream and
+ * refetches whatever an event invalidates. Slow routes are polled less often, to limit the load on a large network. It
+ * reconnects with backoff.
  */
 
 import { batch } from "@preact/signals";
@@ -33,7 +33,7 @@ import { Timeline } from "./timeline.js";
 
 const firstRetryMs = 500;
 const lastRetryMs = 10_000;
-/** After so long without a byte the connection is lost. The endpoint sends something every 15 s. */
+/** The connection counts as lost after this much silence. The endpoint sends something every 15 s. */
 const silenceMs = 35_000;
 const pageLimit = 1_000;
 const entriesMax = 20_000;
@@ -77,7 +77,7 @@ export class EndpointFollower {
   #lastEventAt = 0;
   #queue: ReceivedEvent[] = [];
   #isScheduled = false;
-  /** Pauses since the last connection. */
+  /** The number of backoff delays since the last successful connection. */
   #pauses = 0;
 
   constructor(endpoint: Endpoint) {
@@ -170,7 +170,7 @@ export class EndpointFollower {
     }
   }
 
-  /** Handles events once a frame, since there may be thousands a second. A page in the background has no frames. */
+  /** Handles events once per animation frame, as there may be thousands a second. Background tabs get no frames. */
   #takeSoon(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
@@ -210,7 +210,7 @@ export class EndpointFollower {
       }
     }
     if (hasMessages) state.messages.value = this.#messages.latest;
-    // First the entries: they have the names for the lines.
+    // Update the entries first, because the timeline takes peer names from them.
     if (hasEntries) this.#showEntries();
     if (hasLines || hasEntries) state.timeline.value = this.#timeline.latest;
   }
@@ -277,7 +277,7 @@ export class EndpointFollower {
     return state.self.value === undefined && !hasLocation();
   }
 
-  /** A process that runs alone has no incidents with other peers, so its queues say more. */
+  /** A process that runs alone has no incidents with other peers, so its queues are the more useful first page. */
   async #firstPageOfPeer(): Promise<"wall" | "queues"> {
     const entries = state.directory.value?.entries;
     if (entries === undefined || entries.some(({ isSelf, isObserver }) => !isSelf && !isObserver)) return "wall";

@@ -19,10 +19,10 @@ export function formatLatency(ms: number | null | undefined): string {
 
 /**
  * The time between two readings of different clocks, in whole milliseconds: `3 ms on the way`. Empty if the sender's
- * clock is so far ahead that the number says nothing.
+ * clock is so far ahead that the number is meaningless.
  */
 export function formatTransit(ms: number): string {
-  // Rounding alone can make -1.
+  // Rounding alone can produce -1.
   if (ms < -1) return "";
   return `${ms < 1 ? "under 1 ms" : formatLatency(ms).replace(".0 ms", " ms")} in flight`;
 }

@@ -2,7 +2,7 @@ import { useEffect, useRef } from "preact/hooks";
 import { keys } from "./keys.js";
 import { isHelpOpen, self } from "./state.js";
 
-/** A dialog that lists the keys. */
+/** A dialog that lists the keyboard shortcuts. */
 export function Help() {
   const dialog = useRef<HTMLDialogElement>(null);
   useEffect(() => dialog.current!.showModal(), []);

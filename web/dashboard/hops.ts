@@ -6,7 +6,7 @@ export type HopEvent = Extract<StreamEvent, { type: "hop" }>;
 
 const watchers = new Set<(hop: HopEvent) => void>();
 
-/** Calls `watcher` with every new hop. Returns a function that ends this. */
+/** Calls `watcher` with every new hop. Returns a function that unsubscribes. */
 export function onHop(watcher: (hop: HopEvent) => void): () => void {
   watchers.add(watcher);
   return () => watchers.delete(watcher);

@@ -1,5 +1,5 @@
 /**
- * Finds out what has happened to the network, from the reports of all peers, and tells it in as few lines as possible.
+ * Derives incidents from the reports of all peers, and describes them in as few lines as possible.
  *
  * - A killed process refuses connections.
  * - A frozen process does not answer. When it runs again, it reports how long it was stopped.
@@ -14,10 +14,10 @@ import type { Change, OverviewAnswer, OverviewPeer } from "../../src/http/schema
  */
 export type IncidentKind = "killed" | "frozen" | "lost" | "split" | "doubted" | "late" | "left";
 
-/** Something that followed, and its time after the beginning of the incident. */
+/** A later event of an incident, with its time since the incident began. */
 export interface Step {
   readonly text: string;
-  /** {@link shortIdOf} of the peers that did it, to be named after the words. May be empty. */
+  /** {@link shortIdOf} of the peers that took this step. Their names follow its text. May be empty. */
   readonly by: readonly string[];
   readonly afterMs: number;
 }
@@ -38,7 +38,7 @@ export interface Incident {
   readonly isOpen: boolean;
 }
 
-/** The trouble of one peer, from the first sign until it is back. */
+/** One peer's outage, from the first symptom until the peer is back. */
 interface Episode {
   readonly peer: string;
   at: number;
@@ -63,12 +63,12 @@ const togetherMs = 1_500;
 const silentTogetherMs = 4_000;
 /** Lost peers can be one incident up to this time apart. On a busy machine, some are suspected before a split. */
 const lostTogetherMs = 30_000;
-/** Within this time, all suspected peers that answered are one incident. A busy machine has many of them. */
+/** Refuted suspicions within this time form one incident, because a busy machine produces many. */
 const doubtedTogetherMs = 60_000;
 /** A shorter stall is not an incident, unless the peer was suspected. */
 const awayMinMs = 2_000;
 
-/** Only such tags are shown in an incident. Other texts could look like words of the page. */
+/** Incidents show only tags that match this. Other strings could be mistaken for the page's own text. */
 const plainWord = /^[\w.-]{1,30}$/;
 
 /** The first digits of an id, by which changes name a peer. */
@@ -81,7 +81,7 @@ export function incidentsOf(seen: Seen): Incident[] {
   const peers = new Map(seen.peers.map((peer) => [shortIdOf(peer.id), peer]));
   const episodes = episodesOf(seen.changes);
   for (const episode of episodes) {
-    // The change that told of its return may have been dropped: peers keep only the latest ones.
+    // Peers keep only their latest changes, so the one that reported the return may have been dropped.
     episode.isBack = episode.backAt !== undefined || peers.get(episode.peer)?.status === "alive";
   }
   const kinds = new Map(episodes.map((episode) => [episode, kindOf(episode, peers.get(episode.peer))]));
@@ -132,14 +132,15 @@ function episodesOf(changes: readonly Change[]): Episode[] {
     }
     if (type === "late") {
       const from = at - change.forMs!;
-      // If the peer was suspected meanwhile, this is the reason. Else only a long stop counts: short ones are common.
+      // A stall explains any suspicion that overlaps it. Otherwise only a long stall counts, because short ones are
+      // common.
       const touched = all.findLast((one) => one.peer === peer && one.at >= from && one.at <= at);
       if (touched !== undefined) touched.stopped = change;
       else if (change.forMs! >= awayMinMs)
         all.push({ peer, at: from, mourners: 0, isGone: false, stopped: change, backAt: at });
     }
     if (episode === undefined) continue;
-    // Links also end for other reasons. So a link that ended long before is no sign of this death.
+    // Links also close for other reasons, so one that closed long before is not a symptom of this death.
     const isFirst = (type === "suspect" || type === "dead") && (episode.suspected ?? episode.dead) === undefined;
     if (isFirst && at - episode.at > signMaxMs) episode.at = at;
     if (type === "suspect") episode.suspected ??= change;
@@ -173,7 +174,7 @@ function clustersOf(episodes: readonly Episode[], isOne: (a: Episode, b: Episode
   return clusters;
 }
 
-/** A test whether two episodes began within this time of each other. */
+/** Returns a predicate for whether two episodes began within this time of each other. */
 function within(ms: number): (a: Episode, b: Episode) => boolean {
   return (a, b) => Math.abs(a.at - b.at) <= ms;
 }
@@ -204,7 +205,7 @@ function together(kind: IncidentKind, cluster: readonly Episode[], peers: readon
   return { kind, at, peers: about, trait: commonTagOf(about, peers), others: 0, steps, isOpen };
 }
 
-/** When an episode began. A stopped process knows this best. */
+/** When an episode began. A stalled process's own report is the most accurate source. */
 function beginningOf({ at, stopped }: Episode): number {
   return stopped === undefined ? at : Math.min(at, stopped.at - stopped.forMs!);
 }
@@ -231,8 +232,8 @@ function stepsOf(cluster: readonly Episode[], at: number, witnesses: number): St
 }
 
 /**
- * Whether lost peers were the other side of a split. If they are back, they report that they lost this side, too. Else
- * they were only slow.
+ * Whether lost peers were on the other side of a partition. If so, they report on their return that they lost this side
+ * too. Otherwise they were only slow.
  */
 function isSplit(cluster: readonly Episode[], all: readonly Episode[]): boolean {
   if (cluster.length < 2) return false;

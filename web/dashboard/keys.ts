@@ -3,7 +3,7 @@ import { open } from "./action-client.js";
 import type { View } from "./place.js";
 import { hasWall, isHelpOpen, selected, show, traced } from "./state.js";
 
-/** The keys that work everywhere on the page, and what they do. */
+/** The global keyboard shortcuts and their descriptions. */
 export const keys: readonly (readonly [key: string, does: string])[] = [
   ["g", "go to the graph; arrow keys go from peer to peer, + and - zoom, 0 shows all"],
   ["i", "incidents"],
@@ -20,7 +20,7 @@ export const keys: readonly (readonly [key: string, does: string])[] = [
   ["?", "show keyboard shortcuts"],
 ];
 
-/** Listens to the keys. Returns a function that ends this. */
+/** Installs the keyboard shortcuts. Returns a function that removes them. */
 export function listenToKeys(): () => void {
   const listener = (event: KeyboardEvent) => {
     if (event.ctrlKey || event.metaKey || event.altKey) return;
@@ -31,7 +31,7 @@ export function listenToKeys(): () => void {
   return () => removeEventListener("keydown", listener);
 }
 
-/** Does what the key is for. Returns false for a key without a meaning. */
+/** Runs a key's shortcut. Returns false if it has none. */
 function press(key: string): boolean {
   switch (key) {
     case "?":

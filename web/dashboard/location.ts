@@ -24,7 +24,7 @@ export function hasLocation(): boolean {
   return placeOf(location.hash) !== undefined;
 }
 
-/** Shows what the URL says, and from then on lets each follow the other. */
+/** Shows the view that the URL names, and then keeps the two in sync. */
 export function followLocation(): void {
   showLocation();
   addEventListener("hashchange", showLocation);
@@ -32,7 +32,8 @@ export function followLocation(): void {
     // A seed has none of the other tabs.
     if (self.value !== undefined && !hasWall.value && isOnStage(view.value)) view.value = "graph";
   });
-  // A link changes the URL before its event comes. Writing it for any other reason than a new place would undo that.
+  // A clicked link changes the URL before its event fires. So write the URL only when the place changes, or the click
+  // could be undone.
   const shown = computed(() => self.value && fragmentOf(currentPlace()));
   effect(() => {
     // One click can change several signals, and must make one entry in the history.
@@ -44,7 +45,7 @@ function writeLocation(): void {
   const place = currentPlace();
   const fragment = fragmentOf(place);
   if (fragment === location.hash) return;
-  // The arrow keys walk through the peers, which would bury the previous view.
+  // The arrow keys step through the peers. A history entry for each would bury the previous view.
   const before = placeOf(location.hash);
   if (before === undefined || fragmentOf({ ...before, peer: place.peer }) === fragment)
     history.replaceState(null, "", fragment);

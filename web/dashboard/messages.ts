@@ -13,7 +13,7 @@ export interface Message {
   readonly expected: number | null;
   /** In the order in which they happened. The first is that of the origin. */
   readonly hops: readonly Hop[];
-  /** When the endpoint's own peer got it. Null for a network, where the hops tell. */
+  /** When the endpoint's own peer got it. Null for a network, where each hop has its own time. */
   readonly receivedAt: number | null;
 }
 
@@ -37,7 +37,7 @@ export class Messages {
     return all.sort((a, b) => b.publishedAt - a.publishedAt);
   }
 
-  /** Takes the messages of an answer. Hops that came by events meanwhile stay. */
+  /** Stores the messages of a response, and keeps the hops that events have delivered meanwhile. */
   answer(paths: readonly MessagePath[]): void {
     for (const { hops, delivered: _, ...path } of [...paths].reverse()) {
       const entry = this.#entry({ ...path, hops: [], receivedAt: null });

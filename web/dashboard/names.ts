@@ -6,12 +6,12 @@ import { shortIdOf } from "./incidents.js";
 /** What a peer's name is made of. */
 export type Named = Pick<DirectoryEntryAnswer, "id" | "name" | "address" | "status" | "tags">;
 
-/** As long as a label of DNS, and so the usual name of a host or pod. It can't look like an address. */
+/** Fits a DNS label, and so the usual name of a host or pod. It can't be mistaken for an address. */
 const plainWord = /^[\w.-]{1,63}$/;
 
 /**
- * The name of each peer, by the first digits of its id: its tag `name`, if that is a plain word. If others have the
- * same, the address follows, so that no peer can pass for another. Ended peers leave the bare name to their successor.
+ * Maps short peer IDs to display names. A name is the `name` tag, if that is a plain word. Duplicates get the address
+ * appended, so that no peer can pose as another. An ended peer leaves the bare name to its successor.
  */
 export function labelsOf(peers: readonly Named[]): ReadonlyMap<string, string> {
   const all = new Map<string, Set<string>>();

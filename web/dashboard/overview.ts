@@ -2,7 +2,7 @@ import type { OverviewAnswer, OverviewPeer, OverviewReport } from "../../src/htt
 import type { Marker } from "../graph/markers.js";
 import { type Incident, type IncidentKind, shortIdOf } from "./incidents.js";
 
-/** A process is late if its event loop was blocked for so long. */
+/** A process is late if its event loop was blocked for this long. */
 const lateMs = 250;
 /** A process counts as late if it waits for a CPU for this share of the time. */
 const waitShareMax = 0.25;
@@ -32,7 +32,7 @@ export interface Group {
   readonly peers: readonly OverviewPeer[];
 }
 
-/** Sums over all peers that answer. */
+/** Totals over all peers that respond. */
 export interface Figures {
   readonly answering: number;
   /** Deliveries a second, since the previous reports. Undefined before the second report. */
@@ -74,7 +74,7 @@ export function isLate({ loopDelayMs, processorWaitShare }: OverviewReport): boo
   return loopDelayMs >= lateMs || (processorWaitShare ?? 0) >= waitShareMax;
 }
 
-/** Tags that are of use for grouping these peers: they have fewer values than there are peers. */
+/** Tags that are useful for grouping these peers: they have fewer values than there are peers. */
 export function groupingTags(peers: readonly OverviewPeer[]): string[] {
   const values = new Map<string, Set<string>>();
   for (const { tags } of peers) {

@@ -154,7 +154,7 @@ function PeerSummary({ name, point, entry, peer, seed, link }: PeerSummaryProps)
       ["Sees as alive", counted(report.alive, "peer")],
     );
   }
-  // Tags have a list of their own. Else a peer could imitate facts of the page, with a tag that is called "Link".
+  // Tags get a separate list. Otherwise a peer could fake one of the panel's own rows with a tag named "Link".
   const tags = Object.entries(entry?.tags ?? {});
   const group = peer?.group ?? seed?.group ?? null;
   if (group !== null) rows.push(["Side", `${group + 1}`]);

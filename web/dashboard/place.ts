@@ -1,4 +1,4 @@
-/** What the page shows, and the fragment of its URL that says so. A fragment works under any path and behind any proxy. */
+/** Maps views to URL fragments, which work under any path and behind any proxy. */
 
 /** Parts of the page, with their names in a URL. Narrow screens show one at a time. */
 const paths = {
@@ -28,9 +28,9 @@ export type View = keyof typeof paths;
 /** One of {@link listings}. */
 export type Listing = (typeof listings)[number];
 
-/** Where the Queues tab is. Without a queue, it lists all of them. */
+/** The location within the Queues tab. Without a queue, the tab lists all queues. */
 export interface QueuePlace {
-  /** Of the list of all queues, highest first. Default: by name. */
+  /** The count that sorts the list of queues, in descending order. Default: by name. */
   readonly sort?: (typeof sortings)[number] | undefined;
   readonly queue?: string | undefined;
   readonly list?: Listing | undefined;
@@ -42,7 +42,7 @@ export interface QueuePlace {
   readonly job?: string | undefined;
 }
 
-/** All that a URL says. */
+/** The view state that a URL encodes. */
 export interface Place {
   readonly view: View;
   readonly stage: (typeof stages)[number];
@@ -52,7 +52,7 @@ export interface Place {
   readonly inQueues: QueuePlace;
 }
 
-/** The fragment for a place, such as `#/queues?queue=mail&list=failed`. What follows from the view is left out. */
+/** The fragment for a place, such as `#/queues?queue=mail&list=failed`. Values that the view implies are omitted. */
 export function fragmentOf({ view, stage, dock, peer, inQueues }: Place): string {
   const { sort, queue, list, page, range, job } = stage === "queues" ? inQueues : ({} as QueuePlace);
   const values = {

@@ -1,12 +1,12 @@
-/** How often something is read. */
+/** How often a resource is polled. */
 export interface PollRate {
-  /** Time from a call of `soon` until it is read. */
+  /** The delay between a call of `soon` and the request. */
   readonly soonMs: number;
-  /** Time between two readings without such calls. */
+  /** The interval between polls if `soon` is not called. */
   readonly restMs: number;
 }
 
-/** After each answer there is a pause, so many times as long as the answer took, and at most `pauseMaxMs`. */
+/** The pause after each response, as a multiple of the response time. It is capped at `pauseMaxMs`. */
 const pauseShare = 3;
 const pauseMaxMs = 3_000;
 
@@ -39,7 +39,7 @@ export class Poller {
     this.#plan(this.#earliestAt === 0 ? 0 : this.#pace.restMs);
   }
 
-  /** Reads soon. Call it when the thing has changed. */
+  /** Reads soon. Call it when the resource has changed. */
   soon(): void {
     if (this.#isRunning) this.#isWanted = true;
     else if (!this.#isStopped) this.#plan(this.#pace.soonMs);

@@ -47,9 +47,9 @@ export interface Note {
 /** The member list of one peer: the endpoint's own, or one of its network. */
 export interface DirectoryState {
   readonly observer: PeerRef;
-  /** Without the observers that have ended. Each call of the command line is one. */
+  /** Excludes observers that have ended, because each CLI command leaves one behind. */
   readonly entries: readonly DirectoryEntryAnswer[];
-  /** The ids of all that are dead or have left, also of observers. */
+  /** The IDs of all peers that are dead or have left, including observers. */
   readonly endedIds: ReadonlySet<string | null>;
 }
 
@@ -72,7 +72,7 @@ export const registrations = signal<RegistrationsAnswer | undefined>(undefined);
 /** The member list. Undefined before it is read, and for classic peers, which have none. */
 export const directory = signal<DirectoryState | undefined>(undefined);
 let lastLabels: ReadonlyMap<string, string> = new Map();
-/** The names of peers, by the first digits of their ids. Equal names are the same object, so nothing is drawn again. */
+/** Peer names by short ID. The object is reused while the names are unchanged, to avoid rerendering. */
 export const labels = computed(() => {
   // The member list is fresher, so its entries come last, and win.
   const peers = [...(overview.value?.peers ?? []), ...(directory.value?.entries ?? [])];
@@ -126,7 +126,7 @@ export function show(part: View): void {
 
 /** The tab at the bottom, on wide screens. */
 export const dock = signal<Place["dock"]>("directory");
-/** Whether the list of keys is open. */
+/** Whether the list of keyboard shortcuts is open. */
 export const isHelpOpen = signal(false);
 /** The visible notes. */
 export const notes = signal<readonly Note[]>([]);

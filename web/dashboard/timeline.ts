@@ -37,7 +37,7 @@ const sameMs = 5_000;
 /** Longest time until others know of a new process. On a busy machine it takes seconds. */
 const joiningMaxMs = 15_000;
 
-/** Why a seed takes a peer for dead. */
+/** Why a seed considers a peer dead. */
 const evidenceTexts: Readonly<Record<string, string>> = {
   refused: "it refuses connections",
   replaced: "another peer answers at its address",
@@ -105,7 +105,7 @@ function describeEvent(event: StreamEvent): Description | undefined {
   if ("peer" in event && "isObserver" in event.peer && event.peer.isObserver) return undefined;
   switch (event.type) {
     case "join":
-      // A new peer also reports all peers that were there before it. These have not joined now.
+      // A new peer also reports all peers that were there before it. Those are not new joins.
       return event.at - event.peer.since > joiningMaxMs
         ? undefined
         : about("join", event.peer, "has joined", event.observer);

@@ -8,7 +8,7 @@ import { counted, formatBytes, formatNumber, formatRate } from "./format.js";
 import { Poller } from "./poller.js";
 import { connection, nameOf } from "./state.js";
 
-/** The search finds the others. */
+/** The maximum number of topics shown. The others can be found by searching. */
 const shownMax = 100;
 const namedMax = 3;
 const pace = { soonMs: 200, restMs: 2_200 };
@@ -66,7 +66,7 @@ export function TopicsView({ endpoint }: { readonly endpoint: Endpoint }) {
   );
 }
 
-/** Reads the topics regularly. Returns a function that ends this. */
+/** Polls the topics. Returns a function that stops polling. */
 function follow(endpoint: Endpoint): () => void {
   const poller = new Poller(async () => {
     if (document.visibilityState === "visible") answer.value = await endpoint.read<TopicsAnswer>("topics");

@@ -64,7 +64,7 @@ export function ValuesView({ endpoint }: { readonly endpoint: Endpoint }) {
   );
 }
 
-/** Reads the entries regularly. Returns a function that ends this. */
+/** Polls the entries. Returns a function that stops polling. */
 function follow(endpoint: Endpoint): () => void {
   const poller = new Poller(async () => {
     const [kind, ...others] = shown.value;

@@ -32,7 +32,7 @@ const signs: Readonly<Record<IncidentKind, Marker>> = {
 };
 /** With more peers than this, they are shown as icons without names. */
 const namedMax = 80;
-/** Tags for grouping, until the user chooses one. The first that peers have is taken. */
+/** The default tags for grouping. The first one that the peers have is used. */
 const usualTags = ["region", "zone", "role"];
 
 const chosenTag = signal<string | undefined>(undefined);

@@ -1,6 +1,6 @@
 /**
- * Draws points, lines and labels on a 2D canvas, with widths and dashes. Small networks are drawn so completely. Of
- * large ones, only the selected point and its lines are; `webgl-renderer.ts` draws the rest.
+ * Draws points, lines and labels on a 2D canvas, with widths and dashes. It draws all of a small network. In a large
+ * one it draws only the selected point and its lines, and `webgl-renderer.ts` draws the rest.
  */
 import { type Marker, outlined, outlineWidth, shapes } from "./markers.js";
 import type { Palette } from "./palette.js";

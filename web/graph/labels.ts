@@ -35,7 +35,7 @@ export function labelsFor(options: Labelled): number[] {
     if (isOut) return;
     const [from, to] = [Math.floor((x - reach) / cellPx), Math.floor((x + reach) / cellPx)];
     const top = Math.floor(y / cellPx);
-    // One point there is allowed: the label's own.
+    // The label may cover one point: its own.
     if (!isFirst && takenIn(taken, columns, from, to, top) > (coversPoints ? 0 : 1)) return;
     for (let row = top; row < top + rows; row++) taken.fill(2, row * columns + from, row * columns + to + 1);
     labelled.push(index);

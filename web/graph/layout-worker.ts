@@ -19,7 +19,7 @@ export interface LayoutStep {
   readonly isLast: boolean;
 }
 
-/** Graphology's format: numbers for each point, numbers for each line, and the fields of a point that are set here. */
+/** Graphology's array layout: the stride of points, the stride of lines, and the offsets of the fields set here. */
 const perPoint = 10;
 const perLine = 3;
 const massAt = 6;
@@ -27,7 +27,7 @@ const convergenceAt = 7;
 const sizeAt = 8;
 
 const postIntervalMs = 80;
-/** After so many steps, points hardly move. */
+/** After this many steps, points hardly move. */
 const stepsMax = 600;
 /** Time limit for large networks, which take longer for each step. */
 const workMaxMs = 20_000;

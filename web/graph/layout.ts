@@ -1,4 +1,4 @@
-/** Finds a place for each point. Known points move on from where they are; new ones start beside a neighbor. */
+/** Computes the position of each point. Known points start where they are, and new ones next to a neighbor. */
 import type { LayoutStep, LayoutTask } from "./layout-worker.js";
 import type { Picture } from "./picture.js";
 import type { Placed } from "./place.js";
@@ -19,7 +19,7 @@ export class Layout {
   #index = new Map<string, number>();
   #linked = new Float32Array(0);
   #links: readonly string[] = [];
-  /** For each point of the picture, its index in the worker's arrays. −1: it has no link, and stands at a side. */
+  /** For each point of the picture, its index in the worker's arrays. −1: it has no link, and is placed at the side. */
   #order = new Int32Array(0);
   #left: readonly number[] = [];
   #right: readonly number[] = [];
@@ -50,8 +50,7 @@ export class Layout {
     const [left, right]: [number[], number[]] = [[], []];
     this.#order = Int32Array.from(points, ({ key, role }, at) => {
       if (linked.has(key)) return keys.push(key) - 1;
-      // The layout would push a point without links far away, and the rest would become small. So it stands at the
-      // side.
+      // The layout would push an unlinked point far away and shrink the rest, so it is placed at the side.
       (role === "seed" ? left : right).push(at);
       return -1;
     });

@@ -27,7 +27,7 @@ export class LineBudget {
     return Math.min(all, Math.round(this.#lines));
   }
 
-  /** Call this when the picture stands still: the next frame is then not taken for a slow one. */
+  /** Call this when the animation stops, so that the next frame is not mistaken for a slow one. */
   rest(): void {
     this.#before = undefined;
   }

@@ -63,7 +63,7 @@ export class OverlayGraph {
   #idleTimer: ReturnType<typeof setTimeout> | undefined;
   #isMoving = false;
 
-  /** @param onSelect - gets the key of the clicked point. Undefined if the click was beside all points */
+  /** @param onSelect - gets the key of the clicked point. Undefined if the click hit no point */
   constructor(container: HTMLElement, theme: Theme, onSelect: (key: string | undefined) => void) {
     this.#container = container;
     this.#palette = palettes[theme];
@@ -197,7 +197,7 @@ export class OverlayGraph {
     this.#view.fit(this.#placed.bounds, this.#width, this.#height, padding);
   }
 
-  /** Draws fewer lines and labels while the picture moves, and all of them when it stands still. */
+  /** Draws fewer lines and labels while the picture moves, and all of them when it stops. */
   #move(): void {
     this.#isMoving = true;
     clearTimeout(this.#idleTimer);
@@ -358,7 +358,7 @@ export class OverlayGraph {
   }
 }
 
-/** Letters of the longest label, among the first points: others have labels of about the same length. */
+/** The length of the longest label among the first points. The other labels are about as long. */
 function longestLabel({ points }: Picture): number {
   return Math.max(0, ...points.slice(0, labelledMax + 1).map(({ title }) => title.length));
 }

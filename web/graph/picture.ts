@@ -211,17 +211,17 @@ export function isEnded(status: PointStatus): boolean {
 export function statusOf({ status, liveness }: NetworkPeer): PointStatus {
   if (status === "killed") return isConsideredDead(liveness) ? "dead" : "killed";
   if (status !== "joined") return status;
-  // Its process runs. Peers that take it for dead are cut off from it.
+  // Its process runs. Peers that consider it dead are cut off from it.
   return liveness.type === "untested" || liveness.type === "ok" ? "alive" : "suspect";
 }
 
-/** Whether most peers take it for dead. Not all can: some joined later, and have never heard of it. */
+/** Whether most peers consider it dead. Peers that joined later have never heard of it, so not all will. */
 function isConsideredDead(liveness: LivenessAnswer): boolean {
   if (liveness.type !== "dead") return false;
   return liveness.by === null || liveness.of === null || 2 * liveness.by > liveness.of;
 }
 
-/** What stands after the word for its status, and does not repeat that word. */
+/** The details shown after a peer's status, without repeating it. */
 function remarkOf(peer: NetworkPeer): string {
   const { status, liveness } = peer;
   switch (liveness.type) {

@@ -1,4 +1,4 @@
-/** Places for a picture with a center: its neighbors stand in rings around it, and all others outside. */
+/** Places for a picture with a center: its neighbors are placed in rings around it, and all others outside. */
 import type { Picture } from "./picture.js";
 import type { Placed } from "./place.js";
 

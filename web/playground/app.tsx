@@ -84,10 +84,10 @@ export function App() {
     session.command({ type: "speed", speed });
     const open = () => {
       if (session.runAddress(location.hash) || session.scenario !== undefined) return;
-      // The address is wrong: the first scene runs, and the message about the address stays on the page.
+      // The URL is invalid. Run the first scene, but keep the error message on the page.
       const { failure } = session;
       const first = ofScene(scenes[0]!, 1);
-      // Before its first message, a network shows nothing of gossip.
+      // Skip ahead to the first message, because there is no gossip to see before it.
       session.run(first, true, first.workload.everyMs + 1);
       session.failure = failure;
     };
@@ -313,7 +313,7 @@ export function App() {
   );
 }
 
-/** The drawing, made as large as its place on the page. */
+/** Resizes the drawing to fill its space on the page. */
 function fitted(drawing: Drawing, canvas: HTMLCanvasElement | null): Drawing {
   const { clientWidth, clientHeight } = canvas!.parentElement!;
   drawing.fit(clientWidth, clientHeight, Math.min(2, devicePixelRatio));

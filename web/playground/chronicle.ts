@@ -69,7 +69,7 @@ export class Chronicle {
     return this.recent.at(-1);
   }
 
-  /** Number of killed or frozen peers that most others take for dead. */
+  /** Number of killed or frozen peers that most others consider dead. */
   get deaths(): number {
     return this.#known.size;
   }
@@ -154,7 +154,7 @@ export class Chronicle {
     return this.#at < peer.troubledUntil ? peer.trouble : peer.status;
   }
 
-  /** Whether any peer on the same side of a partition suspects this one, or takes it for dead. */
+  /** Whether any peer on the same side of a partition suspects this one, or considers it dead. */
   #isSuspected({ side, suspectedBy, deadFor }: TrackedPeer): boolean {
     for (const doubters of [suspectedBy, deadFor]) {
       for (const number of doubters) if (this.#peers[number - 1]!.side === side) return true;

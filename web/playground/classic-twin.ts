@@ -1,5 +1,5 @@
 /**
- * The original classic network, run beside Hearsay's for comparison. It has as many peers and seeds, and the same
+ * The original classic network, run alongside Hearsay's for comparison. It has as many peers and seeds, and the same
  * packet loss and latency. Peer 7 of one network starts, publishes and dies at the same time as peer 7 of the other.
  */
 
@@ -166,7 +166,7 @@ export class ClassicTwin {
         this.#silent.add(`${number} ${event.peer}`);
         line("suspect", { subject: event.peer, epoch: 0 });
         break;
-      // Each answered test gives this event. It is news only after a silent one.
+      // Every answered probe emits this event. It matters only after an unanswered one.
       case "alive":
         if (this.#silent.delete(`${number} ${event.peer}`)) line("alive", { subject: event.peer, epoch: 0 });
         break;

@@ -12,7 +12,7 @@ const shownMax = 24;
 /**
  * The share of peers that have the last message, over time, and what theory expects.
  *
- * @param latencyMs - median time of a packet, one way. Undefined if unknown: then there is no theory
+ * @param latencyMs - median time of a packet, one way. Undefined if unknown: the theoretical curve is then omitted
  */
 export function Curve({ frame, latencyMs }: { readonly frame: Frame; readonly latencyMs: number | undefined }) {
   const { last, hadMs } = frame;
@@ -22,7 +22,7 @@ export function Curve({ frame, latencyMs }: { readonly frame: Frame; readonly la
   const endMs = Math.max(theoryMs * 1.1, Math.min(reached.at(-1) ?? 0, 4 * theoryMs || Number.POSITIVE_INFINITY), 20);
   const x = (ms: number) => left + ((width - left - right) * Math.min(ms, endMs)) / endMs;
   const y = (share: number) => height - bottom - (height - bottom - top) * Math.min(1, share);
-  // The label stands on the side that has more room.
+  // Put the label on the side with more space.
   const isLate = theoryMs > 0.6 * endMs;
   const shares = expectedShares(last.peers);
   const theory = shares.map((share, round) => `${x(round * (latencyMs ?? 0))},${y(share)}`).join(" ");
@@ -110,7 +110,7 @@ function shareOf({ reached, peers }: MessageSpread): number {
   return Math.min(1, reached / Math.max(1, peers));
 }
 
-/** The share of peers that the last message but one reached: the last one may still be on its way. */
+/** The share of peers that the second-to-last message reached: the last one may still be on its way. */
 function percentOf({ recent }: NetworkFrame): string {
   const one = recent.at(-2) ?? recent.at(-1);
   return one === undefined ? "–" : `${Math.round(100 * shareOf(one))}\u202f%`;

@@ -1,7 +1,7 @@
 /** The messages between the page and its worker. All times are virtual milliseconds since the start of the run. */
 import type { Fault, Scenario } from "../../src/sim/scenario/scenario.js";
 
-/** The states of a peer; frames hold their indices. A killed peer becomes `dead` when most others take it for dead. */
+/** The states of a peer; frames hold their indices. A killed peer becomes `dead` when most others consider it dead. */
 export const statuses = ["joining", "alive", "suspect", "frozen", "killed", "dead", "left", "slow"] as const;
 
 /** One of {@link statuses}. */
@@ -34,7 +34,7 @@ export interface MessageSpread {
   readonly isDirect: boolean;
 }
 
-/** A message that has not reached everybody by then has ended at dead peers or at a partition. */
+/** A message that has not reached all peers after this time was stopped by dead peers or a partition. */
 const spreadMaxMs = 3_000;
 
 /** Whether a message has spread as far as it will. Before that, its copies on the way would count as wasted. */
@@ -52,7 +52,7 @@ export interface Counts {
   readonly messages: number | undefined;
   readonly duplicates: number | undefined;
   readonly deaths: number;
-  /** Running peers that a peer on the same side of a partition took for dead. */
+  /** Running peers that a peer on the same side of a partition declared dead. */
   readonly falseDeaths: number;
 }
 
@@ -98,11 +98,11 @@ export interface Frame extends NetworkFrame {
   readonly isSeeking: boolean;
   /** Current speed: virtual milliseconds in each real one. */
   readonly pace: number;
-  /** Changes if time has jumped. Messages on their way are then forgotten. */
+  /** Changes when time jumps, which discards the messages in flight. */
   readonly turn: number;
-  /** Number of peers that places are kept for: some start later. */
+  /** The number of peers to reserve positions for, including those that start later. */
   readonly planned: number;
-  /** The classic network beside this one. Undefined if the scenario shows none. */
+  /** The classic network shown for comparison. Undefined if the scenario shows none. */
   readonly classic: NetworkFrame | undefined;
   readonly remarks: readonly Remark[];
   readonly broken: readonly ShownViolation[];

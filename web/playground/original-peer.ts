@@ -4,7 +4,7 @@
  *
  * - A refused connect request still counts as a link, so some links work in one direction only.
  * - A peer that loses its neighbors does not look for new ones.
- * - Liveness tests run one after the other, without a time limit.
+ * - Liveness tests run one after the other, without a timeout.
  */
 
 import { composeGossip } from "../../src/classic/texts.js";

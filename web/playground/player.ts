@@ -3,11 +3,11 @@ import type { ClassicTwin } from "./classic-twin.js";
 import type { Frame, NetworkFrame, WorkerCommand, WorkerReply } from "./frames.js";
 import { LiveStage, type Stage, TraceStage } from "./stage.js";
 
-/** Length of a slice of work, in real milliseconds. After it, the worker reads the page's orders. */
+/** Length of a slice of work, in real milliseconds. After it, the worker reads the page's commands. */
 const sliceMs = 12;
 /** Length of a slice of work while the run goes to a chosen time, in real milliseconds. */
 const seekSliceMs = 40;
-/** Virtual milliseconds played between two looks at the real clock, at most. Slow runs get fewer. */
+/** The most virtual milliseconds to play between two reads of the real clock. Slow runs use less. */
 const strideMaxMs = 5;
 /** Links are sent to the page at most this often, in real milliseconds, because there are many. */
 const linksEveryMs = 100;
@@ -49,7 +49,7 @@ export class Player {
     return this.#stage !== undefined && (this.#isPlaying || this.#seekTo !== undefined);
   }
 
-  /** Carries out an order of the page. If it is impossible, the page gets an error message. */
+  /** Executes a command from the page, and replies with an error message if that fails. */
   async execute(command: WorkerCommand): Promise<void> {
     try {
       if (command.type === "trace") await this.#open(command.file, command.name);

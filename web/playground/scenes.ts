@@ -32,7 +32,7 @@ export const onTrees = { config: { broadcast: { straightPeersMax: 0 } } };
 const calm = { calmMs: 20_000 };
 const besideClassic = "beside-classic";
 
-/** All scenes, the best one to begin with first. */
+/** All scenes. The first is the best introduction. */
 export const scenes: readonly Scene[] = [
   {
     name: "flood-tree",
@@ -140,7 +140,7 @@ export function isComparedWithClassic({ name }: Pick<Scenario, "name">): boolean
   return name === besideClassic;
 }
 
-/** The scene of a scenario. Undefined for a scenario that is not in {@link scenes}, such as one from an address. */
+/** The scene of a scenario. Undefined for a scenario that is not in {@link scenes}, such as one from a URL. */
 export function sceneOf({ name }: Pick<Scenario, "name">): Scene | undefined {
   return scenes.find((scene) => scene.name === name);
 }

@@ -34,7 +34,7 @@ export class Session {
     this.command({ type: "run", scenario, isPlaying, ...(seekTo === undefined ? {} : { seekTo }) });
   }
 
-  /** Starts the scenario in the address of the page. Returns false if there is none, or a wrong one. */
+  /** Starts the scenario in the page's URL. Returns false if it is missing or invalid. */
   runAddress(fragment: string): boolean {
     if (!fragment.startsWith("#run=")) return false;
     try {
@@ -68,7 +68,7 @@ export class Session {
     this.scenario = answer.scenario;
     this.name = answer.name;
     const fragment = answer.scenario === undefined ? "" : `#${scenarioFragment(answer.scenario)}`;
-    // The address always repeats the current run. It is replaced, so that the back button still leaves the page.
+    // The URL always reproduces the current run. It is replaced, so that the Back button still leaves the page.
     history.replaceState(null, "", `${location.pathname}${location.search}${fragment}`);
     this.#owner.changed();
   }

@@ -21,7 +21,7 @@ export interface Stage {
   readonly hash: string;
   readonly messages: number | undefined;
   readonly duplicates: number | undefined;
-  /** The classic network beside this one. Undefined if the scenario shows none. */
+  /** The classic network shown for comparison. Undefined if the scenario shows none. */
   readonly twin: ClassicTwin | undefined;
   /** Plays up to a time: a whole number of milliseconds. */
   to(at: number): void;
@@ -127,7 +127,7 @@ export class LiveStage implements Stage {
   }
 
   /**
-   * Changes the network now. The scenario gets a step for each change, so that its address repeats it.
+   * Changes the network now. The scenario gets a step for each change, so that its URL reproduces the run.
    *
    * @throws RangeError for an impossible change, and after {@link calmAt}
    */

@@ -3,7 +3,7 @@ import type { WorkerCommand, WorkerReply } from "./frames.js";
 import { Player } from "./player.js";
 import { type RecordCommand, type Recorded, recordingOf } from "./recording.js";
 
-/** Pause between two slices of work, in real milliseconds. Orders of the page are read then. */
+/** Pause between two slices of work, in real milliseconds. Commands from the page are read then. */
 const pauseMs = 4;
 
 const player = new Player(

@@ -123,7 +123,7 @@ export class Reconnect {
     const { lost, dials, isVacated } = target;
     const isCutOff =
       lost === undefined || (isVacated && (lost.contact.id !== contact!.id || lost.epoch !== epoch))
-        ? // Without a full directory most peers are unknown, so assume a partition only if an earlier dial failed.
+        ? // Without a full member list most peers are unknown, so assume a partition only if an earlier dial failed.
           (dials > 1 || this.#sources.hasFullDirectory) && !this.isKnown(({ id }) => id === contact!.id)
         : // Only the same process indicates a partition. A restarted one rejoins by itself.
           lost.contact.id === contact!.id && lost.epoch === epoch;

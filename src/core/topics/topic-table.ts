@@ -23,7 +23,7 @@ const logMaxBytes = 134_217_728;
 const tableMaxBytes = 536_870_912;
 /**
  * A few huge logs could fill the table and lock out all others, so a log up to this size is always accepted. The
- * member list's member limit bounds the total.
+ * member list's size limit bounds the total.
  */
 const smallLogBytes = 16_384;
 

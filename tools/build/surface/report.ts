@@ -6,7 +6,7 @@
 /** A type, command or schema: the names in it, and where each leads. A union may have one name several times. */
 export type Surface = (readonly [name: string, inner: Surface])[];
 
-/** Names that the types let through, but that only Hearsay's own parts use. */
+/** Names that are reachable through public types, but are used only internally. */
 const internal = [
   /^hearsay (Latest|Presence) (changed|end)$/,
   /^hearsay \w+Options wires ./,
@@ -48,7 +48,7 @@ export function missingFrom(root: Surface, report: string): string[] {
   return [...missing];
 }
 
-/** A fixed text as a name. Spaces separate names in the report, so it has none. */
+/** Turns a literal value into a name. It has no spaces, because those separate names in the report. */
 export function literal(value: unknown): string {
   return JSON.stringify(value).replaceAll(" ", "%20");
 }

@@ -57,7 +57,7 @@ class TypeWalk {
     let surface = this.#surfaces.get(key);
     if (surface === undefined) {
       surface = [];
-      // Noted before it is filled, since types refer to each other.
+      // Cache the surface before filling it, because types can be recursive.
       this.#surfaces.set(key, surface);
       surface.push(...cases.flatMap((one) => this.#case(one)));
     }

@@ -12,7 +12,7 @@ import { loadBullmq, type VirtualBullmq } from "./virtual-bullmq.js";
 
 const queueName = "jobs";
 
-/** The data of a job. Its script stops making it stall, so that every job can finish. */
+/** The data of a job. Its script stalls it only a limited number of times, so that every job can finish. */
 type Data = BullCall & { readonly label: string };
 
 /** What one process is given. */
@@ -24,7 +24,7 @@ export interface BullAppOptions {
   readonly originMs: number;
 }
 
-/** Produces, stores and runs jobs, as far as its slot says. */
+/** Produces, stores and runs jobs, as configured by its slot. */
 export class BullApp implements Application {
   readonly #peer: Peer;
   readonly #host: Host;
@@ -146,7 +146,7 @@ export class BullApp implements Application {
     this.#host.exit();
   }
 
-  /** It sends nothing, because traffic could wake a queue that has stalled. */
+  /** The report sends nothing, because traffic could wake a stalled queue. */
   #report(): void {
     const unused = { members: [], owner: undefined, latest: {}, presence: [], presenceByChanges: [], inUse: {} };
     this.#host.record({ event: "state", ...unused, queue: localQueues(this.#peer)[0] });

@@ -33,7 +33,7 @@ function mayBeAnsweredAlone(history: History, { caller, called, settled }: Confi
 }
 
 /**
- * A call without its answer, if that is not guaranteed. A leader without enough copies still answers some calls:
+ * Strips a call's answer if no guarantee covers it. A leader without enough copies still answers some calls:
  *
  * - Those of running jobs. In an outage, the other replicas may have continued without it.
  * - Reads, if the others are too few to continue. It may show a change that is unconfirmed, or lack a running job's.

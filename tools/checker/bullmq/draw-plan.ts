@@ -6,7 +6,7 @@ import { type BullCall, type BullPlan, type BullSlot, inTurn } from "./plan.js";
 
 const dayMs = 86_400_000;
 
-/** The last one has more replicas than the guarantee covers during an outage. */
+/** The last deployment has more replicas than the guarantee covers during an outage. */
 const deployments = [
   { replicas: 1, copies: 1, store: "file" },
   { replicas: 2, copies: 2, store: "file" },
@@ -129,7 +129,7 @@ function drawUpsert(dice: Dice, key: string): BullCall {
   };
 }
 
-/** A scheduler that no restart sets again. */
+/** The calls for a scheduler that processes don't upsert again when they restart. */
 function drawSchedulerCalls(dice: Dice, key: string): BullCall[] {
   const upsert = drawUpsert(dice, key);
   return [upsert, ...dice.repeat(1, 6, (): BullCall => (dice.oneIn(3) ? { kind: "unschedule", key } : upsert))];

@@ -17,7 +17,10 @@ const guaranteeOfRule: readonly (readonly [Rule, Guarantee])[] = [
   ["tokens", "one token finishes"],
 ];
 
-/** The calls on each job ID. A read or a renewal without a result says nothing, and allows nothing. */
+/**
+ * The calls on each job ID. Reads and renewals without a result are omitted, because they neither show nor explain
+ * anything.
+ */
 function callsByJob(history: History): [string, Operation[]][] {
   const kinds = ["add", "get", "changeDelay", "promote", "retry", "remove", "claim", "renew", "finish"] as const;
   return Array.from(byKey(history, ...kinds), ([id, calls]) => [

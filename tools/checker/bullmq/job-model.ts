@@ -11,7 +11,7 @@ import type { BullPlan } from "./plan.js";
 
 /** The replicas' clocks count whole milliseconds. */
 const roundingMs = 2;
-/** The pause before a sync that nobody waits for, the sync before it, and its own time on the slowest disk. */
+/** The longest time that a write stays unsynced: the delay of a background sync, plus two syncs on the slowest disk. */
 const unsyncedMs = 50 + 2 * 31;
 
 /** A rule that the model can drop. If that explains a history, it is the rule that was broken. */
@@ -35,7 +35,7 @@ interface Job {
   readonly dueAtMs?: number;
   /** While it is active. */
   readonly lease?: Lease;
-  /** The leases of workers that were taken for dead. Each is valid again if its worker returns while the job waits. */
+  /** The leases of workers that were declared dead. Each is valid again if its worker returns while the job waits. */
   readonly suspended?: readonly Lease[];
   readonly result?: string | undefined;
 }
@@ -65,7 +65,7 @@ export class JobModel implements Model<State> {
     return this.#byItself(state, latestMs).flatMap((job) => this.#withJob(job, operation));
   }
 
-  /** All that can have become of a job by this time, without a recorded call. */
+  /** All states that a job can have reached by this time without a recorded call. */
   #byItself(job: Job, latestMs: number): Job[] {
     const { label, attemptsMade, state, dueAtMs, lease, suspended = [] } = job;
     const plain = { label, attemptsMade };
@@ -138,7 +138,7 @@ export class JobModel implements Model<State> {
       case "renew":
         return changeIf(hasLock, lease ? { ...job, lease: { ...lease, endAtMs } } : job);
       case "finish": {
-        // A success that a superseded leader has taken is a fact. It fences whichever token has the lock by then.
+        // A success accepted by a superseded leader is final. It fences whichever token holds the lock by then.
         const isFact = isSuccess(operation) && !answer?.isRefused && suspended.some((one) => one.token === token);
         const states = changeIf(hasLock || isFact, finished(job, operation));
         if (!hasLock || !isSuccess(operation) || !this.#mayBeUnsynced(operation)) return states;

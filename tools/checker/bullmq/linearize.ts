@@ -16,7 +16,7 @@ export interface Model<State> {
  * Each confirmed call must take effect between its start and its end. Any other may do so later, or never.
  *
  * @param operations - in the order of their start
- * @returns the call at whose end no order is left, or undefined if there is an order for all
+ * @returns the first call that no order explains, or undefined if the calls are linearizable
  */
 export function firstUnexplained<State>(model: Model<State>, operations: readonly Operation[]): Confirmed | undefined {
   const byEnd = operations.filter(isConfirmed).sort((one, other) => one.settled.index - other.settled.index);

@@ -14,7 +14,7 @@ import {
   schedulersGoOn,
 } from "./scheduler-checks.js";
 
-/** A worker is never without a call for long, so only those of this age must have settled. */
+/** A worker almost always has a call in flight, so only calls older than this must have settled. */
 const workerCallMs = 2_000;
 
 function* olderCallsSettle(history: History): Iterable<Violation> {
@@ -38,7 +38,7 @@ function hasNoJobs(...states: readonly ("waiting" | "running" | "delayed")[]): C
   };
 }
 
-/** Sees the schedulers run, removes them, lets all jobs finish, and reads each job before and after that. */
+/** Checks that the schedulers run, removes them, lets all jobs finish, and reads each job before and after that. */
 function recovery(cluster: Cluster, eventually: Eventually): Phase[] {
   const { history } = cluster;
   const settle = (...checks: Check[]): Promise<Violation[]> => eventually([olderCallsSettle, hasNoJobs(), ...checks]);

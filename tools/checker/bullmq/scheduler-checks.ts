@@ -93,7 +93,7 @@ export function* removedSchedulersStop(history: History): Iterable<Violation> {
   }
 }
 
-/** A scheduler starts another run after its last read, if that has found it, or if it was set and never removed. */
+/** A scheduler must start another run if its last read found it, or if it was set and never removed. */
 export function* schedulersGoOn(history: History): Iterable<Violation> {
   for (const [name, calls] of callsByScheduler(history)) {
     const read = calls.filter(isConfirmed).findLast(({ kind }) => kind === "scheduler");

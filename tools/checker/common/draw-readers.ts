@@ -17,7 +17,7 @@ export function withPartialReaders(plan: Plan, mayLimitBandwidth: boolean): Plan
   const dice = new Dice(plan.randomSeed * 547 + 31);
   const narrowed = dice.oneIn(7) ? narrowSubscriptions(dice, plan) : plan;
   const { slots } = plan;
-  // A fast peer must acknowledge the rows, a large network would take long, and one narrow link is enough.
+  // A fast peer must acknowledge the rows, a large network would take long, and one slow link is enough.
   const mayExport =
     slots.length > 1 && slots.length < smallNetworkMax && slots.every(({ bytesPerS }) => bytesPerS === undefined);
   return dice.oneIn(14) && mayExport && mayLimitBandwidth ? bulkExport(dice, narrowed) : narrowed;
@@ -37,7 +37,7 @@ function narrowSubscriptions(dice: Dice, plan: Plan): Plan {
 
 /**
  * A process exports rows as fast as it may, and publishes a small invalidation after each round. A further replica reads
- * only the invalidations, and its link is too narrow for the rows.
+ * only the invalidations, and its link is too slow for the rows.
  */
 function bulkExport(dice: Dice, plan: Plan): Plan {
   const times = dice.pick([1, 4, 16]);
@@ -56,12 +56,12 @@ function bulkExport(dice: Dice, plan: Plan): Plan {
     bytesPerS: dice.pick([1_500_000, 3_000_000, 5_000_000]),
   };
   const step: Step = { atMs: startOf(dice, plan), slot: anySlot(dice, plan), do: "calls", stages };
-  // Most faults would end the export, or slow it down to the speed of the narrow link.
+  // Most faults would end the export, or slow it down to the speed of the slow link.
   const others = dice.oneIn(2) ? plan.steps : [];
   return {
     ...plan,
     bytesPerS: fastBytesPerS,
-    // Each round is awaited, so long round trips would keep the export below the speed of the narrow link.
+    // Each round is awaited, so long round trips would keep the export below the speed of the slow link.
     latencyMaxMs: Math.min(plan.latencyMaxMs, 10),
     retainedMaxBytes,
     slots: [...plan.slots, reader],

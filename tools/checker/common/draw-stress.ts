@@ -109,7 +109,7 @@ function lostMachine(dice: Dice, plan: Plan): Plan {
   return withSteps(plan, lost.map(outageOf));
 }
 
-/** One process sends several MB/s. A bystander subscribes to nothing, and its link is too narrow for that traffic. */
+/** One process sends several MB/s. A bystander subscribes to nothing, and its link is too slow for that traffic. */
 function steadyTraffic(dice: Dice, plan: Plan, hasBystander: boolean): Plan {
   const kind = dice.pick(
     hasBystander ? ["publish", "publish", "enqueue"] : ["publish", "enqueue", "live", "send", "request"],

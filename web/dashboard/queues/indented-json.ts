@@ -1,6 +1,6 @@
 /** Indents JSON for reading. Parsing and writing it again would round large numbers, and drop repeated keys. */
 
-/** The output of deeply nested input would grow with its square. */
+/** Without a limit, the output would grow quadratically with the nesting depth. */
 const depthMax = 20;
 const charactersMax = 200_000;
 const tokens = /"(?:[^"\\]+|\\.)*"|[{[]\s*[}\]]|[{}[\],:]|\s+/g;

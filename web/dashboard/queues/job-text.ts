@@ -1,4 +1,4 @@
-/** Words about a job. */
+/** Formats a job's times and attempts. */
 import type { JobAnswer } from "../../../src/http/schemas.js";
 import { counted, formatDuration, formatLatency, formatNumber } from "../format.js";
 import { now } from "../now.js";

@@ -6,7 +6,7 @@ import { queueLink } from "../place.js";
 import { attemptsText, timeText } from "./job-text.js";
 import { useAnswer } from "./use-answer.js";
 
-/** For each of the two states. Each queue costs requests, and the table of queues has the numbers of all. */
+/** The number of queues shown for each of the two states. Each costs requests, and the table has the counts of all. */
 const queuesMax = 3;
 /** A job in backoff is due soon, so it is among the first delayed ones. */
 const queries = { delayed: { limit: 10 }, failed: { order: "desc", limit: 1 } } as const;

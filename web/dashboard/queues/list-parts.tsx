@@ -17,7 +17,7 @@ interface PagerProps {
   readonly list: Listing;
   readonly offset: number;
   readonly total: number;
-  /** For people: how the list is sorted. */
+  /** A description of the sort order, for display. */
   readonly order: string;
   /** Further buttons. */
   readonly children?: ComponentChildren;

@@ -11,7 +11,7 @@ export function peerName(peer: PeerRef): string {
   return printableText(localNameOf(peer) ?? (nameOf(peer) || shortIdOf(peer.id ?? "")));
 }
 
-/** A button that opens its panel. */
+/** A button that opens a peer's panel. */
 export function PeerLink({ peer }: { readonly peer: PeerRef }) {
   return (
     <button type="button" class="link" onClick={() => open(localNameOf(peer) ?? keyOf(peer))}>

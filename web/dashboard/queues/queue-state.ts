@@ -19,9 +19,9 @@ export interface QueueProps {
 
 /** The latest response. */
 export const queuesAnswer = signal<QueuesAnswer | undefined>(undefined);
-/** Why the latest reading has failed. */
+/** Why the latest request failed. */
 export const queuesFailure = signal<string | undefined>(undefined);
-/** Rises with each action on a queue, after which everything is read again. */
+/** Incremented by each action on a queue, which makes all views refetch. */
 export const changeCount = signal(0);
 
 /** Whether the statuses are current. Otherwise any leader may have died since. */

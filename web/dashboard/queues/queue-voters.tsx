@@ -4,7 +4,7 @@ import { counted } from "../format.js";
 
 type Voting = NonNullable<QueueStatusAnswer["voting"]>;
 
-/** How many voters a queue that needs their majority has to do without. */
+/** The number of missing voters, for a queue that needs a majority. */
 export function missingVoterCount({ voting }: QueueStatusAnswer): number {
   if (!voting?.needsMajority) return 0;
   return voting.voters.filter(({ isPresent, error }) => !isPresent || error !== undefined).length;

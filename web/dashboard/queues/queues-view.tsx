@@ -16,7 +16,7 @@ export function QueuesView({ endpoint }: { readonly endpoint: Endpoint }) {
   const section = useRef<HTMLElement>(null);
   useEffect(() => {
     section.current!.scrollTop = 0;
-    // The link that had the focus is gone, and a keyboard would begin again at the top of the page.
+    // The focused link is gone, so keyboard navigation would restart at the top of the page.
     if (queue !== undefined) section.current!.querySelector("h2")?.focus({ preventScroll: true });
   }, [queue, job]);
   const props = { endpoint, actionClient };

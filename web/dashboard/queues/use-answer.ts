@@ -19,7 +19,7 @@ export interface Reading<Answer> {
 export function useAnswer<Answer>(endpoint: Endpoint, path: string, query: Query, restMs = 15_000): Reading<Answer> {
   const [answer, setAnswer] = useState<Answer>();
   const [failure, setFailure] = useState<RequestError>();
-  // Each render has a new object, which must not restart the reading.
+  // Each render passes a new object, which must not restart the polling.
   const queryJson = JSON.stringify(query);
   const [poller, abort] = useMemo(() => {
     const controller = new AbortController();

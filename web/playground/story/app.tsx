@@ -10,7 +10,7 @@ import { steps } from "./steps.js";
 export function App() {
   const [place, setPlace] = useState(() => placeOf(location.hash));
   const [hasFailed, setHasFailed] = useState(false);
-  /** The address of the latest choice. It is played from its start; any other address shows its end at once. */
+  /** The URL fragment of the latest choice, which plays from its start. Any other fragment jumps to its end. */
   const chosen = useRef<string | undefined>(undefined);
   const title = useRef<HTMLHeadingElement>(null);
   const recorder = useMemo(

@@ -137,7 +137,7 @@ function InFlight(props: {
 function Note(props: {
   readonly geometry: Geometry;
   readonly at: Point;
-  /** Whether the note stands on the outer side. A tree has its lines inside; a ring has more space there. */
+  /** Whether the note is on the outer side. A tree has its lines inside; a ring has more space there. */
   readonly isOutward: boolean;
   readonly text: string;
   readonly isCall: boolean;

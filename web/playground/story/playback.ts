@@ -29,7 +29,7 @@ interface Verdict {
   readonly is: "doubted" | "cleared" | "dead";
 }
 
-/** Plays a recording. {@link to} chooses the moment; all other members tell about that moment. */
+/** Plays a recording. {@link to} chooses the moment; all other members describe that moment. */
 export class Playback {
   readonly messages: readonly Spread[];
   readonly copies: readonly Copy[];

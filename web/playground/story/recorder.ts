@@ -1,7 +1,7 @@
 import type { Scenario } from "../../../src/sim/scenario/scenario.js";
 import type { RecordCommand, Recorded, Recording } from "../recording.js";
 
-/** Has the worker make recordings of scenarios, and keeps them. */
+/** Requests recordings of scenarios from the worker, and caches them. */
 export class Recorder {
   readonly #worker: Worker;
   readonly #made = new Map<string, Promise<Recording>>();

@@ -18,7 +18,7 @@ export interface Shown {
 }
 
 const paceByDefault = { slowness: 22, pauseMaxMs: 900, holdMs: 250 };
-/** Time goes slowly from so long before a change of verdict until so long after it, in virtual milliseconds. */
+/** Playback slows down for this many virtual milliseconds before and after a change of verdict. */
 const verdictMs = 15;
 
 /** Prepares a recording for being shown. */

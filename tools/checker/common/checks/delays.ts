@@ -123,7 +123,7 @@ export function transitMs(history: History, call: CallRecord, receiver: ProcessR
 }
 
 /**
- * The processes whose narrow links may slow a publisher down. A publisher waits for each process that subscribes to any
+ * The processes whose slow links may slow a publisher down. A publisher waits for each process that subscribes to any
  * of its topics, even while it publishes others, because all its messages reach that process in one sequence.
  */
 function pacersOf(history: History, call: CallRecord, toMs: number): ProcessRecord[] {
@@ -179,7 +179,7 @@ function mayUseTree({ plan }: History, call: CallRecord): boolean {
 function uploadMs(history: History, path: readonly ProcessRecord[], fromMs: number, toMs: number): number {
   const { bytesPerS = Number.POSITIVE_INFINITY, slots } = history.plan;
   const slowest = Math.min(bytesPerS, ...path.map(({ slot }) => slot.bytesPerS ?? bytesPerS));
-  // A narrow link may still be busy with messages that all others have received long ago.
+  // A slow link may still be busy with messages that all others have received long ago.
   const sinceMs = slowest < bytesPerS ? 0 : fromMs;
   const bytes = sum([...history.calls.values()], (call) => {
     if (call.called.at > toMs || endMs(call) < sinceMs) return 0;
@@ -189,7 +189,7 @@ function uploadMs(history: History, path: readonly ProcessRecord[], fromMs: numb
 }
 
 /**
- * How long a process on a narrow link may need to receive all traffic so far. It may run no handler meanwhile, so the
+ * How long a process on a slow link may need to receive all traffic so far. It may run no handler meanwhile, so the
  * liveness checks would see no progress.
  */
 export function catchUpMs(history: History): number {

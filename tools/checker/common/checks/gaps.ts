@@ -61,7 +61,7 @@ function explainsLoss(history: History, reader: ProcessRecord, gap: LineOf<"gap"
 }
 
 /**
- * Whether a publisher may outrun a reader on a narrow link. A publisher waits for a subscriber that is held up only by
+ * Whether a publisher may outrun a reader on a slow link. A publisher waits for a subscriber that is held up only by
  * topics that it doesn't read. It does not wait for a process that reads none of its topics, or that has subscribed to
  * more than its link can carry. And it waits only with direct fan-out, because a broadcast tree has no backpressure.
  */
@@ -91,7 +91,7 @@ function isRetained({ plan }: CallRecord): boolean {
   return isKind(plan, "publish", "enqueue");
 }
 
-/** The earliest call that a gap may be about. Only a `publish` that resolves tells its sequence number. */
+/** The earliest call that a gap may be about. Only a `publish` that resolves reveals its sequence number. */
 function firstLost(publisher: ProcessRecord, { first }: LineOf<"gap">): Pick<CallRecord, "called"> {
   const calls = publisher.calls.filter((call) =>
     first < unretainedSeqMin ? isRetained(call) : call.plan.kind === "live",

@@ -121,7 +121,7 @@ export function* noSilentLoss(history: History): Iterable<Violation> {
   for (const call of calls.values()) {
     const { caller, called, settled } = call;
     if (settled?.code !== "resolved" || !isKind(call.plan, "publish", "live", "enqueue")) continue;
-    // `enqueue` does not tell the sequence number.
+    // `enqueue` does not return the sequence number.
     const { seq } = settled;
     // Each part has its own sequence number, and a gap for any part reports the loss of the message.
     const parts = call.plan.inParts ? Math.ceil((call.plan.bytes ?? 1) / partBytesOf(Number.POSITIVE_INFINITY)) : 1;
@@ -166,7 +166,7 @@ function owesRetained(call: CallRecord, process: ProcessRecord, reader: Reader):
   return call.caller.ending === undefined || call.runs.some((run) => run.process.ending === undefined);
 }
 
-/** Whether a listener has got an earlier message of the same sequence. Before 0.8, a hole could follow it. */
+/** Whether a listener has received an earlier message of the same sequence. Before 0.8, a hole could follow it. */
 function hasBegunBefore({ caller, plan, called }: CallRecord, process: ProcessRecord): boolean {
   const isEarlier = ({ call, began }: HandlerRun): boolean =>
     began.reader === "listener" &&

@@ -1,4 +1,4 @@
-/** Checks that backlogs shrink between healthy processes, first on the network and then in front of the handlers. */
+/** Checks that backlogs shrink between healthy processes, first on the network and then in the handlers' queues. */
 import { type HandlerRun, type History, isBefore, type LineOf } from "../history.js";
 import { isKind } from "../plan.js";
 import { areCurrent, gossipMs, steadyMembers } from "./conditions.js";
@@ -53,7 +53,7 @@ function allowanceMs(history: History, { call, process, arrived }: HandlerRun, t
   return transitMs(history, call, process, toMs) + handlersMs;
 }
 
-/** Whether the caller knew the receiver, and no fault has met the path until this time. */
+/** Whether the caller knew the receiver, and no fault has affected the path until this time. */
 function wasHealthy(history: History, { call, process }: HandlerRun, toMs: number): boolean {
   const { plan, caller, called } = call;
   if (!steadyMembers(history, caller, called, called).includes(process) || isBefore(caller.ending, called))
