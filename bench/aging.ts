@@ -30,7 +30,7 @@ const warmUpDays = 7;
 const crashEveryDays = 28;
 /** A sample collects the garbage of all processes, which costs as much as the rest of a day. */
 const samplesPerPeriod = 28;
-/** Only ends a hang. */
+/** This timeout only ends hangs. */
 const dayTimeoutMs = 300_000;
 
 /** Runs the layouts side by side. @throws BenchError if a process fails or hangs */
@@ -119,7 +119,7 @@ async function age(site: Site, layout: Layout, options: AgingOptions): Promise<A
   ];
 }
 
-/** Runs work, and says in its error when it has failed or hung. */
+/** Runs one step. If it fails or hangs, the error names the step. */
 async function step<Result>(when: string, work: () => Promise<Result>): Promise<Result> {
   let timer: NodeJS.Timeout | undefined;
   const hang = new Promise<never>((_, reject) => {

@@ -40,7 +40,7 @@ const goals: Readonly<Record<string, number>> = { publisher: 750, reader: 200 };
 /** Options of the benchmark. */
 export interface CallsOptions {
   readonly loads: readonly CallLoad[];
-  /** Messages or requests that are counted. As many go before them. */
+  /** The number of messages or requests to count. An equal number is sent first as a warm-up. */
   readonly count: number;
   /** The folder of a built checkout. */
   readonly build: string;
@@ -104,7 +104,7 @@ async function countCalls(group: Group, { loads: chosen, count, progress }: Call
       progress(`${load}: ${system}`);
       const { action, roles } = loads[load];
       const run = () => group.order(0, "run", { action, count, gapMs }, 2 * count * gapMs);
-      // The first run builds the links, and lets the news of the start settle.
+      // The first run opens the connections, and lets the startup gossip settle.
       await run();
       await group.orderAll("begin");
       await run();
@@ -161,7 +161,7 @@ export function callsTable(rows: readonly CallsRow[]): string {
   );
 }
 
-/** A line for each file, the busiest first, with its functions that have at least so many calls. */
+/** A line for each file, the busiest first, with its functions that have at least `callsMin` calls. */
 export function callsListing({ system, role, listing }: CallsRow, callsMin: number): string {
   const files = new Map<string, { calls: number; functions: string[] }>();
   for (const [name, calls] of listing) {

@@ -6,7 +6,9 @@ import { BenchError } from "./harness/workspace.js";
 
 const exitTimeoutMs = 2_000;
 
-/** Starts a broker's server without output. It has no channel that would close, so it is killed with this process. */
+/**
+ * Starts a broker's server without output. It has no IPC channel by which to notice our exit, so a watchdog kills it.
+ */
 export function startBroker([program, ...words]: readonly string[]): ChildProcess {
   const child = spawn(program!, words, { stdio: "ignore" });
   killWithParent(child);

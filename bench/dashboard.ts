@@ -1,6 +1,6 @@
 /**
  * Measures the frame rate of the dashboard in a real browser. The endpoint is real, and the network behind it is
- * generated. The browser draws with the processor, so machines with a graphics card are faster.
+ * generated. The browser renders on the CPU, so machines with a graphics card are faster.
  */
 
 import { fileURLToPath } from "node:url";
@@ -37,7 +37,7 @@ const smoothFrames = 30;
 const usableFrames = 10;
 const firstPictureMs = 1_000;
 const filterMs = 200;
-/** Longest wait for the layout. Drawing with a busy processor is slow. */
+/** Longest wait for the layout. Drawing with a busy CPU is slow. */
 const settleLimitMs = 120_000;
 
 /** Measures each size with a new browser. */
@@ -115,7 +115,7 @@ async function framesOf(page: Page, seconds: number): Promise<number> {
   })`);
 }
 
-/** Median time between typing a text and drawing the matching rows. */
+/** Median time between typing a query and drawing the matching rows. */
 async function searchMs(page: Page): Promise<number> {
   const times = await page.evaluate<number[]>(`(async () => {
     const times = [];

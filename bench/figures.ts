@@ -1,7 +1,7 @@
 /** Tables of measured figures and their goals. */
 import { threeDigits } from "./statistics.js";
 
-/** A figure of Hearsay, beside that of another program. */
+/** A figure for Hearsay, compared with another program's. */
 export interface Figure {
   /** Name of the figure, with its unit. */
   readonly figure: string;

@@ -1,4 +1,4 @@
-/** Measures a fleet: many processes with a secret start together, and at once do what services do. */
+/** Measures a fleet: many processes with a secret start together, and immediately run a typical service load. */
 
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
@@ -22,15 +22,15 @@ export interface FleetOptions {
   readonly peers: readonly number[];
   readonly rounds: number;
   readonly rates: Rates;
-  /** The processor time that an answer takes. */
+  /** The CPU time that an answer takes. */
   readonly handlerMs: number;
   readonly contacts: number;
   readonly script: Script;
-  /** That of the first round. Each further round takes the next one. */
+  /** The random seed of the first round. Later rounds count up from it. */
   readonly randomSeed: number;
   /** The folder of the build that runs as `hearsay`. */
   readonly build: string;
-  /** The folder of another build, which runs beside it. */
+  /** The folder of another build to compare with. */
   readonly baseline?: string | undefined;
   /** Further options of `createPeer`, for both builds. */
   readonly peerOptions?: object | undefined;

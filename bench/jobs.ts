@@ -1,6 +1,6 @@
 /**
- * Measures `dispatch` and `work` among processes with a secret, beside BullMQ on Redis with TLS. Each dispatcher and
- * each worker is a process. BullMQ stores its jobs in Redis, and Hearsay keeps them in their dispatcher's memory.
+ * Measures `dispatch` and `work` among processes with a secret, compared with BullMQ on Redis with TLS. Each dispatcher
+ * and each worker is a process. BullMQ stores its jobs in Redis, and Hearsay keeps them in their dispatcher's memory.
  */
 
 import { type ChildProcess, fork } from "node:child_process";
@@ -20,7 +20,7 @@ import { prepare } from "./systems/setup.js";
 export interface JobsBenchOptions {
   /** The numbers of dispatchers to try. */
   readonly dispatchers: readonly number[];
-  /** Of each load. */
+  /** The duration of each load. */
   readonly seconds: number;
   readonly warmUpSeconds: number;
   readonly rivals: boolean;
@@ -34,7 +34,7 @@ interface Run {
   readonly endedAt: number;
 }
 
-/** Jobs under way from all dispatchers together, or else their rate. */
+/** Either the number of jobs in flight from all dispatchers together, or their rate. */
 type Load = { readonly topic: "empty" | "slow" } & ({ readonly underWay: number } | { readonly perSecond: number });
 
 interface Result {
@@ -44,10 +44,13 @@ interface Result {
 }
 
 const workers = 4;
-/** A slow job waits this long on a timer, in the worker's only slot. Empty jobs have more slots, as they would. */
+/**
+ * A slow job waits this long on a timer, in the worker's only slot. Empty jobs have more slots, as they would in
+ * production.
+ */
 const slowMs = 50;
 const concurrency = { empty: 16, slow: 1 };
-/** All dispatchers begin this long after their order. */
+/** All dispatchers begin this long after their command. */
 const leadMs = 200;
 const program = fileURLToPath(new URL("./jobs/member.mjs", import.meta.url));
 
@@ -113,7 +116,7 @@ async function measure(name: "hearsay" | "bullmq", dispatchers: number, bench: J
       idlePercent: 100 * (1 - busyMs / (workers * 1_000 * seconds)),
     };
   } finally {
-    // The clients first: they would complain of a lost server.
+    // End the clients first, or they would log errors about the lost server.
     await allEnded(members);
     await allKilled(brokers);
     rmSync(folder, { recursive: true });

@@ -2,7 +2,7 @@
  * Measures failure detection in a network of real processes, with the defaults: killed and stopped processes, blocked
  * event loops, a busy machine, and the idle cost.
  *
- * The goals: all survivors know a killed peer as dead within 1 s (99th percentile: 2 s), and a stopped one within 4 s
+ * The goals: all survivors declare a killed peer dead within 1 s (99th percentile: 2 s), and a stopped one within 4 s
  * (6 s). No running peer is declared dead. An idle peer has at most 2 KB/s of traffic.
  */
 import { type ChildProcess, spawn } from "node:child_process";
@@ -26,7 +26,7 @@ export interface LivenessBenchOptions {
   readonly peers: number;
   /** Number of peers to kill. The same number is stopped. */
   readonly trials: number;
-  /** Duration of the test with blocked event loops, and of the one with busy processors. */
+  /** Duration of the test with blocked event loops, and of the one with busy CPUs. */
   readonly watchMs: number;
   readonly idleMs: number;
   readonly progress: (line: string) => void;
@@ -42,7 +42,7 @@ const goals: Readonly<Record<string, Goal>> = {
   "idle-bytes-per-second": { goal: 2_048, goalOfWorst: 2_048 },
 };
 
-/** Longest wait for a death or return. Longer times count as this. */
+/** Longest wait for a death or return. Longer times are clamped to it. */
 const trialLimitMs = 60_000;
 /** Pause after a change of the network. A random time is added. */
 const calmMs = 1_500;
@@ -101,7 +101,7 @@ async function killed(crowd: Crowd, options: LivenessBenchOptions, values: Value
   }
 }
 
-/** Stops one process after the other. Continues it when all others know it as dead. */
+/** Stops one process at a time, and resumes it once all others have declared it dead. */
 async function frozen(crowd: Crowd, options: LivenessBenchOptions, values: Values): Promise<void> {
   for (let trial = 1; trial <= options.trials; trial++) {
     await calm(crowd);
@@ -128,7 +128,7 @@ async function blocked(crowd: Crowd, options: LivenessBenchOptions, values: Valu
   });
 }
 
-/** Keeps all processors busy with other programs. */
+/** Keeps all CPUs busy with other programs. */
 async function saturated(crowd: Crowd, options: LivenessBenchOptions, values: Values): Promise<void> {
   await calm(crowd);
   // Each program ends by itself, in case this process is killed.
@@ -165,7 +165,7 @@ async function watched(
   progress(`${name}: ${crowd.falseDeaths.length} false deaths ${crowd.falseDeaths.join(", ")}; ${load()}`);
 }
 
-/** Measures traffic and processor time of idle peers. */
+/** Measures traffic and CPU time of idle peers. */
 async function idle(crowd: Crowd, { idleMs, progress }: LivenessBenchOptions, values: Values): Promise<void> {
   await calm(crowd);
   await pause(5 * calmMs);

@@ -68,13 +68,13 @@ class Run {
     this.#children.get(name)!.kill(signal);
   }
 
-  /** Notes the time of one of so many calls. */
+  /** Records the average time per call. */
   time(what: string, { ms, processorMs }: Reply<unknown>, calls = 1): void {
     this.figures.set(`${what}, ms`, { value: ms / calls });
     this.figures.set(`${what}, ms of processor`, { value: processorMs / calls, goal: "growth" });
   }
 
-  /** Notes the longest block of each of these processes since its last one. */
+  /** Records each process's longest event loop stall since its previous report. */
   async blocks(what: string, ...names: readonly string[]): Promise<void> {
     for (const name of names) {
       const { result } = await this.order(name, "block");
@@ -165,7 +165,7 @@ async function measure(options: MapsBenchOptions): Promise<Run["figures"]> {
   }
 }
 
-/** Measures both sizes once. Growth is judged by processor time, which other programs disturb least. */
+/** Measures both sizes once. Growth is judged by CPU time, which other programs disturb least. */
 export async function benchMaps(options: MapsBenchOptions): Promise<MapsFigure[]> {
   const entries = [Math.floor(options.entries / 10), options.entries] as const;
   const smaller = await measure({ ...options, entries: entries[0] });

@@ -119,7 +119,7 @@ class SeedBench {
   }
 
   /**
-   * Measures all seeds at the same time, because each has its own processor time. `ours` was filled last, so its leases
+   * Measures all seeds at the same time, because each has its own CPU time. `ours` was filled last, so its leases
    * have not ended yet. The peers of `dead` refuse connections.
    */
   async #rest(ours: SeedProcess, dead: SeedProcess, naive: SeedProcess): Promise<Figure[]> {
@@ -226,7 +226,7 @@ class SeedBench {
     return seed;
   }
 
-  /** Processor time of each seed without requests, in per cent of one core. */
+  /** CPU time of each seed without requests, in per cent of one core. */
   async #atRest(seeds: readonly SeedProcess[]): Promise<number[]> {
     const { restMs } = this.#plan;
     // The registrations leave garbage. Its collection must not count as rest.
@@ -259,7 +259,7 @@ interface Column {
   readonly times: number[];
   /** Registrations a second with 16 at a time, for each round. */
   readonly rates: number[];
-  /** Processor time of the seed per registration, for each round. */
+  /** CPU time of the seed per registration, for each round. */
   readonly cpuMs: number[];
 }
 

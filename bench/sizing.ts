@@ -1,5 +1,5 @@
 /**
- * Measures processor time, memory and traffic of a peer, at rest and with ten messages a second. Each peer is a process
+ * Measures CPU time, memory and traffic of a peer, at rest and with ten messages a second. Each peer is a process
  * of its own, with all defaults. The figures are for docs/performance.md.
  */
 
@@ -20,7 +20,7 @@ export interface SizingRow {
   readonly peers: number;
   /** Messages published in the whole network. */
   readonly messagesPerS: number;
-  /** Processor time as a share of one core. */
+  /** CPU time as a share of one core. */
   readonly coreShare: number;
   readonly memoryBytes: number;
   /** Received and sent bytes, without the headers of TCP and IP. */

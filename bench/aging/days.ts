@@ -117,7 +117,9 @@ export class Days {
 
 const referenceJson = JSON.stringify(Array.from({ length: 500 }, (_, id) => ({ id, name: `job number ${id}` })));
 
-/** A shared host's speed drifts within minutes, and that changes CPU times too. This one shows by how much. */
+/**
+ * Times a fixed computation as a reference. A shared host's speed drifts within minutes, which affects CPU times too.
+ */
 function referenceCpuMs(): number {
   const before = process.cpuUsage();
   for (let round = 0; round < 10; round++) JSON.stringify(JSON.parse(referenceJson));

@@ -1,4 +1,4 @@
-/** Tells a figure that keeps growing from one that is noisy, or has reached its level. */
+/** Distinguishes a figure that keeps growing from one that is noisy or has leveled off. */
 import { quantile } from "../../tools/lab/experiments/rows.js";
 import { median } from "../statistics.js";
 
@@ -19,7 +19,7 @@ export interface Trend {
  * - at least a quarter of that rise came after the third quarter. Steady growth has half of it there, and a step none.
  *
  * @param samples - at equal intervals
- * @param resolution - the largest rise that means nothing, even without noise
+ * @param resolution - the largest rise that is insignificant, even without noise
  */
 export function trendOf(samples: readonly number[], resolution: number): Trend {
   const parts = quartersOf(samples);

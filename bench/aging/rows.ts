@@ -27,11 +27,11 @@ const titles: Readonly<Record<keyof Usage, string>> = {
 };
 
 /**
- * The differences that mean nothing, for each server. A tenant has a file and a lock, a file grows by a mebibyte a day
+ * The largest insignificant differences, per server. A tenant has a file and a lock, a file grows by a mebibyte a day
  * between its compactions, and connections come with buffers.
  */
 const resolutions: Partial<Usage> = { heapMiB: 0.5, buffersMiB: 0.5, descriptors: 4, diskMiB: 4, files: 4 };
-/** As a share of the median. */
+/** The largest insignificant rise in a deployment's work, as a share of the median. */
 const workResolution = 0.25;
 
 /** The usage in each quarter of a period, and whether it keeps growing. */
@@ -49,7 +49,7 @@ export function usageRows(scene: string, days: number, servers: number, usages: 
   });
 }
 
-/** The same for the daily deployments. Their time depends on the host, so only their work is judged. */
+/** Like {@link usageRows}, for the daily deployments. Their time depends on the host, so only their work is judged. */
 export function deploymentRows(scene: string, deployments: readonly Deployment[]): AgingRow[] {
   const times = deployments.map(({ startupMs }) => startupMs);
   const works = deployments.map(({ work }) => work);

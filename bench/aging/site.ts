@@ -36,7 +36,10 @@ const flags = ["--expose-gc", "--no-warnings"];
 const mebibyte = 1_048_576;
 const deletionMaxMs = 10_000;
 const dayMs = 86_400_000;
-/** The kernel's clock can't be moved. With ours ahead of it, each new lock and socket would look abandoned. */
+/**
+ * The simulated clock starts this many days ago. The kernel's clock can't be moved, and if ours overtook it, each new
+ * lock and socket would look abandoned.
+ */
 const firstDayAgo = 5_000;
 
 /**
@@ -45,7 +48,7 @@ const firstDayAgo = 5_000;
  */
 export class Site {
   readonly servers: Application[];
-  /** By number. */
+  /** The numbers of the jobs that have run. */
   readonly jobsThatRan = new Set<number>();
   readonly #options: SiteOptions;
   readonly #scripts: Application;
@@ -97,7 +100,7 @@ export class Site {
   }
 
   /**
-   * Sums, which do not depend on which process leads or holds the files.
+   * Totals over all processes, which do not depend on which process leads or holds the files.
    *
    * @param isExact - takes heap snapshots, which need seconds. Otherwise a part of the compiled code counts as heap
    */

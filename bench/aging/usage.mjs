@@ -1,4 +1,4 @@
-// What this process uses. V8 keeps compiling for minutes, which would look like a leak, so code is counted apart.
+// What this process uses. V8 keeps compiling for minutes, which would look like a leak, so code is counted separately.
 import { readdirSync } from "node:fs";
 import { json } from "node:stream/consumers";
 import { getHeapCodeStatistics, getHeapSnapshot } from "node:v8";

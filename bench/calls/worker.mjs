@@ -1,4 +1,4 @@
-// One process of the call counts: plays its role on the orders of `calls.ts`, under V8's precise coverage.
+// A worker of the call-count benchmark. `calls.ts` controls it, and V8's precise coverage counts its calls.
 import { readFileSync } from "node:fs";
 import { Session } from "node:inspector/promises";
 import { setTimeout as pause } from "node:timers/promises";

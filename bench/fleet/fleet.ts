@@ -16,10 +16,10 @@ import { connectionsOf, unlessGone } from "./proc.js";
 export interface FleetPlan {
   readonly setup: Setup;
   readonly peers: number;
-  /** How many processes all name in `peers`: the first ones. */
+  /** The number of processes, counted from the first, that every process lists in `peers`. */
   readonly contacts: number;
   readonly rates: Rates;
-  /** The processor time that an answer takes. Default: 0. */
+  /** The CPU time that an answer takes. Default: 0. */
   readonly handlerMs?: number;
   /** How long a request or a message may take before it counts as lost. Default: {@link requestTimeoutMs}. */
   readonly timeoutMs?: number;
@@ -31,19 +31,19 @@ export interface FleetPlan {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The processor time of all processes so far, with the broker and those that have ended. */
+/** The CPU time of all processes so far, with the broker and those that have ended. */
 export interface Sample {
   readonly at: number;
   readonly cpuMs: number;
 }
 
-/** A fleet that hangs or loses a process. That is a result, and no error of the benchmark. */
+/** Thrown if a fleet hangs or loses a process. That counts as a result, not as an error of the benchmark. */
 export class FleetFailure extends Error {}
 
 /** Limit for each wait. Release 0.3 needs a minute to join with 64 processes. */
 const waitMaxMs = 90_000;
 
-/** A fleet on loopback. Call {@link end} in any case. */
+/** A fleet on loopback. Always call {@link end}, even after a failure. */
 export class Fleet {
   readonly plan: FleetPlan;
   /** All processes, in the order of their starts. */
@@ -55,7 +55,7 @@ export class Fleet {
   readonly #signal: AbortSignal;
   readonly #aborted: Promise<never>;
 
-  /** @param ports - free ones: that of the broker, and one for each process */
+  /** @param ports - free ports: one for the broker, and one for each process */
   constructor(plan: FleetPlan, [serverPort, ...ports]: readonly number[]) {
     const { setup, peers, contacts, rates, handlerMs = 0, randomSeed } = plan;
     this.plan = plan;
@@ -130,7 +130,7 @@ export class Fleet {
     return machineMs() - begunAt;
   }
 
-  /** Reads the processor time, and asks for reports. It does not wait for them: a late one must not delay the plan. */
+  /** Reads the CPU time, and asks for reports. It does not wait for them: a late one must not delay the plan. */
   sample(): Sample {
     const at = machineMs();
     for (const { child } of this.running) this.#readCpu(child);

@@ -1,4 +1,4 @@
-/** The most that Hearsay's figures may be. */
+/** Upper bounds for Hearsay's figures. */
 import type { FigureName } from "./measured.js";
 import { hasVictim, type ScenarioName } from "./scenarios.js";
 
@@ -23,7 +23,7 @@ interface SteadyGoals {
   readonly cpuTimesNats?: number;
 }
 
-/** By the number of processes. The times are meant for two cores that all share. */
+/** The goals by number of processes. The times assume that all processes share two cores. */
 const steadyGoals: Readonly<Record<number, SteadyGoals>> = {
   16: { joinS: 2, earlyP99Ms: 150 },
   32: { joinS: 3, earlyP99Ms: 500, p50TimesNats: 2, cpuTimesNats: 2.5 },

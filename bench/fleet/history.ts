@@ -1,7 +1,7 @@
 /** What a process of a fleet has done and seen. All times are those of `machineMs`. */
 import type { Kind } from "./load.js";
 
-/** A time from `from` until before `to`. */
+/** The half-open interval from `from` to `to`. */
 export interface Span {
   readonly from: number;
   readonly to: number;
@@ -36,7 +36,7 @@ export interface History {
   id?: string | undefined;
   /** The ids that it listed as alive or suspect when it had joined. */
   present: readonly string[];
-  /** It must get the messages of this time. */
+  /** The process must receive every message sent in this span. */
   reading: Span;
   /** When it was told to drain, or got a signal. Infinity while it runs. */
   endedAt: number;

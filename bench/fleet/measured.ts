@@ -54,7 +54,7 @@ export const titles = {
 } as const;
 
 export type FigureName = keyof typeof titles;
-/** What was not measured is absent or NaN. Infinity is a time that did not end within the turn. */
+/** A figure that was not measured is absent or NaN. A duration is Infinity if it did not end within the turn. */
 export type Figures = Partial<Record<FigureName, number>>;
 
 /** The result of a turn. */
@@ -75,7 +75,7 @@ export interface TurnNotes extends Notes {
   gaveUp?: string;
 }
 
-/** The use of the processor between two samples, in percent of a core. */
+/** The CPU usage between two samples, in percent of a core. */
 export function cpuPercent(from: Sample, to: Sample): number {
   return (100 * (to.cpuMs - from.cpuMs)) / (to.at - from.at);
 }
@@ -115,7 +115,7 @@ export function measuredOf(peers: number, histories: readonly History[], notes: 
   return { figures, failures, gaveUp };
 }
 
-/** A slow message may find its reader gone. One that a running reader lacks is lost. */
+/** A slow message may arrive after its reader has left. It counts as lost if a reader that still runs lacks it. */
 function lossesOf({ kind, readerLeftAfterMs }: Outcome): string[] {
   return readerLeftAfterMs.map((afterMs) =>
     afterMs === Infinity

@@ -1,4 +1,4 @@
-/** One process of a fleet, as the benchmark sees it: gives orders to `worker.mjs`, and keeps its history. */
+/** One process of a fleet, as the benchmark sees it: sends commands to `worker.mjs`, and keeps its history. */
 
 import { type ChildProcess, fork } from "node:child_process";
 import { allKilled, ended } from "../children.js";
@@ -15,19 +15,19 @@ interface Report {
 
 type Said = { readonly number: number; readonly result: never } | { readonly death: History["deaths"][number] };
 
-/** Nothing promises a message to a process that is just starting or ending. A second is far above a calm latency. */
+/** Delivery is not guaranteed to a process that is starting or ending. This margin is far above the normal latency. */
 export const readingMarginMs = 1_000;
 
-/** A running worker. An order to one that has ended never resolves, so each wait needs a limit. */
+/** A running worker. A command to one that has ended never resolves, so each wait needs a timeout. */
 export class Member {
   readonly history: History;
   readonly child: ChildProcess;
-  /** False from the order to end on. */
+  /** False once the process has been told to end. */
   isRunning = true;
   readonly #answers = new Map<number, (result: never) => void>();
   #orders = 0;
 
-  /** @param fail - is told if the process ends without an order */
+  /** @param fail - called if the process ends unexpectedly */
   constructor(index: number, execPath: string, execArgv: string[], fail: (why: string) => void) {
     this.history = emptyHistory(index);
     const worker = new URL("./worker.mjs", import.meta.url);
@@ -59,7 +59,7 @@ export class Member {
     return new Promise((resolve) => this.#answers.set(number, resolve));
   }
 
-  /** Connects, and waits until so many processes are known. */
+  /** Connects, and waits until `atLeast` processes are known. */
   async join(atLeast: number): Promise<void> {
     const { id, present = [] } = await this.order<{ id?: string; present?: string[] }>("join", atLeast);
     Object.assign(this.history, { id, present });
@@ -93,7 +93,7 @@ export class Member {
     this.child.kill(signal);
   }
 
-  /** Ends the process, also a frozen one. `gently`: it gets time to write a profile. */
+  /** Ends the process, even if it is frozen. With `gently`, it gets time to write a profile. */
   async end(gently: boolean): Promise<void> {
     const { child } = this;
     this.isRunning = false;

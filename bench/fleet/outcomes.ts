@@ -3,11 +3,11 @@ import type { Call, Counts, History, Span } from "./history.js";
 
 /** What has become of a call. */
 export interface Outcome extends Call {
-  /** One for each delivery, or that of a request's answer. */
+  /** The latency of each delivery, or of a request's response. */
   readonly latenciesMs: readonly number[];
-  /** Deliveries that are due and have not happened. A failed call has none that are due. */
+  /** The number of expected deliveries that did not happen. None are expected of a failed call. */
   readonly missing: number;
-  /** For each of those: how long its reader still ran after the call. Infinity if it ran to the end. */
+  /** For each missing delivery: how long its reader still ran after the call. Infinity if it ran to the end. */
   readonly readerLeftAfterMs: readonly number[];
 }
 
@@ -15,7 +15,7 @@ export interface Outcome extends Call {
 const calmShare = 0.9;
 /** Ten times the median of a broker with 128 processes on two cores. */
 const calmLatencyMs = 100;
-/** A fleet is calm from the first of so many calm seconds in a row. One alone may be a pause in a collapse. */
+/** A fleet is calm from the start of this many consecutive calm seconds. A single one may be a lull in a collapse. */
 const calmSeconds = 5;
 
 const isIn = ({ from, to }: Span, at: number): boolean => at >= from && at < to;
@@ -35,7 +35,7 @@ function outcomeOf(call: Call, sender: History, histories: readonly History[]): 
       readerLeftAfterMs: [],
     };
   }
-  // The last messages of a killed process may have reached only some.
+  // The last messages of a killed process may have reached only some readers.
   const isDue = error === undefined && (sender.ending !== "signal" || at < sender.reading.to);
   const latenciesMs: number[] = [];
   const readerLeftAfterMs: number[] = [];
@@ -78,7 +78,7 @@ export function wrongDeaths(histories: readonly History[]): { living: number; dr
   const byId = new Map(histories.map((history) => [history.id, history]));
   const wrong = { living: 0, drained: 0 };
   for (const { id, at } of histories.flatMap(({ deaths }) => deaths)) {
-    // A process that never finished its join has told no id.
+    // A process that never finished its join has not reported its ID.
     const subject = byId.get(id);
     if (subject === undefined || at < subject.endedAt) wrong.living++;
     else if (subject.ending === "drain") wrong.drained++;

@@ -1,4 +1,4 @@
-// The payload of the fleet's messages and requests: a head, and zeros.
+// The payload of the fleet's messages and requests: a header followed by zeros.
 
 /** The id of a burst's payloads, which are counted but not timed. */
 export const burstId = -1;

@@ -8,7 +8,10 @@ import { type FigureName, type Figures, titles } from "./measured.js";
 import type { ScenarioName } from "./scenarios.js";
 import type { FleetSystem } from "./systems.js";
 
-/** Null was not measured. `never` is a time that did not end within its turn; JSON has no Infinity. */
+/**
+ * Null means not measured. `never` stands for a duration that did not end within its turn, because JSON has no
+ * Infinity.
+ */
 type Value = number | "never" | null;
 
 /** One figure of one system. */
@@ -67,7 +70,7 @@ export function rowsOf(setting: Setting, turns: ReadonlyMap<FleetSystem, readonl
   });
 }
 
-/** A table for each scenario and size, with a column for each system. The ratios are those of the first. */
+/** A table for each scenario and size, with a column for each system. The ratios are those of the first system. */
 export function fleetTable(rows: readonly FleetRow[]): string {
   const headOf = ({ scenario, peers }: FleetRow) => `${scenario}, ${peers} processes`;
   const tables = [...new Set(rows.map(headOf))].map((head) => {

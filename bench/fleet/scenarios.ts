@@ -7,9 +7,9 @@ import type { FleetSystem } from "./systems.js";
 
 /** The times and sizes of the scenarios. */
 export interface Script {
-  /** The load of `steady`, and that after a restart of all or a burst. */
+  /** How long the load runs in `steady`, and after a full restart or a burst. */
   readonly measureMs: number;
-  /** The load before a disturbance, and after a rollout. */
+  /** How long the load runs before a disturbance, and after a rollout. */
   readonly warmUpMs: number;
   readonly burstMs: number;
   /** Pairs of a broadcast and a request that each process has under way in a burst. */
@@ -24,7 +24,7 @@ export interface Notes {
   loadFrom?: Sample;
   /** The start of its last ten seconds. */
   lateFrom?: Sample;
-  /** From when on the fleet should become calm. */
+  /** The time from which the fleet should calm down. */
   quietFrom?: number;
   burst?: readonly [from: Sample, to: Sample];
   restartMs?: number;
@@ -34,9 +34,9 @@ export interface Notes {
 
 type Scenario = (fleet: Fleet, script: Script, notes: Notes) => Promise<void>;
 
-/** The first and the last so many milliseconds of a load are reported apart. */
+/** This much of the start and of the end of a load is reported separately. */
 export const edgeMs = 10_000;
-/** Five times what a frozen process should take. */
+/** Five times the expected time to detect a frozen process. */
 const deathMaxMs = 30_000;
 
 /** The scenarios. Each begins when the load does. */
@@ -56,7 +56,7 @@ export type ScenarioName = keyof typeof scenarios;
 /** The names of all scenarios. */
 export const scenarioNames = Object.keys(scenarios) as ScenarioName[];
 
-/** Whether the scenario kills or freezes a process. Calls to that one fail rightly. */
+/** Whether the scenario kills or freezes a process. Calls to that process are expected to fail. */
 export function hasVictim(scenario: ScenarioName): boolean {
   return scenario.startsWith("kill") || scenario.startsWith("freeze");
 }
@@ -117,7 +117,7 @@ async function burst(fleet: Fleet, script: Script, notes: Notes): Promise<void> 
   await runOut(fleet, script.measureMs, notes);
 }
 
-/** The victim is the last process. A rollout goes round the others for as long as the death is not known to all. */
+/** The victim is the last process. A rollout keeps restarting the others until all have detected the death. */
 function death(signal: "SIGKILL" | "SIGSTOP", setting: "calm" | "rollout"): Scenario {
   return async (fleet, script, notes) => {
     const others = fleet.plan.peers - 1;
@@ -130,7 +130,7 @@ function death(signal: "SIGKILL" | "SIGSTOP", setting: "calm" | "rollout"): Scen
     const knownAfterMs = () => knownDeadAfterMs(fleet.histories, victim.history);
 
     await fleet.pause(script.warmUpMs);
-    // So that the fleet has seen departures and joins already.
+    // Restart a few batches first, so that the fleet has already seen departures and joins.
     if (setting === "rollout") for (let batch = 0; batch < 3; batch++) await restartNext();
     await fleet.wait("the victim's report", victim.collect(machineMs()));
     victim.signal(signal);

@@ -1,4 +1,4 @@
-/** The systems that run a fleet, and what must be there before they do. */
+/** The systems that can run a fleet, and their setup. */
 import { execFileSync } from "node:child_process";
 import { resolve } from "node:path";
 import { buildSetup, type Setup } from "../systems/setup.js";

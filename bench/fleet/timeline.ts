@@ -1,11 +1,11 @@
-/** The course of a turn, in steps of five seconds. */
+/** The timeline of a turn, in steps of five seconds. */
 import { quantile } from "../../tools/lab/experiments/rows.js";
 import { columns } from "../figures.js";
 import type { Fleet, Sample } from "./fleet.js";
 import { cpuPercent, workNames } from "./measured.js";
 import { growthOf, madeIn, outcomesOf } from "./outcomes.js";
 
-/** Reading the processor time of 128 processes takes some of it, so the steps are long. */
+/** Reading the CPU time of 128 processes itself costs CPU time, so the steps are long. */
 const stepMs = 5_000;
 
 /** Samples a fleet regularly. */

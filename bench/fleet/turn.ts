@@ -14,7 +14,7 @@ import { Timeline } from "./timeline.js";
 export interface Turn extends FleetPlan {
   readonly scenario: ScenarioName;
   readonly script: Script;
-  /** Gets the table of the turn's course. */
+  /** Receives the turn's timeline as a table. */
   readonly onTimeline?: ((table: string) => void) | undefined;
 }
 
@@ -43,7 +43,7 @@ export async function runTurn(turn: Turn): Promise<Measured> {
     await scenarios[turn.scenario](fleet, turn.script, notes);
     endMeasurement();
     await endLoad(fleet);
-    // Reading every socket from /proc beside a saturated fleet takes so long that it would prolong the load.
+    // Reading every socket from /proc while the fleet saturates the CPU takes so long that it would prolong the load.
     notes.resources = fleet.resources();
     await awaitArrivals(fleet);
   } catch (error) {
@@ -54,7 +54,7 @@ export async function runTurn(turn: Turn): Promise<Measured> {
     await Promise.race([fleet.collect(), pause(lastReportMaxMs, undefined, { ref: false })]);
   } finally {
     await fleet.end();
-    // Also after a signal: the course shows why somebody lost patience.
+    // Report the timeline after a signal too, because it shows why the user interrupted the run.
     if (timeline && notes.joinTo) turn.onTimeline?.(timeline.table(notes.joinTo.at));
   }
   return measuredOf(turn.peers, fleet.histories, notes);
@@ -66,7 +66,7 @@ async function endLoad(fleet: Fleet): Promise<void> {
   await fleet.wait("the end of the load", Promise.all(fleet.running.map((member) => member.order("endLoad", until))));
 }
 
-/** Waits for the messages on their way. Those that take longer than a request may are missing. */
+/** Waits for the messages in flight. Those that exceed the request timeout count as missing. */
 async function awaitArrivals(fleet: Fleet): Promise<void> {
   const { timeoutMs = requestTimeoutMs } = fleet.plan;
   for (const limitAt = machineMs() + timeoutMs; ; await fleet.pause(500)) {

@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 /** Above the private memory of a worker. */
 const processBytes = 48 * 2 ** 20;
 
-/** Touches the memory for so many processes, and frees it again. */
+/** Touches the memory for this many processes, and frees it again. */
 export async function warmMemory(processes: number): Promise<void> {
   const length = Math.min(processes, Math.floor(freemem() / 2 / processBytes));
   const code = `Array.from({ length: ${length} }, () => Buffer.alloc(${processBytes}, 1))`;

@@ -1,11 +1,11 @@
-// One process of a fleet: makes its share of the load with the client of a system, on the orders of `member.ts`.
+// One process of a fleet. `member.ts` controls it, and it generates its share of the load with a system's client.
 import { Socket } from "node:net";
 import { setTimeout as pause, setImmediate as turn } from "node:timers/promises";
 import { seededRandom } from "../../dist/core/random.js";
 import { now } from "../harness/clock.mjs";
 import { burstId, decode, encode } from "./payload.mjs";
 
-/** Ids of each process. At 10,000 calls a second, they last for a day. */
+/** The number of call IDs per process. At 10,000 calls a second, they last for a day. */
 const idsMax = 2 ** 30;
 /** How much longer than a request's timeout the end waits for open calls, so that the timeout is the reported cause. */
 const settleMarginMs = 2_000;
@@ -18,13 +18,14 @@ let nextId;
 const loadEnds = [];
 /** Counts since the start. */
 const counts = { dials: 0, suspicions: 0, burstCalls: 0 };
-/** What the next report brings. */
+/** The data for the next report. */
 const calls = [];
 const deliveries = [];
 /** Calls that have not settled, with their promises. */
 const open = new Map();
 
-// For clients that do not count their dials. `tls.connect` comes here too, and no diagnostics channel of Node.js 20 has it.
+// Counts dials for clients that don't. This also catches `tls.connect`, which no diagnostics channel of Node.js 20
+// does.
 const connectSocket = Socket.prototype.connect;
 Socket.prototype.connect = function (...words) {
   counts.dials++;
@@ -41,7 +42,7 @@ function heard(payload) {
   if (id !== burstId && sender !== job.index) deliveries.push([id, now()]);
 }
 
-/** Counts processor time, so that a process that waits for a core does the same work. */
+/** Counts CPU time, so that a process that waits for a core does the same work. */
 function respond(payload) {
   if (job.handlerMs === 0) return payload;
   const start = process.cpuUsage();

@@ -18,7 +18,7 @@ export interface GroupPlan {
   readonly setup: Setup;
   readonly topology: Topology;
   readonly network: Network;
-  /** The workers' program, which takes at least the orders `connect` and `ready`. */
+  /** The workers' program, which supports at least the commands `connect` and `ready`. */
   readonly worker: URL;
   /** The workers' Node.js binary. */
   readonly node: string;
@@ -28,7 +28,7 @@ export interface GroupPlan {
   readonly signal: AbortSignal;
 }
 
-/** A subscriber has received `count` messages of a publisher that has so many `readers`. */
+/** A subscriber has received `count` messages of a publisher that has `readers` subscribers. */
 interface Progress {
   readonly publisher: number;
   readonly count: number;
@@ -38,7 +38,7 @@ interface Progress {
 const orderTimeoutMs = 180_000;
 const requestTimeoutMs = 10_000;
 
-/** Call {@link end} in any case. Every wait throws a `BenchError` if a process ends or hangs. */
+/** Always call {@link end}, even after a failure. Every wait throws a `BenchError` if a process ends or hangs. */
 export class Group {
   readonly plan: GroupPlan;
   readonly #workers: ChildProcess[] = [];
@@ -81,7 +81,7 @@ export class Group {
     await this.orderAll("ready", ports.length);
   }
 
-  /** Resolves with a worker's result. A worker takes one order at a time. `lastsMs` extends the timeout. */
+  /** Resolves with a worker's result. A worker takes one command at a time. `lastsMs` extends the timeout. */
   async order<Result = void>(index: number, order: string, value?: unknown, lastsMs = 0): Promise<Result> {
     this.#signal.throwIfAborted();
     const timeout = setTimeout(() => this.#fail(`worker ${index} hangs in "${order}"`), lastsMs + orderTimeoutMs);
@@ -93,7 +93,7 @@ export class Group {
     }
   }
 
-  /** Gives all workers the same order. */
+  /** Sends the same command to all workers. */
   orderAll<Result = void>(order: string, value?: unknown): Promise<Result[]> {
     return Promise.all(this.#workers.map((_worker, index) => this.order<Result>(index, order, value)));
   }

@@ -30,7 +30,7 @@ export interface Load {
 /** Systems that run at the same time. */
 export interface Comparison {
   readonly systems: Systems;
-  /** They run on the same processes, so they must have the same subscribers, responders and payload size. */
+  /** The loads run on the same processes, so they must have the same subscribers, responders and payload size. */
   readonly loads: readonly [Load, ...Load[]];
   /** Whether all members of a system share a process. */
   readonly isOneProcess?: boolean;
@@ -47,7 +47,7 @@ export interface HarnessOptions {
   readonly baseline?: string;
   /** The workers' Node.js binary. */
   readonly node: string;
-  /** That of the first round. Each further round takes the next one. */
+  /** The random seed of the first round. Later rounds count up from it. */
   readonly randomSeed: number;
   /** The folder for CPU profiles. */
   readonly profile?: string;

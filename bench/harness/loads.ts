@@ -7,7 +7,10 @@ export interface Role {
   readonly reads?: string;
   /** The topic that it publishes on. */
   readonly writes?: string;
-  /** Messages a second, at random moments; or each after the last is acknowledged; or as many as readers take. */
+  /**
+   * A number means messages per second, at random times. `awaited` waits for each acknowledgement, and `full` sends as
+   * fast as subscribers read.
+   */
   readonly pace?: number | "awaited" | "full";
   /** The kind of request that it makes instead of publishing. */
   readonly calls?: "request" | "ask";
@@ -55,7 +58,7 @@ export interface Variation {
 
 /** A role with all that its worker needs. */
 export interface AssignedRole extends Omit<Role, "bytes">, Required<Variation> {
-  /** The places of the others that subscribe to what it publishes. */
+  /** The indexes of the other processes that subscribe to what this one publishes. */
   readonly readers: readonly number[];
 }
 

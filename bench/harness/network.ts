@@ -3,7 +3,7 @@
 /** A machine, as its processes see it. */
 export interface Host {
   readonly ip: string;
-  /** The words before a command that run it on this host. */
+  /** The prefix that makes a command run on this host. */
   readonly prefix: readonly string[];
 }
 

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 
 export interface Usage {
-  /** Of all its threads, since its start. */
+  /** The CPU time of all threads since the process started. */
   readonly cpuMs: number;
   /** Calls of `write` and `writev` since its start. Most go to sockets; some wake another thread. */
   readonly writes: number;

@@ -2,12 +2,13 @@
 import { type ChildProcess, spawn } from "node:child_process";
 
 /**
- * Runs a command when this process ends, also by SIGKILL. `tsx` sends that to a program that is slow to take a signal.
+ * Runs a command when this process ends, even by SIGKILL. `tsx` sends that to a program that is slow to handle a
+ * signal.
  *
  * @returns a function that cancels it
  */
 export function runAfterExit(...command: readonly string[]): () => void {
-  // The pipe closes with this process. A group of its own keeps Ctrl-C from the watchdog.
+  // The pipe closes when this process ends. The watchdog has its own process group, so that Ctrl-C does not reach it.
   const watchdog = spawn("sh", ["-c", 'read -r _; "$@"', "watchdog", ...command], {
     stdio: ["pipe", "ignore", "ignore"],
     detached: true,
@@ -18,6 +19,6 @@ export function runAfterExit(...command: readonly string[]): () => void {
 /** Kills the child when this process ends. */
 export function killWithParent(child: ChildProcess): void {
   if (child.pid === undefined) return;
-  // Another process may get the child's id.
+  // Cancel the kill when the child exits, because its PID may be reused.
   child.once("exit", runAfterExit("kill", "-KILL", String(child.pid)));
 }

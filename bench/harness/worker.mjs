@@ -1,4 +1,4 @@
-// A process of the harness. It hosts one member of a system, or all of them, on the orders of `group.ts`.
+// A process of the harness. It hosts one member of a system, or all of them, under the control of `group.ts`.
 import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
 import { seededRandom } from "../../dist/core/random.js";
 import { now } from "./clock.mjs";

@@ -1,5 +1,5 @@
-// Runs one peer, or several, in a process that its parent controls. It is the built code with all defaults. Events of
-// the peers go to the parent, with the time of the machine's steady clock.
+// Runs one peer, or several, in a process that its parent controls. It uses the build, with all defaults. Events of
+// the peers go to the parent, with the time of the machine's monotonic clock.
 import { subscribe } from "node:diagnostics_channel";
 import { Socket } from "node:net";
 import { startPeer } from "../../dist/runtime/create-peer.js";

@@ -1,4 +1,4 @@
-// One peer of `bench maps`. It takes orders from its parent, and measures its own times.
+// One peer of `bench maps`. It takes commands from its parent, and measures its own times.
 import { existsSync, readFileSync } from "node:fs";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { createPeer } from "../../lib/index.js";
@@ -24,7 +24,7 @@ function stopwatch() {
   return () => ({ ms: performance.now() - start, processorMs: processorMs() - used });
 }
 
-/** The processor time of the event loop alone, without the threads that compile and collect. Only Linux tells it. */
+/** The CPU time of the event loop, without the compiler and GC threads. Only Linux reports it. */
 const schedstat = "/proc/thread-self/schedstat";
 const loopMs = existsSync(schedstat) ? () => Number.parseInt(readFileSync(schedstat, "utf8"), 10) / 1e6 : processorMs;
 

@@ -1,4 +1,4 @@
-/** The planted bugs of the workload `directories`: in who holds a directory's files, and in what a takeover does. */
+/** The planted bugs of the workload `directories`. They affect which process holds the files, and takeovers. */
 import type { Guarantee } from "./common/checks/violation.js";
 import type { Plan } from "./common/plan.js";
 import type { Edit } from "./edits.js";
@@ -14,9 +14,9 @@ function hasLongFreeze({ steps, slots }: Plan): boolean {
   return steps.some((step) => step.do === "freeze" && step.forMs > (slots[step.slot]!.maxPauseMs ?? 30_000));
 }
 
-/** By their names for `--plant`. `planted-bugs.ts` explains the fields. */
+/** The bugs, keyed by their names for `--plant`. `planted-bugs.ts` explains the fields. */
 export const directoryBugs = {
-  // A process that starts takes the lock for a leftover, so it opens the files that another one has open.
+  // A starting process treats the lock as stale, so it opens files that another process has open.
   "two-holders": directoryBug("a file has one owner", 1, {
     file: holder,
     from: 'if (maxPauseMs !== undefined) this.#enter("waiting");',

@@ -63,7 +63,7 @@ export function parseOptions(): Options {
   return isSearch && command.getOptionValueSource("threads") === "default" ? { ...options, threads: 1 } : options;
 }
 
-/** Prints an error of usage, and exits. */
+/** Prints a usage error, and exits. */
 export function refuse(message: string): never {
   console.error(`error: ${message}`);
   process.exit(exitUsage);

@@ -39,7 +39,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   ...directoryBugs,
   ...queueRuleBugs,
   ...voterRuleBugs,
-  // A leader that stalls within its pause is waited for.
+  // The queue waits for a leader that stalls within its `maxPauseMs`, instead of replacing it.
   "awaited-stall": {
     violates: "a stall is not a crash",
     foundBy: 10,
@@ -67,7 +67,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "stalled-queue": {
     violates: "no idle worker",
     foundBy: 35,
-    // Either side prevents it alone, because the other may run 0.4.
+    // Both sides need an edit. Each prevents the bug by itself, because the other may run 0.4.
     edits: [
       {
         file: "src/api/jobs/job-queue.ts",

@@ -34,7 +34,7 @@ export function sumOfJobs(sum: JobTally | undefined, more: JobTally | undefined)
   return total;
 }
 
-/** Prints what became of them. */
+/** Prints what became of the accepted jobs. */
 export function printJobs({ accepted, atRisk, excused, reported, repeated }: JobTally): void {
   const share = (count: number): string => `${count} (${((100 * count) / (accepted || 1)).toFixed(2)}%)`;
   console.log(`${accepted} jobs were accepted
@@ -67,7 +67,7 @@ export function excusedShare({ calls, excusedCalls }: CallTally): number {
   return excusedCalls / (calls || 1);
 }
 
-/** Prints that share. */
+/** Prints the share of excused calls. */
 export function printExcused(tally: CallTally): void {
   console.log(
     `${tally.excusedCalls} calls (${(100 * excusedShare(tally)).toFixed(1)}%) met an outage that would excuse an error`,

@@ -56,7 +56,10 @@ function splitsOff(...roles: Role[]): (operation: Operation) => boolean {
   return (operation) => operation.do === "faults" && operation.faults?.at(-1)?.roles.join() === roles.join();
 }
 
-/** The same bugs in a whole deployment, by their names for `--plant`. The leader must also use what they allow. */
+/**
+ * The same bugs in a whole deployment, by their names for `--plant`. The leader must also attempt the changes that they
+ * let through.
+ */
 export const voterRuleBugs = {
   "any-quorum": machineBug(86, splitsOff("leader", "spare"), consensusBugs["any-quorum"].edits),
   "voter-by-address": machineBug(

@@ -13,7 +13,7 @@ export interface Commit {
 }
 
 /**
- * @param name - a release such as `0.5`, or anything that Git takes for a commit
+ * @param name - a release such as `0.5`, or anything that Git accepts as a commit
  * @throws Error that says what to do if the clone lacks it
  */
 export function resolveCommit(name: string, cwd = root): Commit {

@@ -65,7 +65,7 @@ const sources = [
 ];
 
 const end = new AbortController();
-// Each running job listens to both.
+// Each running job adds a listener to the signal and to the process.
 setMaxListeners(0, end.signal, process);
 const leftMs = endAt - performance.now();
 if (leftMs > 0) setTimeout(() => end.abort(), leftMs).unref();

@@ -4,10 +4,13 @@ import type { Commands } from "./commands.js";
 import type { Source } from "./job.js";
 import type { RandomizedFile } from "./test-files.js";
 
-/** How long a job should take if its size can be chosen: long against its start-up, and short enough to take turns. */
+/**
+ * How long a job should take if its size can be chosen: long compared with its start-up, and short enough to take
+ * turns.
+ */
 const turnMs = 60_000;
 const seedsMin = 3;
-/** A share says nothing about a few runs. */
+/** The fewest seeds for a statistical test, because a failure rate over a few runs is meaningless. */
 const statisticalSeedsMin = 20;
 const seedsMax = 1_000;
 

@@ -24,7 +24,7 @@ rmSync(pages, { recursive: true, force: true });
 const files = readdirSync("docs", { recursive: true, withFileTypes: true })
   .filter((entry) => entry.isFile())
   .map((entry) => join(entry.parentPath.replaceAll("\\", "/"), entry.name));
-/** Files that need a page. Links add to it while it is read. */
+/** The files that need a page. Linked files are added during the iteration. */
 const wanted = new Set(files);
 for (const path of wanted) {
   const page = join(pages, placeOf(path));
@@ -33,19 +33,19 @@ for (const path of wanted) {
   else if (!path.startsWith("docs/")) writeFileSync(page, sourcePage(path));
   else cpSync(path, page);
 }
-// Pages link to this file by its address, so it keeps its name.
+// Pages link to this file by its URL, so it keeps its name.
 cpSync("docs/internals/protocol-vectors.json", join(pages, "public/internals/protocol-vectors.json"));
 cpSync("lib/playground", join(pages, "public/playground"), { recursive: true });
 cpSync("web/public/icon.svg", join(pages, "public/icon.svg"));
 
-// Not by way of node_modules/.bin: Windows starts those files only in a shell.
+// This bypasses node_modules/.bin, because Windows can start those files only in a shell.
 const run = (program, ...args) =>
   execFileSync(process.execPath, [join("tools/site/node_modules", program), ...args], { stdio: "inherit" });
 run("typedoc/bin/typedoc", "--options", "tools/site/typedoc.json");
 run("vitepress/bin/vitepress.js", "build", "tools/site", ...process.argv.slice(2));
 await checkSearch();
 
-/** Where the site has a file of the repository. */
+/** Maps a path in the repository to its path on the site. */
 function placeOf(path) {
   if (path.startsWith("docs/")) return path.slice("docs/".length).replace(/README\.md$/, "index.md");
   return `source/${path}${extname(path) === ".md" ? "" : ".md"}`;
@@ -68,7 +68,7 @@ function sourcePage(path) {
     const list = readdirSync(path).map((name) => `- [${name}](${basename(path)}/${name})\n`);
     return withLinks(`# ${path}\n\n${list.join("")}`, path);
   }
-  // Colors for thousands of lines of tests take longer than all pages together.
+  // Highlighting thousands of lines of tests would take longer than building all other pages.
   const language = path.startsWith("examples/") ? "ts" : "text";
   return `---\nsearch: false\n---\n# ${path}\n\n\`\`\`\`${language}\n${readFileSync(path, "utf8")}\`\`\`\`\n`;
 }

@@ -53,7 +53,7 @@ export interface HandlerRun {
   readonly call: CallRecord;
   readonly process: ProcessRecord;
   readonly began: LineOf<"began">;
-  /** Only for the subscriber: when the message had reached the process. Then it may have waited behind handlers. */
+  /** Only for the subscriber: when the message reached the process. It may then have waited behind handlers. */
   readonly arrived?: LineOf<"buffered" | "began">;
   ended?: LineOf<"returned" | "threw">;
 }

@@ -105,8 +105,8 @@ export type Entry =
   /** The subscriber's buffer has received this many messages so far, and some still wait in it. */
   | { readonly event: "buffered"; readonly total: number }
   /**
-   * The loop has lost `count` messages when `arrived` of them came at once. `buffered` are left, and `hasAwaited` says
-   * whether its body has awaited anything since its buffer was last empty.
+   * The loop lost `count` messages out of a burst of `arrived`, and `buffered` remain. `hasAwaited` says whether its
+   * body has awaited anything since its buffer was last empty.
    */
   | {
       readonly event: "dropped";

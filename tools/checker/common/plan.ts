@@ -136,8 +136,8 @@ export type Outage = {
 export type Step = { readonly atMs: number; readonly slot: number } & (
   | { readonly do: "calls"; readonly stages: Stages }
   /**
-   * Ends the slot's process. Its successor starts after `downMs`, and if it keeps the address, the identity or a file,
-   * not before the exit.
+   * Ends the slot's process. Its successor starts after `downMs`. A successor that reuses the address, the identity or
+   * a file also waits for the exit.
    */
   | { readonly do: Ending; readonly downMs: number; readonly disk?: DiskFault }
   /** Drains the slot's process, and starts no other. Unless another slot mounts its volume, that is deleted. */
@@ -206,9 +206,9 @@ export interface Plan {
   /** The option `history.retainedMaxBytes` of all peers. A low limit is reached with little traffic. */
   readonly retainedMaxBytes?: number;
   readonly seeds: number;
-  /** Processes join through the addresses of this many first slots. */
+  /** The number of slots, counted from the first, whose addresses processes join through. */
   readonly contacts: number;
-  /** The options of a durable queue. With them, all calls are that queue's. */
+  /** The options of a durable queue. If set, all calls go to that queue. */
   readonly queue?: { readonly copies: number; readonly maxJobs?: number };
   /** Set if the queue uses what release 0.5 lacks. With `claims`, all its workers claim their jobs. */
   readonly features?: { readonly settings: QueueSettings; readonly claims: boolean };

@@ -42,7 +42,7 @@ const safety: readonly Check[] = [
   aliveMeansAlive,
   failuresAreNoticed,
 ];
-/** These must come to hold once faults have stopped. */
+/** These must eventually hold once faults have stopped. */
 const liveness: readonly Check[] = [
   callsSettle,
   membersConverge,

@@ -9,7 +9,7 @@ import { isAtLeast } from "../common/release.js";
 import type { LibraryWithQueues } from "../queues/simulate.js";
 import type { OtherLibrary } from "../simulator.js";
 
-/** The names of a library. A name that several files export comes with the right one. */
+/** The exports that make up a library. If several files export a name, its entry says which file to use. */
 const files: Readonly<Record<Exclude<keyof LibraryWithQueues, "release">, string | undefined>> = {
   VirtualPeer: undefined,
   AnswerError: undefined,
@@ -44,7 +44,7 @@ export async function buildBase(name: string, folder: string, more: readonly str
   const exports = Object.entries(files).map(([name, file]) => (file === undefined ? name : { name, file }));
   const script = join(folder, "base.mjs");
   writeFileSync(script, await bundleCommit(hash, [...exports, ...more]));
-  // A version with all that plans use is treated as today's, so that equal behavior gives equal runs.
+  // A version that supports everything in the plans is treated as current, so that equal behavior gives equal runs.
   const release = isAtLeast("0.6", version) ? undefined : version;
   return { name, hash, url: pathToFileURL(script).href, release };
 }

@@ -25,7 +25,7 @@ export function summaryOf({ verdicts, ...totals }: Comparison, base: Base, repla
   };
 }
 
-/** The lines for a person: the plans that differ the most, the totals, and the verdict. */
+/** The human-readable output: the plans that differ the most, the totals, and the verdict. */
 export function* linesOf(comparison: Comparison, { name }: Base, replay: Replay): Iterable<string> {
   const { verdicts, calls, compared, unsupported, unfinished, failed } = comparison;
   const describe = ({ base, changed, randomSeed }: Change, remark = ""): string =>

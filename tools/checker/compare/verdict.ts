@@ -9,9 +9,9 @@
 import type { Plan } from "../common/plan.js";
 import type { Harm, Measure } from "./harm.js";
 
-/** A result is taken for a regression if noise would produce it at most this often. */
+/** A result counts as a regression if noise would produce it at most this often. */
 export const chanceMax = 0.001;
-/** The shortest series of worse runs that is so unlikely. */
+/** The number of consecutive worse runs whose probability is at most {@link chanceMax}. */
 export const repeatsNeeded = Math.ceil(-Math.log2(chanceMax));
 /** For each measure and direction, the number of plans that are listed. The worse ones are repeated. */
 const listedMax = 3;
@@ -52,8 +52,9 @@ export interface Verdict {
 export type RunPair = (plan: Plan) => Promise<Pair | undefined>;
 
 /**
- * A regression that touches many plans shows in their number. One that needs a rare plan would drown among the others,
- * so the worst plans are repeated. Only the repeats count as evidence, since the first run was chosen for being worse.
+ * A regression that affects many plans shows in the number of worse plans. One that needs a rare plan would be lost in
+ * the noise, so the worst plans are repeated. Only the repeats count as evidence, since the first run was chosen for
+ * being worse.
  */
 export async function judge(measure: Measure, pairs: readonly Pair[], runPair: RunPair): Promise<Verdict> {
   const changeOf = ({ plan, base, changed }: Pair): Change => ({

@@ -11,7 +11,7 @@ const knownOf = (list: VoterList) => ({ list, hasSeen: () => false });
 class Node {
   copyId: string;
   state = blank();
-  /** What a restart finds, while the disk fails. */
+  /** While the disk is failing: the outdated state that a restart would load. */
   stale: Node["state"] | undefined;
   leases = new GrantedLeases();
   /** Its term as a leader, and the register's value at each position. */
@@ -42,7 +42,7 @@ export class Register {
     return this.#node(name).leading?.consensus;
   }
 
-  /** Stands in a term that the others have not voted in, and gets their votes. @returns whether it is elected */
+  /** Campaigns in a term that the others have not voted in, and gets their votes. @returns whether it is elected */
   elect(name: string, others: string): boolean {
     this.stand(name, others);
     this.collect(name, others);

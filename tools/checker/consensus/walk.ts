@@ -1,4 +1,6 @@
-/** A random walk over the consensus alone. It is cheap enough to reach orders that a whole deployment rarely has. */
+/**
+ * A random walk over the consensus alone. It is cheap enough to reach interleavings that a whole deployment rarely has.
+ */
 import { type Random, sample, seededRandom } from "../../../src/core/random.js";
 import { leaseMs } from "../../../src/queue/consensus/leases.js";
 import { Register } from "./register.js";
@@ -16,7 +18,7 @@ export function startedRegister(names: string, voters: string): Register {
   return register;
 }
 
-/** @returns what has succeeded in all runs @throws Error if a confirmed write is undone, or a read is stale */
+/** @returns the counts of successful operations @throws Error if a confirmed write is undone, or a read is stale */
 export function walk(randomSeed: number): Register["counts"] {
   const random = seededRandom(randomSeed);
   const totals = { elections: 0, changes: 0, reads: 0 };

@@ -19,7 +19,7 @@ import { type DirectoryPlan, directoryOf } from "./plan.js";
 /** Before a deployment grows, its processes are given no port, and listen on one above this. */
 export const ephemeralPortMin = 40_000;
 
-/** What a peer offers to its queues. */
+/** The extension hooks through which queues use a peer. */
 export const hooksOf = (peer: Peer): ExtensionHooks => Reflect.get(peer, extensionKey);
 
 /** Each process starts as `createPeer` starts one with `dataDir`. A partition or a disk fault strikes a whole machine. */

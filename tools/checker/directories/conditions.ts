@@ -85,7 +85,7 @@ export function splitsOf(history: History): Span[] {
       if (deletion === undefined) return [];
       const since = tenures.slice(tenures.indexOf(deletion) + 1, index + 1);
       const areNew = since.every(({ holder }) => isBefore(deletion.to, holder.spawned));
-      // Unless the earlier holder takes the lock back, only the new one has served the queues, which is no split.
+      // Unless the earlier holder takes the lock back, only the new one has served the queues, which is not a split.
       const isTakenBack = tenures.slice(index).some(({ holder }) => holder === deletion.holder);
       return areNew && isTakenBack ? [[from.at, to.at + checkIntervalMs + promptMs(history)]] : [];
     }),

@@ -116,7 +116,7 @@ export function* errorsHaveCauses(history: History): Iterable<Violation> {
   }
 }
 
-/** A drain fails only next to an outage, or if calls have lacked copies. */
+/** A drain fails only around an outage, or if calls have lacked copies. */
 export function* drainsSucceed(history: History): Iterable<Violation> {
   const { shutdown } = history.phases;
   const outages = [...outagesOf(history, "freeze"), ...disruptionsOf(history)];

@@ -11,7 +11,7 @@ export interface ExplorerSettings {
   readonly scripts: ReadonlyMap<string, string>;
   /** The folder for failures. */
   readonly out: string;
-  /** A hanging run takes 20 s, so shrinking one could take hours. */
+  /** The timeout for shrinking. A hanging run takes 20 s, so shrinking one could otherwise take hours. */
   readonly shrinkMs: number;
   /** The name of the bug that is planted in the bundles. */
   readonly plant?: string | undefined;
@@ -23,7 +23,7 @@ export interface Failure {
   readonly workload: string;
   readonly randomSeed: number;
   readonly guarantee: string;
-  /** From the run of the saved plan. */
+  /** The violation's message in the run of the saved plan. */
   readonly message: string;
   /** The number of steps before and after shrinking. */
   readonly drawnSteps: number;
@@ -90,7 +90,7 @@ export class Explorer {
   }
 }
 
-/** One word for a POSIX shell. */
+/** Quotes an argument for a POSIX shell. */
 function quoted(word: string): string {
   return /^[\w@%+:.,=/-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

@@ -8,7 +8,7 @@ import { formatPlan } from "../report.js";
 import { shrinkPlan } from "../shrink.js";
 import { workloads } from "../workloads.js";
 
-/** All that one run consists of. */
+/** The complete input of one run. */
 export type AnyPlan = Plan | Scenario;
 
 /** One kind of run. */
@@ -41,7 +41,7 @@ function checkerTarget(draw: (randomSeed: number) => Plan): Target<Plan> {
   };
 }
 
-/** By the values of `--workload`. */
+/** The targets, keyed by the values of `--workload`. */
 export const targets: Readonly<Record<string, Target>> = {
   ...Object.fromEntries(Object.entries(workloads).map(([name, draw]) => [name, checkerTarget(draw)])),
   swarm,

@@ -27,7 +27,7 @@ export async function disk(deployment: Deployment, { role, how, gapMs, faults }:
   await playFaults(deployment, faults);
 }
 
-/** All machines stop, and boot in any order. Those that know the least get some time to themselves. */
+/** All machines stop, and boot in any order. The most outdated ones run alone for a while. */
 export async function reboot(deployment: Deployment, operation: OperationOf<"reboot">): Promise<void> {
   const { role, how, gapMs, lags, losesDisk } = operation;
   const order = inTurn(deployment, role);

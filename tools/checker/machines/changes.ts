@@ -37,7 +37,7 @@ export async function grow(deployment: Deployment, { to, first, gapMs, faults }:
       await deployment.boot(old);
     }
     for (const [index, machine] of added.entries()) {
-      // With a gap, the voters would have changed before a fault waits for that.
+      // Skip the gap if there are faults, or the voters would change before a fault starts to wait for that change.
       if (index > 0 && !faults?.length) await deployment.wait(gapMs);
       deployment.start(machine);
     }
@@ -52,7 +52,7 @@ export async function grow(deployment: Deployment, { to, first, gapMs, faults }:
   await playFaults(deployment, faults);
 }
 
-/** Two days pass in one step of all clocks, and the new machines get a deployment. */
+/** Two days pass in one step of all clocks, and the new machines are redeployed. */
 async function passWeekend(deployment: Deployment, added: readonly Machine[]): Promise<void> {
   // The history's time does not jump, so a short delay that spanned the step would look like an early start.
   deployment.hasLoad = false;
@@ -122,7 +122,7 @@ export async function rolling(deployment: Deployment, operation: OperationOf<"ro
   }
 }
 
-/** Starts as many empty machines again, and then drains all old ones at once. */
+/** Starts an equal number of empty machines, and then drains all old ones at once. */
 export async function blueGreen(deployment: Deployment, { gapMs, faults }: Operation): Promise<void> {
   const old = deployment.machines;
   await deployment.boot(deployment.add(old.length));

@@ -48,7 +48,10 @@ export class Deployment {
     this.#syncMaxMs = plan.syncMaxMs;
   }
 
-  /** Whether the guarantee for three machines applies. In a growing deployment, it does once three store the voters. */
+  /**
+   * Whether the guarantee for three machines applies. In a growing deployment, that is once three machines have stored
+   * the voter list.
+   */
   get hasThreeVoters(): boolean {
     return this.healthy.voters >= 3 || this.machines.filter(({ hasBindingList }) => hasBindingList).length >= 3;
   }

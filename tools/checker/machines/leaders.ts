@@ -9,7 +9,7 @@ export class Leaders {
   changes = 0;
   /** The machine that has made the latest change. */
   latest: Machine | undefined;
-  /** Its voters. */
+  /** The voters after the latest change. */
   voters: readonly (Machine | undefined)[] = [];
   /** The voters in each change since {@link forgetEarlier}. A voter that no machine has is undefined. */
   lists: (Machine | undefined)[][] = [];
@@ -35,7 +35,7 @@ export class Leaders {
       }
       const voters = status.voting?.voters;
       const list = voters?.map((voter) => this.#machineOf(voter)) ?? this.#keepers();
-      // A candidate has a status too. Faults must not take it for a leader before it has found its majority.
+      // A candidate has a status too. Faults must not mistake it for a leader before it has found its majority.
       const leads = status.voting?.hasMajority ?? true;
       const identity = `${leads} ${voters?.map(({ id }) => id).sort() ?? list.map((one) => one!.slot)}`;
       if (this.#seen.get(machine) === identity) continue;
@@ -62,7 +62,7 @@ export class Leaders {
     this.observe();
   }
 
-  /** Whether these machines have a majority, whichever of the lists has come to apply. */
+  /** Whether these machines are a majority under every voter list that may be in force. */
   isMajority(machines: readonly Machine[]): boolean {
     const votesIn = (list: (Machine | undefined)[]): number => machines.filter((one) => list.includes(one)).length;
     return this.lists.every((list) => 2 * votesIn(list) > list.length);

@@ -83,7 +83,7 @@ export class Machine {
     if (file !== undefined) this.#synced.set(file, file.chunks.length);
   }
 
-  /** Drops what has not been synced, or its end. */
+  /** Drops all unsynced data, or only its tail. */
   losePower(dice: Dice): void {
     for (const [queue, file] of this.volume.files) {
       const unsynced = Buffer.concat(file.chunks.splice(this.#synced.get(file) ?? file.chunks.length));

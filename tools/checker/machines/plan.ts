@@ -28,7 +28,7 @@ export type Operation = {
   readonly gapMs: number;
   /** The machine that it is about, or with which it begins. */
   readonly role: Role;
-  /** They strike while machines are added or removed. */
+  /** Faults that strike while machines are added or removed. */
   readonly faults?: readonly Fault[];
 } & (
   | { readonly do: "faults" | "restart" | "blue-green" | "move" | "clone" | "script" | "needless-recovery" }

@@ -42,7 +42,7 @@ interface Episode {
 
 /**
  * Most plans have three replicas and two copies. With four or five replicas and two copies, both sides of a partition
- * can go on.
+ * can continue.
  *
  * @param isStalling - whether each fault is a stall of the leader, for replicas that will be given `maxPauseMs`
  */

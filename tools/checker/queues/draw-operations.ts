@@ -41,7 +41,7 @@ function trickle(slot: number, fromMs: number, toMs: number): Step[] {
   return Array.from({ length: (toMs - fromMs) / 1_000 }, (_none, index) => add(fromMs + index * 1_000, slot));
 }
 
-/** New replicas start before the old ones leave, in turn (start-first) or all at once (blue-green). */
+/** New replicas start before the old ones leave, one at a time (start-first) or all at once (blue-green). */
 const replacement: Operation = (dice) => {
   const { count, copies } = drawSize(dice);
   const store = dice.pick(["memory", "memory", "file"]);

@@ -22,7 +22,7 @@ export function drawQueuePlan(randomSeed: number): Plan {
 /** A plan that release 0.5 can take part in. Like `drawPlan`, it leaves features out at random. */
 function drawBasicQueuePlan(randomSeed: number): Plan {
   const dice = new Dice(randomSeed * 541 + 29);
-  // The last two of every five seeds take the next operations in turn, so a short range of seeds covers them all.
+  // The last two of every five seeds cycle through the operations, so a short range of seeds covers them all.
   const place = (randomSeed % 5) - 3;
   const plan = place < 0 ? drawDeployment(dice) : drawOperation(dice, 2 * Math.floor(randomSeed / 5) + place);
   return { randomSeed, ...plan, steps: plan.steps.toSorted((one, other) => one.atMs - other.atMs) };

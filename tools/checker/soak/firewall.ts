@@ -1,7 +1,7 @@
 /**
- * Partitions and narrow links on loopback. A peer advertises a TCP proxy in its own process, which therefore dies and freezes with it.
- * Each slot dials from an IP of its own, so the proxy knows whose bytes to hold back. This needs all of 127.0.0.0/8,
- * which Linux has.
+ * Partitions and slow links on loopback. A peer advertises a TCP proxy in its own process, which therefore dies and
+ * freezes with it. Each slot dials from an IP of its own, so the proxy knows whose bytes to hold back. This needs all
+ * of 127.0.0.0/8, which Linux has.
  */
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, Socket } from "node:net";
@@ -84,7 +84,7 @@ export class Firewall {
   }
 }
 
-/** Limits the rate at which a socket is read. The rest waits in the kernel and in the sender, as on a narrow link. */
+/** Limits the rate at which a socket is read. The rest waits in the kernel and in the sender, as on a slow link. */
 function throttle(socket: Socket, bytesPerS: number): void {
   socket.on("data", ({ length }) => {
     socket.pause();

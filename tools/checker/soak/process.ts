@@ -80,7 +80,7 @@ if ("seed" in settings) {
     // A socket or timer that the peer has left behind keeps the process running, which the checker reports.
     exit: () => process.channel!.unref(),
   };
-  // A variable, so that the bundler leaves it to the installed package.
+  // The module is named by a variable, so that the bundler leaves the import to the installed package.
   const isOlder = settings.release !== undefined && !slot.isBystander;
   const queueLibrary = plan.queue && (isOlder ? new URL("queue.js", settings.library).href : "hearsay/queue");
   const queues: typeof import("../../../src/queue/index.js") | undefined = queueLibrary && (await import(queueLibrary));

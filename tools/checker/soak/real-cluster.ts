@@ -45,7 +45,7 @@ export async function runInProcesses(plan: Plan, programs: Programs): Promise<Ch
   const onLoopback = (step: Step): Step[] => {
     if (!("forMs" in step)) return [step];
     if (plan.queue !== undefined && [...firewallFaults, "full-disk", "clock", "skip"].includes(step.do)) return [step];
-    // The checks take an outage that names `others` for a fault of paths, during which its process keeps running.
+    // The checks treat an outage with `others` as a network fault, during which the process keeps running.
     const { others: _others, ...rest } = { others: undefined, ...step };
     return ["freeze", "suspend", "partition"].includes(step.do) ? [{ ...rest, do: "freeze" }] : [];
   };
@@ -156,7 +156,7 @@ class RealCluster implements Cluster {
   }
 
   sendCommand(process: number, command: Instruction): void {
-    // It fails if the process has just ended, which is recorded elsewhere.
+    // Sending fails if the process has just ended, which is recorded elsewhere.
     this.#peers[process - 1]!.send(command, () => {});
   }
 
@@ -197,7 +197,8 @@ class RealCluster implements Cluster {
       return isLoneSurvivor(plan, slot) ? since("0.6") : releases;
     }
     const { isBystander, store } = plan.slots[slot]!;
-    // Earlier releases refuse a file that today's has opened. So a file is only ever upgraded, and a shared one never.
+    // Earlier releases refuse a file that the current code has opened. So a file is never downgraded, and a shared file
+    // never changes its release.
     if (plan.slots.some((one) => one.volume === volume)) return plan.randomSeed % 2 === 0 ? since("0.7") : [];
     if (isBystander) return releases;
     const isUpgraded = processes.some(

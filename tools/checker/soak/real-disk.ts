@@ -57,7 +57,7 @@ export async function watchSyncs(path: string, syncMs: number, isFull: () => boo
   }
 }
 
-/** The checker's side. */
+/** The checker's access to a real queue file. */
 export class RealDisk implements Disk {
   readonly path: string;
 

@@ -1,8 +1,8 @@
 /**
  * Measures how complete the broadcast is, and what it costs: in steady state, under churn, and after mass failure.
  *
- * Each run grows a new network from one number, and waits two minutes, so that young peers mix. Latencies are 10 to 50
- * ms, drawn for each packet. A message is published every 200 ms.
+ * Each run grows a new network from one random seed, and waits two minutes, so that new peers mix into the overlay.
+ * Latencies are 10 to 50 ms, drawn for each packet. A message is published every 200 ms.
  *
  * Two options differ from the defaults, because they would be most of the simulator's work and do not affect these
  * figures. Silent links are probed every 10 s instead of every second, and with more than 2,000 peers, each knows only
@@ -52,7 +52,7 @@ export function goalOf(figure: string, peers: number): Goal {
 }
 
 const pauseMs = 200;
-/** The pause under churn, which lasts two minutes. Each sender needs memory at each peer. */
+/** The interval between messages during the two minutes of churn. Each sender needs memory at each peer. */
 const churnPauseMs = 1_000;
 /** Time between the last join and the first message. */
 const settleMs = 120_000;
@@ -194,7 +194,7 @@ export function crashRun(randomSeed: number, peers: number, share: number, progr
 
 const shuffleIntervalMs = 10_000;
 
-/** The share of peers that keep each message that any of them keeps. */
+/** The share of peers that retain every message that any peer retains. */
 export function retainedEverywhere(world: ExperimentWorld): number {
   const all = new Set<string>();
   const kept = world.peers.map(({ process }) =>

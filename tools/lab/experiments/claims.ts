@@ -148,10 +148,12 @@ function goalsPicture(
   };
 }
 
-/** Larger values are drawn like this one. */
+/** Larger values are clamped to this in the chart. */
 const overMax = 1.5;
 
-/** A figure as a share of its goal. For shares, what is missing counts: 99 % reached with a goal of 98 % gives 0.5. */
+/**
+ * A figure as a share of its goal. Shares are compared by their shortfall: 99 % reached with a goal of 98 % gives 0.5.
+ */
 function usedOf({ median, goal }: ExperimentRow, isShare: boolean): number {
   const [value, limit] = isShare ? [1 - median, 1 - goal!] : [median, goal!];
   if (value <= 0) return 0;

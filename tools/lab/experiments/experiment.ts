@@ -1,4 +1,4 @@
-/** The common parts of all experiments: names, figures, pictures, and runs by number. */
+/** The common parts of all experiments: names, figures, pictures, and seeded runs. */
 
 import type { Picture } from "../picture/picture.js";
 import type { Progress, Values } from "./broadcast.js";
@@ -10,7 +10,7 @@ export interface ExperimentOptions {
   readonly peers?: readonly number[] | undefined;
   /** Number of networks of each kind. */
   readonly runs: number;
-  /** Number of the first run. The others follow. */
+  /** The random seed of the first run. Later runs count up from it. */
   readonly randomSeed: number;
   /** Kinds of runs to include. */
   readonly kinds: readonly string[];
@@ -40,7 +40,7 @@ export interface Experiment {
   picture(rows: readonly ExperimentRow[]): Picture;
 }
 
-/** Runs one network, given its number. */
+/** Runs one network from its random seed. */
 export type Run = (number: number, progress: Progress) => Values;
 
 /** The values of several runs, by figure. `label` names the kind of network in the progress. */

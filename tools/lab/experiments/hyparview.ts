@@ -7,7 +7,7 @@
  *
  * All options are the defaults, except that peers know only their neighbors, and silent links are probed every 10 s.
  * Neither affects the figures. As in the paper, there are no seeds: each peer joins through a random other peer. The
- * paper has 10,000 peers. The measures depend on the size, so each one stands beside that of a random graph with the
+ * paper has 10,000 peers. The measures depend on the size, so each one is compared with that of a random graph with the
  * same degrees.
  */
 import { seededRandom } from "../../../src/core/random.js";
@@ -28,7 +28,10 @@ const published: Readonly<Record<string, number>> = {
   "shortest-path": 6.385,
 };
 
-/** Largest relative difference with the paper's size. A better figure would be wrong, too: another graph. */
+/**
+ * The relative tolerance at the paper's size. It applies both ways, because a better figure would also mean a different
+ * graph.
+ */
 const within: Readonly<Record<string, number>> = { clustering: 0.5, "shortest-path": 0.05 };
 
 /** Shares of peers that crash. */

@@ -1,6 +1,6 @@
 /**
  * Repeats Lifeguard's experiment: false deaths among healthy peers while others stall (see `stalls.ts`). Our count is
- * given as a share of plain SWIM's with the same schedule, beside the share that Lifeguard has published.
+ * given as a share of plain SWIM's with the same schedule, and compared with the share that Lifeguard has published.
  */
 import { type Experiment, rowsOf, runsOf, valuesOf } from "./experiment.js";
 import { livenessGoalOf } from "./liveness.js";

@@ -2,8 +2,8 @@
  * Measures how fast all peers learn of deaths, leaves and joins, how often a running peer is declared dead, and the
  * traffic of idle peers.
  *
- * Each run grows a new network from one number. Latencies are 10 to 50 ms, drawn for each packet. All options are the
- * defaults. No messages are published, because their traffic would only give earlier signs of life.
+ * Each run grows a new network from one random seed. Latencies are 10 to 50 ms, drawn for each packet. All options are
+ * the defaults. No messages are published, because their traffic would only give earlier signs of life.
  */
 import type { ClassicMessage } from "../../../src/core/classic.js";
 import type { PeerId } from "../../../src/core/model/identity.js";

@@ -126,7 +126,7 @@ export class ReconcilePeer {
     this.#comparison.neighborDown(neighbor);
   }
 
-  /** Ends the wait for the past. A real peer does this when it has caught up. */
+  /** Ends the wait for replayed messages, as a real peer does when it has caught up. */
   pastIsKnown(now: number): void {
     this.#gaps.onBacklogKnown(now);
   }
@@ -142,7 +142,7 @@ export class ReconcilePeer {
     this.#serve.confirmed(now, neighbor, askedAt);
   }
 
-  /** Returns false if the message makes no sense. */
+  /** Returns false if the message is invalid. */
   receive(now: number, neighbor: Neighbor, message: Message): boolean {
     switch (message.type) {
       case "repair":

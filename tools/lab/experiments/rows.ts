@@ -29,7 +29,10 @@ export interface Goal {
   readonly isShare?: boolean;
   /** A goal for `p99`. Default: none. */
   readonly goalOfWorst?: number;
-  /** Allowed relative difference to the goal, for reproduced figures. Default: the figure only must not be worse. */
+  /**
+   * Allowed relative difference to the goal, for reproduced figures. Default: any value at least as good as the goal
+   * passes.
+   */
   readonly within?: number;
 }
 

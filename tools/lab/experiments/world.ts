@@ -42,7 +42,7 @@ export interface Sent {
 export interface WorldPeer {
   readonly index: number;
   readonly process: VirtualProcess<PeerCore>;
-  /** The followed messages that it has. Filled only with {@link ExperimentWorld.notesReceivers}. */
+  /** The tracked messages that this peer has received. Filled only with {@link ExperimentWorld.notesReceivers}. */
   readonly had: Set<Spread>;
 }
 
@@ -87,9 +87,9 @@ export class ExperimentWorld {
   readonly #tuning: PeerTuning;
   readonly #told: WorldOptions["told"];
   readonly #onSent: WorldOptions["sent"];
-  /** Whether each peer notes the followed messages that it has. This needs memory for each message at each peer. */
+  /** Whether each peer records the tracked messages that it receives. This needs memory per message and peer. */
   notesReceivers = false;
-  /** Followed messages. The simulator passes a batch on as the same object. */
+  /** The tracked messages. The simulator passes a batch on as the same object. */
   readonly #spreads = new Map<Batch, Spread>();
   /** The message that is being published. */
   #published: Spread | undefined;
@@ -207,7 +207,7 @@ export class ExperimentWorld {
     this.sent = { ...nothingSent };
   }
 
-  /** Stops following the messages so far, because following costs time. */
+  /** Stops tracking the messages published so far, because tracking costs CPU time. */
   forgetSpreads(): void {
     this.#spreads.clear();
   }

@@ -1,4 +1,4 @@
-/** A simulated fleet: all peers start together, and as soon as all know each other, they do what services do. */
+/** A simulated fleet: all peers start together, and as soon as all know each other, they run a typical service load. */
 import { type Call, type Kind, kinds, Load } from "./load.js";
 import { type Links, linksOf, type Sample, type Span, spanOf } from "./report.js";
 import { FleetWorld, noCounts, type WorldOptions } from "./world.js";
@@ -7,7 +7,7 @@ import { FleetWorld, noCounts, type WorldOptions } from "./world.js";
 export interface FleetOptions extends Pick<WorldOptions, "peers" | "processors"> {
   /** Default: 1. */
   readonly randomSeed?: number | undefined;
-  /** Default: 1 ms, which is the least. */
+  /** Default: 1 ms, which is the minimum. */
   readonly latencyMs?: WorldOptions["latencyMs"] | undefined;
   readonly config?: WorldOptions["config"] | undefined;
   /** Duration of the load. Default: 30,000. */
@@ -26,14 +26,14 @@ export interface FleetOptions extends Pick<WorldOptions, "peers" | "processors">
 
 /** What the applications have seen, and what it has cost. */
 export interface FleetReport {
-  /** Until `ready` has resolved at all peers. Undefined if it has not. */
+  /** The time until `ready` resolved at all peers. Undefined if it never did. */
   readonly joinMs: number | undefined;
   readonly calls: number;
   /** Calls that were rejected, by kind and code. */
   readonly failed: Readonly<Record<string, number>>;
   /** Deliveries and answers that had not come 4 s after the load. */
   readonly missing: number;
-  /** Events `dead`. All peers run until the end. */
+  /** The number of `dead` events. All are false, because every peer runs until the end. */
   readonly falseDeaths: number;
   readonly links: Links;
   readonly join: Span;

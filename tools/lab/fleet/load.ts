@@ -1,4 +1,4 @@
-/** What the applications of a fleet do, through the public API, and what comes of it. */
+/** Generates a fleet's load through the public API, and records the outcomes. */
 import type { Random } from "../../../src/core/random.js";
 import type { VirtualPeer } from "../../../src/sim/virtual-peer.js";
 
@@ -18,13 +18,13 @@ const requestTimeoutMs = 10_000;
 
 /** Pairs of a broadcast and a request that each peer has under way in a burst, as in `bench/fleet`. */
 const burstWindow = 16;
-/** Stands for the number of a call in the messages of a burst. */
+/** The messages of a burst carry this instead of a call number. */
 const burstMark = 0xffff_ffff;
 
 /** The topic of requests. */
 const service = "service";
 
-/** Whether a topic is one of the applications. */
+/** Whether a topic belongs to the generated load. */
 export function isLoadTopic(topic: string): boolean {
   return topic === "all" || topic === service || topic.startsWith("own");
 }

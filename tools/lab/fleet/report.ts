@@ -8,9 +8,9 @@ export interface Span extends Omit<Counts, "busyMs" | "upkeepMs" | "upkeepFrames
   /** Since the start of the peers. */
   readonly fromMs: number;
   readonly toMs: number;
-  /** Processor time of all peers, in percent of one core. */
+  /** CPU time of all peers, in percent of one core. */
   readonly corePercent: number;
-  /** Frames and processor time that carry no message of the applications, for one peer and one second. */
+  /** The frames and CPU time spent on anything but application messages, per peer and second. */
   readonly upkeepFramesPerS: number;
   readonly upkeepMsPerS: number;
   /** The delays of the calls that were made in this span, by kind. */

@@ -1,4 +1,4 @@
-/** The peers of a fleet on a virtual network with processors, and the counts of their work. */
+/** The peers of a fleet on a virtual network with simulated CPUs, and the counts of their work. */
 
 import { type PeerTuning, peerConfig } from "../../../src/core/config.js";
 import { type Address, joinAddress } from "../../../src/core/model/address.js";
@@ -48,11 +48,14 @@ export const noCounts: Counts = {
   frames: {},
 };
 
-/** All peers name the same first ones. */
+/** All peers join through the same contacts: this many of the first peers. */
 const contactCount = 3;
-/** A virtual peer is set up in no time. With more peers on a core, a real one takes so long that it notes an overload. */
+/**
+ * Above this many peers per core, a real peer starts so slowly that it detects an overload. A virtual one starts
+ * instantly.
+ */
 const slowSetupPeersPerCore = 20;
-/** Rounds of the microtask queue without a call of a peer, after which the applications count as waiting. */
+/** The applications count as idle after this many microtask rounds without a call to a peer. */
 const quietTurns = 32;
 
 /** Starts all peers at the same moment. */

@@ -22,12 +22,12 @@ export function textElement(text: string, attributes: Readonly<Record<string, At
   return element("text", attributes, escaped(text));
 }
 
-/** The approximate width of a text in pixels. A letter of a usual font is a bit wider than half of its size. */
+/** The approximate width of a string in pixels. A letter of a usual font is a bit wider than half of its size. */
 export function widthOf(text: string, sizePx: number): number {
   return text.length * sizePx * 0.56;
 }
 
-/** Cuts a text that is too wide, with an ellipsis. */
+/** Truncates a string that is too wide, with an ellipsis. */
 export function fitted(text: string, sizePx: number, maxPx: number): string {
   const letters = Math.max(2, Math.floor(maxPx / (sizePx * 0.56)));
   return text.length <= letters ? text : `${text.slice(0, letters - 1)}…`;

@@ -18,7 +18,7 @@ type Point = readonly [x: string | number, y: number];
 
 const axisPx = 12;
 const valuePx = 11;
-/** With more names than this, or longer ones, the bars are horizontal. */
+/** With more labels than this, or with long ones, the bars are horizontal. */
 const standingMax = 6;
 const standingLettersMax = 14;
 const rowPx = 22;

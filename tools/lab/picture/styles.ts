@@ -6,7 +6,7 @@ import { type SymbolType, symbol, symbolCircle, symbolDiamond, symbolSquare, sym
 import { element } from "./elements.js";
 import type { Series } from "./picture.js";
 
-/** The owner of a series' values. */
+/** The source of a series' values. */
 type Whose = Series["whose"];
 
 const colors: Readonly<Record<Whose, { readonly light: string; readonly dark: string }>> = {

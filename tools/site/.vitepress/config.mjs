@@ -21,7 +21,7 @@ export default defineConfig({
       { text: "API", link: "/api/" },
       { text: "Command line", link: "/cli/" },
       { text: "Internals", link: "/internals/" },
-      // A page of its own, with its state in its address.
+      // The playground is a separate application, which keeps its state in its URL.
       { text: "Playground", link: "/playground/index.html", target: "_self" },
     ],
     sidebar: {

@@ -72,7 +72,7 @@ class Search<State> {
     const { index: endIndex, at: latestMs } = first.to!;
     if (endIndex > (this.furthest?.operation.to?.index ?? -1)) this.furthest = { operation: first, state, previous };
     const ready = open.filter(([, { from }]) => from.index <= endIndex);
-    // A read that fits now constrains nothing that follows, so no other place needs to be tried for it.
+    // A read that fits now constrains nothing that follows, so no other position needs to be tried for it.
     const reads = ready.filter(([, one]) => one.isRead && one.apply(state, latestMs).length > 0);
     if (reads.length > 0)
       return this.succeeds(

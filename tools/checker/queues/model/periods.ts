@@ -132,7 +132,7 @@ function overlapsOf(period: Period, others: readonly Period[]): Period[] {
 }
 
 /**
- * Whether a read may have been answered by a replica that took itself for the whole queue. It can't know of replicas
+ * Whether a read may have been answered by a replica that believed that it was the only one. It can't know of replicas
  * that have started out of its reach, and those may be enough to confirm calls without it.
  */
 export function mayBeAnsweredAlone(history: History, called: LineOf, settled: LineOf): boolean {
