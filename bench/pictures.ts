@@ -84,7 +84,7 @@ async function settled(page: Page): Promise<void> {
 async function shoot(page: Page, name: string): Promise<void> {
   await page.waitForSelector(".notes li", { state: "detached" });
   await page.screenshot({ path: `${folder}${name}` });
-  // With a palette, a picture has a third of the size. The package has one of them.
+  // A palette shrinks a picture to a third, which matters because one of them ships in the package.
   execFileSync("pngquant", ["--force", "--strip", "--ext", ".png", `${folder}${name}`]);
   const { size } = statSync(`${folder}${name}`);
   process.stdout.write(`docs/pictures/${name} ${Math.round(size / 1_000)} kB\n`);

@@ -1,5 +1,5 @@
 /**
- * Measures how smoothly the playground draws in a browser without a window: frames a second, and the speed of virtual
+ * Measures how smoothly the playground draws in a headless browser: frames a second, and the speed of virtual
  * time. The goal is 30 frames a second with 1,000 peers.
  *
  * Peers start 2 ms apart. The measurement begins when all have started, and includes the busy time after that.

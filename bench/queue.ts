@@ -52,7 +52,7 @@ export interface QueueBenchOptions extends DefaultsPlan {
   readonly rows: readonly Part[];
   /** Rates, latencies and pauses are medians of this many rounds. */
   readonly rounds: number;
-  /** Of each round. */
+  /** The duration of each round. */
   readonly seconds: number;
   readonly warmUpSeconds: number;
   /** The backlog for handover and memory, and the completed jobs at a restart. */

@@ -1,6 +1,7 @@
 /**
- * Measures how soon real peers recover from faults, in the scenes of the socket tests. These fill a two-core machine, so
- * the times depend on its speed. Taking turns with the last release tells a regression from a slow host.
+ * Measures how soon real peers recover from faults, in the scenes of the socket tests. These saturate a two-core
+ * machine, so the times depend on its speed. Taking turns with the last release distinguishes a regression from a slow
+ * host.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

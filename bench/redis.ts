@@ -1,6 +1,7 @@
 /**
- * Measures `hearsay peer --redis` beside `redis-server`, with the same clients. Every peer, server and side has a process
- * of its own. The publisher and the subscribers are at different peers, which have a secret. The systems take turns.
+ * Measures `hearsay peer --redis` compared with `redis-server`, with the same clients. Every peer, server and side has
+ * a process of its own. The publisher and the subscribers are at different peers, which have a secret. The systems take
+ * turns.
  */
 
 import { type ChildProcess, fork, spawn } from "node:child_process";

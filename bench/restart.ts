@@ -38,7 +38,7 @@ interface Build {
 interface Past {
   readonly title: string;
   readonly queueCount: number;
-  /** For each queue. */
+  /** The number of jobs in each queue. */
   readonly jobs: number;
   readonly jobBytes: number;
   /** The completed jobs that each queue keeps. Without it, no job runs. */
@@ -105,7 +105,7 @@ function pastsOf({
   return {
     backlog: { ...small, title: `${jobs.toLocaleString("en")} waiting jobs` },
     completed: { ...small, title: `${jobs.toLocaleString("en")} completed jobs`, retained: jobs },
-    // These two leave nearly as many dead records in each file as it may have by itself.
+    // These two parts leave nearly as many dead records in each file as it can hold without being compacted.
     large: {
       ...large,
       title: `${largeJobs.toLocaleString("en")} large jobs`,

@@ -1,5 +1,5 @@
 /**
- * Measures a seed at rest, over time and for each registration, beside a naive seed that keeps one list.
+ * Measures a seed at rest, over time and for each registration, compared with a naive seed that keeps one list.
  *
  * The goals with 10,000 registered peers: under 1 % of a core at rest, constant memory over 100,000 connections, and a
  * time per registration that does not depend on the number of peers.
@@ -25,7 +25,7 @@ export interface SeedBenchOptions {
 }
 
 interface Plan {
-  /** Our seed tests peers whose lease has ended. So rest is measured before and after the leases end. */
+  /** Our seed probes peers whose lease has expired, so idle CPU is measured both before and after that. */
   readonly leaseMs: number;
   readonly restMs: number;
   readonly connections: number;
@@ -34,7 +34,9 @@ interface Plan {
   readonly rounds: number;
   /** Registrations with each seed in one round. A fifth are made one by one, the others 16 at a time. */
   readonly perRound: number;
-  /** Whether the run is long enough for compiled code and stable memory. Otherwise, only rest has goals. */
+  /**
+   * Whether the run is long enough for compiled code and stable memory. Otherwise, only the idle figures have goals.
+   */
   readonly warm: boolean;
 }
 
@@ -229,7 +231,7 @@ class SeedBench {
   /** CPU time of each seed without requests, in per cent of one core. */
   async #atRest(seeds: readonly SeedProcess[]): Promise<number[]> {
     const { restMs } = this.#plan;
-    // The registrations leave garbage. Its collection must not count as rest.
+    // The registrations leave garbage. Its collection must not count as idle CPU time.
     await Promise.all(seeds.map((seed) => seed.memory()));
     const before = await Promise.all(seeds.map((seed) => seed.usage()));
     const startedAt = performance.now();

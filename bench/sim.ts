@@ -4,7 +4,7 @@
  *
  * The goals on one core: 1,000 peers run 100 times faster than real time, and 10,000 peers 10 times faster. 100,000
  * peers, which know only their neighbors, run in 8 GB, and need five minutes for a broadcast and a minute of virtual
- * time. The cost of an event has no goal, because larger networks use the processor's cache less well.
+ * time. The cost of an event has no goal, because larger networks use the CPU's cache less well.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";

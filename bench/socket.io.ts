@@ -1,6 +1,6 @@
 /**
- * Measures a broadcast among three Socket.IO servers, each in a process of its own: Hearsay with a secret, beside the
- * Redis adapter with TLS. The time runs from `io.emit` until the client of each server has the event.
+ * Measures a broadcast among three Socket.IO servers, each in a process of its own: Hearsay with a secret, compared
+ * with the Redis adapter with TLS. The time runs from `io.emit` until the client of each server has the event.
  */
 
 import { type ChildProcess, fork } from "node:child_process";
@@ -77,7 +77,7 @@ export async function benchSocketIo({ rounds }: SocketIoBenchOptions): Promise<F
   }
 }
 
-/** Starts three servers with a client each. Returns a function that lets one broadcast, and gives the milliseconds. */
+/** Starts three servers with a client each. Returns a function that times one broadcast, in milliseconds. */
 async function start(options: object, children: ChildProcess[], clients: Socket[]) {
   const servers: ChildProcess[] = [];
   const peers: string[] = [];

@@ -28,7 +28,7 @@ function stopwatch() {
 const schedstat = "/proc/thread-self/schedstat";
 const loopMs = existsSync(schedstat) ? () => Number.parseInt(readFileSync(schedstat, "utf8"), 10) / 1e6 : processorMs;
 
-// A block counts only as far as the loop had a processor: a busy machine or a SIGSTOP is not Hearsay's doing.
+// A stall counts only the CPU time of the event loop, because a busy machine or a SIGSTOP is not Hearsay's fault.
 let blockMs = 0;
 let tickedMs = loopMs();
 setInterval(() => {
@@ -98,7 +98,7 @@ const orders = {
     }
   },
   async memory() {
-    // The second collection takes what finalizers have let go.
+    // The second collection frees what finalizers have released.
     for (let round = 0; round < 2; round++) {
       globalThis.gc();
       tickedMs = loopMs();
@@ -107,7 +107,7 @@ const orders = {
     const { heapUsed, arrayBuffers } = process.memoryUsage();
     return heapUsed + arrayBuffers;
   },
-  /** The longest block since the last call. */
+  /** The longest stall since the last call. */
   async block() {
     await sleep(10);
     const longestMs = blockMs;

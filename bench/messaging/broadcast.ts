@@ -37,7 +37,7 @@ const systems: Systems = {
 /** More payload bytes in flight would only wait in queues. */
 const inFlightMaxBytes = 8_388_608;
 const latencyMessagesPerS = 10;
-/** Until a history holds this much, a measurement shows how fast the kernel finds memory. */
+/** Until a history holds this much, a measurement mostly reflects how fast the kernel allocates memory. */
 const fullHistory = { messages: 100_000, bytes: 67_108_864 };
 const quick = { rounds: 1, throughputSeconds: 1, latencySeconds: 2 };
 

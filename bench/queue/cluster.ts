@@ -80,7 +80,7 @@ export class Cluster {
   }
 
   async end(): Promise<void> {
-    // The clients first: they would complain of a lost server.
+    // End the clients first, or they would log errors about the lost server.
     await allEnded(this.members);
     await allKilled(this.#brokers);
     rmSync(this.#folder, { recursive: true });

@@ -17,7 +17,9 @@ export async function startService(cluster: Cluster): Promise<void> {
   await cluster.open(cluster.members, { store: true, works: true });
 }
 
-/** Jobs per second, from the first `add` until the last job has run, so a backlog earns nothing. */
+/**
+ * Jobs per second, from the first `add` until the last job has run, so building up a backlog does not raise the rate.
+ */
 export async function throughput({ members }: Cluster, seconds: number, isBulk = false): Promise<number> {
   const startAt = machineMs();
   const added = sum(await orderAll(members, { command: "flood", endAt: startAt + 1_000 * seconds, isBulk }));

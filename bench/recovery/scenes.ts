@@ -42,7 +42,7 @@ export const scenesByPart = {
 
 async function partition(kind: Kind, scene: PartitionScene, build: Build): Promise<Figure[]> {
   const { healedMs, busyMs } = await playPartition(kind, scene, build);
-  // New processes first compile the code that heals. On as many machines, they would do that side by side.
+  // New processes must first compile the recovery code. With a machine each, they would do that in parallel.
   const healed =
     kind === "as processes"
       ? [plain("healed, ms", healedMs), atMost("healed without computing, ms", healedMs - busyMs, catchUpMs)]
@@ -56,7 +56,7 @@ async function stopped(kind: Kind, build: Build): Promise<Figure[]> {
   return [
     plain("CPU before, %", before.cpuPercent),
     plain("median latency before, ms", before.medianMs),
-    // Where a millisecond is usual, a few more do no harm.
+    // The usual latency is about a millisecond, so the goal allows a few more in absolute terms.
     atMost("median latency during, ms", during.medianMs, 2 * before.medianMs + 20),
     atLeast("messages a second during", during.rate, 0.8 * Math.min(before.rate, scene.rate)),
     atMost(

@@ -22,7 +22,7 @@ async function open(port) {
   return client;
 }
 
-/** Resolves with the time at which these clients have had so many messages. */
+/** Resolves with the time at which these clients have received `count` messages. */
 function countMessages(listeners, count, each = () => {}) {
   let left = count;
   return new Promise((resolve, reject) => {

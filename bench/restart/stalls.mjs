@@ -4,13 +4,15 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 const intervalMs = 2;
 
-/** The time in which the thread waits for a core is the fault of the host, so `stallMs` leaves it out. */
+/** Time spent waiting for a core is the host's fault, so `stallMs` excludes it. */
 function readClocks() {
   const [runningNs, runnableNs] = readFileSync("/proc/thread-self/schedstat", "utf8").split(" ");
   return { stallMs: performance.now() - runnableNs / 1e6, cpuMs: runningNs / 1e6 };
 }
 
-/** Returns a function that stops, and resolves with the longest gap between two timers by each clock. */
+/**
+ * Starts measuring. The returned function stops, and resolves with the longest gap between two timers on each clock.
+ */
 export function watchStalls() {
   const longest = { stallMs: 0, cpuMs: 0 };
   let last = readClocks();

@@ -36,7 +36,7 @@ const variants = {
 };
 
 /**
- * All peers share one address and one processor here. By default, an address may open only five connections a second,
+ * All peers share one address and one CPU here. By default, an address may open only five connections a second,
  * and a late answer to a ping closes a connection.
  */
 const oneProcess = {

@@ -15,7 +15,7 @@ export function dial({ broker, options }, noEcho = false) {
   return connectNats({
     servers: `${broker.host}:${broker.port}`,
     noEcho,
-    // The server ends a handshake that takes seconds, as one among a hundred may.
+    // The server aborts a handshake that takes seconds, which can happen when a hundred clients connect at once.
     waitOnFirstConnect: true,
     ...(options.cert && { tls: { caFile: options.cert } }),
     ...options.connection,

@@ -3,7 +3,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 
 /**
- * Reports that the seed listens, and then answers the questions of the parent process: "usage", or "memory", which
+ * Reports that the seed listens, and then answers the requests of the parent process: "usage", or "memory", which
  * collects garbage first. `size` returns the number of registered peers.
  */
 export function measured(port, size) {

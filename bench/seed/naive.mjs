@@ -1,4 +1,4 @@
-// A simple seed without limits. It keeps one list of texts, which it searches and joins for each answer.
+// A simple seed without limits. It keeps one list of strings, which it searches and joins for each answer.
 import { createServer } from "node:net";
 import { measured } from "./measured.mjs";
 

@@ -1,4 +1,4 @@
-/** Each library as an application uses it, with Hearsay or with its Redis adapter. All send texts to all members. */
+/** Each library as an application uses it, with Hearsay or with its Redis adapter. All send strings to all members. */
 import "reflect-metadata";
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -30,12 +30,12 @@ export type Carrier = Peer | number;
 
 /** One process of an application. */
 export interface Member {
-  /** Resolves when the library lets the application go on. */
+  /** Resolves when the library's own call does. */
   send(text: string): Promise<unknown>;
   close(): Promise<unknown>;
 }
 
-/** Starts a member. `hear` gets the texts of other members, and with some libraries its own. */
+/** Starts a member. `hear` gets the messages of other members, and with some libraries its own. */
 export type Library = (carrier: Carrier, hear: (text: string) => void) => Promise<Member>;
 
 const host = "127.0.0.1";

@@ -9,7 +9,7 @@ import { createAdapter } from "../../src/adapters/socket.io.js";
 import { createPeer } from "../../src/index.js";
 import { libraries, libraryNames } from "./libraries.js";
 
-/** What a test asks for: a text of that many bytes through a library, or requests of Socket.IO and NestJS. */
+/** A test's command: send a string of the given size through a library, or make Socket.IO and NestJS requests. */
 export type Order = { readonly library: string; readonly label: string; readonly bytes: number } | "request";
 
 const [name, ...peers] = process.argv.slice(2);

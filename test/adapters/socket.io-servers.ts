@@ -24,7 +24,7 @@ export interface Place {
 export interface Visitor {
   readonly client: Client;
   readonly socket: AnySocket;
-  /** All events so far, with what they brought. */
+  /** All events so far, with their arguments. */
   readonly heard: unknown[][];
 }
 
@@ -32,7 +32,7 @@ export class Servers {
   readonly places: Place[] = [];
   readonly #clients: Client[] = [];
 
-  /** They all end together, though tests may add some. */
+  /** All servers are closed together, including those that a test adds later. */
   constructor() {
     closedAtEnd(this);
   }
@@ -52,7 +52,7 @@ export class Servers {
     return place;
   }
 
-  /** Waits until each server counts as many as there are. */
+  /** Waits until each server counts `count` servers. */
   async allKnown(count = this.places.length): Promise<void> {
     for (const { io } of this.places) {
       await untilTrue(async () => (await io.of("/").adapter.serverCount()) === count, `${count} servers are counted`);
@@ -77,7 +77,7 @@ export class Servers {
     return { client, socket: io.of(namespace).sockets.get(client.id!) as unknown as AnySocket, heard };
   }
 
-  /** One at each server. */
+  /** Connects one client to each server. */
   visitAll(namespace = "/"): Promise<Visitor[]> {
     return Promise.all(this.places.map((place) => this.visit(place, namespace)));
   }
@@ -96,7 +96,7 @@ export class Servers {
   }
 }
 
-/** Waits until a client has heard this event; what came before it is all there was. */
+/** Waits until a client has received this event, and so everything that was sent before it. */
 export function until({ client, heard }: Visitor, event: string): Promise<void> {
   if (heard.some(([name]) => name === event)) return Promise.resolve();
   return new Promise((resolve) => client.once(event, () => resolve()));

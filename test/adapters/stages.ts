@@ -1,4 +1,4 @@
-/** Places for the members of an application, and their faults: a virtual network of peers, or a real Redis server. */
+/** Transports with fault injection for an application's members: a virtual network of peers, or a real Redis server. */
 import { connect, createServer, type Socket } from "node:net";
 import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
 import { vi } from "vitest";
@@ -17,7 +17,7 @@ export interface Place {
   /** Ends a freeze or a cut. */
   restore(): void;
   kill(): void;
-  /** Ends it in good order. */
+  /** Closes it gracefully. */
   close(): Promise<void>;
 }
 
@@ -79,7 +79,7 @@ export async function virtualStage(): Promise<Stage> {
 /** Each member reaches Redis through a relay of its own, in which the faults happen. */
 export function redisStage(redisPort: number): Stage {
   return {
-    // Redis has no time limits for subscribers, so a short time stands for any.
+    // Redis has no timeouts for subscribers, so a short wait is as good as a long one.
     pass: (forMs) => sleep(Math.min(forMs, 30)),
     async until(promise) {
       let isSettled = false;

@@ -1,4 +1,6 @@
-/** A network of both kinds in virtual time: Hearsay peers with a classic side and a toy of a native one, and classic peers. */
+/**
+ * A mixed network in virtual time: classic peers, and Hearsay peers with a real classic side and a stub native side.
+ */
 
 import type { ClassicMessage, ClassicSide } from "../../src/core/classic.js";
 import type { Dialect, DownReason, Effects, LinkId } from "../../src/core/effects.js";
@@ -18,7 +20,7 @@ import { ClassicWorld } from "./classic-peers.js";
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** Each copy of a native message takes up to so long to leave: often longer than the way through classic peers. */
+/** The longest delay of each copy of a native message. It often exceeds that of the path through classic peers. */
 const nativeDelayMaxMs = 1_000;
 
 /** A Hearsay peer: a real classic side, and a native side that floods over links to everybody. */
@@ -162,7 +164,7 @@ export class MixedWorld extends ClassicWorld {
   readonly #isNative = new Set<Address>();
   #ticks = 0;
 
-  /** @param knownMax - Hearsay peers that it knows of, drawn when it starts. Default: all that live */
+  /** @param knownMax - how many Hearsay peers it knows, drawn when it starts. Default: all live ones */
   startNative(knownMax?: number): Hearsay {
     const living = () => this.aliveNatives.map((peer) => peer.address);
     const drawn = knownMax === undefined ? undefined : sample(this.random, living(), knownMax);
@@ -171,14 +173,14 @@ export class MixedWorld extends ClassicWorld {
     return peer;
   }
 
-  /** Hearsay peers that know each other from the beginning: none of them ever takes itself for the only one. */
+  /** Starts Hearsay peers that already know each other, so that none ever believes that it is the only one. */
   startNatives(count: number): void {
     const addresses = Array.from({ length: count }, () => this.newAddress());
     for (const address of addresses) this.#startNative(address, () => addresses, addresses);
     for (const peer of this.natives) this.#renew(peer);
   }
 
-  /** Starts so many of each, in any order, with pauses of up to `gapMaxMs` between them. */
+  /** Starts both kinds of peers in random order, up to `gapMaxMs` apart. */
   startMix(natives: number, classics: number, gapMaxMs: number): void {
     const kinds = Array.from({ length: natives + classics }, (_, i) => i < natives);
     for (const isNative of sample(this.random, kinds, kinds.length)) {
@@ -211,7 +213,7 @@ export class MixedWorld extends ClassicWorld {
     return this.natives.filter(({ process }) => process.alive);
   }
 
-  /** The living Hearsay peers are all linked: their own overlay is whole. */
+  /** The live Hearsay peers count as fully linked, because their native overlay is connected. */
   override graph(): Graph<Address> {
     const natives = this.aliveNatives.map(({ address }) => address);
     const graph = new Map(super.graph());
@@ -221,7 +223,7 @@ export class MixedWorld extends ClassicWorld {
     return graph;
   }
 
-  /** Registers a Hearsay peer, and tells it of up to 32 classic ones: what its registration does in its native side. */
+  /** Registers a Hearsay peer and passes it up to 32 classic peers, as a real native side would. */
   #renew(peer: Hearsay): void {
     this.seed.core.add(peer.address);
     const classic = this.seed.core.list.filter((other) => !this.#isNative.has(other));
@@ -237,7 +239,7 @@ export class MixedWorld extends ClassicWorld {
   }
 }
 
-/** What a Hearsay peer's application was told, as lines that can be compared. */
+/** The messages that a Hearsay peer's application received, as comparable lines. */
 export function linesOf(peer: Hearsay): string[] {
   return peer.core.delivered
     .flatMap(({ messages }) => messages)

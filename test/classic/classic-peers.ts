@@ -16,7 +16,7 @@ export class ClassicWorld extends World<SimPeer> {
     this.#config = { ...classicPeerDefaults, messages: 0, ...options.peer };
   }
 
-  /** Addresses come in an order that has nothing to do with the order of arrival. */
+  /** A new address. Addresses are deliberately not ordered by the time of joining. */
   newAddress(): Address {
     const index = this.#addresses++;
     const shuffled = (index * 7919 + this.randomSeed * 104_729) % 60_000;
@@ -53,7 +53,7 @@ export class ClassicWorld extends World<SimPeer> {
     return this.alive.every(({ core }) => core.joined);
   }
 
-  /** The links that living peers believe in. */
+  /** The links as the live peers see them. */
   graph(): Graph<Address> {
     return new Map(this.alive.map(({ address, core }) => [address, core.neighbors()]));
   }
@@ -96,7 +96,7 @@ export class ClassicWorld extends World<SimPeer> {
   }
 }
 
-/** The texts of others, as often as the application got them. */
+/** The messages that the application received from other peers, including duplicates. */
 export function deliveredTo(peer: SimPeer): string[] {
   return peer.eventsOf("gossip").flatMap(({ own, gossip }) => (own ? [] : [gossip.text]));
 }

@@ -97,7 +97,7 @@ export class Workshop {
   }
 }
 
-/** Waits until the condition is true. The error at the limit shows the output of the command. */
+/** Waits until the condition is true. The timeout error shows the output of the command. */
 export function until(condition: () => boolean, what: string, running?: Running): Promise<void> {
   return untilTrue(condition, () => `${what}\n${running?.stdout() ?? ""}\n${running?.stderr() ?? ""}`);
 }

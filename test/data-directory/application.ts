@@ -17,20 +17,20 @@ const inOwnPidNamespace = ["setsid", "unshare", "--pid", "--fork", "--kill-child
 export interface Role {
   readonly adds?: boolean;
   readonly works?: boolean;
-  /** It adds a backlog, and each of its jobs blocks the event loop for this long. */
+  /** The process adds a backlog, and each of its jobs blocks the event loop for this long. */
   readonly blockMs?: number;
   /** A copy of `memberProgram` that imports another release. */
   readonly program?: string;
-  /** It first adds a job that is not due before the test ends. */
+  /** The process first adds a job that is not due before the test ends. */
   readonly parks?: boolean;
-  /** It does the same with a queue of BullMQ. */
+  /** Whether the process also uses a BullMQ queue in the same way. */
   readonly usesBullmq?: boolean;
   /** The time between two of its jobs. */
   readonly pauseMs?: number;
   /** The entry of an earlier release that it runs. */
   readonly release?: string | undefined;
   readonly options?: object;
-  /** It runs there, in a PID namespace of its own. */
+  /** The container in which the process runs, with its own PID namespace. */
   readonly container?: Machine;
 }
 
@@ -71,7 +71,7 @@ export class Application {
         await until(() => count("started") > 0, `the start of ${name}`);
         return this.lines("started").find((line) => line.name === name)!.value;
       },
-      /** Waits until it has done that ten more times. */
+      /** Waits until the process has added, or run, ten more jobs. */
       goesOn: (what: "added" | "ran") => {
         const goal = count(what) + 10;
         return until(
@@ -116,7 +116,7 @@ export class Application {
     return readdirSync(join(this.dataDir, "holder"))[0]!.split(/[.-]/)[1]!;
   }
 
-  /** Waits until all accepted jobs have run. Only a killed worker's may have run before. @returns their number */
+  /** Waits until all accepted jobs have run. Only those of a killed worker may run twice. @returns their number */
   async expectAllRun(): Promise<number> {
     const added = this.lines("added").map(({ value }) => value);
     const missing = () => {

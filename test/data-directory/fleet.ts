@@ -15,7 +15,7 @@ export class Fleet {
   readonly #access = { network: randomUUID(), secret: createSecret(), listen: { host: "127.0.0.1" } };
   readonly #running = new Map<string, Member>();
   readonly #usesBullmq: boolean;
-  /** It stores nothing, and is the address through which the machines find each other. */
+  /** A peer that stores nothing. The machines find each other through its address. */
   #client!: Peer;
   #queues!: Queue[];
 

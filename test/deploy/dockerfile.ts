@@ -1,9 +1,10 @@
 /**
- * Takes the steps of a Dockerfile without Docker. Each stage is a layer over this machine's own root, which stands in for the base
- * image. So paths, users and the read-only file system are real; the base image is not. Needs Linux and root.
+ * Runs the steps of a Dockerfile without Docker. Each stage is a layer over this machine's own root, which stands in
+ * for the base image. So paths, users and the read-only file system are real; the base image is not. Needs Linux and
+ * root.
  */
 
-/** One instruction: `RUN`, and what stands behind it. */
+/** One instruction, such as `RUN`, with its arguments. */
 interface Instruction {
   readonly word: string;
   readonly rest: string;
@@ -21,7 +22,9 @@ export interface Mount {
 export interface Steps {
   /** The folder that `COPY` takes from. */
   readonly context: string;
-  /** By stage, files or folders that its `RUN`s would make: they are copied to its work folder, and the `RUN`s are left out. */
+  /**
+   * For each stage, prebuilt files or folders that are copied to its working directory in place of running its `RUN`s.
+   */
   readonly ready: Readonly<Record<string, string>>;
   /** A file of this machine, and where the program finds it. */
   readonly secret?: readonly [file: string, path: string];
@@ -30,7 +33,7 @@ export interface Steps {
   readonly environment?: Readonly<Record<string, string>>;
   /** Replaces the image's `ENTRYPOINT`. */
   readonly entrypoint?: readonly string[] | undefined;
-  /** What stands behind the image's name in `docker run`. */
+  /** The arguments after the image's name in `docker run`. */
   readonly command: readonly string[];
 }
 
@@ -64,7 +67,7 @@ attach() {
 run() { chroot "$root" /bin/sh -c "cd '$folder' && $1" >&2; }
 `;
 
-/** A shell script for `unshare --mount`: builds the image, and becomes its program. */
+/** A shell script for `unshare --mount`: builds the image, and then executes its program. */
 export function scriptOf(dockerfile: string, steps: Steps): string {
   const { context, ready, secret, mounts = [], entrypoint, command } = steps;
   const lines: string[] = [prelude];

@@ -5,7 +5,7 @@ import { anchorOf } from "../../tools/build/anchors.js";
 /** A page without its blocks of code. */
 export const proseOf = (path: string) => readFileSync(path, "utf8").replace(/^ *```[\s\S]*?^ *```$/gm, "");
 
-/** The anchors of a page's headings. A heading that comes twice has a number the second time. */
+/** The anchors of a page's headings. A repeated heading gets a numeric suffix. */
 function anchorsOf(path: string): Set<string> {
   const anchors = new Set<string>();
   for (const [, heading] of proseOf(path).matchAll(/^#+ (.+)$/gm)) {

@@ -1,4 +1,4 @@
-// A server that follows the guides on settings, presence and ask. It takes orders from guides.system.test.ts.
+// A server that follows the guides on settings, presence and ask. It takes commands from guides.system.test.ts.
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { createPeer, json } from "hearsay";
 
@@ -20,7 +20,7 @@ async function inTurns(count, call) {
   }
 }
 
-// Questions never stop, so each restart meets some.
+// Requests run continuously, so that each restart overlaps some.
 let asked = 0;
 async function ask() {
   const question = `question ${++asked} of ${name}`;

@@ -13,7 +13,7 @@ import { patienceMs } from "../support/patience.js";
 import { freePorts } from "../support/ports.js";
 
 const places = [0, 1, 2];
-/** This place keeps no file. */
+/** The index of the server that keeps no file. */
 const diskless = 2;
 const secret = randomBytes(32).toString("base64url");
 
@@ -85,7 +85,7 @@ async function work(place: number): Promise<void> {
 
 const wantedSettings = () => Array.from(settings, ([key, value]) => `${key}=${value}`);
 
-/** The first lines that a server has wrongly, or lacks. */
+/** The first few unexpected or missing lines of a server. */
 async function differences(place: number, what: string, wanted: readonly string[]): Promise<string[]> {
   const lacking = new Set(wanted);
   const wrong = (await order<string[]>(place, what)).filter((line) => !lacking.delete(line));

@@ -79,7 +79,7 @@ export async function installedProject() {
     return stdout;
   }
 
-  /** Starts a program that prints the URL of its server, and expects from it each file of a folder of the build. */
+  /** Starts a program that prints the URL of its server, and checks that it serves each file in a build folder. */
   async function expectServed(built: string, program: string, ...args: readonly string[]): Promise<void> {
     const server = spawn(program, args, { cwd: folder, stdio: ["ignore", "pipe", "inherit"] });
     killedAtEnd(server);

@@ -1,5 +1,5 @@
-// What somebody builds on Hearsay, as small as can be: a seed; or a peer that greets everyone, and has heard so many greetings
-// at the end. Its options are JSON, its answers lines of JSON. It ends with its standard input.
+// A minimal application: either a seed, or a peer that greets all others and waits for a given number of greetings. It
+// takes its options as JSON, prints JSON lines, and exits when its standard input closes.
 import { createPeer, createSeed } from "hearsay";
 
 const { seed, peer, greetings, tellsRefusals } = JSON.parse(process.argv[2]);

@@ -12,21 +12,21 @@ export const hasNoMachines = !isRequired && Land.obstacle() !== undefined;
 /** The program's file. */
 export const program = fileURLToPath(new URL("./program.mjs", import.meta.url));
 
-/** What the program is to be. */
+/** The program's role and options. */
 export type Role =
   | { readonly seed: CreateSeedOptions }
-  /** `greetings`: of how many peers, itself included, it is to hear. `tellsRefusals`: whether it says whom it turns away. */
+  /** `greetings`: how many peers must greet it, including itself. `tellsRefusals`: whether it reports refusals. */
   | { readonly peer: PeerOptions; readonly greetings: number; readonly tellsRefusals?: boolean };
 
 /** One line of its output. */
 export interface Answer {
   readonly address?: string;
   readonly port?: number;
-  /** Addresses of those who have greeted, in order. */
+  /** The addresses of the peers whose greetings have arrived, in order. */
   readonly heard?: readonly string[];
-  /** Why it has turned somebody away. */
+  /** Why the program refused a connection. */
   readonly refused?: string;
-  /** Of the error that has ended it. */
+  /** The code of the error that ended the program. */
   readonly code?: string;
 }
 
@@ -36,7 +36,7 @@ export function runOn(namespace: string, role: Role): ChildProcess {
   return spawn("ip", inside, { stdio: ["pipe", "pipe", "inherit"] });
 }
 
-/** Its answers, one call for each. Bounded by the test's own limit. */
+/** Returns a function that reads the program's next line. Only the test's timeout limits the wait. */
 export function answersOf(child: Pick<ChildProcess, "stdout">): () => Promise<Answer> {
   const lines = createInterface(child.stdout!)[Symbol.asyncIterator]();
   return async () => {

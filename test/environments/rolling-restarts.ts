@@ -19,26 +19,26 @@ export function testRollingRestarts({ processes, restarts, preset }): void {
     }
     const folder = tempFolder();
     const rate = 10;
-    // However long it takes on a busy machine, the first message is still there for the last newcomer.
+    // Retain messages for long enough that the last newcomer still gets the first one, even on a busy machine.
     const config = { history: { retainedMaxAgeMs: hourMs } };
     const addresses: string[] = [];
     const begin = async (index: number): Promise<Place> => {
       const address = addresses[index];
-      // Nobody's outgoing connection may take it while it is free.
+      // Avoid the ephemeral range, where an outgoing connection could take the port during a restart.
       const port = address === undefined ? await freePort() : Number(address.split(":")[1]);
       const others = addresses.filter((other) => other !== address);
       const identity = join(folder, `${index}.pem`);
       const one = await actors.start(others, { port, peer: { identity, preset, config } });
       addresses[index] = one.address;
       await one.join();
-      // The one that is killed can't say how far it came.
+      // A killed process can't report how much it has published.
       const streaming = one.stream({ rate, forMs: hourMs, payloadBytes: 100 }).catch(() => undefined);
       return { one, streaming };
     };
     const places = [await begin(0)];
     places.push(...(await Promise.all(Array.from({ length: processes - 1 }, (_, index) => begin(index + 1)))));
 
-    // Who is killed before its first message has told nothing that could be missed.
+    // A process that is killed before its first message has published nothing that could be missed.
     const livesHeard = (count: number) =>
       untilAll(
         places.map(({ one }) => one),
@@ -70,7 +70,7 @@ export function testRollingRestarts({ processes, restarts, preset }): void {
     const all = places.map(({ one }) => one);
     await Promise.all(all.map((one) => one.endStream()));
     await Promise.all(places.map(({ streaming }) => streaming));
-    /** All that was published: the last number that anybody has heard of each life. */
+    /** What was published: for each epoch of each peer, the highest sequence number that any peer received. */
     const lasts = new Map<string, number>();
     const hasAll = ({ origins, gaps }: Report) => {
       for (const { origin, last } of origins) lasts.set(origin, Math.max(last, lasts.get(origin) ?? 0));
@@ -85,7 +85,7 @@ export function testRollingRestarts({ processes, restarts, preset }): void {
     const reports = await untilAll(all, hasAll, "everybody has heard all, or was told");
     expect(lasts.size).toBe(processes + restarts);
     for (const { missed, gaps } of reports) expect(missed).toBe(gaps.reduce((sum, { count }) => sum + count, 0));
-    // Who was dead for others was being started again.
+    // Only processes that were being restarted may have been declared dead.
     for (const { sayings } of await Promise.all(all.map((one) => one.sayings()))) {
       for (const address of addresses) {
         const deaths = sayings.filter((saying) => saying === `dead ${address}`).length;

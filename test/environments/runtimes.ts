@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 const folder = process.env.HEARSAY_RUNTIMES;
 
-/** Whether only this Node.js is there. */
+/** Whether the current Node.js is the only available runtime. */
 export const hasNoOthers = folder === undefined;
 
 /** A file of a package in that folder. */
@@ -14,7 +14,7 @@ export function within(path: string): string {
 /** A program, and its first arguments: the file to run comes next. */
 export type Runtime = readonly [program: string, ...args: string[]];
 
-/** All but this Node.js. Empty without the folder. */
+/** The runtimes other than the current Node.js. Empty without `HEARSAY_RUNTIMES`. */
 export const others: Readonly<Record<string, Runtime>> = hasNoOthers
   ? {}
   : {

@@ -1,4 +1,4 @@
-// One process of services.system.test.ts. It gets orders over IPC, and prints a line for each run of a handler.
+// One process of services.system.test.ts. It gets commands over IPC, and prints a line for each run of a handler.
 import { writeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -14,7 +14,7 @@ const orders = {
   work() {
     peer.work("t", run, { concurrency: 4 });
   },
-  /** Makes calls from `first` to before `end`. Returns the errors. */
+  /** Makes the calls numbered from `first` up to, but excluding, `end`. Returns the errors. */
   async call(method, first, end, underWay) {
     const errors = [];
     let next = first;
@@ -25,7 +25,7 @@ const orders = {
     return errors;
   },
   drain: () => peer.drain(),
-  /** The number of turns of the event loop while it works off jobs of its own. */
+  /** Counts the turns of the event loop while the process runs jobs that it has dispatched itself. */
   async workAlone(count) {
     let turns = 0;
     let isOver = false;

@@ -1,9 +1,9 @@
 /**
  * A peer on a machine that sleeps. Whenever this process is stopped for two seconds or more, its clocks show what they would
- * after an hour of sleep on Linux: `performance.now()` has stood still, `Date.now()` is an hour later.
+ * after an hour of sleep on Linux: `performance.now()` has not advanced, and `Date.now()` is an hour later.
  *
- * Argument: options of `createPeer`, as JSON. To each question it answers who is alive, by name, and the time of a new
- * message, with readings of the wall clock before and after it.
+ * Argument: options of `createPeer`, as JSON. It answers each request with the names of the live peers and the time of
+ * a new message, with readings of the wall clock before and after it.
  */
 const pauseMs = 2_000;
 const sleptMs = 3_600_000;
@@ -27,7 +27,7 @@ Date.now = () => {
 };
 setInterval(look, 100);
 
-// Only now: the library reads the clocks when it is loaded.
+// Import only after patching the clocks, because the library reads them when it is loaded.
 const { createPeer } = await import("../../lib/index.js");
 const peer = await createPeer(JSON.parse(process.argv[2]));
 const messages = peer.subscribe("time");
@@ -37,7 +37,7 @@ process.on("message", async () => {
   const alive = peer.peers({ where: { status: "alive" } }).map(({ tags }) => tags.name);
   const before = Date.now();
   peer.publish("time", "", { allowAlone: true }).catch(() => {
-    // Whether a neighbor has it does not matter here.
+    // It does not matter here whether a neighbor has received the message.
   });
   const { value } = await messages.next();
   process.send({ alive, before, publishedAt: value.publishedAt, after: Date.now() });

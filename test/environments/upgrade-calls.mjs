@@ -1,7 +1,7 @@
 // The part of upgrade-program.mjs for requests, jobs, `retain: false`, `findPeers` and `drain`.
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** Serves `shared` and the peer's name as topics, and calls `shared` until `stopCalls`. Returns further orders. */
+/** Serves `shared` and the peer's name as topics, and calls `shared` until `stopCalls`. Returns further commands. */
 export async function startCalls(peer, name, faults, load) {
   const served = new Map();
   /** What has arrived on each served topic. */
@@ -46,7 +46,7 @@ export async function startCalls(peer, name, faults, load) {
       (answer) => answer.text(),
       ({ code }) => code,
     );
-  // Neither is repeated, so no loss is hidden.
+  // Neither requests nor jobs are retried, because that could hide a loss.
   const request = (topic, text) => outcome(peer.request(topic, text, { headers: { text } }));
   const dispatch = (topic, text) => outcome(peer.dispatch(topic, text, { attempts: 1, headers: { text } }));
 

@@ -1,5 +1,6 @@
 // A peer or seed for upgrade-scenarios.ts. It runs on the build that its first argument names, so it uses only what release 0.4 has.
-// Each line of its standard input is an order, as `["set", "key", "value"]`, and gets one line in return. It closes when the input ends.
+// Each line of its standard input is a command, such as `["set", "key", "value"]`, and gets one line in return. It
+// closes when the input ends.
 import { createInterface } from "node:readline";
 import { startCalls } from "./upgrade-calls.mjs";
 import { Load } from "./upgrade-load.mjs";
@@ -7,7 +8,7 @@ import { Load } from "./upgrade-load.mjs";
 const { createPeer, createSeed } = await import(process.argv[2]);
 const faults = [];
 
-/** A peer that leaves drops its unfinished dials. That is no refusal: a side that refuses reports its own reason. */
+/** A peer that leaves drops its unfinished dials. That is not a refusal: a side that refuses reports its own reason. */
 function turnedAway(message) {
   if (!message.includes("it hung up during the handshake")) faults.push(message);
 }
@@ -26,7 +27,7 @@ async function peer({ name, file, hasCalls, ...options }) {
   peer.answer("echo", (question) => `${name}: ${question.text()}`);
   peer.setTags({ name });
 
-  /** How many messages were heard of each name. */
+  /** The number of messages received, by the sender's name. */
   const heard = {};
   const listening = (async () => {
     for await (const message of peer.subscribe("load")) {

@@ -1,4 +1,4 @@
-/** Releases beside the build in `lib/`, in processes of their own. */
+/** Runs earlier releases together with the build in `lib/`, each in its own process. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { join, resolve } from "node:path";
@@ -68,7 +68,7 @@ class Program {
     expect(part(await this.view()), this.name).toEqual(wanted);
   }
 
-  /** Repeats an order until it gives this result. */
+  /** Repeats a command until it returns this result. */
   async gives(words: readonly unknown[], wanted: unknown): Promise<void> {
     const message = `${this.name}: ${JSON.stringify(words)}`;
     await expect.poll(() => this.order(...words), { message, interval: 20, timeout: patienceMs }).toEqual(wanted);
@@ -90,7 +90,7 @@ const namesOf = (programs: readonly Program[]) => programs.map(({ name }) => nam
 const find = (use: string, topic: string) => ["find", { [use]: topic, timeoutMs: patienceMs }];
 const uses = ["subscribes", "answers", "works"];
 
-/** The first try of each kind reaches the one server of a topic. */
+/** Checks that each kind of call reaches the topic's only server at the first attempt. */
 async function expectServed(topic: string, server: Program, callers: readonly Program[]): Promise<void> {
   const sent: string[] = [];
   for (const caller of callers) {
@@ -107,7 +107,7 @@ async function expectServed(topic: string, server: Program, callers: readonly Pr
   await server.sees(({ live }) => live[topic]!.splice(-sent.length).sort(), sent.toSorted());
 }
 
-/** A peer begins to serve a topic while jobs wait for it, and ends that again. */
+/** A peer begins to serve a topic while jobs wait for it, and then stops serving it. */
 async function expectChangeKnown(topic: string, server: Program, callers: readonly Program[]): Promise<void> {
   for (const caller of callers) await caller.order("begin", "dispatch", topic, "early");
   await server.order("serve", topic);
@@ -145,7 +145,7 @@ interface Version {
   readonly library: string;
 }
 
-/** Peers and seeds at fixed places, each with its port and files; and what all peers must know. */
+/** Peers and seeds in fixed slots, each with its own port and files, and the state that all peers must have. */
 class Network {
   readonly #peers: Program[] = [];
   readonly #seeds: Program[] = [];
@@ -163,7 +163,7 @@ class Network {
     readonly secret: string | undefined,
   ) {}
 
-  /** Starts the seed of a place, instead of the one that runs there. */
+  /** Starts a seed in a slot, replacing the one that runs there. */
   async startSeed(place: number, { name, library }: Version): Promise<void> {
     await this.#seeds[place]?.leave();
     const seed = new Program(library, `${name}-seed-${place}`);
@@ -171,7 +171,7 @@ class Network {
     await seed.order("seed", { listen: { host: "127.0.0.1", port: this.seedPorts[place] }, secret: this.secret });
   }
 
-  /** Starts the peer of a place, instead of the one that runs there. */
+  /** Starts a peer in a slot, replacing the one that runs there. */
   async startPeer(place: number, version: Version): Promise<void> {
     if (this.#peers[place] !== undefined) await this.#stopPeer(this.#peers[place]);
     const contacts =
@@ -254,7 +254,7 @@ class Network {
       identity: join(this.folder, `${place}.pem`),
       listen: { host: "127.0.0.1", port: this.peerPorts[place] },
       secret: this.secret,
-      // All processes want the processor when they start: `wan` is patient enough for a busy machine.
+      // Starting processes compete for the CPU. The timeouts of `wan` are long enough for a busy machine.
       preset: "wan",
     });
     const { id } = await peer.view();

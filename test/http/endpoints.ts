@@ -20,7 +20,7 @@ type Options = Partial<EndpointOptions>;
 export interface Scene {
   readonly endpoint: Endpoint;
   readonly subject: Subject;
-  /** Asks for a path, from `/` on. */
+  /** Sends a GET request for a path that starts with `/`. */
   get(path: string, init?: RequestInit): Promise<Response>;
   /** Sends JSON to a path. */
   post(path: string, body?: unknown, headers?: Record<string, string>): Promise<Response>;
@@ -85,7 +85,7 @@ async function sceneOf(subject: Subject, options: Options): Promise<Scene> {
   });
   closedAtEnd(endpoint);
   const get = (path: string, init: RequestInit = {}) => {
-    // An idle connection is closed after 5 s. On a busy machine a request could meet that.
+    // The server closes an idle connection after 5 s. On a busy machine, a request could race with that.
     const headers = { Connection: "close", ...(init.headers as Record<string, string> | undefined) };
     return fetch(new URL(path, endpoint.url), { ...init, headers });
   };
@@ -108,7 +108,7 @@ export async function json(response: Response): Promise<any> {
   return response.json();
 }
 
-/** Reads a stream of events until it has seen what is wanted; ends it then. */
+/** Reads an event stream until the wanted events have arrived, and then closes it. */
 export async function eventsUntil(
   response: Response,
   isEnough: (events: readonly StreamedEvent[]) => boolean,
@@ -130,7 +130,7 @@ export async function eventsUntil(
   throw new Error(`too little after ${events.map(({ type }) => type).join(", ")}`, { cause });
 }
 
-/** An event as it came. */
+/** An event as it was received. */
 export interface StreamedEvent {
   readonly type: string;
   readonly id: string | undefined;

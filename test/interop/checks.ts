@@ -51,8 +51,8 @@ export async function leavesEveryList(victim: Program, seeds: readonly Program[]
 }
 
 /**
- * What a program complains of, but for this: an original asks for links before it listens, and other originals say when
- * they can't tell it something. The same line stands for one that has been killed.
+ * A program's error lines, except the expected ones. An original asks for links before it listens, so other originals
+ * log that they can't reach it. They log the same line for a killed peer.
  */
 export function complaintsOf(program: Program, originals: readonly Program[]): string[] {
   const expected = originals.map(({ address }) => `Down: ${address}: connect ECONNREFUSED ${address}`);

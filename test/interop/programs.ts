@@ -13,10 +13,10 @@ import { patienceMs, until } from "../support/patience.js";
 const loopback = "127.0.0.1";
 const ownProgram = fileURLToPath(new URL("../../lib/cli/main.js", import.meta.url));
 
-/** Whose program runs. */
+/** Whether a program is Hearsay's or a stand-in for the original. */
 export type Make = "ours" | "theirs";
 
-/** How fast a peer lives. Originals have the same three, as variables of the stand-ins. */
+/** A peer's message count and intervals. The stand-ins take the same three settings as environment variables. */
 export interface Pace {
   readonly messages: number;
   readonly everyMs: number;
@@ -30,7 +30,7 @@ export interface ToldEvent {
   readonly [field: string]: unknown;
 }
 
-/** A text that a peer has logged or told as gossip. */
+/** A gossip message that a peer has logged or reported. */
 export interface HeardGossip {
   readonly text: string;
   readonly origin: string;
@@ -90,7 +90,7 @@ export class Program {
     return existsSync(path) ? linesOf(readFileSync(path, "utf8")) : [];
   }
 
-  /** What our program has told with `--json`. */
+  /** What our program has printed with `--json`. */
   events(): readonly ToldEvent[] {
     const end = this.#stdout.lastIndexOf("\n") + 1;
     for (const line of linesOf(this.#stdout.slice(this.#eventsEnd, end))) this.#events.push(JSON.parse(line));
@@ -103,7 +103,7 @@ export class Program {
     return this.events().filter((told) => told.event === event);
   }
 
-  /** Gossip this peer has heard from others, as often as it has logged it; of ours, its own as well. */
+  /** The gossip that this peer has logged, including duplicates. Hearsay's peers also list their own messages. */
   heard(): HeardGossip[] {
     return this.log().flatMap((line) => {
       const [, seconds, origin] = /^(\d{10,}(?:\.\d*)?):([\d.]+:\d+):GOSSIP/.exec(line) ?? [];
@@ -111,7 +111,7 @@ export class Program {
     });
   }
 
-  /** A seed's list, as its log says it must be; for an original with every double entry. */
+  /** A seed's peer list, reconstructed from its log. An original's list includes duplicates. */
   listed(): string[] {
     const list: string[] = [];
     for (const line of this.log()) {
@@ -124,7 +124,7 @@ export class Program {
     return list;
   }
 
-  /** Sends a signal. SIGKILL, unless told otherwise: no goodbye. */
+  /** Sends a signal. Default: SIGKILL. */
   kill(signal: NodeJS.Signals = "SIGKILL"): void {
     this.child.kill(signal);
   }

@@ -1,4 +1,4 @@
-/** An actor in a process of its own, told what to do over the channel to its parent. */
+/** Runs an actor in its own process, which its parent controls over IPC. */
 import { Actor, type ActorCommand } from "./actor.js";
 
 interface Call {

@@ -1,6 +1,6 @@
 /**
- * One peer under test that does as it is told: the same in the test's own process and in a process of its own (see
- * actors.ts). It checks each message as it comes: once, and in order for each origin.
+ * A peer that a test controls, either in the test's process or in its own (see actors.ts). It checks that each message
+ * arrives once, and in order for each origin.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
@@ -13,7 +13,7 @@ import type { Gap, NeighborState } from "../../src/core/peer-events.js";
 import { type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";
 import type { PeerOptions } from "../../src/runtime/peer-options.js";
 
-/** How to start: what goes to the peer, and how it listens to messages. */
+/** The options of an actor's peer and subscription. */
 export interface ActorStart {
   readonly peer: Pick<
     PeerOptions,
@@ -47,14 +47,14 @@ export interface Stream {
   readonly payloadBytes: number;
 }
 
-/** What came of a stream. */
+/** The outcome of a stream. */
 export interface Streamed {
   readonly published: number;
   /** Messages that failed, by code. */
   readonly failed: Record<string, number>;
 }
 
-/** What was heard of one origin. */
+/** What was received from one origin. */
 export interface HeardOrigin {
   readonly origin: string;
   readonly first: number;
@@ -66,9 +66,9 @@ export interface HeardOrigin {
 export interface Report {
   readonly heard: number;
   readonly origins: readonly HeardOrigin[];
-  /** Messages that came twice or before their turn, and numbers left out: `origin: 7 after 5`. */
+  /** Duplicate, out-of-order and skipped messages, such as `origin: 7 after 5`. */
   readonly faults: readonly string[];
-  /** Numbers left out, of all origins. */
+  /** The number of skipped messages from all origins. */
   readonly missed: number;
   readonly gaps: readonly Gap[];
   readonly overflows: readonly number[];
@@ -82,23 +82,23 @@ export interface Report {
   readonly cpuMs: number;
 }
 
-/** What a peer has said of the others, in order: `suspect 127.0.0.1:6001`, … */
+/** A peer's membership events in order, such as `suspect 127.0.0.1:6001`. */
 export interface Sayings {
   readonly sayings: readonly string[];
   /** The member list as it is now. */
   readonly peers: readonly PeerState[];
 }
 
-/** What was heard within a while. */
+/** The statistics of the messages received in one phase. */
 export interface Phase {
   readonly ms: number;
   readonly heard: number;
-  /** From publishing to the subscriber; undefined when nothing came. */
+  /** The median latency from publisher to subscriber. Undefined if no message arrived. */
   readonly medianMs: number | undefined;
   readonly p99Ms: number | undefined;
 }
 
-/** Faults that are written down; more are only counted. */
+/** The maximum number of recorded faults. Further ones are only counted. */
 const faultsMax = 20;
 
 /** One peer under test. */
@@ -177,7 +177,7 @@ export class Actor {
     return { published, failed };
   }
 
-  /** Ends the stream; its call returns when all is published that has begun. */
+  /** Ends the stream. `stream` then returns once its pending messages are published. */
   async endStream(): Promise<void> {
     this.#isStreaming = false;
   }
@@ -188,7 +188,7 @@ export class Actor {
     this.#phaseSince = performance.now();
   }
 
-  /** What it has heard since `beginPhase`. Sorting is costly, so this is no part of the report, which tests poll. */
+  /** The statistics since `beginPhase`. They need a costly sort, so they are not in the report, which tests poll. */
   async phase(): Promise<Phase> {
     const ms = performance.now() - this.#phaseSince;
     const sorted = Float64Array.from(this.#latencies).sort();
@@ -196,7 +196,7 @@ export class Actor {
     return { ms, heard, medianMs: sorted[Math.floor(heard / 2)], p99Ms: sorted[Math.floor(heard * 0.99)] };
   }
 
-  /** What it has seen. */
+  /** What the actor has seen so far. */
   async report(): Promise<Report> {
     const cpu = process.cpuUsage();
     return {
@@ -215,22 +215,22 @@ export class Actor {
     };
   }
 
-  /** What it says of the others. */
+  /** The peer's membership events and member list. */
   async sayings(): Promise<Sayings> {
     return { sayings: this.#sayings, peers: this.#peer.peers() };
   }
 
-  /** Leaves its process no time for anything else for so long. */
+  /** Blocks the event loop for this long. */
   async block(ms: number): Promise<void> {
     for (const end = performance.now() + ms; performance.now() < end; );
   }
 
-  /** Leaves in good order. */
+  /** Leaves gracefully. */
   async close(): Promise<void> {
     await this.#peer.close();
   }
 
-  /** What its process holds after a collection of garbage. */
+  /** The process's memory use after garbage collection. */
   async usedBytes(): Promise<number> {
     setFlagsFromString("--expose-gc");
     const collect = runInNewContext("gc") as () => void;

@@ -22,32 +22,32 @@ import {
 } from "./actor.js";
 import { Crossing, type Crossings } from "./crossings.js";
 
-/** Where peers live. */
+/** Where the peers run. */
 export type Kind = "in one process" | "as processes";
 
-/** One peer under test, wherever it lives. */
+/** One peer under test, in this process or another. */
 export interface Played {
   readonly id: string;
-  /** Where others reach it: its crossing, if it has one. */
+  /** The advertised address, which is that of its proxy if it has one. */
   readonly address: string;
   join(): Promise<void>;
   stream(stream: Stream): Promise<Streamed>;
-  /** Ends the stream before its time. */
+  /** Ends the stream early. */
   endStream(): Promise<void>;
   beginPhase(): Promise<void>;
   phase(): Promise<Phase>;
   report(): Promise<Report>;
-  /** What it says of the others. */
+  /** The peer's membership events and member list. */
   sayings(): Promise<Sayings>;
-  /** Leaves its process no time for anything else for so long. */
+  /** Blocks the event loop for this long. */
   block(ms: number): Promise<void>;
-  /** Leaves in good order. */
+  /** Leaves gracefully. */
   close(): Promise<void>;
-  /** What its process holds after a collection of garbage. */
+  /** The process's memory use after garbage collection. */
   usedBytes(): Promise<number>;
-  /** Of one origin only: how many messages a new subscription gets from history. */
+  /** The number of messages that a new subscription replays. It assumes a single origin. */
   readAgain(): Promise<number>;
-  /** Ends it without a goodbye: SIGKILL, for a process. */
+  /** Ends the peer abruptly. A separate process gets SIGKILL. */
   kill(): Promise<void>;
   /** SIGSTOP and SIGCONT; only for processes. */
   signal(signal: "SIGSTOP" | "SIGCONT"): void;
@@ -74,8 +74,8 @@ export class Actors {
   }
 
   /**
-   * Starts a peer, which joins through these. With `crossings`, all that reach it do so through a crossing of its own; with
-   * `namespace`, its process is in that network namespace; with `clockAheadMs`, the wall clock of its process is off by so much.
+   * Starts a peer that joins through the given addresses. `crossings` puts it behind a proxy, `namespace` runs its
+   * process in that network namespace, and `clockAheadMs` shifts its process's wall clock.
    */
   async start(
     peers: readonly string[],
@@ -142,7 +142,7 @@ export class Actors {
     const exited = once(child, "exit");
     const kill = async () => {
       child.kill("SIGKILL");
-      // Its port is free then.
+      // Wait for the exit, so that the port is free.
       await exited;
     };
     atEnd(kill);
@@ -186,7 +186,7 @@ function tellerOf(child: ChildProcess): Tell {
 
 let program: string | undefined;
 
-/** Bundles the actor with all it needs: processes start faster so, and whoever builds meanwhile is no harm. */
+/** Bundles the actor with its imports, so that processes start faster and a concurrent build can't affect them. */
 function actorProgram(): string {
   if (program !== undefined) return program;
   const folder = mkdtempSync(join(tmpdir(), "hearsay-actor-"));

@@ -1,7 +1,7 @@
 /**
- * Where links between peers can be cut and mended. Each peer has a crossing before its door, whose address it tells to
- * others. The first message on a link says who dials; so a crossing knows whom to let pass while the network is parted.
- * On a cut link nothing moves and nothing breaks, as when packets are lost; what was written goes on when it is mended.
+ * TCP proxies (*crossings*) that cut and restore the links between peers. Each peer advertises the address of its
+ * proxy. The first message on a link names the dialer, so the proxy knows which links to block during a partition. A
+ * cut link stays open but carries nothing, as with packet loss, and delivers the pending data once it is restored.
  */
 import { connect, createServer, type Socket } from "node:net";
 import { NativeReader } from "../../src/wire/native.js";
@@ -13,7 +13,7 @@ interface Way {
   readonly outer: Socket;
   readonly inner: Socket;
   isCut: boolean;
-  /** One end broke while the way was cut, and the other does not know yet. */
+  /** Whether one end closed during a cut, which the other end has not noticed yet. */
   isBroken: boolean;
 }
 
@@ -24,9 +24,9 @@ export class Crossings {
   #isTold = false;
 
   /**
-   * From now on nothing passes between these groups of addresses.
+   * Partitions the network into these groups of addresses.
    *
-   * @param links - `silent`: what is sent gets lost, and nobody is told; `broken`: links are reset, and so are new ones
+   * @param links - `silent` stops the traffic without an error. `broken` resets existing and new links
    */
   part(groups: readonly (readonly string[])[], links: "silent" | "broken" = "silent"): void {
     this.#groups = groups.map((group) => new Set(group));
@@ -34,7 +34,7 @@ export class Crossings {
     for (const way of this.#ways) if (this.#isParted(way)) this.#cut(way);
   }
 
-  /** Everything passes again. */
+  /** Heals the partition. */
   mend(): void {
     this.#groups = [];
     for (const way of this.#ways) {
@@ -50,7 +50,7 @@ export class Crossings {
     for (const way of this.#ways) this.#remove(way);
   }
 
-  /** Somebody who says to be `from` wants to go `to`. */
+  /** Handles a connection to `to` whose dialer identifies itself as `from`. */
   enter(from: string, to: string, outer: Socket, first: readonly Buffer[], port: number): void {
     const inner = connect({ port, host: "127.0.0.1", allowHalfOpen: true, noDelay: true });
     const way: Way = { from, to, outer, inner, isCut: false, isBroken: false };
@@ -93,7 +93,7 @@ export class Crossings {
   }
 }
 
-/** The way into one peer. */
+/** The proxy in front of one peer. */
 export class Crossing {
   readonly address: string;
   readonly #port: number;
@@ -103,7 +103,7 @@ export class Crossing {
     this.#port = port;
   }
 
-  /** Opens one that leads to this port. */
+  /** Opens a proxy for this port. */
   static async open(crossings: Crossings, port: number): Promise<Crossing> {
     const server = createServer({ allowHalfOpen: true, noDelay: true });
     const crossing = new Crossing(await serve(server), port);
@@ -111,7 +111,7 @@ export class Crossing {
     return crossing;
   }
 
-  /** Waits until it is known who it is. */
+  /** Waits for the dialer to identify itself. */
   #ask(crossings: Crossings, outer: Socket): void {
     const reader = new NativeReader();
     const first: Buffer[] = [];

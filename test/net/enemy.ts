@@ -1,4 +1,4 @@
-/** Whoever speaks Hearsay's own protocol with bad intent: says anything, in any order, as a stranger or as a neighbor. */
+/** A hostile client of the native protocol. It can send any frames in any order, as a stranger or as a neighbor. */
 import { randomBytes } from "node:crypto";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { type Address, parseAddress, splitAddress } from "../../src/core/model/address.js";
@@ -9,16 +9,16 @@ import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/nativ
 import { until } from "../support/patience.js";
 import { serve } from "../support/ports.js";
 
-/** An id that nobody else has. */
+/** A random ID that no peer has. */
 export function strangeId(): PeerId {
   return parsePeerId(randomBytes(16).toString("hex"))!;
 }
 
-/** One link of an enemy's. */
+/** One hostile connection. */
 export class Enemy {
   readonly self: Contact;
   readonly socket: Socket;
-  /** All that was heard, but for what a quiet enemy has not read. */
+  /** The messages received so far. A quiet enemy may have left some unread. */
   readonly heard: Message[] = [];
   heardBytes = 0;
   isClosed = false;
@@ -41,7 +41,7 @@ export class Enemy {
     });
   }
 
-  /** Dials a victim, and says nothing yet. `ip`: where it comes from. */
+  /** Dials a victim without sending anything. `ip` is the source address. */
   static async dial(victim: Address, own = "127.0.0.1:9" as Address, ip = "127.0.0.1"): Promise<Enemy> {
     const there = splitAddress(victim);
     const socket = connect({ port: there.port, host: there.ip, localAddress: ip, allowHalfOpen: true, noDelay: true });
@@ -50,7 +50,7 @@ export class Enemy {
     return enemy;
   }
 
-  /** Dials a victim, who then has it for a neighbor. */
+  /** Dials a victim, and becomes its neighbor. */
   static async befriend(victim: Address, own?: Address, ip?: string): Promise<Enemy> {
     const enemy = await Enemy.dial(victim, own, ip);
     enemy.sayHello().say({ type: "neighbor-request", priority: "high" });
@@ -58,14 +58,14 @@ export class Enemy {
     return enemy;
   }
 
-  /** The victim's hello, once it is heard. */
+  /** The victim's hello, once it has arrived. */
   get victim(): Hello {
     const [hello] = this.heard;
     if (hello?.type !== "hello") throw new Error("no hello yet");
     return hello;
   }
 
-  /** Says who it is: preamble and hello. */
+  /** Sends the preamble and the hello. */
   sayHello(changes: Partial<Hello> = {}): this {
     this.socket.write(nativePreamble());
     const { self } = this;
@@ -80,12 +80,12 @@ export class Enemy {
     return this.say({ ...hello, ...changes });
   }
 
-  /** Says messages. */
+  /** Sends messages. */
   say(...messages: readonly Message[]): this {
     return this.sayBytes(Buffer.concat(messages.map(encodeNative)));
   }
 
-  /** Says any bytes. */
+  /** Sends raw bytes. */
   sayBytes(bytes: Uint8Array): this {
     if (!this.socket.destroyed && this.socket.writable) this.socket.write(bytes);
     return this;
@@ -99,7 +99,7 @@ export class Enemy {
     );
   }
 
-  /** Waits until the victim has dealt with all that was said before: it answers, or has hung up. */
+  /** Waits until the victim has processed everything sent so far, as shown by a reply or a closed connection. */
   async isDealtWith(): Promise<void> {
     const nonce = this.heard.length + 7_000_000;
     this.say({ type: "probe", nonce });
@@ -118,10 +118,10 @@ export class Enemy {
   }
 }
 
-/** A place where victims come by themselves. */
+/** A hostile listener for victims to dial. */
 export class Trap {
   readonly address: Address;
-  /** Who answers there. A victim hangs up at once if it has dialed for another id. */
+  /** The ID that the listener presents. A victim disconnects at once if it expected another. */
   readonly id = strangeId();
   readonly caught: Enemy[] = [];
 
@@ -132,14 +132,14 @@ export class Trap {
     });
   }
 
-  /** Opens one, until the test ends. */
+  /** Opens a listener, which closes when the test ends. */
   static async open(): Promise<Trap> {
     const server = createServer({ allowHalfOpen: true, noDelay: true });
     await serve(server);
     return new Trap(server);
   }
 
-  /** The next one who dials and says hello. */
+  /** Waits for the next connection and its hello. */
   async catches(): Promise<Enemy> {
     const before = this.caught.length;
     await until(() => this.caught.length > before && this.caught[before]!.heard.length > 0, "somebody comes");

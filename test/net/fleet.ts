@@ -25,7 +25,7 @@ export async function checkFleet(peers: number, signal: AbortSignal): Promise<vo
   });
   const { calls, missing, falselyDead } = figures;
   expect.soft({ gaveUp, failures, missing, falselyDead }).toEqual({ failures: {}, missing: 0, falselyDead: 0 });
-  // 900 ± 30 are due, and a slow process skips none. So the counts above are those of the whole load.
+  // 900 ± 30 calls are expected, and a slow process skips none. So the counts above are those of the whole load.
   expect.soft(calls).toBeGreaterThan(800);
   const dials = figures["join.dials"]! + figures["load.dials"]!;
   expect.soft(dials).toBeGreaterThanOrEqual(peers - 1);

@@ -1,4 +1,7 @@
-/** Floods of hostile input, each of which checks that its victim goes on. The tests and bench/floods.ts share them. */
+/**
+ * Floods of hostile input, each of which checks that its victim keeps working. The tests and bench/floods.ts share
+ * them.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "vitest";
 import { NewBatch } from "../../src/core/model/batch.js";
@@ -20,7 +23,7 @@ export async function crowd(count: number, make: (index: number) => Promise<Enem
   return enemies;
 }
 
-/** Says it all, and gives what came back: bytes for each byte that was said. */
+/** Sends the messages, and returns the ratio of bytes received to bytes sent. */
 export async function amplification(enemy: Enemy, messages: readonly Message[]): Promise<number> {
   const bytes = Buffer.concat(messages.map(encodeNative));
   await enemy.isDealtWith();

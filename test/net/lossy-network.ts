@@ -1,6 +1,6 @@
 /**
- * Real processes on machines of their own, as far as they can tell: network namespaces, with loss and delay on every
- * way, wires that are cut in one direction or in both, and one machine that is gone from one moment to the next.
+ * Tests real processes in network namespaces, with loss and delay on every path, one-way and two-way cuts, and a
+ * machine that suddenly disappears.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, describe, expect, test, vi } from "vitest";
@@ -10,9 +10,9 @@ import { Actors, type Played } from "./actors.js";
 import { Land, type Weather } from "./namespaces/land.js";
 import { lackingOf, untilAll, untilAllSay } from "./played.js";
 
-/** Ends what hangs. No promise is judged by it: a busy machine may leave little time to this test. */
+/** This timeout only ends hangs. It checks no guarantee, because a busy machine may give the test little CPU time. */
 const limitMs = 180_000;
-/** Each way: a round trip takes 100 ms ± 40, and one in ten is lost. */
+/** These apply in each direction, so a round trip takes 100 ± 40 ms, and one in ten is lost. */
 const weather: Partial<Weather> = { delayMs: 50, jitterMs: 20, lossShare: 0.05 };
 const isRequired = process.env.CI === "true" || process.env.HEARSAY_REQUIRE_NAMESPACES === "1";
 const obstacle = Land.obstacle();
@@ -39,13 +39,13 @@ export function describeLossyNetwork(count: number): void {
         ip: land.ipOf(number),
         port: 7_000,
       }));
-      // Who was deaf is on probation for long: shorter here, or the test would take minutes.
+      // Flap damping keeps out a peer that could not receive. It is shortened here, or the test would take minutes.
       const peer = { insecure: true, config: { directory: { flapDampingMs: 5_000 } } };
       played = await Promise.all(places.map((place) => actors.start([`${land.ipOf(0)}:7000`], { ...place, peer })));
       for (const one of played) await one.join();
     });
 
-    // Before any peer starts, so that all have ended when it runs.
+    // Cleanups run in reverse order. Register this one first, so that it runs after all peers have ended.
     atEnd(() => land?.remove());
 
     test("all find each other", async () => {
@@ -59,7 +59,7 @@ export function describeLossyNetwork(count: number): void {
       );
       const due = new Map(sources.map(({ id }, i) => [id, streamed[i]!.published]));
       for (const { published, failed } of streamed) {
-        // On a busy machine nobody may confirm a message in time. Then its publisher is told so.
+        // On a busy machine, no peer may acknowledge a message in time, and `publish` then fails with `timeout`.
         const { timeout = 0, ...others } = failed;
         expect([published + timeout, others]).toEqual([100, {}]);
       }
@@ -78,7 +78,7 @@ export function describeLossyNetwork(count: number): void {
       await land.change({ cuts: [...toDeaf, ...fromMute] });
       const judges = others.map((number) => played[number]!);
       const gone = [played[deaf]!.id, played[mute]!.id].sort();
-      // Nobody believes those two about the others, not even for a moment.
+      // No peer may believe the accusations of those two, even briefly.
       const agrees = ({ peers }: Sayings) => {
         const dead = peers.filter(({ status }) => status === "dead").map(({ id }) => id);
         return dead.sort().join() === gone.join() && aliveIn(peers).length === judges.length;
@@ -86,7 +86,7 @@ export function describeLossyNetwork(count: number): void {
       const said = await untilAllSay(judges, agrees, "both are dead to the others, and nobody else is", limitMs);
       const addresses = [deaf, mute].map((number) => `dead ${played[number]!.address}`);
       for (const { sayings } of said) expect(new Set(deathsIn(sayings))).toEqual(new Set(addresses));
-      // By now TCP has given its pauses between attempts some length.
+      // Wait until TCP's retransmission backoff has grown.
       await sleep(5_000);
       await land.change({ cuts: [] });
       await untilAllSay(played, knowsAll, "all know all again", limitMs);
@@ -110,7 +110,7 @@ export function describeLossyNetwork(count: number): void {
       const victim = played.at(-1)!;
       const remaining = played.slice(0, -1);
       await untilAllSay(played, knowsAll, "all know all", limitMs);
-      // What said what before is no concern of this one.
+      // Ignore the events of earlier tests.
       const before = (await Promise.all(remaining.map((one) => one.sayings()))).map(({ sayings }) => sayings.length);
       const number = count - 1;
       await land.change({ cuts: numbers.flatMap((other) => [[other, number] as const, [number, other] as const]) });
@@ -124,7 +124,7 @@ export function describeLossyNetwork(count: number): void {
   });
 }
 
-/** Who is alive, with what tells their states apart. */
+/** The live peers, each with the fields that identify its state. */
 function aliveIn(peers: Sayings["peers"]): string[] {
   const living = peers.filter(({ status }) => status === "alive");
   return living.map(({ id, address, epoch }) => `${id} ${address} ${epoch}`).sort();

@@ -21,7 +21,7 @@ export interface NatScene {
 
 /** The results that depend on the speed of the host. */
 export interface NatOutcome {
-  /** Of messages and requests, except around a move. */
+  /** The p99 latency of messages and requests, except around a move. */
   readonly p99Ms: number;
   readonly worstAroundMovesMs: number;
   readonly pauseMaxMs: number;

@@ -1,6 +1,5 @@
 /**
- * What tests of native links are made of: a core that notes what it is told and does as it was bid, and the other end of
- * a link, which says any bytes.
+ * Fixtures for tests of native links: a scripted core that records its inputs, and a remote end that sends raw bytes.
  */
 
 import type { ClassicMessage } from "../../src/core/classic.js";
@@ -22,14 +21,14 @@ type AnyMessage = Message | ClassicMessage;
 /** What a toy does when a message arrives. */
 export type Reaction = (toy: ToyCore, link: LinkId, message: AnyMessage) => void;
 
-/** A core without a will of its own. */
+/** A core that does only what the test scripts. */
 export class ToyCore implements Core<AnyMessage> {
   readonly effects: Effects<AnyMessage, string>;
-  /** Everything it was told, messages apart: `up 1 native`, `ended 1`, `down 1 reset`, `congested 1 true`. */
+  /** All inputs except messages: `up 1 native`, `ended 1`, `down 1 reset`, `congested 1 true`. */
   readonly told: string[] = [];
   readonly messages: AnyMessage[] = [];
   nextWake = Number.POSITIVE_INFINITY;
-  /** Links whose other side has ended are closed at once, unless told otherwise. */
+  /** Whether to close a link as soon as the other side has ended it. */
   closesEnded = true;
   readonly #reaction: Reaction;
 
@@ -65,7 +64,7 @@ export class ToyCore implements Core<AnyMessage> {
   }
 }
 
-/** A toy on a real port, and what its driver told. */
+/** A toy core on a real port, and its driver's reports. */
 export interface ToyOnStage {
   readonly driver: Driver<ToyCore, string>;
   readonly core: ToyCore;
@@ -102,7 +101,7 @@ export async function startToy(
   };
 }
 
-/** Links two toys; gives the dialer's name for the link. */
+/** Connects two toy cores, and returns the dialer's link ID. */
 export async function linked(dialer: ToyOnStage, acceptor: ToyOnStage): Promise<LinkId> {
   const link = dialer.driver.call((core) => core.effects.dial(acceptor.address));
   await until(
@@ -112,7 +111,7 @@ export async function linked(dialer: ToyOnStage, acceptor: ToyOnStage): Promise<
   return link;
 }
 
-/** What has been heard on a raw connection, as messages. Throws when it is none. */
+/** Decodes what a raw connection has received. Throws if the bytes are invalid. */
 export function heardOn(wire: Wire): Message[] {
   const { messages, refusal } = new NativeReader().push(Uint8Array.from(wire.bytes));
   if (refusal !== undefined) throw new Error(refusal.message);
@@ -124,7 +123,7 @@ export function probe(nonce: number): Message {
   return { type: "probe", nonce };
 }
 
-/** A gossip with a payload of so many bytes. */
+/** A gossip frame with a payload of this size. */
 export function gossip(seq: number, payloadBytes: number): NativeGossip {
   const origin = "00112233445566778899aabbccddeeff" as PeerId;
   const address = "127.0.0.1:6001" as Address;
@@ -138,7 +137,7 @@ export function spoken(...messages: readonly Message[]): Uint8Array {
   return Buffer.concat([nativePreamble(), ...messages.map(encodeNative)]);
 }
 
-/** The same bytes, cut at these places. */
+/** Splits the bytes at these offsets. */
 export function cutAt(bytes: Uint8Array, places: readonly number[]): Uint8Array[] {
   const cuts = [...new Set(places.map((place) => place % bytes.length))].sort((a, b) => a - b);
   return [...cuts, bytes.length]

@@ -27,7 +27,7 @@ export async function started(
   return played;
 }
 
-/** Waits until all reports are as they should be. */
+/** Waits until every peer's report meets the condition. */
 export async function untilAll(
   played: readonly Played[],
   isAsDue: (report: Report) => boolean,
@@ -48,7 +48,7 @@ export async function untilAll(
   }
 }
 
-/** Waits until all say of the others what they should. */
+/** Waits until every peer's view of the others meets the condition. */
 export async function untilAllSay(
   played: readonly Played[],
   isAsDue: (said: Sayings) => boolean,
@@ -70,7 +70,7 @@ export async function untilAllSay(
   }
 }
 
-/** How many of these messages it has not heard: numbers 1 to the given one, of each origin. */
+/** The number of messages that a peer lacks. `due` has the last expected sequence number of each origin. */
 export function lackingOf({ origins }: Report, due: ReadonlyMap<string, number>): number {
   const counts = new Map(origins.map(({ origin, count }) => [origin.split("/")[0], count]));
   return [...due].reduce((sum, [id, count]) => sum + Math.max(0, count - (counts.get(id) ?? 0)), 0);

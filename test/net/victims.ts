@@ -6,16 +6,16 @@ import { createPeer } from "../../src/runtime/create-peer.js";
 import { createSeed, type Seed } from "../../src/runtime/create-seed.js";
 import { patienceMs, until } from "../support/patience.js";
 
-/** What honest peers publish, and nobody else. */
+/** The topic on which only honest peers publish. */
 const topic = "honest";
 
 /** A peer under attack, and an honest neighbor of it. */
 export class PeerVictim {
   readonly peer: Peer;
   readonly friend: Peer;
-  /** `misbehaved 127.0.0.1:9` and the like: neighbors lost. */
+  /** The lost neighbors, such as `misbehaved 127.0.0.1:9`. */
   readonly unlinks: string[] = [];
-  /** Reasons. */
+  /** The reasons for which connections were refused. */
   readonly turnedAway: string[] = [];
   readonly #heard = new Map<Peer, string[]>();
   #said = 0;
@@ -42,7 +42,7 @@ export class PeerVictim {
     return new PeerVictim(peer, friend);
   }
 
-  /** Each hears what the other publishes, each message once. */
+  /** Checks that the victim and its neighbor receive each other's messages exactly once. */
   async serves(limitMs = patienceMs): Promise<void> {
     const texts = [this.peer, this.friend].map((one) => {
       const text = `${one.address} ${++this.#said}`;
@@ -81,7 +81,7 @@ export class SeedVictim {
     return new SeedVictim(await createSeed({ listen: { host: "127.0.0.1" }, onWarning }), warnings);
   }
 
-  /** Two peers find each other through it. */
+  /** Checks that two peers can find each other through the seed. */
   async serves(): Promise<void> {
     const seeds = [this.address];
     const listen = { host: "127.0.0.1" };

@@ -110,7 +110,10 @@ export class DirectoryWorld {
     return [...this.#cluster.volumes[directory]!.files.keys()].sort();
   }
 
-  /** Starts an outage of a process or its machine. A partition separates it from all other machines. @returns its end */
+  /**
+   * Starts an outage of a process or its machine. A partition separates it from all other machines. @returns a function
+   * that ends it
+   */
   disturb({ slot }: DirectoryProcess, kind: "freeze" | "full-disk" | "delete" | "partition"): () => void {
     const others = [...this.#cluster.volumes.keys()];
     const outage: Outage = kind === "partition" ? { slot, forMs: 0, do: kind, others } : { slot, forMs: 0, do: kind };

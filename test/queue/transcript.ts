@@ -1,4 +1,4 @@
-/** Writes down the requests between the processes of a queue, without times, and with short names for IDs and terms. */
+/** Records the requests between the processes of a queue, without times, and with short names for IDs and terms. */
 import { expect, onTestFinished, vi } from "vitest";
 import { Group } from "../../src/queue/group/group.js";
 import { idOf, processOf } from "../../src/queue/model/records.js";

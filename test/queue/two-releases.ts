@@ -4,7 +4,7 @@ import { openQueue } from "../../src/queue/index.js";
 import { linkedPeers } from "../support/api/loopback.js";
 import { closedAtEnd } from "../support/cleanup.js";
 
-/** A peer of today and one of a release, in one network. */
+/** Starts one peer of the current code and one of a release, in the same network. */
 export async function start(library: string) {
   const [peer] = await linkedPeers(1, { maxPauseMs: 60_000 });
   const oldPeer = closedAtEnd(await (await import(library)).createPeer({ peers: [peer.address], maxPauseMs: 60_000 }));

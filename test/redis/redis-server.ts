@@ -6,7 +6,7 @@ import { killedAtEnd, tempFolder } from "../support/cleanup.js";
 import { freePort } from "../support/ports.js";
 
 /**
- * Whether a command ends well, for `describe.runIf`. If not, it says which Debian package is missing. With CI=true the
+ * Whether a command succeeds, for `describe.runIf`. If not, it says which Debian package is missing. With CI=true the
  * answer is always yes, so that the tests fail.
  */
 export function isInstalled(debianPackage: string, program: string, ...words: string[]): boolean {

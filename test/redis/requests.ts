@@ -69,7 +69,8 @@ export function steps(dice: Dice, protocol: 2 | 3): Step[] {
     const own = client === 0 ? publishing : subscribing;
     const one = () => written(dice, dice.pick(dice.pick([own, own, asking]))());
     const several = () => dice.list(1 + dice.below(4), one).join("");
-    // Without names, Redis confirms in the order of a hash table. So at most one name of each kind is left for that.
+    // Without arguments, Redis confirms unsubscribes in hash table order. So leave at most one name of each kind for
+    // that.
     const leaving = (prefix: string, names: readonly string[]) =>
       request(`${prefix}UNSUBSCRIBE`, ...names.slice(1)) + request(`${prefix}UNSUBSCRIBE`);
     return dice.pick([
@@ -87,7 +88,7 @@ export function steps(dice: Dice, protocol: 2 | 3): Step[] {
   return [...[0, 1, 2].map((client) => ({ client, bytes: hello })), ...script];
 }
 
-/** A request in any case of letters, and sometimes inline. */
+/** Encodes a request with random letter case, and sometimes as an inline command. */
 function written(dice: Dice, [name = "", ...rest]: readonly string[]): string {
   const words = [dice.pick([name, name.toLowerCase(), name[0] + name.slice(1).toLowerCase()]), ...rest];
   if (dice.below(5) > 0) return request(...words);

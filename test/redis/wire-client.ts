@@ -1,4 +1,4 @@
-/** A Redis client that shows the very bytes, and servers for it. Bytes are strings with one character for each. */
+/** A Redis client that exposes the raw bytes, and servers for it. Bytes are held in strings, one per character. */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import type { Peer, PeerOptions } from "../../src/index.js";
@@ -42,7 +42,7 @@ export function replyAt(text: string, start: number): [Reply, number] | undefine
 export class WireClient {
   readonly socket: Socket;
   readonly closed: Promise<unknown>;
-  /** What has come, and was not taken. */
+  /** The received bytes that have not been consumed yet. */
   text = "";
   #wake = (): void => {};
 

@@ -15,7 +15,7 @@ export function peerAddress(index: number): Address {
   return parseAddress(`10.2.${Math.floor(index / 200)}.${1 + (index % 200)}:6000`)!;
 }
 
-/** What a peer was told by its registrations. */
+/** A registration event, with its time. */
 export type Told = RegistrationEvent & { readonly at: number };
 
 /** A peer that registers, and answers liveness tests. */
@@ -66,7 +66,7 @@ export class RegisteringCore extends ToyCore {
 }
 
 interface StartOptions {
-  /** The address in its hello, where that is not its own. */
+  /** The address in the peer's hello, if it differs from the real one. */
   readonly says?: Address;
   readonly seeds?: readonly Address[];
 }
@@ -81,7 +81,7 @@ export class SeedWorld extends World<Member<RegisteringCore>> {
   }
 }
 
-/** A hello, and what else a peer says at once. */
+/** A hello, and the messages that a peer sends along with it. */
 export function helloOf(
   index: number,
   { address = peerAddress(index), epoch = 1, network = "test" } = {},

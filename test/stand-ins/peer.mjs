@@ -17,9 +17,9 @@ const neighborMax = 4;
 const failuresToDeath = 3;
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Until a seed tells. */
+/** A placeholder until a seed reports this peer's IP. */
 let ownIp = "0.0.0.0";
-/** `{ address, failures }`; the same address may stand here more than once. */
+/** `{ address, failures }`; the same address may appear more than once. */
 const neighbors = [];
 const messageList = new Set();
 
@@ -30,11 +30,11 @@ listen(port);
 void testLiveness();
 void gossip();
 
-// --- the start: one step after the other, without time limits
+// --- startup: sequential steps without timeouts
 
 function readConfig() {
   const lines = readFileSync("config.txt", "utf8").split("\n");
-  // A blank last line, a comment: the original crashes on any line that is no ip:port, and so does this.
+  // Like the original, crash on any line that is not ip:port, including a blank last line or a comment.
   for (const line of lines) if (!/^[^:]+:\s*\d+\s*$/.test(line)) throw new Error(`config.txt: bad line "${line}"`);
   return [...new Set(lines)];
 }
@@ -48,7 +48,7 @@ async function register() {
   for (const seed of ownSeeds) {
     try {
       const list = (await ask(seed, `${ownIp}:${port}`, listReadBytes)).split(",");
-      // Only the last element is known to be this peer: after a restart, an earlier one is too, and stays.
+      // Only the last entry is recognized as this peer. After a restart, its earlier entry stays in the list.
       ownIp = list.pop().split(":")[0];
       for (const address of list) if (address !== "") union.add(address);
     } catch (error) {
@@ -65,7 +65,7 @@ async function linkToSome(others) {
   for (const address of sample(others, count)) {
     try {
       const socket = await dial(address);
-      // Before the answer, and whatever the answer: a refused link is one-way.
+      // The neighbor is added without regard to its answer, so a refused link becomes one-way.
       neighbors.push({ address, failures: 0 });
       console.log(await converseOnce(socket, `New Connect Request From:${ownIp}:${port}`, readBytes));
     } catch (error) {
@@ -74,7 +74,7 @@ async function linkToSome(others) {
   }
 }
 
-// --- three things at once from here on
+// --- three concurrent activities from here on
 
 function listen(wanted) {
   const server = createServer(converse);
@@ -88,7 +88,7 @@ function listen(wanted) {
 async function testLiveness() {
   for (;;) {
     const request = `Liveness Request:${pythonTime()}:${ownIp}`;
-    // One after the other, each for as long as it takes; a removal in mid-round skips the next one.
+    // Neighbors are probed in sequence, without a timeout. A removal in mid-round skips the next neighbor.
     for (const neighbor of neighbors) {
       try {
         console.log(await ask(neighbor.address, request, readBytes));
@@ -120,7 +120,7 @@ async function gossip() {
   }
 }
 
-// --- what others ask
+// --- incoming requests
 
 function converse(socket) {
   const sourceIp = socket.remoteAddress?.replace(/^::ffff:/, "");
@@ -153,7 +153,7 @@ function take(socket, sourceIp, text) {
   } else if (fields[0].includes("Liveness Request")) {
     socket.write(`Liveness Reply:${fields[1]}:${fields[2]}:${ownIp}`);
   } else if (fields[3].startsWith("GOSSIP")) {
-    // No fourth field: the line above has just thrown.
+    // Without a fourth field, the line above has already thrown.
     void relay(text);
   }
 }
@@ -166,9 +166,9 @@ async function relay(text) {
   for (const neighbor of neighbors) await tell(neighbor.address, text);
 }
 
-// --- connections: a new one for every text, closed by the side that opened it
+// --- connections: a new one for every message, closed by the side that opened it
 
-/** Sends a text and closes; a failure is printed and forgotten. */
+/** Sends a message and closes the connection. A failure is only printed. */
 async function tell(address, text) {
   try {
     const socket = await dial(address);
@@ -183,7 +183,7 @@ async function tell(address, text) {
   }
 }
 
-/** Sends a text and waits for one read, for ever if need be. An orderly close is an empty answer. */
+/** Sends a message and waits for one read, without a timeout. A graceful close counts as an empty answer. */
 async function ask(address, text, maxBytes) {
   return converseOnce(await dial(address), text, maxBytes);
 }
@@ -216,7 +216,7 @@ function converseOnce(socket, text, maxBytes) {
   }).finally(() => socket.destroy());
 }
 
-// --- small change
+// --- helpers
 
 function log(line) {
   appendFileSync(`peerlog_${port}.txt`, `${line}\n`);

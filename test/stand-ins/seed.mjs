@@ -6,7 +6,7 @@ import { createInterface } from "node:readline";
 const readBytes = 1024;
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** In order of arrival; the same peer stands here as often as it registered. */
+/** The peers in order of arrival, with one entry per registration. */
 const peers = [];
 
 const port = await askPort("Enter port number for seed: ");
@@ -37,7 +37,7 @@ function take(socket, sourceIp, text) {
     return;
   }
   if (fields.length < 2) throw new Error(`no port in "${text}"`);
-  // Whatever follows the first colon is taken for the port: glued registrations poison the list.
+  // Whatever follows the first colon counts as the port, so concatenated registrations corrupt the list.
   const address = `${sourceIp}:${fields[1]}`;
   peers.push(address);
   log(`Received Connection -- ${address}`);

@@ -20,7 +20,7 @@ export function atEnd(ending: Ending): void {
   (isInTest ? ofTest : ofFile).push(ending);
 }
 
-/** For what a test starts, and later tests of its file use too. */
+/** Registers a cleanup for something that later tests of the same file also use. */
 export function atFileEnd(ending: Ending): void {
   ofFile.push(ending);
 }
@@ -30,7 +30,7 @@ export function endFile(): Promise<void> {
   return runAll(ofFile);
 }
 
-/** One that fails does not stop the others. */
+/** Runs all cleanups, even if some fail. */
 async function runAll(endings: Ending[]): Promise<void> {
   const errors: unknown[] = [];
   while (endings.length > 0) {
@@ -48,7 +48,7 @@ export function closedAtEnd<Open extends { close(): unknown }>(open: Open): Open
   return open;
 }
 
-/** The end waits for the exit, so that the ports and files of the process are free. */
+/** Kills the child during cleanup, and waits for its exit so that its ports and files are free. */
 export function killedAtEnd<Child extends ChildProcess>(child: Child): Child {
   atEnd(() => child.kill("SIGKILL") && once(child, "exit"));
   return child;

@@ -1,6 +1,6 @@
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
-/** Beginnings of the paths in test/ whose files take longest. They only affect the order. */
+/** The path prefixes of the slowest files in test/. They affect only the order. */
 const longFiles = [
   "environments/upgrade.",
   "system/smoke/upgrade.",

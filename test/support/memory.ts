@@ -6,7 +6,7 @@ setFlagsFromString("--expose-gc");
 /** Runs a full garbage collection. */
 export const collectGarbage = runInNewContext("gc") as () => void;
 
-/** What this process holds after a collection of garbage. */
+/** This process's memory use after garbage collection. */
 export function bytesInUse(): number {
   collectGarbage();
   const { heapUsed, arrayBuffers } = process.memoryUsage();

@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 /**
- * How long a test with real processes or sockets waits for anything, in milliseconds. It only ends what hangs: other programs may
- * want the processor too.
+ * The timeout of any wait in a test with real processes or sockets. It only ends hangs, and is long because other
+ * programs may compete for the CPU.
  */
 export const patienceMs = 60_000;
 
-/** Waits in real time until the condition is true. The error at the limit says for `what`. */
+/** Waits in real time until the condition is true. The timeout error names `what`. */
 export async function until(
   condition: () => boolean | Promise<boolean>,
   what: string | (() => string),
@@ -20,7 +20,7 @@ export async function until(
   }
 }
 
-/** Waits in real time for a promise. The error at the limit says for `what`. */
+/** Waits in real time for a promise. The timeout error names `what`. */
 export async function inTime<Value>(promise: Promise<Value>, what: string): Promise<Value> {
   let timer: NodeJS.Timeout | undefined;
   const limit = new Promise<never>((_resolve, reject) => {

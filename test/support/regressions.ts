@@ -1,4 +1,7 @@
-/** Scenarios that have shown a bug. They are stored whole, because a random seed means another run in each version. */
+/**
+ * Scenarios that have shown a bug. They are stored whole, because a random seed produces a different run in each
+ * version.
+ */
 import { readFileSync } from "node:fs";
 import { type Scenario, scenario } from "../../src/sim/scenario/scenario.js";
 

@@ -1,10 +1,8 @@
-/**
- * Tests that run from random numbers and can be repeated from one.
- */
+/** Randomized tests that can be reproduced from a seed. */
 import { relative } from "node:path";
 import { chai, expect, test } from "vitest";
 
-/** Each run gets as long as a test of its own. This only ends what hangs. */
+/** Each run gets the timeout of a whole test, which only ends hangs. */
 const runTimeoutMs = 150_000;
 const timerMaxMs = 2 ** 31 - 1;
 
@@ -64,7 +62,7 @@ export function statistically(assert: () => void): void {
   }
 }
 
-/** The shell command that runs the test of this name, in the file that is running now, with this number alone. */
+/** The shell command that reruns this test of the current file with only this random seed. */
 export function repeatCommand(name: string, randomSeed: number): string {
   const file = relative(process.cwd(), expect.getState().testPath ?? "");
   // vitest takes the name as a regular expression, the shell takes it between single quotes.

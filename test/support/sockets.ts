@@ -1,6 +1,6 @@
 /**
- * What tests with real sockets are made of: seeds and peers in this process, raw connections that say any bytes, and
- * listeners that stand in for a peer or seed and keep every byte. All of it ends with the test.
+ * Fixtures for tests with real sockets: in-process seeds and peers, raw connections, and listeners that pose as a peer
+ * or seed and record every byte. All of them are closed when the test ends.
  */
 
 import { once } from "node:events";
@@ -21,11 +21,11 @@ const loopback = "127.0.0.1";
 export class Wire {
   readonly socket: Socket;
   readonly #pieces: Buffer[] = [];
-  /** The other side has said that it will send nothing more. */
+  /** Whether the other side has half-closed the connection. */
   ended = false;
   /** Both sides are closed. */
   closed = false;
-  /** What broke it. */
+  /** The error that ended the connection. */
   error: string | undefined;
 
   constructor(socket: Socket) {
@@ -42,23 +42,23 @@ export class Wire {
     });
   }
 
-  /** Everything heard so far. */
+  /** Everything received so far. */
   get bytes(): Buffer {
     return Buffer.concat(this.#pieces);
   }
 
-  /** Everything heard so far, as text. */
+  /** Everything received so far, as text. */
   get text(): string {
     return this.bytes.toString("utf8");
   }
 
-  /** Says something, and no more than that. */
+  /** Sends data, and leaves the connection open. */
   say(text: string | Uint8Array): this {
     this.socket.write(text);
     return this;
   }
 
-  /** Says something piece by piece, with pauses. */
+  /** Sends data in pieces, with pauses. */
   async sayInPieces(pieces: readonly (string | Uint8Array)[], pauseMs: number): Promise<this> {
     for (const piece of pieces) {
       this.socket.write(piece);
@@ -67,7 +67,7 @@ export class Wire {
     return this;
   }
 
-  /** Says that nothing more will be said. */
+  /** Half-closes the connection. */
   end(): this {
     this.socket.end();
     return this;
@@ -101,7 +101,7 @@ export class Wire {
   }
 }
 
-/** Stands in for a peer or a seed: keeps what it is told, and answers as it was told to. */
+/** Poses as a peer or a seed. It records what it receives, and sends scripted replies. */
 export class Listener {
   readonly wires: Wire[] = [];
   readonly #server: Server;
@@ -125,12 +125,12 @@ export class Listener {
     for (const { socket } of this.wires) socket.destroy();
   }
 
-  /** Everything heard, one text a connection, in order of connecting. */
+  /** Everything received, as one string per connection, in order of connecting. */
   texts(): string[] {
     return this.wires.map(({ text }) => text);
   }
 
-  /** The first text, from now on or before, that begins so, once its connection is closed. */
+  /** Waits for a closed connection, past or future, whose data starts with `head`. Returns that data. */
   async hears(head: string | RegExp, after = 0): Promise<string> {
     const heard = () =>
       this.wires.slice(after).find(({ text, ended, closed }) => {
@@ -144,10 +144,10 @@ export class Listener {
   }
 }
 
-/** What a listener says to what it has heard so far on one connection; nothing for undefined. */
+/** Computes a listener's reply from the data received on a connection so far. Undefined means no reply. */
 export type Answer = (text: string) => string | Uint8Array | undefined;
 
-/** What a seed or a classic peer has told. */
+/** What a seed or a classic peer has reported. */
 interface Told<Event> {
   readonly port: number;
   readonly address: Address;
@@ -159,7 +159,7 @@ interface Told<Event> {
 export type SeedOnStage = Told<SeedEvent> & { readonly seed: Seed };
 export type PeerOnStage = Told<ClassicPeerEvent> & { readonly peer: ClassicPeer };
 
-/** Options for a free port, and lists that they fill. */
+/** Options that select a free port, and the lists in which their callbacks record the output. */
 function recording<Event>() {
   const told = { events: [] as Event[], lines: [] as string[], warnings: [] as string[] };
   const defaults = {
@@ -180,7 +180,7 @@ export async function startSeed(options: Partial<SeedOptions> = {}): Promise<See
   return { seed, port: seed.port, address: joinAddress(loopback, seed.port)!, ...told };
 }
 
-/** A peer on a free port, that says nothing by itself unless told to. */
+/** A classic peer on a free port. By default it publishes nothing. */
 export async function startClassicPeer(
   seeds: readonly Address[],
   options: Partial<ClassicPeerOptions> = {},
@@ -202,7 +202,7 @@ export async function openWire(port: number, ip = loopback): Promise<Wire> {
   return wire;
 }
 
-/** Says one text on a new connection, ends it, and gives back all that was answered until the other side closed. */
+/** Sends data on a new connection and half-closes it. Returns everything received until the other side closes. */
 export async function askOnce(port: number, text: string | Uint8Array, ip = loopback): Promise<string> {
   const wire = await openWire(port, ip);
   await wire.say(text).end().isHungUp();
@@ -229,7 +229,7 @@ export async function startListener(answer: Answer = () => undefined): Promise<L
   return listener;
 }
 
-/** A listener that does what a peer has to do to be linked to, and to stay so. */
+/** A listener that accepts links and answers liveness requests, as a peer does. */
 export function listenAsPeer(): Promise<Listener> {
   return startListener((text) => {
     if (text.startsWith("New Connect Request From:")) return "New Connect Accepted";
@@ -246,7 +246,7 @@ export function listenAsSeed(listed: readonly Address[]): Promise<Listener> {
   });
 }
 
-/** Closes all raw connections and lets go of them, for those who measure memory. */
+/** Closes all raw connections and drops the references to them, for memory measurements. */
 export function forgetWires(): void {
   for (const { socket } of wires.splice(0)) socket.destroy();
 }

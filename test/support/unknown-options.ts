@@ -1,7 +1,7 @@
 /**
  * Fails a test that passes an option which Hearsay ignores, because it then does not test what it claims to.
  *
- * A test that expects the warning takes it, by replacing `process.emitWarning` or by giving its peer a logger.
+ * A test that expects the warning intercepts it, by replacing `process.emitWarning` or by giving its peer a logger.
  */
 import { afterAll, afterEach, expect } from "vitest";
 

@@ -1,9 +1,9 @@
-/** A browser of this machine, driven without a window. */
+/** Drives an installed browser in headless mode. */
 import { existsSync } from "node:fs";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { patienceMs } from "../support/patience.js";
 
-/** Where Debian and others put it. */
+/** The usual paths of the browser on Debian and other systems. */
 const places = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];
 
 /** The browser's program; undefined when there is none. */
@@ -11,10 +11,10 @@ export const browserPath = [process.env.HEARSAY_BROWSER ?? "", ...places].find(
   (path) => path !== "" && existsSync(path),
 );
 
-/** Where the tests of pages must not be skipped. */
+/** Whether the browser tests must not be skipped. */
 export const isBrowserRequired = process.env.CI === "true" || process.env.HEARSAY_REQUIRE_BROWSER === "1";
 
-/** Whether there is a browser. Where there has to be one, it throws instead of saying no. */
+/** Whether a browser is installed. Throws if one is required but missing. */
 export function hasBrowser(): boolean {
   if (browserPath !== undefined) return true;
   if (isBrowserRequired) throw new Error(`a browser is required here, and there is none at ${places.join(", ")}`);
@@ -22,12 +22,12 @@ export function hasBrowser(): boolean {
   return false;
 }
 
-/** Starts it. In a container it cannot build its sandbox, and it loads nothing here but our own page. */
+/** Launches the browser without its sandbox, which can't be set up in a container. It loads only our own pages. */
 export async function launchBrowser(): Promise<Browser> {
   return chromium.launch({ executablePath: browserPath!, args: ["--no-sandbox"] });
 }
 
-/** A page, and whatever it complained of: errors, warnings of its own, and what its Content-Security-Policy refused. */
+/** A page, with its errors, its own warnings and its Content-Security-Policy violations. */
 export interface WatchedPage {
   readonly page: Page;
   readonly complaints: string[];
@@ -43,11 +43,11 @@ export async function watchedPage(
   return { page, complaints: await complaintsOf(page) };
 }
 
-/** Whatever a page complains of from now on. To be called before it loads anything. */
+/** Collects a page's errors and warnings from now on. Call it before the page loads anything. */
 export async function complaintsOf(page: Page): Promise<string[]> {
   const complaints: string[] = [];
   page.on("console", (message) => {
-    // The graphics card is played by the processor here, and its driver says that this is slow.
+    // The GPU is emulated here, and its driver warns that this is slow.
     if (message.text().includes("GL Driver Message")) return;
     if (message.type() === "error" || message.type() === "warning") complaints.push(message.text());
   });

@@ -1,4 +1,4 @@
-/** Messages as somebody sends them who means harm, or is out of his mind, to a peer that he is linked to. */
+/** Generates the messages that a malicious or broken neighbor might send. */
 import fc from "fast-check";
 import type { Address } from "../../src/core/model/address.js";
 import { NewBatch } from "../../src/core/model/batch.js";
@@ -6,25 +6,25 @@ import type { Contact, PeerId } from "../../src/core/model/identity.js";
 import type { Message } from "../../src/core/model/message.js";
 import { message as anyMessage } from "./native-messages.js";
 
-/** Nobody listens there, and nobody beyond this machine is troubled. */
+/** A local address on which nothing listens, so that no traffic leaves this machine. */
 export function deadAddress(seed: number): Address {
   return `127.0.0.1:${1 + (seed % 60)}` as Address;
 }
 
-/** Whose name is taken in vain. */
+/** The peers that the messages impersonate. */
 export interface Names {
   readonly victim: { readonly id: PeerId; readonly epoch: number };
   readonly friend: PeerId;
 }
 
-/** The same message with addresses of this machine only, and now and then with names that mean something to the victim. */
+/** Rewrites a message to use only local addresses, and sometimes identities that the victim knows. */
 export function aimed(message: Message, choice: number, { victim, friend }: Names): Message {
   const contactOf = ({ id, address }: Contact) => ({
     id: choice % 5 === 1 ? victim.id : id,
     address: deadAddress(address.length),
   });
   const idOf = (id: PeerId) => [victim.id, friend][choice % 4] ?? id;
-  // Numbers that grow on their way, at their end: see `growing` in the wire format.
+  // Sometimes use the maximum for numbers that grow in transit. See `growing` in the wire format.
   const farthest = choice % 10 === 9 ? Number.MAX_SAFE_INTEGER : undefined;
   const lifeOf = <Life extends { readonly origin: PeerId; readonly epoch: number }>(life: Life): Life =>
     choice % 3 === 0 ? { ...life, origin: victim.id, epoch: victim.epoch } : { ...life, origin: idOf(life.origin) };
@@ -79,5 +79,5 @@ export function aimed(message: Message, choice: number, { victim, friend }: Name
   }
 }
 
-/** Messages that make sense one by one, and a number for each that says at whom it is aimed. */
+/** Individually valid messages, each with a number that selects its target. */
 export const attack = fc.array(fc.tuple(anyMessage, fc.nat({ max: 59 })), { minLength: 1, maxLength: 12 });

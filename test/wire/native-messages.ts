@@ -1,4 +1,4 @@
-/** Arbitrary messages of Hearsay's own protocol, and what tests of it need to compare and to cut bytes. */
+/** Arbitrary messages of the native protocol, and helpers that compare them and split their bytes. */
 import fc from "fast-check";
 import { type Address, joinAddress } from "../../src/core/model/address.js";
 import { type Batch, type BatchHead, type Content, NewBatch } from "../../src/core/model/batch.js";
@@ -39,7 +39,7 @@ const contacts = fc.array(contact, { maxLength: 64 });
 const u8 = fc.nat({ max: 255 });
 const edges = [0, 127, 128, 16_383, 16_384, 2 ** 31 - 1, 2 ** 31, 2 ** 32, 2 ** 49 - 1, 2 ** 49, 2 ** 53 - 1];
 const number = fc.oneof(fc.maxSafeNat(), fc.constantFrom(...edges), u8);
-/** Hops and ages. More of them is read as so many. */
+/** Hop counts and ages, which the decoder clamps to `growingMax`. */
 const growing = number.map((value) => Math.min(value, growingMax));
 const seq = number.map((value) => Math.max(1, value));
 const text = fc.string({ unit: "binary", maxLength: 255 }).filter((string) => Buffer.byteLength(string) <= 255);
@@ -50,10 +50,10 @@ const announcement: fc.Arbitrary<Announcement> = fc
 /** A signature, or none. */
 const proof = fc.option(fc.uint8Array({ minLength: 96, maxLength: 96 }), { nil: undefined });
 
-/** So that the last number of a batch is one, too. */
+/** Leaves a margin, so that the last sequence number of a batch is a safe integer too. */
 const most = Number.MAX_SAFE_INTEGER - 100;
 
-/** Payloads from none to longer than what is copied. */
+/** Payloads from empty to above the size up to which they are copied. */
 const payload = fc.oneof(
   fc.uint8Array({ maxLength: 600 }),
   fc.integer({ min: 0, max: 5000 }).map((length) => new Uint8Array(length).fill(length)),
@@ -132,7 +132,7 @@ const accusation = fc.record({
   evidence: fc.constantFrom("refused" as const, "replaced" as const, "silent" as const, "unresponsive" as const),
   proof,
 });
-/** A peer, as somebody sees it. */
+/** An entry of a member list. */
 export const directoryEntry = fc.record({
   id: fc.option(peerId, { nil: undefined }),
   address,
@@ -365,7 +365,7 @@ export const gossip: fc.Arbitrary<NativeGossip> = byType.gossip;
 /** Any message. */
 export const message: fc.Arbitrary<Message> = fc.oneof(...Object.values<fc.Arbitrary<Message>>(byType));
 
-/** Places to cut a stream at. */
+/** Offsets at which to split a stream. */
 export const cuts: fc.Arbitrary<number[]> = fc.array(fc.nat({ max: 10_000 }), { maxLength: 12 });
 
 /** The pieces of a stream, each in a buffer of its own. */
@@ -374,7 +374,7 @@ export function cut(bytes: Uint8Array, places: number[]): Uint8Array[] {
   return [0, ...inside].map((start, index) => bytes.slice(start, inside[index] ?? bytes.length));
 }
 
-/** What a reader makes of the pieces, after a preamble. */
+/** Decodes the pieces, after a preamble. */
 export function read(
   pieces: readonly Uint8Array[],
   options?: NativeReaderOptions,
@@ -387,13 +387,13 @@ export function read(
   };
 }
 
-/** A batch by its fields: what tests compare. */
+/** A batch as plain fields, for comparisons in tests. */
 export interface PlainBatch extends BatchHead {
   readonly messages: readonly Content[];
   readonly proof: Uint8Array | undefined;
 }
 
-/** The message with a batch of fields only: one that was read has other memory than one that is written. */
+/** Reduces a message's batch to plain fields, because decoded and newly built batches are stored differently. */
 export function plain(one: Message): Message {
   if (!("batch" in one)) return one;
   const { origin, epoch, seq, publishedAt, address, messages } = one.batch;

@@ -10,7 +10,7 @@ import type { Commands } from "./program/application.js";
 /** Enough to close a large queue and to write a large profile. */
 const exitTimeoutMs = 60_000;
 
-/** It runs one command at a time. */
+/** An application process, which runs one command at a time. */
 export class ApplicationProcess {
   /** Resolves when its BullMQ objects are ready. */
   readonly ready: Promise<unknown>;
@@ -40,7 +40,7 @@ export class ApplicationProcess {
     return this.#reply() as ReturnType<Commands[Name]>;
   }
 
-  /** Lets it close its objects and exit, and kills it if it hangs. @returns its exit code or signal */
+  /** Lets the process close its objects and exit, and kills it if it hangs. @returns its exit code or signal */
   async stop(): Promise<number | string> {
     await ended(this.#child, exitTimeoutMs);
     return this.#child.exitCode ?? this.#child.signalCode!;

@@ -77,7 +77,7 @@ interface Setup extends DeploymentOptions {
   readonly signal: AbortSignal;
 }
 
-/** Its jobs outlive its processes, until it ends. */
+/** The application on one backend. Jobs survive restarts of its processes until the deployment ends. */
 export class Deployment {
   readonly #setup: Setup;
   readonly #processes: ApplicationProcess[] = [];

@@ -9,19 +9,19 @@ import { type Backend, type DeploymentOptions, hasRegister } from "./deployment.
 export interface DefaultsPlan extends DeploymentOptions {
   readonly rounds: number;
   readonly rivals: boolean;
-  /** The timed calls in a turn of a layout, for each latency. */
+  /** The number of timed calls per latency figure, in each turn of a layout. */
   readonly calls: number;
-  /** The jobs in a turn of a layout, for the rate. */
+  /** The number of jobs for the throughput figure, in each turn of a layout. */
   readonly turnJobs: number;
-  /** For the cold start and the idle CPU. */
+  /** The number of queues in the cold start and idle CPU measurements. */
   readonly queues: number;
-  /** Of each round. */
+  /** The duration of each round of the idle measurement. */
   readonly idleSeconds: number;
   /** The completed jobs at a restart. */
   readonly jobs: number;
   /** The numbers of jobs for `scale`. */
   readonly sizes: readonly number[];
-  /** Of the worker in `scale`. */
+  /** The worker's concurrency in `scale`. */
   readonly concurrency: number;
 }
 

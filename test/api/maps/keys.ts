@@ -10,7 +10,7 @@ export function sentEntries({ frames }: ApiWorld): number {
     .length;
 }
 
-/** The texts of values, by key. */
+/** The values as strings, by key. */
 export function textsOf(values: readonly SharedValue[]): Record<string, string> {
   return Object.fromEntries(values.map((value) => [value.key, value.text()]));
 }

@@ -38,7 +38,7 @@ export class TopicsWorld extends ApiWorld {
       .reduce((sum, { entries }) => sum + entries.length, 0);
   }
 
-  /** The addresses of the peers that were asked, told or sent anything outside of gossip. */
+  /** The addresses of the peers that were sent anything other than gossip. */
   get addressed(): string[] {
     const types = ["direct", "straight", "straight-receipt", "interest"];
     return [...new Set(this.frames.filter(({ message }) => types.includes(message.type)).map(({ to }) => to))].sort();

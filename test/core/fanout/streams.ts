@@ -22,7 +22,7 @@ export class StraightWorld extends ApiWorld {
     return by.publish(topic, payload, options);
   }
 
-  /** Publishes on the topic `news` again and again, and waits for no receipt. */
+  /** Publishes repeatedly on the topic `news`, without waiting for acknowledgements. */
   async stream(by: Peer, count: number, everyMs: number, options: Parameters<StraightWorld["publish"]>[2] = {}) {
     for (let i = 0; i < count; i++) {
       void this.publish(by, "news", { ack: false, ...options });

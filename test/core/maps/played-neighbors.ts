@@ -25,7 +25,7 @@ export const markedSignatures: Signatures = {
   verify: (statement) => ((statement as Entry).proof === goodProof ? "believed" : "forged"),
 };
 
-/** An entry of a peer that is no neighbor. */
+/** An entry of a peer that is not a neighbor. */
 export function entryOf(key: string, fields: Partial<Entry> = {}): Entry {
   return { kind: "latest", map: "map", key, origin: idOf(4), epoch, time: 2_000, value: Uint8Array.of(7), ...fields };
 }

@@ -65,7 +65,7 @@ export async function checkSlowSubscribers(kind: Kind): Promise<void> {
   );
   for (const report of reports) expect(report.gaps).toEqual([]);
   const [failed, ...goingOn] = reports as [Report, Report, Report];
-  // It ends with what was lost by then; what came later was not meant for it any more.
+  // The error counts only the losses up to the end of the subscription, and not the later messages.
   expect(failed.end).toContain(`overflow`);
   expect(failed.end).toContain(`${lostBy(failed)} messages`);
   expect(failed.faults).toEqual([]);

@@ -79,14 +79,14 @@ async function heardAcross(side: readonly Played[], otherSide: readonly Played[]
     .map(({ origin }) => origin);
 }
 
-/** For how long the processors that these peers can use have been busy with them. */
+/** The CPU time of these peers, per core that they can use. */
 async function busyMsOf(kind: Kind, played: readonly Played[]): Promise<number> {
   const reports = await reportsOf(played);
   if (kind === "in one process") return reports[0]!.cpuMs;
   return reports.reduce((sum, { cpuMs }) => sum + cpuMs, 0) / availableParallelism();
 }
 
-/** How many messages each has published, by what it has heard of itself. */
+/** How many messages each peer has published, judging by those that it has delivered to itself. */
 async function ownOf(played: readonly Played[]): Promise<Map<string, number>> {
   const reports = await reportsOf(played);
   const counts = played.map(({ id }, index) => {

@@ -47,13 +47,13 @@ export const shortStop: StopScene = {
   afterMs: 0,
 };
 
-/** The scene of the benchmark. It fills two cores, so even its losses depend on the host. */
+/** The scene of the benchmark. It saturates two cores, so even its losses depend on the host. */
 export function longStop(kind: Kind): StopScene {
-  // Two cores that are quiet deliver some 160,000 messages a second to processes of their own, and one process has one core;
-  // see what yours can do.
+  // Two idle cores deliver about 160,000 messages a second to separate processes, and a single process can use only one
+  // core. Set `HEARSAY_RATE` to suit another machine.
   const rate = Number(process.env.HEARSAY_RATE ?? (kind === "as processes" ? 5_000 : 2_500));
-  // Thirty-two new processes on few cores are busy compiling themselves for most of a minute: a sixth of their time still
-  // goes to that after forty seconds.
+  // On a few cores, 32 new processes spend most of a minute on JIT compilation. After 40 s, it still takes a sixth of
+  // their time.
   const warmUpShares = [0.05, 0.1, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7];
   // The others keep evicted batches in case the peer resumes soon. Memory is measured at the end of the stop, which
   // outlasts that: up to 10 s of announcements, 10 s in which the eviction buffer fills, and 15 s until it is empty.
@@ -69,7 +69,7 @@ export async function playStoppedPeer(kind: Kind, scene: StopScene, build?: Acto
   const options = { peer: { config: { history: { retainedPerOriginMax: retained } } } };
   const awake = await started(new Actors(kind, build), scene.peers - 1, options);
   const source = awake[0]!;
-  // A process is stopped as a whole, so this peer has its own in both ways.
+  // SIGSTOP stops a whole process, so this peer has its own process in both layouts.
   const stopped = await new Actors("as processes", build).start([source.address], options);
   await stopped.join();
   const warm = await warmed(source, scene);
@@ -93,7 +93,7 @@ export async function playStoppedPeer(kind: Kind, scene: StopScene, build?: Acto
   return { failed: [warm.failed, failed], before, during, caughtUpMs, resumed, running };
 }
 
-/** How many messages it was told that it will never have. */
+/** The number of messages that `gap` events have reported as lost. */
 export function toldOf({ gaps }: Report): number {
   return sumOf(gaps.map(({ count }) => count));
 }
@@ -112,18 +112,18 @@ async function warmed(source: Played, { rate, warmUpShares, warmUpStepMs }: Stop
 export interface PhaseOfAll {
   /** Messages a second, to one peer. */
   readonly rate: number;
-  /** Of the peers' medians: the median. */
+  /** The median of the peers' median latencies. */
   readonly medianMs: number;
   readonly p99Ms: number;
-  /** All processes together, in the end. */
+  /** The resident memory of all processes at the end of the phase. */
   readonly rssBytes: number;
-  /** The same after a collection of garbage: what the heap has grown to says more about the collector. */
+  /** Their memory in use after garbage collection. The size of the heap would mostly reflect the collector. */
   readonly usedBytes: number;
   /** Percent of one core, all processes together. */
   readonly cpuPercent: number;
 }
 
-/** What a while brings to these peers. */
+/** Measures these peers for `ms` milliseconds. */
 async function phaseOf(kind: Kind, played: readonly Played[], ms: number): Promise<PhaseOfAll> {
   const begun = await Promise.all(played.map((one) => one.report()));
   await Promise.all(played.map((one) => one.beginPhase()));

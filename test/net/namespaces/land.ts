@@ -1,35 +1,35 @@
 /**
- * Machines that are none: network namespaces of this one, each with an address of its own, and between them wires with
- * loss and delay that can be cut in either direction. Nothing of it can be reached from outside.
+ * Emulates machines with network namespaces, each with its own address. The links between them have loss and delay, and
+ * can be cut in either direction. None of this is reachable from outside.
  *
- * Needs Linux, root, `ip` (iproute2), and TUN devices. The wires are a process of ours (`wires.mjs`) rather than `tc netem`,
- * which many kernels are built without.
+ * Needs Linux, root, `ip` (iproute2), and TUN devices. Our own process (`wires.mjs`) carries the packets, because many
+ * kernels are built without `tc netem`.
  */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { patienceMs } from "../../support/patience.js";
 
-/** What the wires do to what goes over them. */
+/** The delay, loss and cuts of the links. */
 export interface Weather {
-  /** One way. */
+  /** The one-way delay. */
   readonly delayMs: number;
   readonly jitterMs: number;
-  /** Of all packets, those that get lost. */
+  /** The share of packets that are lost. */
   readonly lossShare: number;
-  /** Nothing gets from the first to the second of these numbers. */
+  /** One-way cuts, as pairs of namespace numbers. */
   readonly cuts: readonly (readonly [from: number, to: number])[];
 }
 
 /** Packets so far. */
 export interface PacketCounts {
   readonly carried: number;
-  /** By chance … */
+  /** Dropped at random. */
   readonly lost: number;
-  /** … and where the wire was cut. */
+  /** Dropped by a cut. */
   readonly cut: number;
 }
 
-/** Opens TUN devices of the names given, and becomes the process that has their other ends. Node.js has no ioctl. */
+/** Opens the named TUN devices, and then executes the process that serves them. Node.js itself has no ioctl. */
 const opener = `
   use Fcntl;
   $^F = 255;
@@ -47,7 +47,7 @@ const opener = `
 
 /** Namespaces, numbered from 0, and the wires between them. */
 export class Land {
-  /** Their names. */
+  /** The names of the namespaces. */
   readonly namespaces: readonly string[];
   readonly #wires: ChildProcess;
   readonly #family: "IPv4" | "IPv6";
@@ -60,7 +60,7 @@ export class Land {
     this.#family = family;
   }
 
-  /** Why there can be none here; undefined when there can. */
+  /** Why this host can't create the namespaces, or undefined if it can. */
   static obstacle(): string | undefined {
     if (process.platform !== "linux") return "network namespaces are a part of Linux";
     if (process.getuid?.() !== 0) return "network namespaces need root";
@@ -76,7 +76,7 @@ export class Land {
     return undefined;
   }
 
-  /** Makes so many, at most 16, with addresses of this family alone. */
+  /** Creates up to 16 namespaces, which have addresses of only this family. */
   static async make(count: number, family: "IPv4" | "IPv6" = "IPv4"): Promise<Land> {
     removeLeftOvers();
     const names = namesOf(count);
@@ -107,7 +107,7 @@ export class Land {
     return this.#family === "IPv4" ? `10.77.0.${number + 1}` : `fd77::${number + 1}`;
   }
 
-  /** Changes some of what the wires do. @returns what they have done so far */
+  /** Changes the conditions of the links. @returns the packet counts so far */
   async change(weather: Partial<Weather>): Promise<PacketCounts> {
     this.#weather = { ...this.#weather, ...weather };
     const call = ++this.#calls;
@@ -116,7 +116,7 @@ export class Land {
     return answer;
   }
 
-  /** Takes it all away. What runs in the namespaces is to be ended before. */
+  /** Removes the namespaces and links. End the processes in them first. */
   remove(): void {
     this.#wires.kill("SIGKILL");
     for (const name of this.namespaces) removed(name);
@@ -141,12 +141,12 @@ export class Land {
   }
 }
 
-/** They say which process made them, so that those of a killed one can be told. A device's name has 15 letters at most. */
+/** The names contain the PID, to identify the leftovers of a killed test. A device name has at most 15 characters. */
 function namesOf(count: number): string[] {
   return Array.from({ length: count }, (_none, number) => `hs${process.pid}-${number}`);
 }
 
-/** A test that was killed could not clean up. */
+/** Removes the namespaces that a killed test has left behind. */
 function removeLeftOvers(): void {
   for (const line of ip("netns", "list").split("\n")) {
     const [name, pid] = /^hs(\d+)-\d+/.exec(line) ?? [];
@@ -166,7 +166,7 @@ function removed(name: string): void {
   try {
     ip("netns", "del", name);
   } catch {
-    // There was none.
+    // There was nothing to remove.
   }
 }
 

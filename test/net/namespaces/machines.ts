@@ -20,7 +20,7 @@ export class Machine {
     this.run("ip link set lo up");
   }
 
-  /** Why there can be none here; undefined when there can. */
+  /** Why this host can't create the namespaces, or undefined if it can. */
   static obstacle(): string | undefined {
     if (process.platform !== "linux" || process.getuid?.() !== 0) return "network namespaces need Linux and root";
     try {

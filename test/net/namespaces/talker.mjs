@@ -1,4 +1,5 @@
-// A peer or seed of the built package that `../nat.ts` controls. It talks in every way, and counts what comes.
+// A peer or seed of the built package that `../nat.ts` controls. It sends every kind of traffic, and counts what
+// arrives.
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -20,7 +21,7 @@ for (const type of ["suspect", "dead", "undialable", "gap", "turned-away"]) {
 }
 const kinds = ["retained", "unretained", "direct"];
 const heard = { retained: 0, unretained: 0, direct: 0, answers: 0 };
-/** The delays of all messages and questions: all machines have the same clock. */
+/** The latencies of all messages and requests. All machines share one clock. */
 const delays = [];
 const failures = [];
 const subscriptions = kinds.map((kind) => peer.subscribe(kind));

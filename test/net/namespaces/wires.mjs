@@ -1,12 +1,12 @@
-// The wires between network namespaces, in user space: a kernel without netem has no delay and no loss of its own.
+// Carries packets between network namespaces in user space, because a kernel without netem can't add delay or loss.
 //
-// Every namespace has one end, a TUN device whose file this process has inherited: the numbers of these files are its
-// arguments, in the order of the namespaces' addresses, 10.77.0.1, 10.77.0.2, … or fd77::1, fd77::2, … Whole IP packets come and go here, so TCP
-// meets loss, delay and another order of its packets as it does anywhere, and repeats what was lost by itself.
+// Each namespace has a TUN device whose file descriptor this process inherits. The arguments are those descriptors, in
+// the order of the addresses: 10.77.0.1, 10.77.0.2, … or fd77::1, fd77::2, … It forwards whole IP packets, so TCP sees
+// real loss, delay and reordering, and retransmits as usual.
 import { read, writeSync } from "node:fs";
 
 const ends = process.argv.slice(2).map(Number);
-/** `cuts`: pairs of numbers, from and to; nothing goes that way. */
+/** `cuts` lists the blocked directions as [from, to] pairs of namespace numbers. */
 let state = { delayMs: 0, jitterMs: 0, lossShare: 0, cuts: [] };
 let isCut = new Set();
 const counts = { carried: 0, lost: 0, cut: 0 };
@@ -22,7 +22,7 @@ process.on("disconnect", () => process.exit());
 for (const from of ends.keys()) listen(from, Buffer.alloc(65_536));
 process.send({ call: 0, counts });
 
-/** Each open read has a thread of its own: see UV_THREADPOOL_SIZE where this is started. */
+/** Each pending read occupies a thread, so the parent sets UV_THREADPOOL_SIZE. */
 function listen(from, buffer) {
   read(ends[from], buffer, 0, buffer.length, null, (error, length) => {
     if (error === null) carry(from, Uint8Array.prototype.slice.call(buffer, 0, length));
@@ -34,7 +34,7 @@ function listen(from, buffer) {
 }
 
 function carry(from, packet) {
-  // The last byte of the address that it goes to; of IPv6 also packets to all (ff02::…) come here, and get nowhere.
+  // Route by the last byte of the destination address. IPv6 multicast packets (ff02::…) are dropped.
   const to = packet[0] >> 4 === 4 ? packet[19] - 1 : packet[24] === 0xfd ? packet[39] - 1 : -1;
   if (ends[to] === undefined) return;
   if (isCut.has(from * ends.length + to)) counts.cut++;
@@ -50,6 +50,6 @@ function deliver(to, packet) {
   try {
     writeSync(ends[to], packet);
   } catch {
-    // Its queue is full, or it is not up: packets get lost.
+    // The device is down or its queue is full, so the packet is lost.
   }
 }

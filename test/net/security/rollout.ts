@@ -17,7 +17,7 @@ async function joinThrough(actors: Actors, { address }: Played, security: { secr
   await (await actors.start([address], { peer: { ...security, joinTimeoutMs: patienceMs } })).join();
 }
 
-/** Ends the stream, and waits until these have heard all of it: in order, and without a gap. */
+/** Ends the stream, and waits until these peers have received all of it: in order, and without a gap. */
 async function heardAll(source: Played, streaming: ReturnType<Played["stream"]>, played: readonly Played[]) {
   await source.endStream();
   const { published, failed } = await streaming;
@@ -127,7 +127,7 @@ export async function playFirstSecret(actors: Actors, peers: number): Promise<nu
   await heardAll(source, streaming, played);
   let suspicions = 0;
   for (const { sayings } of await Promise.all([source, ...played].map((one) => one.sayings()))) {
-    // Who closes its links may be dialed before its goodbye has come to all.
+    // A leaving peer may be dialed after it has closed its links, but before all peers have learned of its leave.
     const left = sayings.filter((saying) => saying.startsWith("leave ")).map((saying) => saying.slice(6));
     suspicions += sayings.filter((saying) => saying.startsWith("suspect ") && !left.includes(saying.slice(8))).length;
     expect(sayings.filter((saying) => saying.startsWith("dead "))).toEqual([]);

@@ -1,12 +1,12 @@
-/** A certificate authority as companies have one, made by OpenSSL in a folder of its own. */
+/** A private certificate authority, created with OpenSSL in its own folder. */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TlsOptions } from "../../../src/net/security/security-options.js";
 
-/** What a certificate is to say. */
+/** The contents of a certificate. */
 export interface Request {
-  /** When it begins and ends, in milliseconds since 1970. Default: an hour ago, in a day. */
+  /** The validity period, in milliseconds since 1970. Default: from an hour ago until a day from now. */
   readonly from?: number;
   readonly to?: number;
   readonly uris?: readonly string[];
@@ -16,18 +16,18 @@ export interface Request {
 
 const hourMs = 3_600_000;
 
-/** An authority, and the files of those it has certified. */
+/** An authority, and the files of the certificates that it has issued. */
 export class TestAuthority {
   /** The file of its certificate. */
   readonly ca: string;
   readonly #folder: string;
-  /** The file of its own certificate, also if it is not the root. */
+  /** The file of its own certificate, even if it is not the root. */
   readonly own: string;
   readonly #key: string;
-  /** Certificates between this one and the root, for those who send theirs. */
+  /** The intermediate certificates, which a peer sends along with its own. */
   readonly #chain: string;
 
-  /** `above`: who certifies this authority. Default: itself. */
+  /** `above` is the parent authority. Default: self-signed. */
   constructor(folder: string, name: string, above?: TestAuthority, request: Request = {}) {
     this.#folder = join(folder, name);
     mkdirSync(this.#folder);
@@ -40,7 +40,7 @@ export class TestAuthority {
     this.ca = isRoot ? own.cert : above.ca;
   }
 
-  /** Certifies somebody: the files of a peer or seed. */
+  /** Issues a certificate, and returns the TLS files for a peer or seed. */
   issue(name: string, request: Request = {}): TlsOptions {
     const uris = (request.uris ?? []).map((uri, index) => `URI.${index}=${uri}\n`).join("");
     const names = uris === "" ? "" : `subjectAltName=@names\n[names]\n${uris}`;
@@ -75,7 +75,7 @@ export class TestAuthority {
   }
 }
 
-/** `20261231235959Z`. */
+/** Formats a time like `20261231235959Z`. */
 function dateOf(ms: number): string {
   return `${new Date(ms)
     .toISOString()

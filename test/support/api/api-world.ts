@@ -131,7 +131,8 @@ export class ApiWorld {
       this.#isActive = false;
       this.network.run(Math.min(leftMs, stepMs));
       this.#endWaits();
-      // What the core has called back, as at the end of a poll, goes on in a microtask. Only that shows as activity.
+      // A callback from the core, as at the end of a poll, continues in a microtask. Only then does it show as
+      // activity.
       await undefined;
       if (this.#isActive) await turn();
     }
@@ -181,7 +182,7 @@ export class ApiWorld {
     this.network.cut(other.address, one.address);
   }
 
-  /** A peer that is no neighbor of this one. */
+  /** A peer that is not a neighbor of this one. */
   strangerTo(peer: Peer): Peer {
     return this.peers.find((other) => other !== peer && !peer.neighbors().some(({ id }) => id === other.id))!;
   }

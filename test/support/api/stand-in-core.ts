@@ -1,4 +1,4 @@
-/** A peer whose core is a stand-in: tests say what the core tells, and see what it is asked. */
+/** A peer with a stub core. Tests emit the core's events, and inspect the requests that it receives. */
 
 import { Peer } from "../../../src/api/peer.js";
 import { PeerServices } from "../../../src/api/peer-services.js";
@@ -21,7 +21,7 @@ export class CoreStandIn implements PeerRequests {
   /** Called for each request, while the core is at work. */
   answer: (request: PublishRequest) => void = () => {};
   past: Envelope[] = [];
-  /** Those of the past whose turn has not come. */
+  /** The retained messages that are not yet due for delivery. */
   early: Envelope[] = [];
   neighborStates: NeighborState[] = [];
   peerStates: PeerState[] = [];
@@ -112,12 +112,12 @@ export function scene() {
       life.closed++;
     },
   };
-  /** The core is fed something, and tells this. */
+  /** Makes the core emit these events during an input. */
   const tell = (...events: PeerEvent[]) =>
     runner.call(() => {
       for (const event of events) services.sink.notify(event);
     });
-  /** Messages arrive, each at its turn. */
+  /** Delivers these messages in order. */
   const hear = (...envelopes: Envelope[]) =>
     runner.call((_core, now) => {
       for (const envelope of envelopes) {
@@ -141,12 +141,12 @@ export function batchOf(envelope: Envelope): Batch {
   return new NewBatch(envelope, [envelope]);
 }
 
-/** `from`, …, `to`. */
+/** The messages numbered `from` to `to`, inclusive. */
 export function envelopes(from: number, to: number, change: Partial<Envelope> = {}): Envelope[] {
   return Array.from({ length: to - from + 1 }, (_, index) => envelopeOf(from + index, change));
 }
 
-/** Lets everything run that waits for nothing but its turn. */
+/** Lets all callbacks run that are only waiting for the event loop. */
 export async function settled(): Promise<void> {
   for (let turn = 0; turn < 20; turn++) await undefined;
 }

@@ -1,4 +1,4 @@
-/** Peers that are nothing but their part in the broadcast. Links are given, and stay until they break. */
+/** Peers that run only the broadcast. Their links are fixed, and last until they break. */
 
 import { peerDefaults } from "../../../src/core/config.js";
 import type { Effects, LinkId } from "../../../src/core/effects.js";
@@ -96,7 +96,7 @@ class TreeCore extends ToyCore {
 export class Forest extends World<Member<TreeCore>> {
   readonly #sent: Message[];
 
-  /** A ring, and two random links more for each peer: four or so in all. */
+  /** Builds a ring, and adds two random links per peer, for about four in all. */
   constructor(randomSeed: number, size: number) {
     const sent: Message[] = [];
     const recheck = (message: AnyMessage) => {
@@ -140,7 +140,7 @@ export class Forest extends World<Member<TreeCore>> {
     return this.peers.reduce((sum, { core }) => sum + core.duplicates, 0);
   }
 
-  /** Living peers, the origin left out, that have not got a message. */
+  /** The number of live peers, other than the origin, that lack a message. */
   lacking(key: string, origin: number): number {
     return this.peers.filter(
       ({ process, core }, index) => process.alive && index !== origin && !core.delivered.has(key),

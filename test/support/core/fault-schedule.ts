@@ -1,7 +1,7 @@
 /** Random faults for peers whose member lists are judged. */
 import { newsOf, PeerWorld, type StartOptions, type TestPeer } from "./peer-world.js";
 
-/** Who is dead for so long is so by mistake, and nobody has noticed. */
+/** A false death that lasts this long counts as uncorrected. */
 const longMs = 10_000;
 
 /** Random faults, one after the other and several at a time. */
@@ -64,7 +64,7 @@ export class FaultSchedule {
     else if (!peer.process.frozen) this.#touch(peer).clock.aheadMs += 1_000 * (1 + random.below(60));
   }
 
-  /** Kills a peer, and starts it again: as itself or another, here or elsewhere, now and then with a clock set back. */
+  /** Kills and restarts a peer, with the same or a new ID and address, and sometimes with its clock set back. */
   #restart(peer: TestPeer): void {
     const { world } = this;
     const { random } = world;
@@ -79,7 +79,9 @@ export class FaultSchedule {
     });
   }
 
-  /** Without seeds it dials all: nobody could find a peer whose entrances are all killed before they answer. */
+  /**
+   * Without seeds, the peer dials all others. It would stay isolated if all its contacts were killed before answering.
+   */
   #start(options: StartOptions): void {
     const { world } = this;
     world.start({ ...options, peers: world.seeds.length > 0 ? [] : world.addresses });
@@ -97,7 +99,7 @@ export class FaultSchedule {
     return peer;
   }
 
-  /** Who was there all the time, neither stopped nor cut off, and was dead for long to another such peer. */
+  /** The long false deaths among peers that ran throughout, and were never stopped or cut off. */
   longDeaths(): string[] {
     const { world } = this;
     const untouched = [...this.untouched].filter((peer) => world.peers.includes(peer));

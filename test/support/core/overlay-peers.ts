@@ -15,7 +15,7 @@ import { contactOf } from "../numbered.js";
 import { ToyCore } from "./toy-cores.js";
 import { type Member, World, type WorldOptions } from "./world.js";
 
-/** A core that holds an overlay alone. A neighbor that says anything else is given up. */
+/** A core that runs only the overlay. It drops a neighbor that sends any other message. */
 class OverlayCore extends ToyCore<OverlayEvent> {
   readonly overlay: Overlay;
   /** Whether its member list would say that the network is large. */
@@ -65,11 +65,11 @@ interface OverlayOptions extends Pick<WorldOptions, "network"> {
 export class OverlayWorld extends World<OverlayPeer> {
   readonly #config: OverlayConfig;
   readonly #helpsLonely: boolean;
-  /** How many events of each peer were looked at for calls for help. */
+  /** For each peer, how many of its events have been scanned for requests for contacts. */
   readonly #seen = new Map<OverlayPeer, number>();
 
   constructor(randomSeed: number, { network, overlay, helpsLonely = true }: OverlayOptions = {}) {
-    // Bytes would cost more than the overlay itself.
+    // Skip encoding, which would cost more than the overlay itself.
     super(randomSeed, { network: { recheck: (message) => message, ...network } });
     this.#config = { ...peerDefaults.overlay, ...overlay };
     this.#helpsLonely = helpsLonely;
@@ -120,7 +120,10 @@ export class OverlayWorld extends World<OverlayPeer> {
     return componentsOf(this.graph(peers));
   }
 
-  /** The same where a contact in the views of either side is a link: nobody can find a peer that its part has never heard of. */
+  /**
+   * Like {@link components}, but a contact in either side's views counts as a link. A component can't find a peer that
+   * none of its members knows.
+   */
   acquaintances(): number[] {
     const graph = new Map(this.alive.map(({ contact }) => [contact.id, [] as PeerId[]]));
     for (const { contact, core } of this.alive) {

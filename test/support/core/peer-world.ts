@@ -33,7 +33,9 @@ export interface StartOptions {
   readonly epoch?: number;
   readonly aheadMs?: number;
   readonly network?: string;
-  /** Whom it dials. Default without seeds: three, since one may be cut off, stopped or killed before it answers. */
+  /**
+   * The contacts to dial. Default without seeds: three, since one may be cut off, stopped or killed before it answers.
+   */
   readonly peers?: readonly Address[];
   readonly tuning?: PeerTuning;
   /** Whether its setup was slow. */
@@ -86,7 +88,7 @@ export class PeerWorld extends World<TestPeer> {
     const { send } = foe.effects;
     const links = new Set<LinkId>();
     foe.effects.send = (link, message) => {
-      // Nobody but neighbors gets these.
+      // Only neighbors receive these frames.
       if (message.type === "probe" || message.type === "news") links.add(link);
       send(link, message);
     };
@@ -129,7 +131,7 @@ export class PeerWorld extends World<TestPeer> {
         else if (state.epoch !== epoch || state.address !== address)
           found.push(`${address} is known to ${at} by an earlier life`);
       }
-      // Links in the classic dialect stand for nobody in particular.
+      // Classic peers have no ID.
       directory.delete(undefined);
       for (const { status, address } of directory.values()) {
         if (status === "alive" || status === "suspect") found.push(`${address}, which is gone, is ${status} to ${at}`);
@@ -138,7 +140,7 @@ export class PeerWorld extends World<TestPeer> {
     return found;
   }
 
-  /** Whether all member lists become true within this time. */
+  /** Whether all member lists become correct within this time. */
   agreesWithin(limitMs: number): boolean {
     return this.network.runUntil(() => this.directoryFaults().length === 0, limitMs);
   }
@@ -171,7 +173,7 @@ export class PeerWorld extends World<TestPeer> {
   }
 }
 
-/** What a peer has told its application of other peers. */
+/** The membership events that a peer has emitted. */
 export function newsOf({ events }: TestPeer): { type: string; at: number; id: PeerId | undefined }[] {
   return events.flatMap((event) => ("peer" in event ? [{ type: event.type, at: event.at, id: event.peer.id }] : []));
 }

@@ -1,4 +1,4 @@
-/** Small cores that a test puts beside real ones, or around one part of a peer. */
+/** Small cores that a test runs alongside real ones, or wraps around one component of a peer. */
 
 import type { ComponentContext } from "../../../src/core/component.js";
 import type { Core, Dialect, DownReason, Effects, LinkId } from "../../../src/core/effects.js";
@@ -92,8 +92,8 @@ export class OriginalSeedCore extends ToyCore {
 const classicOpenings: ReadonlySet<string | undefined> = new Set(["registration", "connect-request", "death-report"]);
 
 /**
- * Says what the test wants, and keeps what it hears. To seeds and neighbors it is an original peer: it accepts links,
- * answers liveness tests, and hangs up after a classic answer.
+ * Sends what the test specifies, and records what it receives. To seeds and neighbors it is an original peer: it
+ * accepts links, answers liveness tests, and hangs up after a classic answer.
  */
 export class SpeakingCore extends ToyCore {
   readonly heard: AnyMessage[] = [];
@@ -102,12 +102,12 @@ export class SpeakingCore extends ToyCore {
   readonly #lines = new Map<LinkId, readonly AnyMessage[]>();
   #lastLink = 0;
 
-  /** Says these on a new link, in the dialect of the first. */
+  /** Sends these messages on a new link, in the dialect of the first. */
   say(to: Address, ...lines: AnyMessage[]): void {
     this.#lines.set(this.effects.dial(to, classicOpenings.has(lines[0]?.type) ? "classic" : "native"), lines);
   }
 
-  /** Says these on the link on which it last heard something. */
+  /** Sends these messages on the link that last received one. */
   answerLast(...lines: AnyMessage[]): void {
     for (const line of lines) this.effects.send(this.#lastLink, line);
   }

@@ -44,9 +44,8 @@ export interface Way {
 
 /**
  * Kinds of runs. A new peer exchanges neighbors twice within its first half minute, so a network of two minutes has
- * settled. Maelstrom's peers get operations right after their start, like those of `young`. In `tuned`, peers compare
- * their member lists and histories less often, and announce messages in larger batches. A network of 25 can do without
- * more.
+ * settled. Maelstrom's peers get operations right after their start, like those of `young`. In `tuned`, peers run
+ * anti-entropy less often, and announce messages in larger batches. That is enough for 25 peers.
  */
 const ways: Readonly<Record<string, Way>> = {
   defaults: { tuning: {}, settleMs: 120_000 },

@@ -5,7 +5,7 @@ import { type ConnectionOptions, type Job, Queue, QueueEvents, Worker } from "bu
 
 /** What a process opens when it starts. */
 export interface Role {
-  /** For the folder of its profile. */
+  /** Names the folder of the process's CPU profile. */
   readonly name: string;
   readonly queues: number;
   /** The objects for each queue. */
