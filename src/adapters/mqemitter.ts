@@ -68,7 +68,10 @@ export function mqemitter({ peer, topic = "mqemitter", ...options }: MQEmitterOp
   emitter.removeListener = (pattern, listener, done) =>
     removeListener.call(emitter, pattern, holds.wrap(listener), done);
 
-  /** Listeners also get what had arrived before `close`, which `emit` would refuse. */
+  /**
+   * Messages that arrived before `close` must still reach listeners. A closed emitter refuses them, so reopen it
+   * briefly.
+   */
   const deliver = (message: localEmitter.Message): void => {
     Object.assign(emitter, { closed: false });
     try {

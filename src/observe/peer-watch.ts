@@ -75,7 +75,7 @@ export interface PeerWatch {
   thaw(): void;
 }
 
-/** The watch of each peer on a real port. Applications have only the peer. */
+/** Maps each peer on a real port to its watch, because applications pass in only the peer. */
 export const watches = new WeakMap<object, PeerWatch>();
 
 /** Links to native neighbors, for the peer's report. Classic ones have no id. */

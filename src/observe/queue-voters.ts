@@ -1,4 +1,4 @@
-/** The words in which the command line and the admin endpoint describe a queue's voters. */
+/** Formats a queue's voters for the command line and the admin endpoint. */
 import type { QueueStatus, VoterStatus, VotingStatus } from "../queue/index.js";
 import { describeShortage, type Trouble, voterShortageOf } from "../queue/internal.js";
 import { counted } from "./format.js";

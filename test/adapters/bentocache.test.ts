@@ -48,7 +48,7 @@ describe("a bus over a peer", () => {
 });
 
 test("a set, delete or clear in one process invalidates the caches of the others", async () => {
-  /** The database that the caches stand before. */
+  /** The database behind the caches. */
   const truth = new Map([["user:42", "Ann"]]);
   const caches = [here, there].map((peer) => {
     const store = bentostore().useL1Layer(memoryDriver()).useBus(hearsayBusDriver({ peer }));

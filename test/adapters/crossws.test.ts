@@ -30,7 +30,7 @@ async function startServer(peer: Peer) {
   return { ws, url: `ws://127.0.0.1:${port}/` };
 }
 
-/** A client, and all that it was told. */
+/** A client, and the messages that it has received. */
 async function visit({ url }: { readonly url: string }) {
   const socket = new WebSocket(url);
   socket.binaryType = "arraybuffer";

@@ -10,7 +10,7 @@ import type { Peer } from "../../src/index.js";
 import { linkedPeers } from "../support/api/loopback.js";
 import { patienceMs } from "../support/patience.js";
 
-/** Without heartbeats: who is found dead was not found so by Moleculer. */
+/** Heartbeats are off, so any detected death comes from Hearsay and not from Moleculer. */
 const silent: BrokerOptions = { logger: false, heartbeatInterval: 0, namespace: "test" };
 
 /** What services have heard: `node event`. */
@@ -210,7 +210,7 @@ test("with another transporter, the discoverer reports lost nodes", async () => 
   far.createService({ name: "far", actions: { hello: () => "there" } });
   await Promise.all([near.start(), far.start()]);
   await near.waitForServices("far");
-  // Its process has not said a word to Moleculer.
+  // The node disappears without sending any Moleculer packet.
   peers[1]!.presence("moleculer/fake").untrack("far");
   await expect.poll(() => near.registry.nodes.get("far").available).toBe(false);
   await Promise.all([near.stop(), far.stop()]);

@@ -114,7 +114,7 @@ test("a client recovers before its old server notices that it is gone", async ()
     await greet(old);
     const { id } = old.client;
     old.socket.join("red");
-    // What the same client would say over another connection.
+    // The credentials that the same client would send on a new connection.
     const { _pid: pid, _lastOffset: offset } = old.client as unknown as { _pid: string; _lastOffset: string };
     const visitor = await servers.visit(place, "/", { auth: { pid, offset } });
     expect(visitor.client.id).toBe(id);

@@ -13,7 +13,7 @@ afterEach(() => servers.leaveAll());
 
 const io = (index: number) => servers.places[index]!.io;
 
-/** What each visitor heard before the end, which the first server tells everybody. */
+/** The events that each client received before a final `end` broadcast. */
 async function heardBy(visitors: readonly Visitor[], from = 0): Promise<unknown[][]> {
   io(from).emit("end");
   await Promise.all(visitors.map((visitor) => until(visitor, "end")));
@@ -199,7 +199,7 @@ describe("sockets of all servers", () => {
     await peer.close();
     await servers.allKnown();
     expect(sockets).toHaveLength(3);
-    // It knows nobody any more, and waits for nobody.
+    // The server no longer knows any others, so it waits for none.
     expect(await late.fetchSockets()).toEqual([]);
   });
 

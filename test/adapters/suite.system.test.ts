@@ -156,7 +156,10 @@ const scripts = {
   /** Longer than the network remembers messages. */
   "a gap": (play) => split(play, 660_000),
 
-  /** Each member says last words and closes at once. A new one must hear all from its start on, and nothing older. */
+  /**
+   * Each member sends a few last messages and closes at once. A new one must receive everything since its start, and
+   * nothing older.
+   */
   async "a rolling restart"(play) {
     const [stays, ...old] = await play.start(2);
     let losses = 0;
@@ -195,7 +198,7 @@ function lossesOf(library: LibraryName, script: ScriptName): number {
   return script === "a gap" ? 5 : ((library === "moleculer" ? ofMoleculer[script] : 0) ?? 0);
 }
 
-/** Where Redis loses less, and the words with which the adapter's page says so. */
+/** The cases in which Redis loses fewer messages, each with the phrase that documents it on the adapter's page. */
 const admitted: Readonly<Record<string, string>> = { "moleculer: a frozen member": "Redis would keep them" };
 
 let redisPort: number;

@@ -145,7 +145,7 @@ describe("the links", () => {
 
   seededRuns("classic peers that already have enough classic neighbors are still found", 7, (randomSeed) => {
     const world = new MixedWorld(randomSeed);
-    // Lower than all others, and content: nobody there has any need of a Hearsay peer.
+    // These peers have the lowest addresses and enough neighbors, so none of them needs a Hearsay peer.
     for (let i = 1; i <= 7; i++) world.startPeer(`10.0.0.${i}:7000`);
     world.run(30 * secondMs);
     world.startNatives(2 + world.random.below(8));
@@ -254,7 +254,7 @@ describe("the links", () => {
 });
 
 describe("without any known classic peer", () => {
-  /** A batch that throws when somebody looks into it. */
+  /** A batch that throws on any property access. */
   const unreadable = new Proxy({} as Batch, {
     get(_target, field) {
       throw new Error(`${String(field)} was read`);

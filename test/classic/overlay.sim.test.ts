@@ -146,7 +146,7 @@ describe("the overlay of classic peers", () => {
 
   seededRuns("any schedule of crashes, stops, cuts and restarts ends in one connected overlay", 3, anySchedule);
 
-  // Given up and found again by a neighbor, then started anew while cut off from it: nobody there knew of the link.
+  // A neighbor drops the peer and links to it again. The peer then restarts while cut off, unaware of that link.
   test("the overlay also reconnects if a peer is linked again just before it restarts", () => anySchedule(307));
 });
 
@@ -184,8 +184,8 @@ function anySchedule(seed: number): void {
     else if (peer.process.frozen) peer.process.thaw();
   }
   world.network.runUntil(() => world.allJoined() && world.whole(), 180_000);
-  // After a lost packet, a peer may take its neighbor for an original, which must not be asked for the link again. If
-  // that neighbor restarts unnoticed, one side of the link stays, beside an overlay that is connected.
+  // After a lost packet, a peer may mistake its neighbor for an original, which must not be asked for the link again.
+  // If that neighbor restarts unnoticed, one side of the link stays, although the overlay is connected.
   if (lossy) expect(world.components()).toBe(1);
   else expect(world.whole(), world.describe()).toBe(true);
   const text = world.publish(world.peers[0]!);

@@ -15,7 +15,7 @@ const sources = [
   .flatMap((folder) => readdirSync(folder, { recursive: true, encoding: "utf8" }).map((name) => join(folder, name)))
   .filter((path) => /(?<!\.d|\.config)\.tsx?$/.test(path));
 
-/** The overloads of a function share the comment of the first one. An exception for the linter may stand between. */
+/** The overloads of a function share the comment of the first one. A linter suppression may follow the comment. */
 function undocumentedExports(code: string): string[] {
   const declaration =
     /(\*\/\n)?(?:^\/\/ biome-ignore .*\n)?^export (?:abstract |async )?(?:function\*?|class|interface|type|const|let) (\w+)/gm;

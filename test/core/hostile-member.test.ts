@@ -1,4 +1,4 @@
-/** What a member says that is no forgery, and would turn honest peers against each other, or silence one of them. */
+/** Authentic frames with which a member could turn honest peers against each other, or silence one of them. */
 import { expect, test } from "vitest";
 import { NewBatch } from "../../src/core/model/batch.js";
 import type { Message, News } from "../../src/core/model/message.js";

@@ -29,7 +29,7 @@ test("peers survive any frames from a neighbor, and send only encodable frames",
       foe.process.crash();
       const keys = world.peers.map((peer) => {
         world.publish(peer);
-        // Its number may be a high one: somebody else has spoken in its name.
+        // The sequence number may be high, because an attacker has published in this peer's name.
         return peer.arrived.at(-1);
       });
       const heard = (reader, index) =>

@@ -4,7 +4,9 @@ import { seededRuns } from "../support/seeded.js";
 
 const trees = { broadcast: { straightPeersMax: 0 } };
 
-/** What is wrong with a peer's messages: nothing twice, each epoch in order, holes only where a gap was told. */
+/**
+ * Lists violations of the delivery rules: no duplicates, each epoch in order, and holes only where a gap was reported.
+ */
 function deliveryFaults(peer: TestPeer): string[] {
   const found: string[] = [];
   if (new Set(peer.arrived).size !== peer.arrived.length) found.push("a message arrived twice");
@@ -134,7 +136,7 @@ describe("a peer", () => {
     world.run(60_000);
     expect(other.arrived).toEqual([]);
     expect(other.eventsOf("joined")).toMatchObject([{ type: "joined", alone: true }]);
-    // Every two seconds or so: nobody is called all the time.
+    // The peer redials about every two seconds, not continuously.
     expect(other.eventsOf("mismatched").length).toBeLessThan(50);
   });
 

@@ -40,7 +40,7 @@ class Pods {
   readonly #secrets = Pods.#volume();
   readonly #hosts: string;
 
-  /** @param hosts - the file that stands for the cluster's DNS */
+  /** @param hosts - the file that stands in for the cluster's DNS */
   constructor(path: string, hosts: string) {
     this.#set = objectsIn<StatefulSet>(path).find(({ kind }) => kind === "StatefulSet")!;
     this.#hosts = hosts;

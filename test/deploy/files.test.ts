@@ -36,7 +36,7 @@ describe("deploy/kubernetes", () => {
     expect(Number(limitMiB) * 2 ** 20).toBeGreaterThan(100 * 2 ** 20 + backlog + peerDefaults.history.retainedMaxBytes);
   });
 
-  /** What TypeScript says of manifests as values of the types that are made from the API of Kubernetes. */
+  /** The compiler's errors when the manifests are checked against types generated from the Kubernetes API. */
   function faultsOf(manifests: readonly Manifest[]): string {
     const lines = manifests.map((manifest, index) => {
       const [group, version] = manifest.apiVersion.includes("/") ? manifest.apiVersion.split("/") : ["core", "v1"];

@@ -38,7 +38,7 @@ describe("in the project that the README's first commands create", () => {
   beforeAll(async () => {
     folder = tempFolder();
     cwd = join(folder, "demo");
-    // This stands for a clone after `npm ci`. It has no scripts, so that packing does not build it again.
+    // This stands in for a clone after `npm ci`. It has no scripts, so that packing does not build it again.
     const clone = join(folder, "clone");
     cpSync("lib", join(clone, "lib"), { recursive: true });
     writeFileSync(join(clone, "package.json"), JSON.stringify(manifest));

@@ -16,7 +16,7 @@ import { hasNoOthers, within } from "./runtimes.js";
 const entries = Object.keys(manifest.exports)
   .filter((name) => name !== "./package.json")
   .map((name) => posix.join("hearsay", name));
-/** The libraries that adapters are for. Some of them can't be bundled, which is no matter of ours. */
+/** The libraries that the adapters are for. Some of them can't be bundled, regardless of Hearsay. */
 const external = Object.keys(manifest.peerDependencies);
 
 const body = `

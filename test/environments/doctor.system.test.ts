@@ -97,7 +97,7 @@ describe.skipIf(hasNoMachines)("hearsay doctor on other machines (needs Linux, r
     expect(outside.text).toContain("has found that others can't dial it");
   });
 
-  test.concurrent("a service without a secret is told that it needs one", async () => {
+  test.concurrent("a service without a secret gets a finding that it needs one", async () => {
     const found = await doctor(1, { HEARSAY_SECRET: "", HEARSAY_SEEDS: `${land.ipOf(0)}:5001` });
     expect(found.causes).toEqual(["problem security no-secret"]);
   });

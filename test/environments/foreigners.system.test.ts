@@ -1,7 +1,8 @@
 /**
- * Who is let in, on every runtime: their TLS differs, and some accept any certificate on a port that several protocols share.
+ * Tests which peers are admitted on each runtime. Their TLS implementations differ, and some accept any certificate on
+ * a port that several protocols share.
  *
- * Strangers trust the peer that they meet. So it is that peer, on its runtime, that has to refuse them.
+ * The strangers here trust the peer that they meet, so that peer must be the one to refuse them.
  */
 import { spawn } from "node:child_process";
 import { connect, type Socket } from "node:net";
@@ -29,7 +30,7 @@ const foreignAuthority = new TestAuthority(folder, "theirs");
 const [team, otherTeam] = [new TestAuthority(folder, "team", authority), new TestAuthority(folder, "other", authority)];
 const [secret, foreignSecret] = [createSecret(), createSecret()];
 
-/** Ways to secure a network: an insider of it, a stranger who would accept its insiders, and what is said of such a stranger. */
+/** For each way to secure a network: a member, a stranger that would accept members, and the expected refusal. */
 const ways = {
   "a secret": {
     insider: { secret },
@@ -61,7 +62,7 @@ function run([command, ...args]: Runtime, role: Role): () => Promise<Answer> {
   return answersOf(child);
 }
 
-/** Says hello to a peer as soon as it can, and gives the first bytes that come back; all of them if the peer hangs up. */
+/** Sends a hello as early as possible. Returns the first bytes of the reply, or all of them if the peer disconnects. */
 async function answerTo(options: SecurityOptions, address: string): Promise<Buffer> {
   const identity = createIdentity();
   const security = await securityOf(options, identity);

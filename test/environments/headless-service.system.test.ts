@@ -19,7 +19,7 @@ describe.skipIf(hasNoMachines)("machines that share one DNS name", () => {
     land?.remove();
   });
 
-  /** Says what the name stands for there: `ip netns exec` puts this file in the place of /etc/hosts. */
+  /** Sets the IPs of the service's name in a namespace. `ip netns exec` mounts this file over /etc/hosts. */
   function nameAll(namespace: string, ips: readonly string[]): void {
     mkdirSync(`/etc/netns/${namespace}`, { recursive: true });
     writeFileSync(`/etc/netns/${namespace}/hosts`, ips.map((ip) => `${ip} web-headless\n`).join(""));

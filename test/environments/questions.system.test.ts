@@ -41,7 +41,7 @@ test("a request is answered by a peer that closes right after", async () => {
   const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });
   const last = await createPeer({ peers: [peer.address] });
   await peer.ready();
-  // The goodbye takes another way, and is there sooner.
+  // The leave takes another path, and overtakes the answer.
   const answer = "x".repeat(1_000_000);
   last.answer("who", () => {
     setImmediate(() => last.close());

@@ -3,7 +3,7 @@ import { chmodSync } from "node:fs";
 import { expect, test } from "vitest";
 import { until, Workshop } from "../cli/running.js";
 
-/** The user `nobody`. Root may write everywhere, and so has to be somebody else here. */
+/** Root can write anywhere, so it runs the commands as the user `nobody`. */
 const nobody = 65_534;
 const workshop = new Workshop(process.getuid?.() === 0 ? nobody : undefined);
 chmodSync(workshop.folder, 0o555);

@@ -10,7 +10,7 @@ import { tempFolder } from "../support/cleanup.js";
 import { testRollingRestarts } from "./rolling-restarts.js";
 
 const actors = new Actors("as processes");
-/** For lives that need no process of their own: many of them start in a second. */
+/** For peers that need no process of their own, which start much faster. */
 const quick = new Actors("in one process");
 // The first start of a process bundles its program synchronously, which would stall the peers in this process.
 beforeAll(async () => (await actors.start([])).kill());
@@ -29,7 +29,7 @@ test.each([
   "after ten restarts and a clock change, even a newcomer gets all messages of a peer that %s",
   async (_how, isReadOnly) => {
     const identity = join(folder, "peer.pem");
-    // A folder where the epoch would stand can't be replaced by a file, whoever one is.
+    // Not even root can write the epoch file if a folder has its name.
     if (isReadOnly) await mkdir(`${identity}.epoch`);
     const seed = await Seed.start({ port: 0, host: "127.0.0.1" });
     onTestFinished(() => seed.close());

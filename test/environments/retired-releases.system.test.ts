@@ -1,4 +1,7 @@
-/** Peers of releases 0.2 and 0.3 are refused, and both sides say how to upgrade. Only CI insists on a history with them. */
+/**
+ * Peers of releases 0.2 and 0.3 are refused, and both sides say how to upgrade. Only CI requires them to be in the Git
+ * history.
+ */
 import { execFile } from "node:child_process";
 import { pathToFileURL } from "node:url";
 import { beforeAll, describe, expect, test } from "vitest";

@@ -29,7 +29,7 @@ test("after a system sleep, a peer lists no departed peer as alive, and its mess
   const returned: string[] = [];
   for (const type of ["join", "alive"] as const) stayer.on(type, ({ peer }) => returned.push(peer.tags.name!));
   sleeper.kill("SIGCONT");
-  // What the leaver said before it left may still wait to be read: the sleeper learns better at once, and tells nobody.
+  // The leaver's earlier frames may still be unread. The sleeper corrects its view at once, without spreading it.
   let alive = ["leaver"];
   while (alive.includes("leaver") || !alive.includes("stayer")) {
     sleeper.send("?");

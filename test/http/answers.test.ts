@@ -65,7 +65,7 @@ describe("responses match the API description", () => {
         readonly components: object;
       };
       expect(description.openapi).toBe("3.1.0");
-      // OpenAPI's own words (example: x-event) stand beside those of JSON Schema.
+      // Not strict, because OpenAPI adds its own keywords, such as x-event, to those of JSON Schema.
       const ajv = new Ajv2020({ strict: false });
       ajv.addSchema({ $id: "api", components: description.components });
       const rebased = (schema: object) =>
@@ -213,7 +213,7 @@ describe("responses", () => {
       await expect.poll(async () => (await read("network")).messages[0]).toMatchObject({ id, delivered: 7 });
       return (await read("network")).messages[0].hops.slice(1);
     };
-    // The first message makes the publisher dial. Until those links stand, a neighbor's repair may be quicker.
+    // The first message makes the publisher dial. Until those links are open, a neighbor's repair may be quicker.
     await expect.poll(hopsOfNext).toMatchObject(Array(7).fill({ from: "p2", round: 1 }));
     expect(await read("network")).toMatchObject({ sendsStraight: true });
     expect(await read("trees?peer=p2")).toMatchObject({ sendsStraight: true, trees: [] });

@@ -1,4 +1,4 @@
-/** Hearsay inside an application's bundle, where the folders beside the code are the application's. */
+/** Hearsay inside an application's bundle, where the folders next to the code are the application's. */
 import { execFile } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { basename, dirname, extname, join, resolve } from "node:path";

@@ -167,7 +167,7 @@ describe("every response", () => {
     expect(await answer("GET", "/api/v1/nothing")).toEqual([404, null]);
     expect(await answer("GET", "/api/v2/self")).toEqual([404, null]);
     expect(await answer("POST", "/nothing")).toEqual([404, null]);
-    // A peer is no network.
+    // A single peer's endpoint has no network route.
     expect(await answer("GET", "/api/v1/network")).toEqual([404, null]);
     expect(await answer("DELETE", "/api/v1/self")).toEqual([405, "GET, HEAD"]);
     expect(await answer("GET", "/api/v1/publish")).toEqual([405, "POST"]);

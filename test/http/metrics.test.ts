@@ -37,7 +37,7 @@ async function withQueue(scene: PeerScene): Promise<PeerScene> {
   return scene;
 }
 
-/** By somebody without a secret, who is turned away. */
+/** Connects to the peer without a secret, which causes a refusal. */
 async function visited(scene: PeerScene): Promise<PeerScene> {
   const network = { address: scene.first.peer.address, network: environment.network, timeoutMs: patienceMs };
   await expect(queryDirectory(network)).rejects.toMatchObject({ code: "wrong-secret" });

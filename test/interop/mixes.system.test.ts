@@ -63,8 +63,8 @@ describe("their seeds, our peers", () => {
 
 describe("our seeds, their peers", () => {
   test("each peer learns of all earlier ones, live peers stay listed, and a killed one is removed from every list", async () => {
-    // In this process, for the sake of short leases: originals never renew, so the seeds ask them at each lease's end.
-    // Who is dead refuses at once; only who is slow needs the time.
+    // The seeds run in this process, so that they can have short leases. Originals never renew, so they are probed when
+    // each lease ends. A dead peer refuses at once, so the long timeout matters only for slow ones.
     const config = { leaseMs: 1_500, checkTimeoutMs: 10_000, recheckMs: 200 };
     const seeds = await Promise.all([1, 2, 3].map(() => startSeed({ config })));
     const peers: Program[] = [];

@@ -19,7 +19,7 @@ beforeEach(() => {
   peers = [];
 });
 
-/** One more peer. `number`: who it is. */
+/** Starts another peer. `number` selects its identity file. */
 async function start(number: number, ip = "127.0.0.1"): Promise<Peer> {
   const identity = join(folder, `${number}.pem`);
   const others = peers.map(({ address }) => address);
@@ -112,7 +112,7 @@ test.skipIf(process.platform !== "linux")(
     const victim = peers[3]!;
     await until(() => victim.neighbors().length === 5, "it has five neighbors");
     const enemies = new Set<string>();
-    // What they say of their addresses does not count.
+    // Their advertised addresses differ, but only the source IP counts.
     for (let i = 0; i < 12; i++) {
       const enemy = await Enemy.befriend(victim.address, `127.0.${i + 1}.1:9` as Address, "127.0.0.66");
       enemies.add(enemy.self.id);

@@ -252,7 +252,10 @@ describe("a peer, byte for byte", () => {
   });
 });
 
-/** What these tests say: their port may have been somebody else's a moment ago, whose neighbors still gossip to it. */
+/**
+ * Matches the messages of these tests. Their port may just have belonged to another peer, whose neighbors still gossip
+ * to it.
+ */
 const ours = /^17312345/;
 
 function gossipHeard(listener: Listener): string[] {

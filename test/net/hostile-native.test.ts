@@ -14,7 +14,7 @@ import { PeerVictim, SeedVictim } from "./victims.js";
 
 const runs = propertyRuns(15);
 
-/** A frame whose length says something else than what follows. */
+/** A frame whose length field does not match its body. */
 const lyingFrame = fc
   .tuple(anyMessage, fc.oneof(fc.nat({ max: 70_000 }), fc.nat({ max: 0xffff_ffff })))
   .map(([one, length]) => {

@@ -25,7 +25,7 @@ interface Target {
   connections(): number;
   /** Asks what an honest program asks, and checks the answer. */
   serves(): Promise<void>;
-  /** Nothing that was said by strangers has changed what it knows. */
+  /** Checks that input from strangers has not changed the target's state. */
   isClean(): void;
 }
 

@@ -36,7 +36,7 @@ describe.each<Kind>(["in one process", "as processes"])("peers %s", (kind) => {
     await leaver.close();
     const hasLeft = ({ peers }: Said) => peers.find(({ id }) => id === leaver.id)?.status === "left";
     await untilAllSay(remaining, hasLeft, "it has left");
-    // Were it dead to anybody, that would be said soon.
+    // If any peer considered it dead, the event would come within this time.
     await sleep(1_500);
     for (const { sayings } of await untilAllSay(remaining, hasLeft, "it has left")) {
       expect(sayings.filter((saying) => /^(?:leave|dead)/.test(saying))).toEqual([`leave ${leaver.address}`]);

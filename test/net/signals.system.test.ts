@@ -4,7 +4,7 @@ import { until } from "../support/patience.js";
 import { freePorts } from "../support/ports.js";
 import { askOnce, startClassicPeer } from "../support/sockets.js";
 
-/** Slow enough that a busy machine lets all who are well answer one of three tests in a row. */
+/** Slow enough that every healthy peer answers one of three consecutive probes, even on a busy machine. */
 const pace: Pace = { messages: 10_000, everyMs: 500, livenessMs: 2_500 };
 const ts = "1731234567.5";
 
@@ -39,7 +39,7 @@ describe("a network of processes", () => {
       expect(seed.told("removed")).toEqual([]);
     }
     for (const seed of asked()) {
-      // However often it says so, it is one reporter.
+      // Repeated reports from one peer count as one reporter.
       expect(new Set(seed.told("kept").map(({ reporters }) => reporters))).toEqual(new Set([1]));
       expect((await askOnce(seed.port, "0.0.0.0:9")).split(",")).toContain(accused.address);
     }
@@ -122,7 +122,10 @@ function heldUpBy({ address: stopped }: Program, peer: Program): unknown[] {
   return [...waiting];
 }
 
-/** Everybody that a peer called dead without three silences of its own. On a starved machine even those who are well fall silent. */
+/**
+ * The peers that this one declared dead without three missed probes. On a starved machine, even healthy peers miss
+ * some.
+ */
 function deadWithoutSilences(peer: Program): unknown[] {
   const silences = new Map<unknown, unknown>();
   const found: unknown[] = [];

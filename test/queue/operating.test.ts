@@ -76,7 +76,7 @@ test("the stack of an error with a long message still has its frames", async () 
   expect([error!.length, stack!.length <= 2_000, /…\n +at /.test(stack!)]).toEqual([1_000, true, true]);
 });
 
-test("the errors of an outage never fill a queue, and stacks are left out before messages", async () => {
+test("stored job errors never fill a queue: stack traces are dropped first, then messages", async () => {
   const { network, client, replica, add } = await queueWorld();
   (await replica({ copies: 1, maxBytes: 100_000 })).queue.work(() => sendMail("x".repeat(1_000)), { concurrency: 10 });
   await network.until(client.pause());

@@ -19,7 +19,7 @@ async function workedOff(areFull: boolean[], keepsCompleted = false) {
   return { ...world, files, peers: replicas.map(({ peer }) => peer), ids: ids.sort(), unsaved };
 }
 
-test.each([false, true])("the only replica's drain rejects, and names the jobs (retained: %s)", async (keeps) => {
+test.each([false, true])("a sole replica's drain rejects, naming unsaved jobs (retained: %s)", async (keeps) => {
   const { network, peers, ids, unsaved } = await workedOff([true], keeps);
   await expect(network.until(peers[0]!.drain())).rejects.toThrow(/results of 10 jobs.*the disk is full/);
   expect(unsaved()).toEqual(ids);

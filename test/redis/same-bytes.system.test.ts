@@ -61,7 +61,7 @@ async function play(server: Server, script: readonly Step[], dice: Dice): Promis
   return (await Promise.all(clients.map((client) => client.rest()))).map(comparable).map(withSortedPatterns);
 }
 
-/** The answer to bytes after which the client says no more. */
+/** The server's reply to a client that sends only these bytes. */
 async function answerTo(server: Server, bytes: string, dice?: Dice): Promise<string> {
   const client = await dial(server);
   if (dice === undefined) client.write(bytes);

@@ -1,6 +1,6 @@
 /** What the stored files hold. `write-files.ts` writes it, and the tests expect it. */
 
-/** Protects nothing but these files. */
+/** A secret that is used only for these files. */
 export const secret = "the secret of the released files";
 
 /** The day on which the files were written, by the writer's clock: long ago, as after a long pause. */

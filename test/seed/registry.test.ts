@@ -16,7 +16,7 @@ interface DumbPeer {
   native: { readonly id: PeerId; readonly epoch: number; readonly endsAt: number } | undefined;
 }
 
-/** What a registry does, as plainly as it can be said: one list, searched from the start. */
+/** A minimal reference model of the registry: one list with linear search. */
 class DumbRegistry {
   /** In order of arrival. `renewals` counts through all of them: of two leases that end together, the older is first. */
   peers: DumbPeer[] = [];
@@ -107,7 +107,7 @@ const anOperation = fc.oneof(
     arbitrary: fc.record({
       type: fc.constant("list" as const),
       address: anAddress,
-      // From one that holds hardly the asker to one that holds everybody.
+      // From a limit that barely fits the requester to one that fits all peers.
       maxListBytes: fc.integer({ min: 30, max: 900 }),
     }),
   },

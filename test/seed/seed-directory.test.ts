@@ -128,7 +128,7 @@ describe("a seed's member list", () => {
 });
 
 describe("a seed that receives a death report", () => {
-  /** A network in which tests take long: nobody answers them at the victim's address, and nobody refuses. */
+  /** A network in which probes of the victim take long, because its address neither answers nor refuses. */
   function worldWithVictim(randomSeed: number): SeedWorld {
     const world = new SeedWorld(randomSeed, { seeds: 1, seed: { checkTimeoutMs: 20_000, leaseMs: 3_600_000 } });
     for (let i = 0; i < 3; i++) world.startPeer(i);

@@ -22,7 +22,7 @@ function deathReport(dead: Address): AnyMessage {
   return { type: "death-report", dead, timestamp: "1700000000.5", reporterIp: "10.9.9.9" };
 }
 
-/** What a speaker says, natively and at once, and what it hears within a second. */
+/** Sends these native messages at once, and returns the replies within one second. */
 function conversation(world: SeedWorld, from: string, ...lines: Message[]) {
   const speaker = world.startSpeaker(from);
   speaker.call((core) => core.say(seed, ...lines));
@@ -129,7 +129,7 @@ describe("a seed that serves a native peer", () => {
     expect(world.seeds[0]!.eventsOf("refused")).toMatchObject([{ what: "register", why: "stale" }]);
     conversation(world, "10.3.0.1:4", ...helloOf(1, { address: here, epoch: 10 }, unregister));
     expect(core.peers()).toEqual([there]);
-    // A clock that went back is no reason to lock anybody out.
+    // A peer whose clock went back must not be locked out.
     const back = conversation(world, "10.3.0.1:5", ...helloOf(1, { address: there, epoch: 5 }, register));
     expect(back.answer).toBeDefined();
     conversation(world, "10.3.0.1:6", ...helloOf(1, { address: there, epoch: 5 }, unregister));

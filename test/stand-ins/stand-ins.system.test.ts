@@ -84,7 +84,7 @@ test("the port is asked for on standard input, and a blank line in the config en
   expect(await strict.run([], undefined, { STANDIN_PORT: "1" }).exit()).toBe(1);
 });
 
-/** Says one text on a new connection; the first read of the answer, or nothing when the other side closes. */
+/** Sends a message on a new connection. Returns the first chunk of the reply, or nothing if the other side closes. */
 async function ask(port: number, text: string): Promise<string> {
   const socket = connect(port, "127.0.0.1", () => socket.write(text));
   try {

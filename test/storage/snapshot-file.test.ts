@@ -25,7 +25,7 @@ test("a map with a file survives a restart, and the file is never partly written
   const second = await peerWith(file);
   expect(second.config.entries()).toHaveLength(1_999);
   expect(second.config.get("key 1999")!.text()).toBe("value 1999");
-  // Without a goodbye to the file: soon after a change it is there.
+  // A change reaches the file soon, even without a close.
   second.config.set("key 4", "new");
   await until(() => readFileSync(file).includes("new"), "it is written");
   await second.peer.close();

@@ -1,4 +1,4 @@
-/** A commit that can't be compared with must say why. */
+/** If a commit can't be used for a comparison, the error must say why. */
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -61,7 +61,7 @@ beforeAll(async () => {
   await symlink(resolve("node_modules/@types/node"), join(folder, "node_modules/@types/node"));
 });
 
-/** All that the compiler says of users' programs, each in a file that ends so; nothing, when all is well. */
+/** The compiler's errors for users' programs, in files with this extension. Empty if there are none. */
 async function complaints(
   names: readonly (keyof typeof programs)[],
   options: Options,

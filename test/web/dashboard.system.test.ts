@@ -108,7 +108,7 @@ describe.skipIf(browserPath === undefined)("the dashboard of a network", () => {
   test("shows a partition, and how it heals", async () => {
     await page.getByRole("button", { name: "Partition" }).click();
     await pieces(2);
-    // Healed before anybody has noticed, it would have been none.
+    // Wait until a peer has noticed the partition, or healing it would test nothing.
     await page.waitForSelector('.totals [data-status="suspect"]');
     await page.getByRole("button", { name: "Heal" }).click();
     await pieces(1);
@@ -178,7 +178,7 @@ describe.skipIf(browserPath === undefined)("the dashboard of one seed, and of on
 
     const { page, complaints } = await watchedPage(browser);
     await page.goto(said(endpoint, seed)!);
-    // The page's own form, and not the browser's: who has nothing but the address sees where the token goes.
+    // The page shows its own form instead of the browser's, so a user with only the URL sees where to enter the token.
     await page.getByRole("heading", { name: "This endpoint requires a token" }).waitFor();
     await page.waitForSelector("#token:focus");
     await page.fill("#token", "guessed");

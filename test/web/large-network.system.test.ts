@@ -1,4 +1,4 @@
-/** The dashboard of more peers than one can run here: what it is told of them is made up, and comes from a real endpoint. */
+/** The dashboard with more peers than can run here. The network is generated, but the endpoint is real. */
 import { fileURLToPath } from "node:url";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -51,7 +51,7 @@ describe.skipIf(!hasBrowser())("the dashboard of a large network", () => {
     await page.keyboard.press("Escape");
     const box = (await page.locator(".canvas").boundingBox())!;
     const [x, y] = [box.x + box.width / 2, box.y + box.height / 2];
-    // The middle of a crowd: somebody is near.
+    // The middle of the graph is dense enough for a click to hit a peer.
     await page.mouse.click(x, y);
     const before = await page.locator(".panel h2").textContent();
     expect(before).toMatch(/^Peer p\d+/);
@@ -59,10 +59,10 @@ describe.skipIf(!hasBrowser())("the dashboard of a large network", () => {
     await page.mouse.down();
     await page.mouse.move(x + 150, y + 60, { steps: 4 });
     await page.mouse.up();
-    // Who was in the middle is there now.
+    // The peer that was in the middle has moved with the drag.
     await page.keyboard.press("Escape");
     await page.waitForSelector(".panel", { state: "detached" });
-    // The end of moving is no click: for a moment clicks are not heard.
+    // Clicks are ignored briefly after a drag, so that its end does not count as one.
     await page.waitForTimeout(100);
     await page.mouse.click(x + 150, y + 60);
     expect(await page.locator(".panel h2").textContent()).toBe(before);

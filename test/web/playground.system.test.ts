@@ -86,7 +86,7 @@ describe("the stage, in Node.js", () => {
       const { published, delivered, expected, recent } = twin.chronicle;
       expect([published, expected]).toEqual([stage.chronicle.published, stage.chronicle.expected]);
       expect(stage.chronicle.delivered).toBe(stage.chronicle.expected);
-      // With twenty peers 99 of 100 of the original's networks have somebody who does not hear everybody.
+      // With twenty peers, 99 % of the original's networks have a peer that misses some publisher's messages.
       expect(delivered).toBeLessThan(0.98 * expected);
       expect(recent.some(({ reached, peers }) => reached < peers)).toBe(true);
       // Going back plays both again.

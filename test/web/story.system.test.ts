@@ -15,7 +15,7 @@ import { outcomeOf, shownOf } from "../../web/playground/story/shown.js";
 import { type Outcome, runOf, steps } from "../../web/playground/story/steps.js";
 import { hasBrowser, launchBrowser, watchedPage } from "./browser.js";
 
-/** What the words of a step are told from, when the reader has chosen so. */
+/** The outcome on which a step's text is based, after these choices. */
 function outcome(number: number, ...choices: number[]): Outcome {
   const step = steps[number - 1]!;
   const { scenario, toMs } = runOf(step, choices);

@@ -71,7 +71,7 @@ describe("the timeline", () => {
     timeline.onEvent(dead("p1", "p3", 9_000));
     const recalled = [dead("p1", "p3", 8_990), dead("p1", "p2", 1_000), dead("p1", "p4", 5_000)];
     timeline.recall(recalled);
-    // Read again, it says the same again.
+    // Recalling the same events again changes nothing.
     timeline.recall(recalled);
     expect(timeline.latest.map(({ text, at }) => [text, at])).toEqual([
       ["p3 is dead", 9_000],

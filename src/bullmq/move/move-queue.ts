@@ -69,7 +69,7 @@ class Move {
 
   async run(): Promise<void> {
     for (let pass = 0; pass < passesMax; pass++) {
-      // No later pass lists a job that has started.
+      // Each pass finds the skipped jobs again, except those that have started. So only those are carried over.
       this.skipped = this.skipped.filter(({ code }) => code === "started");
       await this.#moveSchedulers();
       const before = this.moved.jobs;

@@ -136,7 +136,7 @@ export class Flow {
     return this.#isWaitingForProcess;
   }
 
-  /** When the first ack arrived since a busy process last delayed one. `never` until such an ack arrives. */
+  /** Since when acks have arrived without being delayed by a busy process. `never` if the latest one was delayed. */
   get unstalledSince(): number {
     return this.#unstalledSince;
   }

@@ -52,7 +52,9 @@ function hasSeenNone(own: Origin, other: Origin): boolean {
   return unseenBy(own, other).length === foundingsOf(other).length;
 }
 
-/** Whether the first copy has seen none of the other's foundings, and is not just a part of that copy either. */
+/**
+ * Whether two used copies are unrelated: `own` has seen none of `other`'s foundings, and has one that `other` lacks.
+ */
 export function isStranger(own: Origin, other: Origin): boolean {
   return hasPast(own) && hasPast(other) && hasSeenNone(own, other) && unseenBy(other, own).length > 0;
 }

@@ -307,7 +307,7 @@ export class Replication implements Followers, LinkOwner {
     const follower = this.counted.find(({ member }) => member.id === id);
     if (follower === undefined || (this.safeFollower ?? follower) !== follower) return undefined;
     if (!consensus.isQuorum((replica) => replica === consensus.self || replica === follower.progress)) return undefined;
-    // A follower that has everything gets no further request, and might wait for the position in vain.
+    // Exclude an up-to-date follower: it gets no further request, so its wait for this log position might never end.
     return follower.position < this.log.position ? follower : undefined;
   }
 

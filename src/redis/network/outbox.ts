@@ -41,7 +41,7 @@ const barrierLimitMs = 2_000;
 /** The outbox of one peer. */
 export class Outbox {
   readonly #peer: Peer;
-  /** The messages that the peer has not handed back. */
+  /** The published messages that the peer has not yet echoed to this server. */
   readonly #echoes = new Queue<Entry>();
   #last: Burst | undefined;
   /** The last burst that another peer is known to have. */

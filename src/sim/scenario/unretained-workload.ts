@@ -30,7 +30,7 @@ interface Stream {
   last: number;
   readonly tokens: Set<number>;
   /**
-   * How many messages arrived with their sequence numbers. Only those are certain not to be reported as lost as well.
+   * How many messages arrived with their sequence numbers. Any other message may both arrive and be reported as lost.
    */
   numbered: number;
   readonly gaps: Gap[];

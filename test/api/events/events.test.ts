@@ -118,7 +118,7 @@ describe("events", () => {
     await expect(peer.once("gap", { signal: AbortSignal.abort() })).rejects.toMatchObject({ code: "aborted" });
     tell(alone);
     await peer.close();
-    // What was told before the end still counts.
+    // An event emitted before the close is still delivered.
     expect(await third).toEqual(alone);
     await expect(second).rejects.toMatchObject({ code: "closed" });
     await expect(peer.once("gap")).rejects.toMatchObject({ code: "closed" });

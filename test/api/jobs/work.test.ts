@@ -91,7 +91,7 @@ test.each(["killed", "frozen"])("the job of a %s worker goes to another the mome
       return attempt === 1 ? new Promise(() => {}) : "";
     });
   }
-  // Links to both workers stand, so the job needs no dial.
+  // Links to both workers are open, so the job needs no dial.
   await world.until(peers[0].ask("load"));
   const job = peers[0].dispatch("t");
   await world.until(world.sleep(500));

@@ -68,7 +68,7 @@ describe("the latest values", () => {
     await network.until(other.latest(name, { file: "b" }).ready());
     await network.advance(1_000);
     expect([latestAt(again), latestAt(other)]).toEqual(["color=blue", "color=blue"]);
-    // Whoever has no file knows it, too.
+    // A peer without a file gets the value too.
     const late = network.addPeer();
     await network.until(late.latest(name).ready());
     expect(latestAt(late)).toBe("color=blue");

@@ -4,12 +4,12 @@ import { id, scene, settled } from "../../support/api/stand-in-core.js";
 
 const told = ["join", "update", "suspect", "alive", "dead", "leave"] as const;
 
-/** What a peer is told of one other from now on, in order. */
+/** Records one peer's events about another from now on, in order. */
 function storyOf(teller: Peer, about: Peer): string[] {
   const story: string[] = [];
   for (const type of told) {
     teller.on(type, (event) => {
-      // Whoever mistypes an event here does not compile.
+      // A mistyped event would fail to compile here.
       const { type: name, peer }: { type: (typeof told)[number]; peer: PeerState } = event;
       if (peer.id === about.id) story.push(name === "update" ? `update ${JSON.stringify(peer.tags)}` : name);
     });

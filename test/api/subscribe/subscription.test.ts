@@ -8,7 +8,7 @@ import type { Envelope } from "../../../src/core/model/batch.js";
 import { batchOf, envelopeOf, envelopes, scene, settled } from "../../support/api/stand-in-core.js";
 import { propertyRuns } from "../../support/seeded.js";
 
-/** Reads so many messages. */
+/** Reads `count` messages. */
 async function read(subscription: Subscription, count: number): Promise<number[]> {
   const seqs: number[] = [];
   for (let i = 0; i < count; i++) {

@@ -1,4 +1,4 @@
-/** What the table of topics promises to requests, jobs, `retain: false`, `ready()` and `findPeers`. */
+/** What the table of topics guarantees to requests, jobs, `retain: false`, `ready()` and `findPeers`. */
 import { describe, expect, test } from "vitest";
 import { stateOf } from "../../support/api/api-world.js";
 import { seededRuns } from "../../support/seeded.js";
@@ -154,7 +154,7 @@ test("callers that ask for an absent service in a loop share one rate limit", as
     }
   });
   await world.until(Promise.all(loops));
-  // 1,000 acks at once and 200 a second; all may begin a poll at the moment in which the budget ends.
+  // The rate limit allows a burst of 1,000 acks, and 200 a second. All peers may begin a poll just as it is reached.
   expect(world.polls).toBeLessThanOrEqual((1_000 + 200 * 10) / 20 + 20);
   expect(longestMs).toBeLessThan(400);
   peers[1].answer("late", () => "");

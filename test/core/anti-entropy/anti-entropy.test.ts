@@ -21,7 +21,7 @@ import { seededRuns } from "../../support/seeded.js";
 /** The other side, to each of two. */
 const neighbor: Neighbor = { ...neighborOf(0, 1 as LinkId), since: 1_000_000 };
 
-/** Two member lists, and what they say to each other until they are done. */
+/** Two member lists, and the messages that they exchange until they agree. */
 class Pair {
   readonly tables = [0, 1].map(() => new DirectoryTable(peerDefaults.directory, new Timers(), () => {})) as [
     DirectoryTable,

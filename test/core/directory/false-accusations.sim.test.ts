@@ -15,9 +15,10 @@ import type { TraceLine } from "../../../src/sim/trace/trace-lines.js";
 import { seededRuns, statistically } from "../../support/seeded.js";
 
 /**
- * Everybody that anybody was told is dead, while these accuse everybody, in their own and in others' names, twice a second.
+ * All reported deaths and suspicions while the liars accuse every peer twice a second, in their own and in others'
+ * names.
  *
- * @param evidence - what all accusations say; undefined: liars say that connections are refused
+ * @param evidence - the evidence in all accusations. Default: a refused connection
  */
 function deathsAmong(
   peers: number,

@@ -25,7 +25,7 @@ function worldWithFoe(randomSeed: number): { world: PeerWorld; foe: Foe; victim:
   return { world, foe, victim: world.peers[4]! };
 }
 
-/** Everybody knows the truth within seconds, and goes on knowing it. */
+/** Checks that all member lists become correct within seconds, and stay so. */
 function expectTruth(world: PeerWorld): void {
   // The liar is there as well, and in no list.
   const complaints = () => world.directoryFaults().filter((complaint) => !complaint.startsWith("10.9.9.9"));

@@ -5,7 +5,7 @@ import type { Neighbor } from "../../../src/core/model/identity.js";
 const start = 1_700_000_000_000;
 const [one, other, third] = [1, 2, 3].map((link) => ({ link }) as Neighbor) as [Neighbor, Neighbor, Neighbor];
 
-/** How many of so many peers a neighbor may introduce at a moment, to one that knows these. */
+/** How many of `count` peers a neighbor may introduce at once to a peer that has `known` members. */
 function introduced(to: JoinRateLimiter, now: number, neighbor: Neighbor, count: number, known = 5): number {
   let taken = 0;
   for (let i = 0; i < count; i++) if (to.take(now, neighbor, known + taken)) taken++;

@@ -9,7 +9,7 @@ test("with a neighbors-only member list, a peer knows only linked peers, and det
   const known = () => new Set(peer!.peers({ where: { isSelf: false, status: "alive" } }).map(({ id }) => id));
   expect(known()).toEqual(linked());
   expect(linked().size).toBeLessThan(7);
-  // After a death links change, and the other side may have said goodbye already.
+  // After a death links change, and the other side may have disconnected already.
   const neighbor = () =>
     network.peers.find((one) => linked().has(one.id) && one.neighbors().some(({ id }) => id === peer!.id))!;
   const victim = neighbor();

@@ -11,7 +11,7 @@ import { idOf } from "../../support/numbered.js";
 import { regression } from "../../support/regressions.js";
 import { seededRuns } from "../../support/seeded.js";
 
-/** What one peer knows of partitions, and when it has told what. */
+/** One peer's partition detection, and its events with their times. */
 function scene(table: Partial<DirectoryTable> = {}, ownId = idOf(4), idleDetector = new IdleDetector()) {
   const told: [type: PartitionEvent["type"], at: number][] = [];
   const part = partIo<PartitionEvent>((now, { type }) => void told.push([type, now]));

@@ -19,7 +19,7 @@ function by(accuser: number, evidence: Evidence, incarnation = 7): Accusation {
   return { subject, incarnation, accuser: idOf(accuser), evidence };
 }
 
-/** One peer's suspicion, in a network in which everybody is there until it is judged. The time starts at 0. */
+/** One peer's suspicion component. Every other peer is present until it is declared dead. Time starts at 0. */
 class Scene {
   readonly told: SuspicionEvent[] = [];
   readonly died: [id: PeerId, at: number][] = [];
@@ -94,7 +94,7 @@ class Scene {
     }
   }
 
-  /** @returns the last list of accusations that was told */
+  /** @returns the last list of accusations that was emitted */
   get accusations(): readonly Accusation[] {
     return this.told.flatMap((event) => (event.type === "accused" ? [event.accusations] : [])).at(-1) ?? [];
   }

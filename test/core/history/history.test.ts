@@ -113,7 +113,7 @@ describe("the history", () => {
     expect(keptOf(history, idOf(1), 998)).toEqual([]);
     expect([...history.epochsOf(idOf(1))]).toHaveLength(250);
     expect(lost).toEqual([{ origin: idOf(1), epoch: 998, first: 1, last: 1, count: 1 }]);
-    // What was seen of it stays seen, and what it says now is new.
+    // The epoch's earlier messages still count as seen, and its later ones as new.
     expect(history.seen(idOf(1), 998)).toEqual([1, 2]);
     expect(history.add(500, batch(1, 998, 2), 1, 0)).toBe(false);
     expect(history.add(500, batch(1, 998, 3), 1, 0)).toBe(true);
@@ -191,7 +191,7 @@ describe("the history", () => {
     // The last batch of each epoch may stay beyond the limit.
     expect(kept).toBeLessThanOrEqual(60 + seen.size);
 
-    // One that has got there by another way, in one step for each life, has the same digests.
+    // A history that reaches the same state in one step per epoch has the same digests.
     const twin = new History(config);
     for (const { origin, epoch, kept } of history.allEpochs()) {
       if (kept.size === 0) continue;

@@ -11,7 +11,7 @@ import { batch, idOf, neighborOf } from "../../support/numbered.js";
 const payloadBytes = 20_000;
 const count = 100;
 
-/** One neighbor, and a hundred large messages of one life. */
+/** One neighbor, and a hundred large messages of one epoch. */
 function scene(bytes = payloadBytes, signatures = noSignatures) {
   const history = new History(peerDefaults.history);
   for (let seq = 1; seq <= count; seq++) {
@@ -75,7 +75,7 @@ describe("repairs", () => {
     expect(window * payloadBytes).toBeGreaterThan(400_000);
     expect(window * payloadBytes).toBeLessThan(600_000);
     expect(probes.length).toBeGreaterThan(0);
-    // An answer to what was asked before any of it says nothing of it.
+    // An ack for a probe that was sent before the repairs confirms none of them.
     confirmed(1_000, 1);
     run(1_000, 1_100);
     expect(sent).toHaveLength(window);

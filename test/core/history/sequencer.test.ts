@@ -13,7 +13,7 @@ function make(config: Partial<HistoryConfig & HistoryLimits> = {}) {
   const limits = { ...peerDefaults.history, ...config };
   const released: Batch[] = [];
   const gaps: Gap[] = [];
-  /** Numbers that were released and gaps that were told, as an application hears of them. */
+  /** The released sequence numbers and the gaps, in the order in which an application gets them. */
   const told: (number | string)[] = [];
   const tell = (gap: Gap) => {
     gaps.push(gap);

@@ -271,7 +271,7 @@ test("a congested neighbor's ten-second timeout starts at its last progress", ()
 test.each([
   ["without a pause", 500, false],
   ["only after a long pause", 7_000, true],
-])("lost contact is judged correctly if a neighbor acks an upload %s, but no probe", (_how, fromMs, hasLost) => {
+])("upload acks keep a neighbor in contact only if they are continuous (acks %s)", (_how, fromMs, hasLost) => {
   const world = scene();
   world.watch.neighborUp(0, neighbors[0]!);
   for (let now = fromMs; now <= 10_000; now += 500) world.watch.onUploadAcked(now, neighbors[0]!);
@@ -307,7 +307,7 @@ test("no neighbor is dropped as slow when all links are congested", () => {
   }
 });
 
-/** The neighbor on slot 0 answers the last probe after so long. */
+/** The neighbor on slot 0 answers the last probe after `afterMs`. */
 function answer(world: Scene, afterMs: number): void {
   world.now += afterMs;
   const nonce = Number(world.sent.at(-1)!.split(" ")[2]);

@@ -3,7 +3,7 @@ import { expect } from "vitest";
 import { ApiWorld } from "../../support/api/api-world.js";
 import { seededRuns } from "../../support/seeded.js";
 
-/** A first peer that names nobody, and others that all name it. */
+/** A first peer without contacts, and others that all join through it. */
 async function star(size: number, randomSeed: number) {
   const world = new ApiWorld({ randomSeed, bandwidth: "unlimited" });
   const first = world.start(0, []).peer;

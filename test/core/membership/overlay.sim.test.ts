@@ -248,7 +248,7 @@ describe("partitions", () => {
       const world = new OverlayWorld(seed).startPeers(60, 100, "random");
       world.run(20_000);
       world.network.partition([world.peers.slice(0, 30).map(({ address }) => address)]);
-      // Nobody tests liveness here: links across the cut end as they would after three silences.
+      // These peers send no probes, so end the links across the cut as three missed probes would.
       for (const peer of world.peers) {
         for (const neighbor of peer.core.overlay.neighbors.slice()) {
           const isAcross =

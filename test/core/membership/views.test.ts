@@ -20,7 +20,7 @@ function expendable(ips: readonly string[], ip: string): string {
 }
 
 test.each([
-  // neighbors, the new one, who may give way
+  // The neighbors, the newcomer, and the neighbors that may be evicted.
   ["abcde", "x", "abcde"],
   ["abcdx", "x", "abcdx"],
   ["abcxx", "x", "xx"],

@@ -1,4 +1,4 @@
-/** One peer's part in the broadcast, message by message: what it sends when it is told what. */
+/** Tests which frames one peer's broadcast sends in response to each input. */
 import { describe, expect, test } from "vitest";
 import { peerDefaults } from "../../../src/core/config.js";
 import type { LinkId } from "../../../src/core/effects.js";
@@ -75,7 +75,7 @@ function peerWith(count: number) {
   };
 }
 
-/** A peer for whom slot 0 brings what comes on the tree of peer 9, and slots 1 and 2 get announcements only. */
+/** A peer that receives peer 9's tree through slot 0, and sends only announcements to slots 1 and 2. */
 function leaf() {
   const peer = peerWith(3);
   peer.gossip(0, 0, 9, 2, batch(9, 1));

@@ -10,7 +10,7 @@ function carry(delay: TreeDelay, from: number, to: number, oneWayMs: number) {
   }
 }
 
-test("neither the clocks nor a long path count as a queue", () => {
+test("a constant delay from clock skew or a long path does not count as queueing", () => {
   const delay = new TreeDelay();
   carry(delay, 0, 10_000, 400);
   expect(delay.delayMs(10_000)).toBe(0);

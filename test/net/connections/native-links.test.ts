@@ -142,7 +142,7 @@ test("a process killed in the middle of a frame is reported as disconnected, not
   await until(() => toy.core.messages.length === 1, "the first message is there");
   wire.socket.destroy();
   await until(() => toy.driver.connections === 0, "it is gone");
-  // Whoever dies with bytes unread breaks the connection: that depends on the moment.
+  // A peer that dies with unread bytes resets the connection, so the outcome depends on timing.
   expect(["ended 1", "down 1 reset"]).toContain(toy.core.told[1]);
   expect(toy.turned).toEqual([]);
 });
@@ -324,7 +324,7 @@ test.each([
   [10, false, 20],
   [0.05, false, 10],
   [0.05, true, 20],
-])("of twenty batches %f ms apart (unref: %s), %i have a write of their own", async (apartMs, isUnref, expected) => {
+])("twenty batches %f ms apart (unref: %s) cause %i separate writes", async (apartMs, isUnref, expected) => {
   const [from, to] = [await startToy(), await startToy()];
   const link = await linked(from, to);
   if (isUnref) from.driver.unref();
@@ -342,7 +342,7 @@ test.each([
 test.each([
   [0, 1],
   [100, 8],
-])("of eight steps of progress %i ms apart, the core is told of %i", async (apartMs, expected) => {
+])("of eight steps of progress %i ms apart, the core receives %i", async (apartMs, expected) => {
   const toy = await startToy();
   let told = 0;
   Object.assign(toy.core, { receiving: () => told++ });

@@ -1,4 +1,4 @@
-/** The memory of a dropped batch is used again. Everybody who still needs the batch must see its own bytes. */
+/** The memory of an evicted batch is reused. Any code that still needs the batch must see its original bytes. */
 
 import { once } from "node:events";
 import { connect, createServer } from "node:net";

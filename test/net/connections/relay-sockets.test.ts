@@ -23,7 +23,7 @@ async function scene() {
   return { relay, visit };
 }
 
-test("a relay copies all bytes in both directions, and forgets the meeting at its end", async () => {
+test("a relay copies all bytes in both directions, and forgets the connection when it closes", async () => {
   const { relay, visit } = await scene();
   const waiting = visit(false);
   const first = await visit(true);

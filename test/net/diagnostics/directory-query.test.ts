@@ -42,7 +42,7 @@ function page(isLast: boolean, ...entries: DirectoryEntry[]): DirectoryPage {
   return { type: "directory-page", isLast, entries };
 }
 
-/** One who answers as the test says. */
+/** A fake peer with scripted replies. */
 interface Liar {
   readonly address: Address;
   /** The `after` of each request. */
@@ -82,7 +82,7 @@ async function liar(
   return one;
 }
 
-/** A server that does with each connection what the test says. */
+/** A server that passes each connection to the test. */
 async function listener(onConnection: (socket: Socket) => void): Promise<Address> {
   const server = createServer((socket) => {
     socket.on("error", () => {});

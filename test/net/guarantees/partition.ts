@@ -21,7 +21,7 @@ export interface PartitionOutcome {
   readonly crossed: readonly string[];
   /** From the end of the partition until every peer had every message. */
   readonly healedMs: number;
-  /** The CPU time that this took. For separate processes, it is divided by the number of processors. */
+  /** The CPU time that this took. For separate processes, it is divided by the number of cores. */
   readonly busyMs: number;
   readonly reports: readonly Report[];
 }

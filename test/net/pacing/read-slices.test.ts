@@ -4,7 +4,7 @@ import { ReadSlices } from "../../../src/net/pacing/read-slices.js";
 
 afterEach(() => vi.restoreAllMocks());
 
-/** Sockets with reads waiting, of which each takes so many milliseconds. */
+/** Sockets with pending reads, each of which takes `readMs`. */
 function flooded(names, reads, readMs, { lastStallMs = 0, betweenMs = 0 } = {}) {
   let nowMs = 0;
   vi.spyOn(performance, "now").mockImplementation(() => nowMs);

@@ -8,7 +8,10 @@ import { WriteCoalescing } from "../../../src/net/pacing/write-coalescing.js";
 import { nextTurn } from "../../../src/net/platform/next-turn.js";
 import { addressOf, batch } from "../../support/numbered.js";
 
-/** Sends so many batches in each millisecond, to a reader whose ack nobody awaits. @returns how long each has waited */
+/**
+ * Sends `rates[n]` batches in millisecond n, without awaiting acks. @returns the wait of each batch, and the number of
+ * writes
+ */
 function stream(rates: readonly number[], isInPublishLoop = false): { waitsMs: number[]; writes: number } {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
   onTestFinished(() => void vi.useRealTimers());

@@ -16,7 +16,7 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-/** The process runs for so long. */
+/** Advances both clocks, as while the process runs. */
 function run(ms: number): void {
   wall += ms;
   elapsed += ms;

@@ -90,7 +90,7 @@ test("an untrusted or expired certificate is refused, and both sides report why"
 test("a hello must prove its id on this very connection, also among peers that share a certificate", async () => {
   const shared = ours.issue("shared");
   const [from, to, witness] = [await certified(shared), await certified(shared), await certified(shared)];
-  // What the peer has truly said to somebody else.
+  // Capture a genuine proof that the peer has sent to another one.
   from.send(await linked(from, witness), hello(from.identity));
   await until(() => witness.core.messages.length === 1, "the witness has heard it");
   const { proof } = witness.core.messages[0] as unknown as Hello;

@@ -78,7 +78,7 @@ test("without credentials, peers and seeds are reachable only from their own mac
 test("without credentials, peers do not dial other machines, even if a seed lists some", async () => {
   await using seed = await createSeed();
   const seeds = [seed.address];
-  // Nobody is at this address: it is for documentation (RFC 5737).
+  // This address is reserved for documentation (RFC 5737), so no host has it.
   await using _other = await createPeer({ seeds, insecure: true, advertise: "203.0.113.1" });
   await using peer = await createPeer({ seeds, joinTimeoutMs: 0 });
   const refused = await new Promise((resolve) => peer.on("turned-away", resolve));

@@ -1,4 +1,4 @@
-/** A member that has the secret, and speaks in others' names: nobody believes it, and whoever it says so to cuts it. */
+/** A member with the secret impersonates others. Each peer that receives a forgery rejects it and disconnects. */
 import { createHash, randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { beforeEach, expect, test } from "vitest";
@@ -35,7 +35,7 @@ beforeEach(async () => {
   mallory = await startToy({ security, dialects: ["native"] });
 });
 
-/** Mallory becomes a neighbor of alice, and says this. @returns whether alice has cut it for that */
+/** Mallory becomes Alice's neighbor, and sends this message. @returns whether Alice has disconnected as a result */
 async function isCutFor(message: Message): Promise<boolean> {
   const { core, driver } = mallory;
   core.messages.length = 0;
@@ -123,7 +123,7 @@ test("forged goodbyes, addresses and accusations are ignored", async () => {
     news({ records: [recordOfBob({ address: mallory.address })] }),
     news({ ended: [{ record: recordOfBob({}), agoMs: 1 }] }),
     news({ accusations: [signaturesOf(identity, false).sign(accusation)] }),
-    // Of the very peer that is told.
+    // A forged record of the receiver itself.
     news({ records: [recordOfBob({ hasLeft: true }, alice)] }),
   ]) {
     expect(await isCutFor(forged)).toBe(true);

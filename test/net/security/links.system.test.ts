@@ -33,7 +33,7 @@ function hello(id: string) {
   return { type: "hello", version: 1, network: "n", capabilities: sessionCapability, self, epoch: 1 } as never;
 }
 
-/** Dials, and gives what both sides were told in the end. */
+/** Dials, and returns the final events of both sides. */
 async function refused(dialer: ToyOnStage, acceptor: ToyOnStage): Promise<unknown> {
   dialer.driver.call((core) => core.effects.dial(acceptor.address));
   await until(() => dialer.core.told.some((word) => word.startsWith("down")), "the dialer knows");
@@ -140,7 +140,7 @@ test("handshakes that fail are answered 20 times a second for each IP, and other
   await linked(from, to);
 });
 
-/** Begins a handshake as somebody else, and does not go on; resolves when connected. */
+/** Begins a handshake from another address, and never continues it. Resolves when connected. */
 function beginHandshake(port: number, localAddress = "127.0.0.2"): Promise<Socket> {
   return new Promise((resolve) => {
     const socket = connect({ host: "127.0.0.1", port, localAddress });

@@ -72,7 +72,7 @@ test("a contact with another secret does not prevent joining through the others 
   expect(early.neighbors().map(({ id }) => id)).toEqual([late.id]);
 });
 
-/** Everything that two peers say to each other: their only link leads through a program that reads along. */
+/** Captures all traffic between two peers, whose only link passes through a recording proxy. */
 async function overheard(options: PeerOptions): Promise<string> {
   const one = await startTestPeer({ ...options, tags: { role: "captured-tag" } });
   const { port } = new URL(`tcp://${one.address}`);

@@ -106,7 +106,7 @@ describe("experiments in small networks", () => {
     "%s: every figure has a value at the smallest allowed network size",
     (name) => {
       const { kinds, ownSize, leastPeers } = experimentNamed(name)!;
-      // An hour with losses says no more than a minute with deaths.
+      // Skip `loss`: its simulated hour would show no more than a minute with deaths does.
       for (const kind of kinds.filter((one) => ownSize(one) === undefined && one !== "loss")) {
         for (const randomSeed of [1, 2]) {
           const rows = [...measure(name, { peers: [leastPeers(kind)], kinds: [kind], randomSeed }).values()];

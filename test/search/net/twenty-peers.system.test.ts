@@ -47,7 +47,7 @@ describe("3 seeds and 20 peers that start 0.2 s apart", () => {
     for (const { seed } of seeds) expect(new Set(seed.peers()).size).toBe(seed.size);
     expect(seeds.reduce((sum, { seed }) => sum + seed.size, 0)).toBe(20 * 2);
     for (const { warnings } of [...seeds, ...stages]) expect(warnings).toEqual([]);
-    // Two-way: whoever is my neighbor has me for one.
+    // Every link is two-way.
     for (const { peer, address } of stages) {
       for (const neighbor of peer.neighbors()) {
         expect(stages.find((other) => other.address === neighbor)!.peer.neighbors()).toContain(address);

@@ -47,8 +47,8 @@ describe("original and Hearsay seeds and peers together", () => {
     const ours: Program[] = [];
     for (const port of ports.slice(2)) ours.push(await programs.peer("ours", port, seeds, pace));
     await until(() => ours.every((peer) => peer.told("joined").length > 0), "ours have joined");
-    // Ours want two neighbors each at least, and there are three: all are linked to one another or to an original
-    // that has said yes, and an original relays to whomever it said yes to.
+    // Each of our three peers wants at least two neighbors. So all are linked to each other or to an original that has
+    // accepted them, and an original relays to every peer that it has accepted.
     await everyMessageReachesAll(ours, ours);
     for (const program of programs.all) expect(complaintsOf(program, theirs), program.address).toEqual([]);
   });

@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { hasNoOthers, within } from "../../environments/runtimes.js";
 
-/** All that the compiler says of a project; nothing, when all is well. */
+/** The compiler's errors for a project. Empty if there are none. */
 async function complaintsOf(project: string, compiler = "node_modules/.bin/tsc"): Promise<string> {
   const compiling = promisify(execFile)(compiler, ["-p", project]);
   const { stdout } = await compiling.catch((error: Error & { readonly stdout: string }) => ({

@@ -82,7 +82,7 @@ describe("a key", () => {
   test.each([
     ["a", true],
     ["b", false],
-  ])("that job a holds may answer a second add with job %s: %s", (job, isValid) => {
+  ])("makes a second add return the existing job a (returned: %s, valid: %s)", (job, isValid) => {
     const story = new ModelStory();
     story.adds(20, "a");
     story.adds(21, job);

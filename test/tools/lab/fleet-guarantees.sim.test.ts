@@ -11,7 +11,7 @@ function expectNoLoss({ joinMs, failed, missing, falseDeaths }: FleetReport): vo
   expect({ failed, missing, falseDeaths }).toEqual({ failed: {}, missing: 0, falseDeaths: 0 });
 }
 
-/** Nobody is suspected, and the two cores are not full: a collapse takes all of both. */
+/** Checks that no peer is suspected, and that the two cores are not saturated, as they would be in a collapse. */
 function expectCalm({ last }: FleetReport): void {
   expect(last.suspicions, "suspicions in the last 10 s").toBe(0);
   expect(last.corePercent, "percent of a core in the last 10 s").toBeLessThan(150);
@@ -77,6 +77,6 @@ seededRuns("128 peers that start together batch their news before any round trip
 seededRuns("a caller has links to its neighbors and to responders only", 1, async (randomSeed) => {
   const report = await runFleet({ peers: 64, processors: coreEach, randomSeed, kinds: ["request"], forMs: 10_000 });
   expectNoLoss(report);
-  // A link whose peers have just ceased to be neighbors may still stand.
+  // A link whose peers have just ceased to be neighbors may still be open.
   expect(report.links.stray).toBeLessThan(64);
 });

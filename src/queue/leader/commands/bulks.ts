@@ -40,7 +40,10 @@ export class Bulks {
       return duplicates === undefined ? { refusal: "missing" } : this.#verdicts(name, duplicates, from);
     },
   };
-  /** What the staged jobs of all senders will take. The heap's share counts it already, and evicts history for it. */
+  /**
+   * The memory that all senders' staged jobs will need. The queues' heap share counts it in advance, and evicts history
+   * for it.
+   */
   readonly demand: Footprint = noFootprint();
   readonly #parts: LeaderParts;
   /** By sender. */

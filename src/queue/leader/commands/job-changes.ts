@@ -19,7 +19,7 @@ import { failureDeletions, forgetFailure } from "../last-failure.js";
 import type { LeaderParts } from "../leader-parts.js";
 import { nameBytes, visit } from "./selections.js";
 
-/** A queue with a small `maxBytes` gives one log at most this part of it. */
+/** One job's log may take at most this share of `maxBytes`, which matters in small queues. */
 const logShare = 0.25;
 
 /** When a job was finished, claimed or added, in milliseconds since 1970. */

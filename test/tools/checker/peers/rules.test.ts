@@ -123,7 +123,7 @@ describe("an error", () => {
 });
 
 describe("progress", () => {
-  /** Whether it is a violation that 200 kB take so long from the first process to the second. */
+  /** Whether it is a violation that 200 kB take `tookMs` from the first process to the second. */
   function isLate(story: Story, tookMs: number): boolean {
     const call = story.call(20_000, 1, { kind: "publish", bytes: 200_000 });
     return story.run(20_000 + tookMs, 2, call, "subscriber").violates(callsArrive);
@@ -286,7 +286,10 @@ describe("a loop with a small buffer", () => {
 });
 
 describe("detection", () => {
-  /** Whether it is a violation that the first observer declares these subjects dead so long after their failure at 20 s. */
+  /**
+   * Whether it is a violation that the first observer declares these subjects dead `afterMs` after their failure at 20
+   * s.
+   */
   function isLate(story: Story, afterMs: number, observers: number[], subjects: number[]): boolean {
     for (const observer of observers)
       for (const subject of subjects) story.add(20_000 + afterMs, observer, { event: "dead", subject: `p${subject}` });
