@@ -58,7 +58,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#components.self;
   }
 
-  /** Whether the member list lists this peer as alive or suspect. */
+  /** Whether the member list shows this peer as alive or suspect. */
   isMember(id: PeerId): boolean {
     return this.#components.directory.table.isPresent(id);
   }

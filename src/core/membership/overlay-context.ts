@@ -51,7 +51,7 @@ export type OverlayEvent =
 export interface OverlaySources extends ReconnectSources {
   /** Whether a seed was asked that has neither answered nor failed. */
   isWaitingForSeeds(): boolean;
-  /** Whether the member list lists another peer as alive or suspect. Default: false. */
+  /** Whether the member list shows another peer as alive or suspect. Default: false. */
   listsOthers?(): boolean;
   /** The reply to a request from a peer that is not a neighbor; undefined if it gets none. */
   answerTo(now: number, message: Message): Message | undefined;

@@ -63,7 +63,7 @@ export interface PublisherSources {
   readonly links: Pick<ConnectionPool, "progressAt" | "pooledConnectionOf">;
   /** Whether there is no other peer. */
   isAlone(): boolean;
-  /** Whether the member list lists another peer as alive or suspect, with or without a link to it. */
+  /** Whether the member list shows another peer as alive or suspect, with or without a link to it. */
   listsOthers(): boolean;
   /** Whether some suspect is merely silent, and so may be paused rather than dead. */
   hasSilentSuspect(): boolean;

@@ -120,7 +120,7 @@ export abstract class RemoteProcess {
   /** The reliable lane has a new deadline. */
   abstract schedule(): void;
 
-  /** Whether the member list lists this ID and epoch as alive or suspect. */
+  /** Whether the member list shows this ID and epoch as alive or suspect. */
   get isListed(): boolean {
     const { members } = this.#context;
     return members.isPresent(this.process.id) && members.get(this.process.id)?.epoch === this.process.epoch;

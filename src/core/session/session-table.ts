@@ -20,7 +20,7 @@ const endedMs = 60_000;
 /**
  * Creates, finds and evicts sessions, and decides which processes receive broadcasts.
  *
- * A session is *present* while its process is listed in the member list, is a neighbor, or has just begun to publish.
+ * A session is *present* while its process is in the member list, is a neighbor, or has just begun to publish.
  * Otherwise it is *absent*, and may be *forgotten* once idle. Presence is recomputed lazily after {@link invalidate}.
  *
  * Invariants:

@@ -23,7 +23,7 @@ export interface DirectRequest extends ReliableMessages {
   /** Chosen by the caller. Events about this request repeat it. */
   readonly token: number;
   readonly to: PeerId;
-  /** For a reply: the process that sent the request. Other messages go to the process listed in the member list. */
+  /** For a reply: the process that sent the request. Other messages go to the process in the member list. */
   readonly asker?: PeerProcess;
   readonly answerWithinMs?: number;
   /** Accepts any number of replies, possibly duplicates, until the request is deleted. Default: false. */

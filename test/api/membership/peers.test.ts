@@ -30,7 +30,7 @@ async function complete(network: TestNetwork, count = network.peers.length): Pro
 }
 
 describe("the member list", () => {
-  test("the member list lists all peers with their tags, and marks the local one", async () => {
+  test("the member list has all peers with their tags, and marks the local one", async () => {
     await using network = await createTestNetwork({ peers: 6 });
     const worker = network.addPeer({ tags: { role: "worker", zone: "eu" } });
     await complete(network);

@@ -143,7 +143,7 @@ describe("asking for the member list", () => {
     expect(one.questions).toEqual(["", idOf(2), idOf(2), idOf(2)]);
   });
 
-  test("a member list query lists classic peers last, and pages through them by address", async () => {
+  test("a member list query puts classic peers last, and pages through them by address", async () => {
     const classic = ["10.0.0.1:9", "10.0.0.2:1"].map((address) =>
       entryOf(0, { id: undefined, dialect: "classic", address: address as Address }),
     );
