@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { extensionKey } from "../../src/api/extension.js";
 import { localQueues, openQueue, recoverQueue } from "../../src/queue/index.js";
 import { DirectoryWorld } from "./directory-world.js";
 import { machines } from "./machines.js";
@@ -144,6 +145,20 @@ test("one of two machines continues with an empty one, and warns", async () => {
   await add("c");
   expect(await voters("c")).toBe("bc");
   expect(warnings.flatMap(({ code }) => code ?? [])).toEqual(["queue-recovered"]);
+});
+
+test.each([
+  [{}, false],
+  [{ copies: 1 }, true],
+])("a voter without peers disagrees about copies only if it passes them (%j)", async (options, isReported) => {
+  const { network, status, warnings } = await machines("ab", { copies: options.copies && 2 });
+  const peer = network.addPeer({ dataDir: "c" });
+  // The test network gives contacts to all of its peers or to none.
+  Object.assign(Reflect.get(peer, extensionKey), { hasContacts: false });
+  await network.until(openQueue(peer, "mail", options));
+  await network.advance(15_000);
+  expect(await status("a")).toMatchObject({ copies: 2, voting: { needsMajority: true } });
+  expect(warnings.some(({ message }) => message.includes("disagree about copies"))).toBe(isReported);
 });
 
 test("copies falls only when the holders of all voters ask for it", async () => {

@@ -94,8 +94,11 @@ export function shortageOf(replicas: number, copies: number): Trouble | undefine
  * about to leave.
  */
 export function disagreementOf(replicas: readonly ReplicaMember[]): Trouble<"differing-copies"> | undefined {
-  const staying = replicas.filter(({ replica }) => !replica.isDraining);
   const wishOf = ({ replica }: ReplicaMember): number => replica.wantedCopies ?? replica.copies;
+  // A directory without seeds or peers defaults to one copy. Under a binding list, that default can never apply.
+  const isBinding = replicas.some(({ replica }) => replica.isVoter);
+  const isUnusedDefault = (one: ReplicaMember): boolean => isBinding && wishOf(one) === 1 && !one.replica.asksForCopies;
+  const staying = replicas.filter((one) => !one.replica.isDraining && !isUnusedDefault(one));
   const values = [...new Set(staying.map(wishOf))].sort((one, other) => one - other);
   if (values.length < 2) return undefined;
   const examples = values.map((copies) => `${copies} at ${staying.find((one) => wishOf(one) === copies)!.address}`);
