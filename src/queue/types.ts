@@ -127,7 +127,10 @@ export interface JobInfo<Value = unknown> extends WithPayload<Value> {
   /** The id of the peer that runs the job, while it is running. */
   readonly worker?: string | undefined;
   readonly finishedAt: number | undefined;
-  /** How long the last attempt of a finished job took. Only BullMQ's workers record it. */
+  /**
+   * How long the last attempt of a finished job took, from its assignment to its result. It is missing if the worker has
+   * crashed, if the attempt has ended during a failover, or if the queue with its history was more than a quarter full.
+   */
   readonly durationMs?: number | undefined;
   /** The message of the last failed attempt, until the job is completed or retried by a call. */
   readonly error: string | undefined;

@@ -154,7 +154,7 @@ export const jobSchema = failedJobSchema
     worker: peerRefSchema.nullable().optional().describe("of a running job"),
     dueAt: time.nullable().describe("null once it has finished"),
     finishedAt: time.nullable(),
-    durationMs: milliseconds.nullable().optional().describe("of the last attempt of a job that BullMQ has finished"),
+    durationMs: milliseconds.nullable().optional().describe("of the last attempt of a finished job, if it is known"),
     error: z.string().nullable().describe("of the last failed attempt, or why the job is doubtful"),
     progress: z.string().nullable().describe(`as JSON, ${cut}`),
     result: z.string().nullable().describe(`as JSON, ${cut}`),

@@ -4,21 +4,22 @@ import { HearsayError } from "../../api/errors.js";
 import { type Random, seededRandom } from "../../core/random.js";
 import { repeatedCrashes, warnOfUnheardAttempt } from "../group/unheard-failures.js";
 import { failureEventOf } from "../model/failure-event.js";
-import { footprintOfText, tierOf } from "../model/footprint.js";
+import { addTo, footprintOfText, tierOf } from "../model/footprint.js";
 import type { StoredJob } from "../model/job-index.js";
 import {
   closedWorkerError,
   idOf,
   isDoubtful,
   nameOf,
-  type ResultRecord,
   type StateExtension,
+  type StateRecord,
 } from "../model/records.js";
 import {
   adopted,
   attemptFailed,
   completed,
   done,
+  extensionOf,
   type Failure,
   failed,
   isClaimed,
@@ -33,12 +34,16 @@ import { truncate } from "../model/truncate.js";
 import type { Capacity } from "./capacity.js";
 import type { JobWriter } from "./job-writer.js";
 import { forgetFailure, noteFailure } from "./last-failure.js";
+import type { ResultListener } from "./worker-link.js";
 
 /** The limit for the names of stalled jobs that wait for `reclaim`, which no worker may ever send. */
 const stalledNamesMax = 1_000;
 
 /** Errors are cut to this length in a queue that has used up its reserve. */
 const shortErrorCharacters = 64;
+
+/** Durations are stored while the queue, with its history, takes at most this share of its capacity. */
+const timedShare = 0.25;
 
 /** Completes, fails or hands back jobs according to the results that workers report. */
 export class Outcomes {
@@ -54,14 +59,13 @@ export class Outcomes {
     this.#random = seededRandom(Number.parseInt(group.self.slice(0, 8), 16) ^ copy.now);
   }
 
-  /** @param isExpected - whether the result is about the attempt that has occupied a slot of the worker */
-  readonly apply = (result: ResultRecord, worker: string, isExpected: boolean): void => {
+  readonly apply: ResultListener = (result, worker, isExpected, startedAt) => {
     const { term } = this.#writer;
     const job = term.copy.store.get(result);
     const isOver = result.version <= (job?.state?.extension?.endedVersion ?? 0);
     if (job?.state?.phase === "completed" || (isOver && workerOf(job!) !== worker)) return;
     if (result.outcome === "completed") {
-      if (job !== undefined) this.#complete(job, result.value);
+      if (job !== undefined) this.#complete(job, result.value, startedAt);
       else if (!term.copy.store.knows(result)) term.write(done(result, term.copy.now));
       return;
     }
@@ -74,7 +78,7 @@ export class Outcomes {
       if (versionOf(job) > result.version || !this.#writer.change(adopted(job, worker, result))) return;
     }
     if (result.outcome === "error" || result.outcome === "fatal")
-      this.fail(job, { kind: result.outcome, error: result.error, stack: result.stack });
+      this.fail(job, { kind: result.outcome, error: result.error, stack: result.stack }, startedAt);
     else if (result.outcome === "crashed") this.fail(job, { kind: "crash", error: closedWorkerError });
     else if (result.outcome === "postponed") this.#writer.requeue(job, postponed(job, term.copy.now + result.delayMs));
     else this.handBack(job);
@@ -85,7 +89,7 @@ export class Outcomes {
   }
 
   /** Fails the running attempt. The job is retried after its backoff, unless that attempt was its last. */
-  fail(job: StoredJob, failure: Failure): void {
+  fail(job: StoredJob, failure: Failure, startedAt?: number): void {
     if (failure.kind === "crash" && isClaimed(job)) {
       this.stall(job);
       return;
@@ -96,7 +100,8 @@ export class Outcomes {
     const isLast = state.phase === "failed";
     // The state of a failed job has its error, so the attribute would only repeat it.
     noteFailure(this.#writer, this.#capacity, job, { error: isLast ? undefined : failure.error, stack: failure.stack });
-    if (isLast) this.#writer.finish(job, { type: "failed", state, data: failure.error }, now);
+    if (isLast)
+      this.#writer.finish(job, { type: "failed", state: this.#timed(job, state, startedAt), data: failure.error }, now);
     else {
       this.#writer.requeue(job, state, now);
       totals.retried++;
@@ -146,12 +151,26 @@ export class Outcomes {
     return this.#stalled.splice(0);
   }
 
-  #complete(job: StoredJob, result: string): void {
+  #complete(job: StoredJob, result: string, startedAt: number | undefined): void {
     const { store, now } = this.#writer.term.copy;
     const isKept = store.entries.settings.keepCompleted !== undefined;
     if (isKept) forgetFailure(this.#writer, job);
     if (isKept && result !== "") this.#writer.annotate(job, "result", result);
-    this.#writer.finish(job, { type: "completed", state: isKept ? completed(job, now) : undefined, data: result }, now);
+    const state = isKept ? this.#timed(job, completed(job, now), startedAt) : undefined;
+    this.#writer.finish(job, { type: "completed", state, data: result }, now);
     if (isKept) this.#capacity.evictForFinished(job);
+  }
+
+  /**
+   * Adds the times of the last attempt to a finished state. They use the fields of a claim, which release 0.7 can read.
+   * That takes an extension, which can outweigh a small job, so they are left out when they could displace jobs.
+   */
+  #timed({ record }: StoredJob, state: StateRecord, startedAt: number | undefined): StateRecord {
+    if (startedAt === undefined) return state;
+    const { term, skewMs } = this.#writer;
+    const history = addTo(term.copy.store.footprint("completed"), term.copy.store.footprint("failed"));
+    if (!this.#capacity.staysWithin(timedShare, history)) return state;
+    const times = { claimedAt: startedAt - skewMs, finishedAt: state.at - skewMs };
+    return Object.assign(state, { extension: { ...extensionOf({ record, state }), ...times } });
   }
 }

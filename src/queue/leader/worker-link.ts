@@ -25,8 +25,13 @@ import type { Term } from "../replication/term.js";
  */
 const stallMs = 1_000;
 
-/** Applies a result. `isExpected`: it is about the attempt that has occupied a slot of the worker. */
-export type ResultListener = (result: ResultRecord, worker: string, isExpected: boolean) => void;
+/**
+ * Applies a result.
+ *
+ * @param isExpected - whether it is about the attempt that has occupied a slot of the worker
+ * @param startedAt - the start of that attempt, if this leader knows it
+ */
+export type ResultListener = (result: ResultRecord, worker: string, isExpected: boolean, startedAt?: number) => void;
 
 /** An attempt that occupies a slot. `startedAt` is unknown for a claim. */
 export type HeldAttempt = JobKey & Pick<StateRecord, "version" | "attempts"> & { readonly startedAt?: number };
@@ -143,7 +148,9 @@ export class WorkerLink extends Link {
       const id = idOf(result);
       if (result.outcome === "running") this.attempts.set(id, result);
       else {
-        this.#onResult(result, this.member.name, this.release(id, result.version));
+        const startedAt = this.attempts.get(id)?.startedAt;
+        const isExpected = this.release(id, result.version);
+        this.#onResult(result, this.member.name, isExpected, isExpected ? startedAt : undefined);
         results.push(result);
       }
     }

@@ -115,7 +115,10 @@ export interface StateExtension {
   readonly delayMs: number;
   /** How often the job was claimed, including the claims that used no attempt. */
   readonly claims: number;
-  /** When the job was last claimed and finished, by the worker's clock, or -1. */
+  /**
+   * When the job was last claimed and finished, by the worker's clock, or -1. A finished job may also have the times of
+   * an assigned attempt, by the clock of the leader's machine.
+   */
   readonly claimedAt: number;
   readonly finishedAt: number;
   /**
@@ -262,7 +265,7 @@ export const outcomes = ["running", "completed", "error", "fatal", "returned", "
 /** How an attempt has ended, or that it goes on. */
 export type Outcome =
   | { readonly outcome: "returned" | "crashed" }
-  /** No record stores when an attempt has started, so its worker tells each new leader. */
+  /** No record stores when a running attempt has started, so its worker tells each new leader. */
   | { readonly outcome: "running"; readonly startedAt?: number }
   /** `value`: what the handler has returned, as JSON. Empty if the queue does not keep it. */
   | { readonly outcome: "completed"; readonly value: string }

@@ -37,6 +37,18 @@ export function extensionOf({ record, state }: Pick<StoredJob, "record" | "state
   );
 }
 
+/**
+ * The extension that a job's next state starts from. The times of an assigned attempt describe only the state in which
+ * it has ended. An extension that holds nothing else is dropped with them, so that a retried job takes no more memory.
+ */
+function inheritedExtension({ record, state }: StoredJob): StateExtension | undefined {
+  const extension = state?.extension;
+  if (extension === undefined || extension.leaseMs > 0 || extension.finishedAt < 0) return extension;
+  const untimed = { ...extension, claimedAt: -1, finishedAt: -1 };
+  const implied = Object.entries(extensionOf({ record, state: undefined }));
+  return implied.every(([name, value]) => untimed[name as keyof StateExtension] === value) ? undefined : untimed;
+}
+
 /** The state after a transition. It has an extension only if the job had one, or is given one here. */
 export function next(
   job: StoredJob,
@@ -59,8 +71,9 @@ export function next(
     retriedVersion: change.retriedVersion ?? state?.retriedVersion ?? 0,
     payloadVersion: state?.payloadVersion ?? 0,
   };
-  if (extended === undefined && state?.extension === undefined) return plain;
-  const before = extensionOf(job);
+  const inherited = inheritedExtension(job);
+  if (extended === undefined && inherited === undefined) return plain;
+  const before = inherited ?? extensionOf({ record, state: undefined });
   const dedupeRole = to === "parked" ? "parked" : before.dedupeRole === "parked" ? "holder" : before.dedupeRole;
   const extension: StateExtension = { ...before, placement: "kept", dedupeRole, ...extended };
   return Object.assign(plain, { extension });
@@ -213,7 +226,7 @@ export function retried(
   counts: Partial<StateRecord> = { attempts: 0, crashes: 0 },
   extended?: Partial<StateExtension>,
 ): StateRecord {
-  const reset = (extended ?? job.state?.extension) && {
+  const reset = (extended ?? inheritedExtension(job)) && {
     placement: "last" as const,
     claimedAt: -1,
     finishedAt: -1,

@@ -162,7 +162,7 @@ export class JobSnapshot<Value> extends WithPayload<Value> implements JobInfo<Va
     else this.startedAt = startedAt === undefined ? undefined : startedAt - skewMs;
     this.worker = worker && processOf(worker).id;
     this.finishedAt = isFinished(state) ? at : undefined;
-    const isTimed = isFinished(state) && leaseMs > 0 && claimedAt >= 0 && finishedAt >= claimedAt;
+    const isTimed = isFinished(state) && claimedAt >= 0 && finishedAt >= claimedAt;
     this.durationMs = isTimed ? finishedAt - claimedAt : undefined;
     this.error = failureOf(state) ?? (listState === "completed" ? undefined : attributes.error);
     this.stack = this.error === undefined || listState === "doubtful" ? undefined : lastStackOf(attributes.trace);

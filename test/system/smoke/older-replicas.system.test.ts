@@ -35,6 +35,24 @@ for (const release of compatibleReleases.slice(compatibleReleases.indexOf(releas
       await expectPlainCalls(queue);
     });
 
+    test("it opens a file whose jobs have durations, and leaves no outdated one after a retry", async () => {
+      const options = { file: join(tempFolder(), "mail.queue"), copies: 1 };
+      const refuse = () => Promise.reject(new Error("refused"));
+      const before = await (await start(library)).open(options);
+      before.work(refuse);
+      for (const key of ["kept", "retried"]) await before.add("mail", { key, attempts: 1 });
+      await expect.poll(() => before.count("failed")).toBe(2);
+      await before.close();
+      const { openOld, open } = await start(library);
+      const old = await openOld(options);
+      old.work(refuse);
+      expect(await old.retry("retried")).toBe(true);
+      await expect.poll(() => old.count("failed")).toBe(2);
+      const caller = await open({});
+      expect((await caller.get("kept")).durationMs).toBeGreaterThanOrEqual(0);
+      expect((await caller.get("retried")).durationMs).toBeUndefined();
+    });
+
     test.each(["an upgrade", "a rollback"])("%s keeps keys, delays, settings and schedules", async (way) => {
       const { open, openOld, warnings } = await start(library);
       const [openBefore, openAfter] = way === "an upgrade" ? [openOld, open] : [open, openOld];

@@ -12,7 +12,7 @@ import {
   type QueueRecord,
   settingsOf,
 } from "../../model/records.js";
-import { amended, done, extensionOf, requeued, retried } from "../../model/transitions.js";
+import { amended, done, extensionOf, isClaimed, requeued, retried } from "../../model/transitions.js";
 import { whyViewTooLarge } from "../../model/views.js";
 import type { ArgsOf, CommandResult, Handlers } from "../../protocol/commands.js";
 import { failureDeletions, forgetFailure } from "../last-failure.js";
@@ -26,7 +26,8 @@ const logShare = 0.25;
 function lastActivityOf(job: StoredJob, skewMs: number): number {
   const { record, state } = job;
   const { finishedAt, claimedAt } = extensionOf(job);
-  if (isFinished(state)) return finishedAt >= 0 ? finishedAt : state!.at - skewMs;
+  // Only BullMQ goes by the stored time. The queue's own clock also holds after the machine's has been set.
+  if (isFinished(state)) return finishedAt >= 0 && isClaimed(job) ? finishedAt : state!.at - skewMs;
   return claimedAt >= 0 ? claimedAt : (settingsOf(record).createdAt ?? record.addedAt - skewMs);
 }
 
