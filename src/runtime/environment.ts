@@ -10,7 +10,7 @@ import {
   canonicalIp,
   isWildcard,
   joinAddress,
-  parseAddress,
+  parseConfiguredAddress,
   parseWireAddress,
 } from "../core/model/address.js";
 import { maxPauseLimitMs } from "../core/model/reserved-tags.js";
@@ -121,7 +121,7 @@ const expectedAddresses = "ip:port or name:port, with commas between several";
 
 function readAddresses(text: string): readonly Address[] | undefined {
   const addresses = text.split(/[\s,]+/).filter((part) => part !== "");
-  const read = addresses.map(parseAddress);
+  const read = addresses.map(parseConfiguredAddress);
   return read.every((address) => address !== undefined && !isWildcard(address)) ? (read as Address[]) : undefined;
 }
 

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { SeedsFileError } from "../../src/net/errors.js";
+import { environment } from "../../src/runtime/environment.js";
 import { parseSeeds, readSeedsFile } from "../../src/storage/seeds-file.js";
 import { atEnd, tempFolder } from "../support/cleanup.js";
 
@@ -225,4 +226,10 @@ test.each([
 
 test.each(["127.0.0.1:000", "127.0.0.1:065536", "2001:db8::1:0370"])("leading zeros do not make %s a seed", (text) => {
   expect(() => parseSeeds(text, "config.txt")).toThrow("is not a seed address");
+});
+
+test.each(["seeds", "peers"])("the variable for %s also accepts a port with leading zeros", (name) => {
+  vi.stubEnv(`HEARSAY_${name.toUpperCase()}`, "127.0.0.1:0801, [::1]:005001");
+  atEnd(() => void vi.unstubAllEnvs());
+  expect(environment[name]).toEqual(["127.0.0.1:801", "[::1]:5001"]);
 });
