@@ -270,7 +270,7 @@ function NetworkTotals() {
     ["Permanently lost", counted(figures.lost, "message")],
     ["Send queue", formatBytes(figures.queuedBytes)],
     ["Links", counts(figures.links, (key) => securityLabels[key] ?? key)],
-    ["Version", counts(figures.versions, (key) => key)],
+    ["Version", counts(figures.versions, (key) => (figures.versions.size === 1 ? key : `on ${key}`))],
   ];
   return (
     <dl class="together">

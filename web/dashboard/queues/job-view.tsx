@@ -72,6 +72,7 @@ function Details(props: QueueProps & { readonly job: JobDetailsAnswer }) {
     ["Priority", String(job.priority)],
     ["ID", job.id],
   ];
+  const hasHeaders = Object.keys(job.headers ?? {}).length > 0;
   const omitted = job.logLines - job.log.length;
   return (
     <>
@@ -100,12 +101,7 @@ function Details(props: QueueProps & { readonly job: JobDetailsAnswer }) {
         text={[...(omitted > 0 ? [`(${counted(omitted, "earlier line")})`] : []), ...job.log].join("\n")}
       />
       <Part title="Options" text={JSON.stringify(job.options, undefined, 2)} />
-      <Part
-        title="Headers"
-        text={Object.entries(job.headers ?? {})
-          .map(([name, value]) => `${name}: ${value}`)
-          .join("\n")}
-      />
+      <Part title="Headers" text={hasHeaders ? JSON.stringify(job.headers, undefined, 2) : null} />
     </>
   );
 }
