@@ -10,7 +10,7 @@ import type { HandlerErrorEvent, NoWorkerEvent } from "./events/call-events.js";
 import { Emitter } from "./events/emitter.js";
 import { type ApplicationEvent, type PeerEventMap, senderOf } from "./events/peer-events.js";
 import type { QueueTroubleEvent } from "./events/queue-trouble-event.js";
-import type { CodedStorageEvent } from "./events/storage-event.js";
+import { type CodedStorageEvent, storageText } from "./events/storage-event.js";
 import { Interceptors } from "./interceptors.js";
 import { SharedMaps } from "./maps/shared-maps.js";
 import { MultipartAssembler } from "./outbound/multipart.js";
@@ -161,7 +161,8 @@ export class PeerServices {
    * Emits an event. If it reports lost data or a stuck queue and has no listener, prints a warning too.
    */
   emitLoss(event: CodedStorageEvent | UnsentEvent | QueueTroubleEvent, isLoss = true): void {
-    if (isLoss && !this.events.has(event.type)) this.warn(event.message);
+    if (isLoss && !this.events.has(event.type))
+      this.warn(event.type === "storage" ? storageText(event) : event.message);
     this.emit(event);
   }
 }

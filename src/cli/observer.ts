@@ -1,6 +1,7 @@
 /** A peer that joins the network for a moment, to publish or ask something, and leaves. */
 
 import { HearsayError } from "../api/errors.js";
+import { storageText } from "../api/events/storage-event.js";
 import type { Peer } from "../api/peer.js";
 import type { PeerTuning } from "../core/config.js";
 import { now } from "../net/platform/clock.js";
@@ -56,8 +57,9 @@ export async function observe<Result>(
 ): Promise<Result> {
   const observer = await Observer.start(contacts, options);
   // While the application is stopped, the command reads the queues' files itself, and its output may then lack jobs.
+  // It also rewrites an empty file, so the application would never report that one.
   observer.peer.on("storage", (event) => {
-    if (event.code === "file-damaged") output.warning(event.message);
+    if (event.code === "file-damaged" || event.code === "file-empty") output.warning(storageText(event));
   });
   try {
     return await Promise.race([

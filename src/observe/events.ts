@@ -2,6 +2,7 @@
 
 import { detailOf, HearsayError } from "../api/errors.js";
 import type { PeerEventMap } from "../api/events/peer-events.js";
+import { storageText } from "../api/events/storage-event.js";
 import type { Peer } from "../api/peer.js";
 import type { Address } from "../core/model/address.js";
 import type { PeerState, Tags } from "../core/model/record.js";
@@ -123,7 +124,7 @@ const events: { readonly [Type in keyof PeerEventMap]: EventTexts<PeerEventMap[T
     notice: ({ remote, message }) => `${remote}: ${message}`,
   },
   credentials: { warning: ({ message }) => message, notice: ({ message }) => message },
-  storage: { warning: ({ message }) => message, notice: ({ message }) => message },
+  storage: { warning: storageText, notice: storageText },
 };
 
 /** The texts for an event of this type. */

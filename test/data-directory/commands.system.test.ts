@@ -95,6 +95,16 @@ test("doctor and status report a damaged file, with and without the application,
   expect((await hearsay(dataDir, ["doctor"])).code).toBe(0);
 });
 
+test("a command that finds an emptied file warns, because the application will find it rewritten", async () => {
+  const dataDir = tempFolder();
+  await hearsay(dataDir, ["queue", "add", "mail", "ann"]);
+  writeFileSync(join(dataDir, "mail.queue"), "");
+  expect(await hearsay(dataDir, ["queue", "list"])).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining("mail.queue had no bytes"),
+  });
+});
+
 test("reading the damaged file of a stopped replica warns, and changes nothing", async () => {
   const folder = tempFolder();
   const file = join(folder, "mail.queue");

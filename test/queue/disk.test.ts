@@ -95,6 +95,19 @@ test("a file that was truncated to no bytes is reported, and a new file in new d
   await expect.poll(() => messages).toEqual([expect.stringContaining(`${file} had no bytes`)]);
 });
 
+test.each(["a process warning", "a plain logger"])("%s gets the code of a storage event", async (receiver) => {
+  const { file } = temporaryFile();
+  writeFileSync(file, "");
+  const lines = [];
+  const warn = (line) => void lines.push(line);
+  const spy = vi.spyOn(process, "emitWarning").mockImplementation(warn);
+  onTestFinished(() => spy.mockRestore());
+  const logger = receiver === "a plain logger" ? { debug() {}, info() {}, warn, error: warn } : undefined;
+  await using peer = await createPeer({ listen: "127.0.0.1:0", network: "storage-codes", logger });
+  await openQueue(peer, "mail", { file, copies: 1 });
+  await expect.poll(() => lines).toContainEqual(expect.stringMatching(/had no bytes.* \(file-empty\)$/));
+});
+
 test.each([
   ["is renewed stays taken", true, true, false],
   ["is no longer renewed is free", true, false, true],

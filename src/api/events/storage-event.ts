@@ -77,3 +77,8 @@ export type CodedStorageEvent = StorageEvent & { readonly code: StorageCode };
 
 /** Emits `storage` for a path that the receiver knows. */
 export type StorageReport = (code: StorageCode, message: string) => void;
+
+/** The event as a line of a plain log. It includes the code, by which the manual lists causes and fixes. */
+export function storageText({ message, code }: StorageEvent): string {
+  return code === undefined ? message : `${message} (${code})`;
+}
