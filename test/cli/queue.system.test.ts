@@ -124,8 +124,8 @@ test("a job is shown and removed by its key, and the status has completed jobs a
   const queue = await openQueue(peer, "mail", { store: true, copies: 1 });
   const key = "a\x1b[2J";
   const id = await addCompletedJob(queue, key, "ann", [key]);
-  expect((await run(["show", "mail", key])).stdout).toContain(
-    '  key:      a\\x1b[2J\n  payload:  ann\n  progress: 50\n  result:   "ann"\n  log:      a\\x1b[2J\n' +
+  expect((await run(["show", "mail", key])).stdout.replace(/(?<=duration: )[\d.]+/, "0")).toContain(
+    '  key:      a\\x1b[2J\n  duration: 0s\n  payload:  ann\n  progress: 50\n  result:   "ann"\n  log:      a\\x1b[2J\n' +
       '  options:  {"attempts":20,"backoff":{"initialMs":1000,"maxMs":60000}}\n  headers:  {"tenant":"a"}\n',
   );
   expect((await run(["show", "mail", id, "--json"])).lines()).toMatchObject([

@@ -220,7 +220,7 @@ describe.skipIf(!hasBrowser()).each(screens)("the Queues tab on %s", (_screen, o
     await click("Purge");
     await follow(shownMarkup);
     await shows(`Progress 50 Result "${shownMarkup}" Log sent ${shownMarkup}`);
-    await shows(/Options \{ "attempts": 20,.* Headers \{ "tenant": "a" \}/);
+    await shows(/Duration \d.* Options \{ "attempts": 20,.* Headers \{ "tenant": "a" \}/);
     expect([await page.locator(".queues img").count(), await queue.count("completed")]).toEqual([0, 1]);
   });
 
