@@ -15,7 +15,7 @@ import {
 import { ProcessList } from "../storage/data-directory/processes.js";
 import { environment } from "./environment.js";
 import { listenOf, type PeerOptions, settingsOf } from "./peer-options.js";
-import { warnOfNewDirectory } from "./setup-warnings.js";
+import { warn, warnOfNewDirectory } from "./setup-warnings.js";
 
 /** On one machine nothing is gained by giving up early: a killed process is detected at once anyway. */
 const defaultMaxPauseMs = 30_000;
@@ -49,7 +49,7 @@ export async function openDirectory(dataDir: string, given: PeerOptions): Promis
   const { network: wanted } = settingsOf(isLocal ? { ...given, secret: { file } } : given);
   try {
     const isNew = !isDataDirectory(path);
-    const network = await prepareDirectory(path, wanted);
+    const network = await prepareDirectory(path, wanted, (message) => warn(message, given.logger));
     // A path on a tool's command line is expected to be relative to the shell's directory.
     if (isNew && (!given.observer || dataDir === environment.dataDir)) warnOfNewDirectory(path, given);
     mustBelong(path, network, given);

@@ -19,7 +19,8 @@ interface GivenOptions {
 /** A process may start many peers with one logger. */
 const logged = new WeakMap<Logger, Set<string>>();
 
-function warn(message: string, logger: Logger | undefined): void {
+/** Gives a message once to the logger, or prints it as a process warning if there is none. */
+export function warn(message: string, logger: Logger | undefined): void {
   if (typeof logger?.warn !== "function") warnOnce(printable(message));
   else if (!logged.get(logger)?.has(message)) {
     logged.set(logger, (logged.get(logger) ?? new Set<string>()).add(message));

@@ -65,10 +65,8 @@ export class DiskDirectory implements DataDirectory {
   /** Creates the socket of this process. @throws HearsayError `storage` as a rejection */
   async listen(): Promise<void> {
     try {
-      this.#listing = new Listing(this.#list, this.self, {
-        isHolder: () => this.#isHolder(),
-        onAsk: () => this.#onAsk?.(),
-      });
+      const owner = { isHolder: () => this.#isHolder(), onAsk: () => this.#onAsk?.() };
+      this.#listing = new Listing(this.#list, this.self, owner, this.#user.report);
       await this.#listing.listen();
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
@@ -226,7 +224,7 @@ export class DiskDirectory implements DataDirectory {
   async #restore(): Promise<void> {
     const { network, secret, report } = this.#user;
     this.#listing?.withdraw();
-    await prepareDirectory(this.path, network);
+    await prepareDirectory(this.path, network, (message) => report("file-unusable", message));
     if (secret !== undefined) await createOnce(layoutOf(this.path).secret, `${secret}\n`);
     await this.listen();
     this.#listing!.update(this.#user.entry());

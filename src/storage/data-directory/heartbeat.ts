@@ -19,12 +19,9 @@ export function startHeartbeat(folder: string, name: string): void {
   writeFileSync(join(folder, heartbeatFileOf(name)), "", { mode: 0o600 });
 }
 
-/**
- * Touches the heartbeat file. It never rejects, because the checks of the directory and its queues report a deleted
- * folder or a failing disk.
- */
+/** Touches the heartbeat file. @throws the errors of Node.js as a rejection */
 export async function renewHeartbeat(folder: string, name: string): Promise<void> {
-  await utimes(join(folder, heartbeatFileOf(name)), new Date(), new Date()).catch(() => {});
+  await utimes(join(folder, heartbeatFileOf(name)), new Date(), new Date());
 }
 
 /**

@@ -47,20 +47,30 @@ function ownerAdvice(directory: string, { code }: NodeJS.ErrnoException): string
  * Creates what is missing.
  *
  * @param network - the network of a new directory
+ * @param warn - gets a problem that does not keep the directory from working
  * @returns the network of the directory
  * @throws Error as a rejection, which says what is wrong
  */
-export async function prepareDirectory(directory: string, network: string): Promise<string> {
+export async function prepareDirectory(
+  directory: string,
+  network: string,
+  warn: (message: string) => void,
+): Promise<string> {
   const { manifest, secret, processes } = layoutOf(directory);
   // Kubernetes and Docker give a volume to root, and let the application's user write in it.
   mustOwn(directory, "it", true);
   for (const path of [manifest, secret, processes]) mustOwn(path, path, false);
   await createFolder(directory, 0o700);
-  // An existing directory works without `.gitignore`. In a new one, the next write reports the problem.
-  await createOnce(join(directory, ".gitignore"), gitIgnore).catch(() => {});
+  // The directory works without `.gitignore`. If the next writes fail too, their error is the one that matters.
+  const failure = await createOnce(join(directory, ".gitignore"), gitIgnore).catch((error: Error) => error);
   await createOnce(manifest, `${JSON.stringify({ format, network })}\n`);
   const stored = await networkOfDirectory(directory);
   await createFolder(processes, 0o700);
+  if (failure) {
+    warn(
+      `can't write a .gitignore into the data directory ${directory}: ${failure.message}. If the directory is in a repository, keep it out of Git yourself, because it has the secret and the jobs`,
+    );
+  }
   return stored;
 }
 

@@ -7,6 +7,7 @@
  */
 import { existsSync, utimesSync } from "node:fs";
 import { join } from "node:path";
+import type { StorageReport } from "../../api/events/storage-event.js";
 import { entryFileOf, hiddenNameOf, type ProcessEntry, writeEntry } from "./entries.js";
 import { heartbeatIntervalMs, renewHeartbeat, startHeartbeat } from "./heartbeat.js";
 import { removeIfPossible } from "./layout.js";
@@ -28,8 +29,11 @@ export class Listing {
   #revealedAt: number | undefined;
   #entry: ProcessEntry | undefined;
   #timer: NodeJS.Timeout | undefined;
+  readonly #report: StorageReport;
+  #isHeartbeatFailing = false;
 
-  constructor(list: ProcessList, name: string, owner: SocketOwner) {
+  constructor(list: ProcessList, name: string, owner: SocketOwner, report: StorageReport) {
+    this.#report = report;
     this.#list = list;
     this.#name = name;
     this.socket = new ProcessSocket(owner);
@@ -41,7 +45,7 @@ export class Listing {
     await this.socket.listen(socketFolders, this.#name);
     await this.#hiddenSocket.listen(socketFolders, hiddenNameOf(this.#name));
     startHeartbeat(folder, this.#name);
-    this.#timer = setInterval(() => void renewHeartbeat(folder, this.#name), heartbeatIntervalMs);
+    this.#timer = setInterval(() => void this.#beat(), heartbeatIntervalMs);
     this.#timer.unref?.();
     try {
       // Release 0.7 deletes a socket without a plain entry once it is a minute old.
@@ -83,6 +87,21 @@ export class Listing {
     this.socket.stopListening();
     this.#hiddenSocket.close();
     this.#list.remove(this.#name);
+  }
+
+  async #beat(): Promise<void> {
+    try {
+      await renewHeartbeat(this.#list.folder, this.#name);
+      this.#isHeartbeatFailing = false;
+    } catch (error) {
+      // A withdrawn listing needs no heartbeat, and the directory's check restores and reports a deleted one.
+      if (this.#isHeartbeatFailing || !this.isIntact) return;
+      this.#isHeartbeatFailing = true;
+      this.#report(
+        "directory-unusable",
+        `this process can't renew its heartbeat in the data directory ${this.#list.directory}, so a second machine that uses the directory would not be refused: ${(error as Error).message}. Fix the cause, and restart the process`,
+      );
+    }
   }
 
   get #listedName(): string {
