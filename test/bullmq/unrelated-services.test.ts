@@ -57,10 +57,68 @@ test.each(["a client", "its own folder"])(
   },
 );
 
-test("a factory without files is never the first replica of a queue that it has not opened", async () => {
+test("a service without files is not the first replica of another queue, even while it starts", async () => {
+  const { start, until, network } = await serviceWorld();
+  const queue = (await start()).queue();
+  const thumbnails = await start({ store: true, ...one });
+  const adding = queue.add("job", 0);
+  await network.advance(2_000);
+  thumbnails.queue("thumbnails");
+  await expect(until(adding)).rejects.toThrow("Start the service that stores it");
+});
+
+test.each([1, 2])("%i factories that only store, in memory, create the queues of their clients", async (copies) => {
   const { start, until } = await serviceWorld();
+  for (let index = 0; index < copies; index++) await start({ store: true, copies });
+  expect(await until(outcomeOf((await start()).queue().add("job", 0)))).toBe("stored");
+});
+
+test("a factory that only stores, in memory, stays out of a queue whose files a client has seen", async () => {
+  const { service, start, until } = await serviceWorld();
+  const billing = await service("billing", "billing", one);
+  const queue = (await start()).queue("billing");
+  await until(queue.add("job", 0));
+  await billing.drain();
   await start({ store: true, ...one });
-  await expect(until((await start()).queue().add("job", 0))).rejects.toThrow("Start the service that stores it");
+  expect(await until(outcomeOf(queue.add("job", 0)))).toBe("timeout");
+});
+
+test.each([
+  { copies: 1, count: 1, opens: "main", first: "start" },
+  { copies: 1, count: 1, opens: undefined, first: "start" },
+  { copies: 2, count: 2, opens: "main", first: "start" },
+  { copies: 2, count: 2, opens: "main", first: "stop" },
+  { copies: 2, count: 3, opens: "main", first: "stop" },
+])(
+  "deployments onto empty disks keep a queue that no new process opens: %j",
+  async ({ copies, count, opens, first }) => {
+    const { service, start, until } = await serviceWorld();
+    const running = [];
+    for (let index = 0; index < count; index++) running.push(await service(`old${index}`, opens, { copies }));
+    for (const process of running) await process.open("tenant");
+    const queue = (await start()).queue("tenant");
+    await until(queue.add("job", 0));
+    for (let index = 0; index < 2 * count; index++) {
+      if (first === "stop") await running.shift().drain();
+      running.push(await service(`new${index}`, opens, { copies }));
+      if (first === "start") await running.shift().drain();
+      await until(queue.add("job", 0));
+    }
+    expect(await until(queue.count())).toBe(1 + 2 * count);
+  },
+);
+
+test.each([false, true])("an owner that returns has its jobs (its heir still runs: %s)", async (heirRuns) => {
+  const { service, start, until, network } = await serviceWorld();
+  const [billing, heir] = [await service("billing", "billing", one), await service("heir", undefined, one)];
+  const queue = (await start()).queue("billing");
+  await until(queue.add("job", 0));
+  await billing.drain();
+  await until(heirRuns ? queue.add("job", 0) : heir.peer.drain());
+  await service("billing", "billing", one);
+  await network.advance(3_000);
+  if (heirRuns) expect(heir.disk.folder.queues()).toEqual([]);
+  expect(await until(queue.count())).toBe(heirRuns ? 2 : 1);
 });
 
 test("a factory with files stores a queue that has no owner, also after its restart", async () => {
@@ -102,7 +160,7 @@ test("equal processes continue a queue after the only one that had opened it has
 test("a lent copy serves again when an own replica returns, even one with an empty disk", async () => {
   const { service, start, until, network } = await serviceWorld();
   const own = [await service("a", "billing"), await service("b", "billing")];
-  const mail = await service("mail", undefined);
+  const mail = await service("mail", "mail");
   const queue = (await start()).queue("billing");
   await until(queue.add("job", 0));
   await until(Promise.all(own.map(({ peer }) => peer.drain())));

@@ -7,8 +7,10 @@
  * - With more than 2 × `copies` − 1 replicas a partition could split the queue, so it fills only the places up to that.
  * - A queue that has been seen with `copies` files of its own is *foreign*, and its service expects every job in those
  *   files. So it gets fewer volunteers than a quorum, and they serve only while one of its own replicas does.
- * - Without files it would confirm jobs that are not on disk. So it then stays out of a queue that has had files, and of
- *   one without replicas, whose files may be about to return.
+ * - A deployment may delete the old folders before the new processes have opened every queue. So when the last own
+ *   replicas drain, a factory of the same application becomes their *heir*, and serves until the queue has its own again.
+ * - Without files it would confirm jobs that are not on disk. So it then stays out of a queue that has had files. Unless
+ *   it only stores, it also stays out of one without replicas, whose files may be about to return.
  * - It takes the options of the replicas that are there.
  */
 
@@ -18,7 +20,13 @@ import type { ForeignMarks, QueueFolder } from "../file/queue-folder.js";
 import { memberOf, queuePrefix, type ReplicaMember, replicasOf, type Standing } from "../group/members.js";
 import { isSelfSufficient, standingOf } from "../group/standing.js";
 import { isBullmqName, type ReplicaOptions, Requests } from "./requests.js";
+import type { StorageContext } from "./stored-queue.js";
 import { type Interest, needsReplicas, type QueueFacts, type StoragePolicy, StoredQueues } from "./stored-queues.js";
+
+/** A service opens its queues soon after it has created its factory. Until then, it looks like one that only stores. */
+const startupMs = 5_000;
+/** An application is recognized by the queues that it opens first. It may go on to open one for each tenant. */
+const firstOpenedMax = 100;
 
 /** What a factory with a folder keeps on disk. */
 export interface FactoryFiles {
@@ -34,7 +42,8 @@ export function storeForFactory(
   options: ReplicaOptions,
 ): StoredQueues {
   const context = { peer, hooks, requests: Requests.of(peer, hooks), folder: files?.folder, isBullmq: true };
-  const queues = new StoredQueues(context, new FactoryPolicy(peer, options, files));
+  const reviewAll = (): void => queues.changed([...context.requests.byQueue.keys()]);
+  const queues = new StoredQueues(context, new FactoryPolicy(context, options, files, reviewAll));
   queues.start();
   // A replica that begins to drain frees a place for a volunteer, and announces that only in its queue's presence list.
   const changed = new Set<string>();
@@ -54,6 +63,7 @@ export function storeForFactory(
 
 class FactoryPolicy implements StoragePolicy {
   readonly #peer: Peer;
+  readonly #context: StorageContext;
   readonly #options: ReplicaOptions;
   readonly #files: FactoryFiles | undefined;
   /** The foreign queues that this process has met. Its disk may have refused their marks. */
@@ -62,10 +72,21 @@ class FactoryPolicy implements StoragePolicy {
   readonly #onDisk = new Set<string>();
   /** The queues that this factory has stored while they had no replicas of their own. */
   readonly #ownerless = new Set<string>();
-  #hasOpenedQueue = false;
+  readonly #firstOpened = new Set<string>();
+  readonly #startedUpAt: number;
+  readonly #reviewAll: () => void;
+  #awaitsStartup = false;
 
-  constructor(peer: Peer, options: ReplicaOptions, files: FactoryFiles | undefined) {
-    this.#peer = peer;
+  constructor(
+    context: StorageContext,
+    options: ReplicaOptions,
+    files: FactoryFiles | undefined,
+    reviewAll: () => void,
+  ) {
+    this.#peer = context.peer;
+    this.#context = context;
+    this.#startedUpAt = context.hooks.schedule.now + startupMs;
+    this.#reviewAll = reviewAll;
     this.#options = options;
     this.#files = files;
   }
@@ -82,8 +103,15 @@ class FactoryPolicy implements StoragePolicy {
     const replicas = this.#replicasOf(name);
     const isVolunteer = (other: ReplicaMember): boolean =>
       requests.some((one) => one.id === other.id && one.isVolunteer);
-    const isForeign = this.#isForeign(queue, replicas);
-    if (isForeign && replicas.every((one) => one.replica.isDraining || isVolunteer(one))) return "suspended";
+    const own = replicas.filter((one) => !one.replica.isDraining && !isVolunteer(one));
+    if (isSelfSufficient(own)) this.#context.requests.set(name, this, undefined);
+    let isForeign = this.#isForeign(queue, replicas);
+    if (isForeign && own.length === 0) {
+      if (!replicas.some((one) => this.#mayInheritFrom(one, queue))) return "suspended";
+      this.#forget(name);
+      this.#context.requests.set(name, this, { isHeir: true });
+      isForeign = false;
+    }
     // Another factory of this peer may be about to store the queue with other options.
     const isUsed = requests.some((one) => needsReplicas(one) && one.isBullmq && one.id !== id);
     if (!isForeign && !isUsed) return "none";
@@ -127,20 +155,48 @@ class FactoryPolicy implements StoragePolicy {
   }
 
   opened(queue: string): void {
-    this.#hasOpenedQueue = true;
+    if (this.#firstOpened.size < firstOpenedMax) this.#firstOpened.add(queue);
     this.#forget(queue);
   }
 
+  get #onlyStores(): boolean {
+    return this.#firstOpened.size === 0;
+  }
+
   /**
-   * Whether this factory may be a queue's first replica. A process that only stores can't be told from a service that
-   * has started before the queue's owner. A file keeps the jobs in either case, until that owner merges them.
+   * Whether a replica belongs to this factory's application: both have opened some queue, or this one has opened none.
+   * A wrong guess loses no job, because a volunteer's copy never empties the owner's file.
+   */
+  #mayInheritFrom({ id }: ReplicaMember, { requests }: QueueFacts): boolean {
+    if (id === this.#peer.id || requests.some((one) => one.id === id && one.isVolunteer && !one.isHeir)) return false;
+    const isShared = (name: string): boolean =>
+      (this.#context.requests.byQueue.get(name) ?? []).some((one) => one.id === id && one.stored && !one.isVolunteer);
+    return this.#onlyStores || [...this.#firstOpened].some(isShared);
+  }
+
+  /**
+   * Whether this factory may be a queue's first replica. The queue may have an owner that has yet to start. A file keeps
+   * the jobs until that owner merges them. Memory may not, so it is used only by a process that has no other purpose.
    */
   #mayCreate({ requests }: QueueFacts): boolean {
     const hasOwner = requests.some((one) => one.isOpening || one.use === "wanted" || (one.stored && !one.isVolunteer));
-    return this.#files !== undefined && !hasOwner;
+    if (hasOwner) return false;
+    if (this.#files !== undefined) return true;
+    return this.#onlyStores && !requests.some((one) => one.wasSelfSufficient) && this.#hasStartedUp();
   }
 
-  /** Decides whether a queue is foreign, and remembers it until the queue is obliterated or opened here. */
+  /** If it returns false, the queues are reviewed when the startup has ended. */
+  #hasStartedUp(): boolean {
+    const { schedule } = this.#context.hooks;
+    const leftMs = this.#startedUpAt - schedule.now;
+    if (leftMs > 0 && !this.#awaitsStartup) {
+      this.#awaitsStartup = true;
+      schedule.after(leftMs, this.#reviewAll);
+    }
+    return leftMs <= 0;
+  }
+
+  /** Decides whether a queue is foreign, and remembers it until it is obliterated, inherited or opened here. */
   #isForeign({ name, requests }: QueueFacts, replicas: readonly ReplicaMember[]): boolean {
     const local = replicas.find(({ id }) => id === this.#peer.id);
     if (this.#files === undefined || (local && standingOf(local) === "opened")) return false;
@@ -151,8 +207,9 @@ class FactoryPolicy implements StoragePolicy {
       return isEvident;
     }
     if (this.#foreign.has(name)) return true;
+    if (this.#context.requests.own(name).isHeir) return false;
     // A process that only stores is not another service, and must not lose its queues to a script with a folder.
-    if (!this.#hasOpenedQueue && this.#ownerless.has(name)) return false;
+    if (this.#onlyStores && this.#ownerless.has(name)) return false;
     // A file that this process does not have open is that of another process which shares the folder.
     if (!marks.has(name) && (!isEvident || (local === undefined && folder.queues().includes(name)))) return false;
     this.#foreign.add(name);
@@ -164,6 +221,7 @@ class FactoryPolicy implements StoragePolicy {
     this.#foreign.delete(queue);
     this.#onDisk.delete(queue);
     this.#ownerless.delete(queue);
+    this.#context.requests.set(queue, this, undefined);
     this.#files?.marks.delete(queue);
   }
 

@@ -39,6 +39,8 @@ export interface QueueRequest extends ReplicaOptions {
   readonly isDeleted?: boolean | undefined;
   /** Whether a factory stores the queue only because other processes use it. */
   readonly isVolunteer?: boolean | undefined;
+  /** Whether a volunteer continues the queue for a process of its own application, which has drained. */
+  readonly isHeir?: boolean | undefined;
   /** Whether the process's factory is about to store the queue for its application. */
   readonly isOpening?: boolean | undefined;
   /** Whether the process has seen the queue with enough files of its own: see `isSelfSufficient`. */
@@ -158,6 +160,7 @@ export class Requests {
       stored: first("stored"),
       isDeleted: first("stored") ? undefined : first("isDeleted"),
       isVolunteer: first("isVolunteer"),
+      isHeir: first("isHeir"),
       isOpening: first("isOpening"),
       wasSelfSufficient: first("wasSelfSufficient"),
       error: first("error"),
