@@ -129,7 +129,8 @@ describe("the holder of another machine", () => {
 
   test("keeps this machine out while it runs", async () => {
     const { dataDir, name } = await heldElsewhere();
-    const heartbeat = setInterval(() => renewHeartbeat(join(dataDir, "processes"), name), 200);
+    // The last one may still be pending when the folder is deleted.
+    const heartbeat = setInterval(() => renewHeartbeat(join(dataDir, "processes"), name).catch(() => {}), 200);
     atEnd(() => clearInterval(heartbeat));
     const before = readdirSync(dataDir, { recursive: true });
     await expect(createPeer({ dataDir })).rejects.toMatchObject({
