@@ -1,6 +1,8 @@
 /** The recent activity of a queue, for charts. It is kept only in memory. */
 
-/** A queue at one time. The values hold until the next sample. `completed` and `failed` are the leader's totals. */
+/**
+ * A sample of a queue's counts, which is valid until the next sample. `completed` and `failed` are the leader's totals.
+ */
 export type ActivitySample = [at: number, waiting: number, delayed: number, completed: number, failed: number];
 
 /** What a leader has seen in its term. Times are on the queue's clock. */

@@ -1,6 +1,7 @@
 /**
  * The values of a job that change independently of its state. Each has its own version, so progress from one side of a
- * partition does not undo a new payload from the other. Log lines are attributes too, whose version is their place.
+ * partition does not undo a new payload from the other. Log lines are attributes too, and their versions give their
+ * order in the log.
  */
 import { firstReaching } from "../../core/collections/binary-search.js";
 import { type AttributeRecord, contentBytes } from "./records.js";
@@ -11,9 +12,12 @@ export type AttributeName = "payload" | "progress" | "result" | "error" | "trace
 /** Values by name. An empty one deletes the attribute. */
 export type AttributeValues = { readonly [Name in AttributeName]?: string | undefined };
 
-/** Begins the name of a log line. The rest identifies the call that wrote it, and its version is its place. */
+/**
+ * The prefix of a log line's attribute name. The rest of the name identifies the call that wrote the line, and the
+ * attribute's version is the line's position in the log.
+ */
 export const logPrefix = "log:";
-/** The lines up to the version of this attribute have been dropped. */
+/** The name of the attribute that marks where the log was trimmed: all lines up to its version have been dropped. */
 export const logFloor = "logFloor";
 
 /** Even an empty attribute takes memory, so it must count toward `maxBytes`. */
@@ -40,7 +44,7 @@ export function attributeRecords(values: Readonly<Record<string, string | undefi
 /** The named values and the log of one job, with their total size. */
 export class Attributes {
   #bytes = 0;
-  /** A job has a handful at most, for which an array is smaller than a map. */
+  /** A job has only a few named attributes, so an array takes less memory than a map. */
   #named: readonly AttributeRecord[] = none;
   #lines: AttributeRecord[] | undefined;
 

@@ -2,24 +2,25 @@
 import { type CallsRecord, recordBytes } from "./records.js";
 
 /**
- * Callers don't announce themselves, so a replica can't tell when one has gone. Beyond these limits, the least recent
- * ones are forgotten.
+ * A replica can't tell when a sender has gone, because senders don't announce themselves. So it forgets the least
+ * recently active senders when it exceeds these limits.
  */
 const sendersMax = 4_096;
 const bytesMax = 4_194_304;
 
 /**
- * A sender is remembered for this long, even if other queues need the space. See `late-resends.ts` for later resends.
+ * A sender's results are kept for this long, even if other queues need the memory. `late-resends.ts` handles resends
+ * that arrive after that.
  */
 export const resendMaxMs = 600_000;
-/** No lane has this sender. Its record carries {@link CallResults.forgottenUntil} into snapshots and files. */
+/** A reserved sender name, whose record stores {@link CallResults.forgottenUntil} in snapshots and files. */
 const forgottenSenders = "forgotten";
 
 /** The last `calls` record of each sender, at one replica. */
 export class CallResults {
   /** Least recent first. */
   readonly #bySender = new Map<string, CallsRecord>();
-  /** Since when each record has exceeded the size given to {@link shrink}. */
+  /** When {@link shrink} first found each record to be beyond the size limit. */
   readonly #excessSince = new WeakMap<CallsRecord, number>();
   #bytes = 0;
   #forgottenUntil: number | undefined;
@@ -58,8 +59,9 @@ export class CallResults {
   }
 
   /**
-   * Forgets the least recent senders that exceed a size. Records have no time of their own, so each goes only if an
-   * earlier call has found it in excess at least {@link resendMaxMs} ago.
+   * Forgets the least recently active senders, to bring the results down to `maxBytes`. A recent result may still be
+   * needed for a resend, but records have no timestamp. So a record is dropped only if an earlier call found it beyond
+   * the limit at least {@link resendMaxMs} ago.
    */
   shrink(maxBytes: number, now: number): void {
     let bytes = this.#bytes;

@@ -10,16 +10,21 @@ import { SortedList } from "./sorted-list.js";
 /** An entry's name is its kind, a colon, and a name within that kind. */
 export type EntryKind = "setting" | "label" | "schedule" | "dedupe" | "rate" | "history";
 
-/** Obliterating a queue leaves the tombstone of this label. It tells such a queue from one that has merely run empty. */
+/**
+ * Obliterating a queue leaves a tombstone for this label, which distinguishes the queue from one that is merely empty.
+ */
 export const erasedLabel = "hearsay.erased";
 
-/** The value of a `dedupe` entry: the job that has opened the window. It may be gone. */
+/** The value of a `dedupe` entry: the job that opened the deduplication window. That job may no longer be stored. */
 export interface DedupeWindow {
   readonly id: string;
   readonly name: string;
 }
 
-/** When an entry is written. The term keeps the entries of one call together if two sides write in the same millisecond. */
+/**
+ * The time and term of a write. If both sides of a partition write in the same millisecond, the term breaks the tie, so
+ * that all entries of one call win or lose together.
+ */
 export interface Moment {
   readonly now: number;
   readonly term?: number;
@@ -89,8 +94,8 @@ export class Entries {
   }
 
   /**
-   * The schedules in the order of their next runs. Keeping this list parses each change of a schedule, so the first
-   * read creates it.
+   * The schedules in the order of their next runs. Maintaining this list means parsing every change to a schedule, so
+   * it is created only when it is first read.
    */
   get schedulesByTime(): SortedList<TimedSchedule> {
     if (this.#schedulesByTime !== undefined) return this.#schedulesByTime;
@@ -112,7 +117,7 @@ export class Entries {
     return entry?.value && (entry.expiresAt === 0 || entry.expiresAt > now) ? JSON.parse(entry.value) : undefined;
   }
 
-  /** The entries of a kind that never expire, in order of their names. None may change during the iteration. */
+  /** The non-expiring entries of one kind, sorted by name. No entry may change during the iteration. */
   *ofKind(kind: EntryKind, after?: string): Iterable<EntryRecord> {
     const prefix = `${kind}:`;
     for (const entry of this.#lasting.from(({ name }) =>
@@ -149,8 +154,8 @@ export class Entries {
     const old = this.#byName.get(record.name);
     if (old !== undefined && !isNewer(record, old)) return false;
     if (old !== undefined) this.#delete(old);
-    // Expired entries are freed here. Only a new entry takes more memory, and it carries the time, so a follower needs
-    // no timer.
+    // Memory grows only when an entry is written, and each entry carries a timestamp. So expired entries are freed
+    // here, and a follower needs no timer for that.
     this.expire(record.at);
     this.#byName.set(record.name, record);
     this.#listOf(record).add(record);

@@ -5,8 +5,8 @@ import { type EventRecord, recordBytes } from "./records.js";
 import { SortedList } from "./sorted-list.js";
 
 /**
- * The limit for the log. A job has three or four events, and a burst of adds is much faster than a listener in a busy
- * process.
+ * The size limit of the event log. It must be large, because each job causes three or four events, and a burst of adds
+ * produces them much faster than a listener in a busy process reads them.
  */
 const logMaxBytes = 16_777_216;
 

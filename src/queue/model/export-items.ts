@@ -1,4 +1,7 @@
-/** The units of an export: whole jobs, and the entries that hold a queue's settings, schedules and windows. */
+/**
+ * The units of an export: whole jobs, and the entries that hold a queue's settings, schedules and deduplication
+ * windows.
+ */
 import type { DedupeWindow, EntryKind } from "./entries.js";
 import {
   type AttributeRecord,
@@ -37,7 +40,7 @@ export function scheduleIn(entry: EntryRecord): ScheduleEntry | undefined {
   return splitName(entry)[0] === "schedule" ? JSON.parse(entry.value) : undefined;
 }
 
-/** The same item on a clock that is ahead by `byMs`. Times that are not on the queue's clock stay as they are. */
+/** Converts an item's times to a clock that is ahead by `byMs`. Only times on the queue's clock are changed. */
 export function shifted(item: Item, byMs: number): Item {
   const moved = <Times extends ScheduleEntry["run"]>(job: Times): Times => ({
     ...job,

@@ -5,7 +5,7 @@
 import { isEvictableFailure, type StoredJob } from "./job-index.js";
 import { contentBytes, type JobRecord } from "./records.js";
 
-/** A job's record, the headers of its strings, and its places in the store and the index. */
+/** The heap overhead of a job: its record, the headers of its strings, and its entries in the store and the index. */
 const jobHeapBytes = 400;
 const keyHeapBytes = 96;
 const stateHeapBytes = 160;
@@ -54,8 +54,8 @@ export function footprintOf({
   let heapBytes = jobHeapBytes + (record.key ? keyHeapBytes : 0) + (record.dedupeKey ? keyHeapBytes : 0);
   if (state !== undefined) {
     heapBytes += stateHeapBytes + (state.extension === undefined ? 0 : extensionHeapBytes);
-    // A running job's `detail` is its worker's name, which is not the application's data, and so does not count. An
-    // error does, and so does an extension, which can outweigh a small job.
+    // A running job's `detail` is its worker's name, which is not the application's data, and so does not count. A
+    // failed job's error does count. So does a state extension, which can be larger than a small job.
     if (state.phase === "failed" || state.extension !== undefined) bytes += contentBytes(state);
   }
   if (attributes !== undefined) {
@@ -65,7 +65,10 @@ export function footprintOf({
   return { jobs: 1, bytes, heapBytes: heapBytes + bytes };
 }
 
-/** The footprint of attributes or entries. One character beyond Latin-1 makes a string take two bytes for each. */
+/**
+ * The footprint of attributes or entries. Strings count twice on the heap, because a single character outside Latin-1
+ * makes the whole string take two bytes per character.
+ */
 export function footprintOfText(bytes: number, records = 1): Footprint {
   return { jobs: 0, bytes, heapBytes: 2 * bytes + records * attributeHeapBytes };
 }

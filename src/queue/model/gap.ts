@@ -1,4 +1,4 @@
-/** Tells when the running replicas of a queue can't vouch for all of its jobs. */
+/** Detects when the running replicas of a queue may be missing some of its jobs. */
 import { isBinding, majorityOf } from "../consensus/voter-list.js";
 import type { Store } from "./store.js";
 
@@ -6,7 +6,7 @@ import type { Store } from "./store.js";
  * Why jobs may be missing:
  *
  * - `handed-over`: the copy was emptied because other replicas had the jobs, and none of those has returned.
- * - `outdated`: the replicas that are absent are enough to have continued the queue.
+ * - `outdated`: enough replicas are absent that they could have continued the queue by themselves.
  */
 export interface Gap {
   readonly cause: "handed-over" | "outdated";
@@ -16,10 +16,11 @@ export interface Gap {
 }
 
 /**
- * Without binding voters, one replica that is opened alone with `copies: 1` continues, and looks like a complete queue.
+ * Returns the reason why jobs may be missing, if there is one. Unless the voter list is binding, a replica that is
+ * opened alone with `copies: 1` continues the queue, and would otherwise appear to have all of its jobs.
  *
- * @param store - a copy into which those of all running replicas are merged
- * @param running - under a binding list, only voters count
+ * @param store - the merged copies of all running replicas
+ * @param running - the number of running replicas. If the voter list is binding, only voters count
  */
 export function gapOf({ isCleared, replicaCount, voters }: Store, running: number, copies: number): Gap | undefined {
   const binds = isBinding(voters);

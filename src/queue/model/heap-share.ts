@@ -1,12 +1,12 @@
 /**
- * The part of a heap that its queues have in common. A limit for each queue can't protect the heap: forty queues would
- * overflow it, and a single one would leave most of it unused.
+ * The *share*: the part of the heap that all queues of a process use together. A limit for each queue can't protect the
+ * heap: forty queues would overflow it, and a single one would leave most of it unused.
  *
- * Pinned jobs get what they need, until the share is used up. History has the rest, and the queues with the most of it
- * give some back whenever the share is exceeded.
+ * Pinned jobs get what they need, until the share is used up. History (evictable finished jobs) gets the rest. Whenever
+ * the share is exceeded, the queues with the most history evict some of it.
  *
  * Jobs that were stored under a higher limit can exceed the share from the start. A script with a small heap would
- * delete them merely by reading. So loading evicts nothing, and failed jobs then give way only as new jobs arrive.
+ * delete them merely by reading. So loading evicts nothing, and failed jobs are later evicted only as new jobs arrive.
  */
 import type { Schedule } from "../../api/scheduling/schedule.js";
 import type { MemoryLimit } from "./memory-limit.js";
@@ -27,14 +27,17 @@ const callsReviewMs = 60_000;
 /** The part of the share for producers without stored jobs. Each script that adds a job leaves one behind. */
 const producersShare = 1 / 8;
 /**
- * After an outage, the last senders of a queue may resend, no matter how long they have been silent. So each queue
- * keeps this many producers, and about as many results.
+ * After an outage, the most recent senders of a queue may resend their calls, however long they have been silent. So
+ * each queue remembers at least this many producers, and the results of about as many senders.
  */
 export const producersMin = 32;
 const callsMinBytes = 8_192;
-/** History is evicted in steps of this part of the share, because dividing it visits every queue. */
+/**
+ * Dividing the space for history requires a pass over all queues, so eviction happens in steps of this fraction of the
+ * share.
+ */
 const evictionStep = 1 / 128;
-/** Jobs grow while they run. After loading, that evicts nothing up to this part of the share. */
+/** Jobs grow while they run. After loading, they may grow by this fraction of the share before anything is evicted. */
 const growthShare = 1 / 16;
 /** Leaders in other processes are told when the space for pinned jobs has changed by this part of the share. */
 const newsStep = 1 / 16;
@@ -44,21 +47,21 @@ const newsStep = 1 / 16;
  */
 const virtualHeapBytes = 2_147_483_648;
 /**
- * In the global registry, because a process may load both the ES module and the CommonJS copy of this file. The number
- * keeps out the copy of a release whose share has other methods.
+ * The key is in the global symbol registry, because a process may load both the ES module and the CommonJS copy of this
+ * file. Its version number prevents sharing the object with a release whose `HeapShare` has different methods.
  */
 const shareKey = Symbol.for("hearsay.queues.heap.2");
 
 /** How many bytes of a replica's heap one queue may take, by tier. History has a limit only while it must shrink. */
 export interface Allowance {
-  /** The whole share of that heap. */
+  /** The size of the share for all queues in the replica's heap. */
   readonly share: number;
-  /** Set if the container decides that share. */
+  /** Set if the container's memory limit determines the size of the share. */
   readonly limitedBy?: "container" | undefined;
   readonly pinned: number;
   readonly failed?: number | undefined;
   readonly completed?: number | undefined;
-  /** The number of producers without stored jobs. Set only while it must shrink. */
+  /** The maximum number of producers without stored jobs. Set only while the queue has too many. */
   readonly producers?: number | undefined;
 }
 
@@ -67,7 +70,7 @@ export interface Tenant {
   readonly store: Store;
   /** False if the replica has limits of its own. All its jobs then count as pinned. */
   readonly sharesHeap: boolean;
-  /** Whether it is getting jobs that were stored before, from its file or from another replica. */
+  /** Whether the replica is loading existing jobs, from its file or from another replica. */
   readonly isLoading: boolean;
   /** The heap that the staged pages of bulks take, whose jobs are not in the store yet. */
   readonly stagedBytes: number;
@@ -79,14 +82,17 @@ export interface Tenant {
   allowanceChanged(): void;
 }
 
-/** In bytes, except for `producers`, whose bytes are part of `pinned`. */
+/** A replica's heap usage in bytes. `producers` is a count instead, and their bytes are included in `pinned`. */
 type Use = Record<"pinned" | "failed" | "completed" | "events" | "calls" | "producers", number>;
 type HistoryLimits = Pick<Allowance, "failed" | "completed">;
 
 interface Account {
   use: Use;
   followerShare: number;
-  /** The number of jobs after loading. A job that replaces another, as a schedule's run does at each start, is not new. */
+  /**
+   * The number of jobs after loading. New jobs are detected by a higher count, so a job that replaces another, as a
+   * schedule's run does at each start, does not count as new.
+   */
   loadedJobs: number;
   limits: HistoryLimits | undefined;
   producersMax?: number | undefined;
@@ -125,18 +131,18 @@ function exceeds({ failed, completed }: Use, limits: HistoryLimits): boolean {
 
 /** Adds up what the replicas in one heap take, and gives each an {@link Allowance}. */
 export class HeapShare {
-  /** The limit of the heap, or what the container leaves of it. */
+  /** The heap limit, or a lower value if the container has too little memory for that heap. */
   heapBytes: number = virtualHeapBytes;
   limitedBy: MemoryLimit = "heap";
   readonly #accounts = new Map<Tenant, Account>();
   readonly #total: Use = { ...noUse };
-  /** The used bytes when history was last divided. 0 once the evictions have brought them within the share. */
+  /** The value of `usedBytes` when the space for history was last divided. 0 once usage is within the share again. */
   #dividedAt = 0;
-  /** Up to these used bytes nothing is evicted. Set by loading, and 0 once a new job has arrived. */
+  /** Nothing is evicted until `usedBytes` exceeds this value. Loading sets it, and the first new job resets it to 0. */
   #toleratedBytes = 0;
   /** What pinned and failed jobs took when they were loaded. 0 once they are within the share. */
   #inheritedBytes = 0;
-  /** The number of producers when they were last divided, or the lowest since. */
+  /** The lowest number of idle producers since their limit was last divided among the queues. */
   #producersDividedAt = 0;
   #callsReviewedAt = Number.NEGATIVE_INFINITY;
   #toldPinned = 0;
@@ -167,7 +173,10 @@ export class HeapShare {
     return pinned + failed + completed;
   }
 
-  /** Takes a new measurement. A container's limit can be lowered while it runs, which counts like a restart in it. */
+  /**
+   * Updates the memory limit. A container's limit can be lowered at run time. The stored jobs are then treated as if
+   * the process had restarted and loaded them under the lower limit.
+   */
   setLimit({ heapBytes, limitedBy }: Pick<HeapShare, "heapBytes" | "limitedBy">): void {
     const isLower = heapBytes < this.heapBytes;
     this.heapBytes = heapBytes;
@@ -240,7 +249,7 @@ export class HeapShare {
     this.#toleratedBytes = this.usedBytes + growthShare * this.maxBytes;
   }
 
-  /** Limits what exceeds the share after an account has changed, and tells the other tenants. */
+  /** Enforces the limits after an account has changed, and notifies the tenants whose allowance is affected. */
   #enforce(account: Account): void {
     const total = this.#total;
     const { maxBytes } = this;
@@ -279,7 +288,8 @@ export class HeapShare {
   #divideProducers(): void {
     const { producers } = this.#total;
     const fitting = this.maxBytes / idleProducerHeapBytes;
-    // Loaded producers stay, like loaded jobs, unless they would keep out the new job that ends this tolerance.
+    // Like loaded jobs, loaded producers are tolerated until a new job arrives. They still get only half of the share,
+    // because otherwise they could leave no space for that job.
     const mostShare = this.usedBytes <= this.#toleratedBytes ? 1 / 2 : producersShare;
     this.#producersDividedAt = Math.min(this.#producersDividedAt, producers);
     if (producers <= Math.max(mostShare * fitting, this.#producersDividedAt + evictionStep * fitting)) return;

@@ -2,11 +2,11 @@
  * A copy's history: the terms whose logs it contains, oldest first.
  *
  * A leader applies a change before its followers have it. If it is then cut off, the next leader continues without that
- * change, and callers see a queue in which it has never happened. Merging it later would undo what they were told. So
- * a copy is *superseded* by one that is further on and contains all that it knows to be confirmed. If it has confirmed
- * changes that the other lacks, both sides of a partition have continued, and the copies have *diverged*.
+ * change, and callers see a queue in which it has never happened. Merging it later would undo what they were told. So a
+ * copy is *superseded* by a more recent copy that contains all of its confirmed changes. If the older copy has
+ * confirmed changes that the other lacks, both sides of a partition have continued, and the copies have *diverged*.
  *
- * An empty history says nothing of a copy. That is so for standbys, damaged files, and whatever release 0.6 has written.
+ * An empty history gives no information about a copy. Standbys, damaged files and files of release 0.6 have one.
  */
 import { isBinding, type KnownList, noVoters, type VoterList } from "../consensus/voter-list.js";
 import type { TermSpan } from "./records.js";
@@ -14,7 +14,10 @@ import type { TermSpan } from "./records.js";
 /** The spans of one copy. */
 export type History = readonly TermSpan[];
 
-/** How another copy relates to this one. `behind`: this one supersedes it. `ahead`: it supersedes this one. */
+/**
+ * How another copy relates to the local copy. It is `behind` if the local copy supersedes it, and `ahead` if it
+ * supersedes the local copy.
+ */
 export type Relation = "behind" | "ahead" | "diverged";
 
 /** A copy that has been away for more elections than this is taken to have diverged. */
@@ -25,7 +28,7 @@ export const partialHistory: History = [{ term: 0, leader: "", position: 0, conf
 
 const isSameTerm = (one: TermSpan, other: TermSpan): boolean => one.term === other.term && one.leader === other.leader;
 
-/** Positive if the first history is further on. */
+/** Compares histories by their last term and position. The result is positive if the first is more recent. */
 export function compareHistories(one: History, other: History): number {
   const [last, otherLast] = [one.at(-1), other.at(-1)];
   if (last === undefined || otherLast === undefined) return one.length - other.length;
@@ -55,7 +58,10 @@ export function knownListOf(copy: {
   return { list: list ?? { ...noVoters, since: history.at(-1)?.term ?? 0 }, hasSeen, isErased };
 }
 
-/** Whether a majority has decided all that lies between two lists, so that their copies can't have diverged. */
+/**
+ * Whether every change from one voter list to the other was decided by a majority. If so, the copies that have these
+ * lists can't have diverged.
+ */
 export function shareOneLog(one: VoterList, other: VoterList = noVoters): boolean {
   return isBinding(one) && isBinding(other) && one.lineage === other.lineage && one.since === other.since;
 }
@@ -63,7 +69,8 @@ export function shareOneLog(one: VoterList, other: VoterList = noVoters): boolea
 /**
  * Compares another replica's history with this replica's, to decide which copy wins a merge.
  *
- * @param isOneLog - see {@link shareOneLog}. It decides if the histories have no term in common, as after damage
+ * @param isOneLog - see {@link shareOneLog}. It matters only if the histories have no term in common, for example after
+ *   a file was damaged
  */
 export function relationOf(own: History, other: History, isOneLog = false): Relation {
   const lead = compareHistories(own, other);
@@ -74,7 +81,7 @@ export function relationOf(own: History, other: History, isOneLog = false): Rela
   return containsConfirmed(other, own) ? "ahead" : "diverged";
 }
 
-/** The history of a copy that contains both. */
+/** The history of a copy that results from merging two copies with these histories. */
 export function unionOf(one: History, other: History): History {
   const spans = one.filter((span) => !other.some((same) => isSameTerm(same, span)));
   for (const span of other) {

@@ -81,8 +81,9 @@ function compareDueTimes(one: StoredJob, other: StoredJob): number {
 }
 
 /**
- * Whether a failed job gives way when its queue is full. BullMQ keeps all failed jobs by default, and a schedule adds
- * runs whether or not the queue has space. Either would otherwise fill the queue for good.
+ * Whether a failed job may be evicted from a full queue. This applies to BullMQ's jobs, because BullMQ keeps all failed
+ * jobs by default, and to the runs of schedules, which are added even if the queue has no space. Both kinds would
+ * otherwise fill the queue permanently.
  */
 export function isEvictableFailure({ record, state }: StoredJob): boolean {
   return state?.phase === "failed" && (isOfBullmq(record) || scheduleOf(record) !== undefined);
@@ -104,7 +105,7 @@ export class JobIndex {
   readonly running = new Set<StoredJob>();
   /** Oldest failure first. */
   readonly failed = new SortedList<StoredJob>((one, other) => compareFailures(one.state!, other.state!));
-  /** The failed jobs that give way to new ones. */
+  /** The failed jobs that may be evicted to make space for new jobs. */
   readonly evictable = new SortedList<StoredJob>((one, other) => compareFailures(one.state!, other.state!));
   readonly doubtful = new SortedList<StoredJob>((one, other) => compareFailures(one.state!, other.state!));
   readonly completed = new SortedList<StoredJob>((one, other) => compareFailures(one.state!, other.state!));
@@ -152,8 +153,9 @@ export class JobIndex {
     const { dedupeKey, key, addedAt } = job.record;
     const state = stateOf(job);
     if (state !== "waiting") job.list = this[state === "detached" ? "running" : state];
-    // No clock is read, so clock skew can't hold back a job without a delay. A job that was added by a faster
-    // clock may be delayed to a time before that.
+    // A job is recognized as delayed by its own timestamps, and not by the clock, so that clock skew can't hold back a
+    // job without a delay. The test is `!==`, because a job that was added on a faster clock may later be given a due
+    // time before `addedAt`.
     else job.list = dueAtOf(job) !== addedAt ? this.delayed : this.#dueListOf(job);
     job.list.add(job);
     if (isEvictableFailure(job)) this.evictable.add(job);
@@ -184,7 +186,10 @@ export class JobIndex {
     return job?.list === this.delayed || job?.list === this.overdue;
   }
 
-  /** Makes delayed jobs overdue or waiting if they are due. It may need several calls: see {@link nextDueAt}. */
+  /**
+   * Makes delayed jobs overdue or waiting if they are due. One call moves a limited number of jobs, and
+   * {@link nextDueAt} shows whether more are due.
+   */
   promote(now: number, onDue?: (job: StoredJob) => void): void {
     for (let count = 0; count < promotionsMax && this.nextDueAt <= now; count++) {
       const job = this.delayed.first!;

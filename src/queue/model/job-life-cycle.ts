@@ -40,7 +40,7 @@ const transitions = {
   adopt: { from: [...unfinished, "failed"], to: "running" },
   /** The last replicas begin to shut down. */
   detach: { from: ["running"], to: "detached" },
-  /** The attempt has ended without a verdict on the job, so it does not count. */
+  /** The attempt has neither succeeded nor failed, so it does not count. */
   handBack: { from: ["running", "detached"], to: "waiting" },
   /** The attempt has failed, and another one follows. */
   backOff: { from: ["running", "detached"], to: "waiting" },
@@ -55,7 +55,7 @@ const transitions = {
 /** The name of a transition. */
 export type Transition = keyof typeof transitions;
 
-/** A job's state. No phase says `parked`, and a job without a state record is waiting. */
+/** A job's state. `parked` is not stored as a phase, but in the extension. A job without a state record is waiting. */
 export function stateOf({ state }: JobRecords): JobState {
   if (state === undefined) return "waiting";
   return state.phase === "waiting" && state.extension?.dedupeRole === "parked" ? "parked" : state.phase;

@@ -1,13 +1,14 @@
 /**
- * Notes on many jobs of one store. A `Set` or `Map` of half a million jobs blocks the event loop when it grows, misses
- * the CPU's cache at each lookup, and keeps deleted jobs in memory. Jobs are mostly visited in their order of arrival,
- * so these collections group neighbors in that order, and refer to no job.
+ * Compact sets and maps whose keys are the jobs of one store. A `Set` or `Map` of half a million jobs blocks the event
+ * loop when it grows, misses the CPU's cache at each lookup, and keeps deleted jobs in memory. Jobs are mostly visited
+ * in their order of arrival, so these collections group consecutive jobs by arrival number, and hold no references to
+ * them.
  */
 import type { StoredJob } from "./job-index.js";
 
 type Job = Pick<StoredJob, "order">;
 
-/** Groups are small, because in an old queue each job may be alone in its own. */
+/** Groups are small, because the jobs left in an old queue may be so far apart that each needs a group of its own. */
 const groupSize = 16;
 
 const groupOf = ({ order }: Job): number => Math.floor(order / groupSize);
@@ -15,7 +16,7 @@ const placeOf = ({ order }: Job): number => order % groupSize;
 
 /** A set of jobs. */
 export class JobSet {
-  /** By group, one bit for each job. */
+  /** A bit mask for each group, with one bit per job. */
   readonly #bits = new Map<number, number>();
 
   has(job: Job): boolean {
@@ -32,7 +33,7 @@ export class JobSet {
   }
 }
 
-/** A revision for each of some jobs. */
+/** A map from jobs to revision numbers. */
 export class JobRevisions {
   readonly #groups = new Map<number, (number | undefined)[]>();
 

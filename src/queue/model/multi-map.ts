@@ -1,7 +1,9 @@
 /** A map in which a key usually has one value, but may have several. */
 export class MultiMap<Value> {
   readonly #first = new Map<string, Value>();
-  /** An array for every key would double the memory. */
+  /**
+   * The values after a key's first. They are stored separately, because an array for every key would double the memory.
+   */
   readonly #others = new Map<string, Value[]>();
 
   /** The keys that have several values. */

@@ -3,7 +3,7 @@ import { contentBytes, type QueueRecord, recordBytes } from "./records.js";
 
 /** The limit for a page. It allows at most 2,048 records, which take a few milliseconds to apply. */
 export const pageMaxBytes = 262_144;
-/** Upper bounds for the code, numbers and lengths of a key, and of any other record. */
+/** Upper bounds for the encoded type code, numbers and string lengths: in a `key` record, and in any other record. */
 const keyBytes = 16;
 const numbersBytes = 48;
 
@@ -15,7 +15,7 @@ export interface RecordSource<Item extends QueueRecord = QueueRecord> {
 
 /**
  * Reads an iterable on demand. A finished generator still holds its variables, such as all jobs of a snapshot, and a
- * source may live as long as a session. So it lets go of the iterator at the end.
+ * source may live as long as a session. So the source drops its reference to the iterator when that is exhausted.
  */
 export function sourceOf<Item extends QueueRecord>(records: Iterable<Item>): RecordSource<Item> {
   let iterator: Iterator<Item, undefined> | undefined = records[Symbol.iterator]();
@@ -32,7 +32,8 @@ export function sourceOf<Item extends QueueRecord>(records: Iterable<Item>): Rec
 
 /**
  * Like {@link takePage}, for copying a whole state. Each page costs a round trip, which is slow on a busy machine. So
- * more records are fitted in: a page names a producer only when it changes, and only then does the name count.
+ * this function uses a tighter size estimate to fit in more records: it counts the producer's name only where it
+ * changes, since only there is it encoded.
  */
 export function takeBulkPage(source: RecordSource, maxBytes: number): QueueRecord[] {
   let producer = "";
@@ -45,8 +46,8 @@ export function takeBulkPage(source: RecordSource, maxBytes: number): QueueRecor
 }
 
 /**
- * Takes the records that fit, and at least one. A job's state stays in the page of its job, and a mark in that of the
- * record before it.
+ * Takes the records that fit, and at least one. A page never ends between a job and its state, or directly before a
+ * `mark` record.
  */
 export function takePage<Item extends QueueRecord>(
   source: RecordSource<Item>,

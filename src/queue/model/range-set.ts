@@ -13,7 +13,10 @@ const compareRanges = (one: Range, other: Range): number => one.first - other.fi
 
 /** The sequence numbers of one producer's completed or removed jobs. No two of its ranges overlap or touch. */
 export class RangeSet {
-  /** Nearly every past producer has one range, and a list would take several times its memory. At most one is set. */
+  /**
+   * Nearly every past producer has a single range, and a list would take several times as much memory. So a single
+   * range is stored in `#only`, and several in `#ranges`. The two fields are never both set.
+   */
   #only: Range | undefined;
   #ranges: SortedList<Range> | undefined;
 

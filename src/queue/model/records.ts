@@ -23,8 +23,8 @@ export interface JobRecord extends JobKey {
   /** One character per byte. A typed array would take about 250 bytes more. */
   readonly payload: string;
   /**
-   * The application's key. It is empty if the job has no key, but has settings that format 1 lacks: those after
-   * `headers`.
+   * The application's key for the job. It is an empty string, rather than undefined, if a job without a key uses
+   * settings that format 1 lacks (those listed after `headers` in {@link JobSettings}).
    */
   readonly key?: string;
 }
@@ -69,7 +69,10 @@ export interface JobSettings {
 
 /** With {@link defaultBackoff}, the 19 pauses add up to more than ten minutes, whatever the jitter. */
 export const defaultAttempts = 20;
-/** The attempts are meant to outlast an outage. A job that kills its process must be given up much sooner. */
+/**
+ * The limit for attempts is high so that retries outlast an outage. A job that kills its process must be given up much
+ * sooner, so crashes have their own limit.
+ */
 export const defaultMaxCrashes = 5;
 /** The backoff of jobs whose settings have none. */
 export const defaultBackoff: Backoff = { initialMs: 1_000, maxMs: 60_000 };
@@ -106,7 +109,7 @@ export const placements = ["kept", "last", "first"] as const;
 /** How a job relates to its `dedupeKey`. A `parked` job waits for the holder. The index of a role is its code. */
 export const dedupeRoles = ["holder", "none", "parked"] as const;
 
-/** The parts of a state that plain jobs do without. */
+/** The optional fields of a state, which ordinary jobs don't need. */
 export interface StateExtension {
   readonly priority: number;
   readonly placement: (typeof placements)[number];
@@ -230,7 +233,10 @@ export interface TermSpan {
   readonly confirmed: number;
 }
 
-/** The start of a queue from nothing. Its first term is its ID. See `recovery/foundings.ts`. */
+/**
+ * A *founding* is the creation of a queue without any earlier state. It is identified by its first term. See
+ * `recovery/foundings.ts`.
+ */
 export interface Founding extends Pick<TermSpan, "term" | "leader"> {
   /** No job of this founding was added before this time. */
   readonly at: number;
@@ -265,7 +271,7 @@ export const outcomes = ["running", "completed", "error", "fatal", "returned", "
 /** How an attempt has ended, or that it goes on. */
 export type Outcome =
   | { readonly outcome: "returned" | "crashed" }
-  /** No record stores when a running attempt has started, so its worker tells each new leader. */
+  /** The start time of a running attempt is not stored, so its worker reports it to each new leader. */
   | { readonly outcome: "running"; readonly startedAt?: number }
   /** `value`: what the handler has returned, as JSON. Empty if the queue does not keep it. */
   | { readonly outcome: "completed"; readonly value: string }
@@ -317,9 +323,13 @@ export type QueueRecord =
   | { readonly type: "history"; readonly spans: readonly TermSpan[] }
   /** Extends the last span of the history, if that has this term. */
   | ({ readonly type: "mark" } & Omit<TermSpan, "leader">)
-  /** Drops the state, the attributes and the removal of a job. Those of another copy follow. */
+  /**
+   * Drops the state, the attributes and the removal of a job. The following records replace them with another copy's.
+   */
   | (JobKey & { readonly type: "reset" })
-  /** Drops the pause, the entries and the results of commands. Those of another copy follow. */
+  /**
+   * Drops the pause, the entries and the results of commands. The following records replace them with another copy's.
+   */
   | { readonly type: "resetValues" }
   /** `key`: a replica has or wants the job. `cancel`: its handler should stop. */
   | (JobKey & { readonly type: "key" | "cancel" })
@@ -408,12 +418,15 @@ export function settingsOf({ settings }: JobRecord): JobSettings {
   return settings === "" ? {} : JSON.parse(settings);
 }
 
-/** Whether BullMQ has made a job. No other settings contain this string, because the values of headers are strings. */
+/**
+ * Whether a job was added through BullMQ. A substring test is enough: header values are strings, so a header named
+ * `adapter` can't match.
+ */
 export function isOfBullmq({ settings }: JobRecord): boolean {
   return settings.includes('"adapter":{');
 }
 
-/** The peer and the epoch of a producer or member, with which its name begins. */
+/** Parses the peer ID and the epoch from the beginning of a producer's or member's name. */
 export function processOf(name: string): { id: PeerId; epoch: number } {
   const [id, epoch] = name.split("-") as [PeerId, string];
   return { id, epoch: Number.parseInt(epoch, 36) };
@@ -429,7 +442,7 @@ export function nameOf(job: JobRecord): string {
   return job.key || idOf(job);
 }
 
-/** Begins the key of each run of a schedule. BullMQ's IDs have the same form. */
+/** The key prefix of the runs of schedules. BullMQ's IDs have the same form. */
 export const runKeyPrefix = "repeat:";
 
 /** The key of a schedule's run. */

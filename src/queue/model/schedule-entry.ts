@@ -37,7 +37,7 @@ export interface ScheduleEntry {
   readonly template: JobTemplate;
   /** The ID of the next run. Each definition has its own producer, whose runs are numbered from 1. */
   readonly run: JobKey & Pick<JobRecord, "addedAt" | "dueAt">;
-  /** When that run is due by the clock of the timing, which is part of its key. */
+  /** When the next run is due, on the clock that the schedule's timing uses. This time is part of the run's key. */
   readonly nextAt: number;
   /** Only for cron. Release 0.6 writes none, and an export has none. */
   readonly history?: CronHistory | undefined;

@@ -1,4 +1,4 @@
-/** Names in the commands that messages suggest. */
+/** Shell quoting for the commands that error messages suggest. */
 
 /** Quotes a name, so that a command with it can be pasted. */
 export function shellWord(name: string): string {

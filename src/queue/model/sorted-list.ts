@@ -54,13 +54,13 @@ export class SortedList<Item> {
     else this.#blocks.shift();
   }
 
-  /** The first item that has reached a point in the order. */
+  /** The first item for which `hasReached` is true. The predicate must also be true for all later items. */
   find(hasReached: (item: Item) => boolean): Item | undefined {
     const block = this.#blocks[this.#blockOf(hasReached)];
     return block?.[firstReaching(block, hasReached)];
   }
 
-  /** The items from the first that has reached a point in the order. The list must not change during the iteration. */
+  /** Iterates from the first item for which `hasReached` is true. The list must not change during the iteration. */
   *from(hasReached: (item: Item) => boolean): Generator<Item, void, void> {
     const blocks = this.#blocks;
     for (let index = this.#blockOf(hasReached); index < blocks.length; index++) {
@@ -69,7 +69,7 @@ export class SortedList<Item> {
     }
   }
 
-  /** The number of items before the first one that has reached a point. */
+  /** The number of items before the first one for which `hasReached` is true. */
   countBefore(hasReached: (item: Item) => boolean): number {
     const end = this.#blockOf(hasReached);
     let count = firstReaching(this.#blocks[end] ?? [], hasReached);
@@ -109,7 +109,7 @@ export class SortedList<Item> {
     else block.splice(firstReaching(block, hasReached), 1);
   }
 
-  /** The block with the first item that has reached a point, or else the last one. */
+  /** The index of the block with the first item for which `hasReached` is true, or else of the last block. */
   #blockOf(hasReached: (item: Item) => boolean): number {
     const blocks = this.#blocks;
     if (blocks.length <= 1) return 0;

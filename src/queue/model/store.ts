@@ -1,4 +1,6 @@
-/** The replicated state of a queue. Records are its only way to change, and applying a series again does no harm. */
+/**
+ * The replicated state of a queue. It changes only by applying records, and replaying a series of records is harmless.
+ */
 
 import type { Writable } from "../../core/writable.js";
 import { noVoters, overruled, type VoterList } from "../consensus/voter-list.js";
@@ -95,7 +97,7 @@ export class Store {
   readonly history: History = [];
   readonly vote: VoteRecord = { type: "vote", term: 0, leader: "", copyId: "" };
   readonly voters: VoterList = noVoters;
-  /** Empty if they are unknown. */
+  /** The foundings whose jobs this copy contains. Empty if they are unknown. */
   readonly foundings: readonly Founding[] = [];
   /** The number of the queue's replicas, according to the last leader. See `replica-count.ts`. */
   readonly replicaCount: number = 0;
@@ -138,7 +140,10 @@ export class Store {
     return this.#idle.size;
   }
 
-  /** When the producer that is forgotten next had its last job completed. Infinity if all producers have jobs. */
+  /**
+   * The time of the last completion of the idle producer that will be forgotten next. Infinity if all producers have
+   * jobs.
+   */
   get idleSince(): number {
     return this.#idle.values().next().value?.doneAt ?? Number.POSITIVE_INFINITY;
   }
@@ -233,7 +238,8 @@ export class Store {
 
   /** Calls a function for each job, even a removed one. It must not change the store. */
   visitJobs(visit: (job: StoredJob) => void): void {
-    // A loop that runs only once is not optimized at first, and its iterator then allocates a result for each job.
+    // This uses `forEach`, because a `for...of` loop that runs only once starts unoptimized, and would allocate an
+    // iterator result for each job.
     for (const { jobs } of this.#producers.values()) jobs.forEach(visit);
   }
 
@@ -328,8 +334,8 @@ export class Store {
   }
 
   /**
-   * Notes that jobs may be missing. An unknown job is then no longer a sign of a forgotten one, and this copy
-   * supersedes no other.
+   * Records that jobs may be missing from this copy. It then no longer assumes that an unknown job was completed and
+   * forgotten, and it supersedes no other copy.
    */
   markIncomplete(): void {
     this.#writable.horizon = neverForgotten;
@@ -337,8 +343,8 @@ export class Store {
   }
 
   /**
-   * If the completion records of an emptied replica expired before the others have returned, the horizon would make
-   * their jobs doubtful. So this restarts the age of those records when a leader gets them.
+   * Resets the age of an emptied replica's completion records when a leader takes them over. If they expired before the
+   * replicas with the jobs have returned, the horizon would advance and make those jobs doubtful.
    */
   renewIfCleared(now: number): void {
     if (this.isCleared) for (const producer of this.#idle) producer.doneAt = Math.max(producer.doneAt, now);
@@ -370,7 +376,8 @@ export class Store {
   }
 
   /**
-   * The jobs and values, read lazily. Records that are applied after this call must follow it.
+   * The jobs and values, read lazily. The caller must append to the snapshot all records that are applied after this
+   * call.
    *
    * @param withEvents - whether the snapshot is for another replica. Files have no events
    */
@@ -380,7 +387,8 @@ export class Store {
     const producers = [...this.#producers.values()];
     function* records(): Iterable<QueueRecord> {
       for (const part of parts) yield* part;
-      // A list of all jobs would block the event loop. A map's iterator skips deleted jobs, and has later ones last.
+      // Copying all jobs into a list would block the event loop, so this iterates over the live maps. A map's iterator
+      // skips deleted jobs, and visits newly added jobs last.
       for (const { jobs } of producers)
         for (const job of jobs.values()) {
           if (job.order >= arrivals) break;

@@ -17,7 +17,7 @@ import {
   settingsOf,
 } from "./records.js";
 
-/** A job's extension, or the one that says what its other records imply. */
+/** A job's state extension. If it has none, the default values are derived from its job record. */
 export function extensionOf({ record, state }: Pick<StoredJob, "record" | "state">): StateExtension {
   return (
     state?.extension ?? {
@@ -151,7 +151,7 @@ export function adopted(
 ): StateRecord {
   const version = Math.max(versionOf(job) + 1, attempt.version);
   const attempts = Math.max(job.state?.attempts ?? 0, attempt.attempts);
-  // The stored token may be that of another worker's claim.
+  // The token is cleared, because it may belong to another worker's claim.
   return next(job, "adopt", { version, attempts, detail: worker }, isClaimed(job) ? { token: "" } : undefined);
 }
 
@@ -214,7 +214,7 @@ export function doubted(job: StoredJob, now: number): StateRecord {
   return next(job, "doubt", { at: now, detail: isAsAdded ? "" : String(dueAt) });
 }
 
-/** A reminder that was set aside must not be sent early, so a doubtful job keeps its due time. */
+/** When a retried job is due. A doubtful job keeps its due time, so that a reminder, for example, is not sent early. */
 function dueAtOnRetry({ record, state }: StoredJob, now: number): number {
   return state?.phase === "doubtful" ? Math.max(now, Number(state.detail) || record.dueAt) : now;
 }

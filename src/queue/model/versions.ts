@@ -3,10 +3,13 @@
  * writes outranks all that an earlier one has written, however often that one has changed the job.
  */
 
-/** A job that changes more often than this in one term continues in the next one's range, which is harmless. */
+/**
+ * The number of versions in each term. A job that changes more often overflows into the next term's range, which is
+ * harmless.
+ */
 const versionsPerTerm = 2 ** 20;
 
-/** The highest term that a clock may propose. The versions of twice as many terms are still exact integers. */
+/** The highest term that may be derived from the clock. Versions remain safe integers up to twice this term. */
 const clockTermMax = 2 ** 32;
 
 /** The version that follows `previous` in a term. */
