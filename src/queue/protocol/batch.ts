@@ -1,4 +1,7 @@
-/** A message has one head and one page. So in a batch, each command or result says how many of the records are its own. */
+/**
+ * Packs several commands or results into one message. A message has only one JSON head and one page of records, so each
+ * item states how many of the records belong to it.
+ */
 import { type QueueRecord, recordBytes } from "../model/records.js";
 
 interface HasRecords {

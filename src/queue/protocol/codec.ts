@@ -111,7 +111,7 @@ export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
-/** Encodes records behind `headBytes` bytes, all of which the caller must fill. */
+/** Encodes records into a new buffer. Its first `headBytes` bytes are uninitialized, and the caller must fill them. */
 export function encodePage(records: readonly QueueRecord[], headBytes: number): Buffer {
   const bytes = Buffer.allocUnsafe(records.reduce((sum, record) => sum + recordBytes(record), headBytes));
   return bytes.subarray(0, encodeInto(records, bytes, headBytes));
@@ -146,8 +146,8 @@ export function encodeInto(records: readonly QueueRecord[], bytes: Buffer, start
 }
 
 /**
- * Release 0.7 takes an unknown code for damage, but its stores ignore a result. So a record that it does not know is
- * encoded as the result of job 0, which does not exist.
+ * Release 0.7 treats an unknown record code as file damage, but its stores ignore `result` records. So newer record
+ * types are encoded as the result of job 0, which does not exist.
  */
 function wrapped(record: QueueRecord): ResultRecord {
   const noAttempt = { producer: "", seq: 0, version: 0, attempts: 0 };

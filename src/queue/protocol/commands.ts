@@ -125,11 +125,14 @@ export function emptyImportCounts(): ImportCounts {
   return { added: 0, present: 0, finished: 0, duplicates: 0, dropped: 0, entries: 0 };
 }
 
-/** What has become of the jobs of an `add`, by their numbers. A job that is not mentioned has been added. */
+/** The outcome of an `add` for each job, by sequence number. A job that is not listed has been added. */
 export interface AddVerdicts {
   /** The ID of the job's duplicate, or the error with which it is refused. */
   readonly refused: Record<number, { readonly id: string } | { readonly error: "busy" | "failed" }>;
-  /** The key or ID of a job's duplicate, unless they share their key. A parked job has one, and is not refused. */
+  /**
+   * The key or ID of the existing job that each job duplicates, unless the two have the same key. A parked job is
+   * listed here, but not in `refused`.
+   */
   readonly duplicates: Record<number, string>;
   /** The message for each kind of error. */
   readonly reasons: { busy?: string | undefined; failed?: string | undefined };
@@ -171,8 +174,8 @@ interface Signatures {
   addBulk: [BulkPage, BulkVerdicts];
   bulkVerdicts: [{ bulk: number; from: number }, BulkVerdicts];
   /**
-   * Gives completion records to jobs of the sender that were refused on a resend. An earlier leader's copy may still
-   * have them.
+   * Writes completion records for the sender's jobs that were refused on a resend, because an earlier leader's copy may
+   * still contain those jobs.
    */
   withdraw: [{ seqs: readonly number[] }, never];
 
@@ -252,7 +255,10 @@ interface Signatures {
   ];
   /** Null deletes a value. */
   configure: [{ settings?: Record<string, unknown>; labels?: Record<string, string | null> }, { existed: string[] }];
-  /** Deletes a page of everything in a paused queue, and resumes it after the last. The value: whether more is left. */
+  /**
+   * Deletes one page of a paused queue's contents, and resumes the queue after the last page. The value says whether
+   * more is left.
+   */
   erase: [{ evenRunning: boolean }, boolean];
   /**
    * This command and `planRun` carry a job as the template. `ifRun`, `ifPending`: what the caller has read of the next
@@ -281,7 +287,7 @@ interface Signatures {
     never,
   ];
   renew: [OfJob & { token: string; leaseMs: number }, never];
-  /** Ends expired claims. The value names their jobs, and those whose claims a crash has ended since the last call. */
+  /** Ends expired claims. The value lists their jobs, and the jobs whose workers have crashed since the last call. */
   reclaim: [object, string[]];
   /** Carries attributes. */
   annotate: [OfJob, never];
@@ -358,7 +364,7 @@ export type Handlers<Names extends CommandName> = {
 };
 
 /**
- * Commands of one lane run in order. Each lane waits for something else, and must not hold up the others:
+ * Commands of one lane run in order. Each lane waits for a different condition, and must not hold up the others:
  *
  * - `status` needs only the leader. An operator needs it most when the queue is unavailable, and a listener must have
  *   subscribed before jobs start again.

@@ -35,16 +35,21 @@ export interface InSession {
 export interface ClockReading {
   /** The queue's clock. A replica that knows of no job leaves it out. */
   readonly now?: number | undefined;
-  /** If its machine's clock has jumped forward: the time if that jump was real. */
+  /**
+   * Set if the machine's clock has jumped forward: what the queue's time would be if that much time had really passed.
+   */
   readonly claimedNow?: number | undefined;
 }
 
-/** A replica's vote for a leader, with what the leader needs to merge its copy and to outwait earlier leaders. */
+/**
+ * A replica's vote for a leader, with what the leader needs to merge its copy and to wait until the leases of earlier
+ * leaders have expired.
+ */
 export interface Vote {
   readonly history: History;
   /** The leases that the replica has granted, and that still last. */
   readonly leases: readonly OpenLease[];
-  /** Release 0.7 sends none of the rest. */
+  /** Release 0.7 sends neither this field nor the following ones. */
   readonly copyId?: string | undefined;
   readonly voters?: VoterList | undefined;
   readonly foundings?: readonly Founding[] | undefined;
@@ -87,7 +92,10 @@ interface ToLeader {
     },
     { results: readonly Packed<CommandResult>[]; awaits?: StreamPosition | undefined },
   ];
-  /** From a worker whose replica is slow to reach `awaits`. Release 0.7 sends no `awaits` to workers. */
+  /**
+   * Sent by a worker whose own replica is slow to reach the position in `awaits`. Release 0.7 sends no `awaits` to
+   * workers.
+   */
   confirm: [StreamPosition, Nothing];
   hello: [{ member: string }, Nothing];
   report: [{ member: string; session: string }, Nothing];
@@ -104,9 +112,14 @@ interface ToReplica {
   list: [Lacking, Page];
   fetch: [Lacking, Page];
   /**
-   * `position`: the leader's at the end of these records, if the replica then counts as a copy. `isPartial`: they end
-   * within a group. The reply's `reason` says why the replica's file can't be written, and its `copyId` is set if that has
-   * changed. `retiredId`: another replica has this ID too. `isClockOpen`: `now` may still be corrected.
+   * Sends changes to the replica.
+   *
+   * - `position`: the leader's log position after these records. Set if the replica then counts as a copy.
+   * - `isPartial`: the records end in the middle of a group.
+   * - `retiredId`: a copy ID that another replica has too.
+   * - `isClockOpen`: `now` may still be corrected.
+   *
+   * In the reply, `reason` says why the replica's file can't be written, and `copyId` is set if the ID has changed.
    */
   append: [
     InSession & {
@@ -192,13 +205,13 @@ export function isRetiredMessage(bytes: Uint8Array): boolean {
   return bytes[0] === versions.retired;
 }
 
-/** The payload of a refusal that those releases can read. */
+/** Encodes a refusal in the format that releases 0.5 and 0.6 can read. */
 export function encodeRetiredRefusal(reason: string): Uint8Array {
   const reply: Refusal & WithRecords = { ok: false, reason };
   return encodeMessage(reply).fill(versions.retired, 0, 1);
 }
 
-/** @returns undefined if it is malformed, or of an unknown version */
+/** Decodes a request or reply. @returns undefined if the message is malformed, or has an unknown version */
 export function decodeMessage<Message extends object>(bytes: Buffer): Message | undefined {
   if (bytes[0] !== versions.latest) return undefined;
   try {
