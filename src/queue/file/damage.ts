@@ -1,6 +1,6 @@
 /**
  * Remembers that a replica's file was damaged. The file itself is repaired at once, and one line in a log is easily
- * missed. So the copy that was set aside is the record: it is reported until an operator has moved or deleted it.
+ * missed. So the damaged copy that was set aside is reported until an operator has moved or deleted it.
  */
 
 import type { StorageReport } from "../../api/events/storage-event.js";
@@ -8,7 +8,10 @@ import type { Writable } from "../../core/writable.js";
 import type { OwnStorage } from "./locked-storage.js";
 import type { FileHead } from "./read-head.js";
 
-/** The paths are announced to all members, and a failing disk may add one at each start. */
+/**
+ * The number of reported paths is limited, because they are sent to all members, and a failing disk may add one at each
+ * start.
+ */
 const listedMax = 4;
 
 /** The damage of one file. */

@@ -6,7 +6,7 @@ import { sectorBytes } from "./format.js";
 
 /** A file with more unreadable sectors is refused, because then the disk or its connection has probably failed. */
 const badSectorsMax = 64;
-/** A copy decodes nothing, so it can take larger steps. */
+/** Copying a file decodes no records, so it can read larger chunks. */
 const copyBytes = 4 * pieceBytes;
 
 const isUnreadable = (error: unknown): boolean => (error as NodeJS.ErrnoException).code === "EIO";

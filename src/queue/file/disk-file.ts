@@ -46,7 +46,7 @@ export class DiskFile implements LockedStorage, StoredFile {
   #unsynced: number | undefined;
   /** The file that this process has last read or written. Undefined if there was none. */
   #known: KnownFile | undefined;
-  /** Whether `open` has found another file than the known one. */
+  /** Whether `open` has found a different file at the path than `#known`. */
   #hasOpenedOther = false;
   #reading: FileBytes | undefined;
   #damagedCopies: string[] = [];
@@ -64,7 +64,8 @@ export class DiskFile implements LockedStorage, StoredFile {
   async peek(): Promise<FileBytes | undefined> {
     const target = this.target;
     if (this.#isSpareInUse) return undefined;
-    // The last holder of the directory has ended or been replaced, so a second read would only delay the takeover.
+    // The last holder of the directory has ended or been replaced, so checking the file before taking its lock would
+    // only delay the takeover.
     if (this.#isHolder !== undefined && lockKindOf(target) === "shared") return undefined;
     if (!existsSync(`${target}.lock`) || !statSync(target, { throwIfNoEntry: false })?.isFile()) return undefined;
     return await DiskBytes.open(target);
@@ -87,8 +88,8 @@ export class DiskFile implements LockedStorage, StoredFile {
   }
 
   /**
-   * Reports a deletion only in a data directory. Elsewhere the application owns the file, and may delete it before it
-   * closes the peer.
+   * A deleted file counts as gone only in a data directory. Elsewhere the application owns the file, and may delete it
+   * before it closes the peer.
    */
   isGone(): boolean {
     try {
@@ -98,7 +99,7 @@ export class DiskFile implements LockedStorage, StoredFile {
       if (found !== "none") return found === "other";
       return this.#isHolder !== undefined || fstatSync(this.#file.fd).nlink > 0;
     } catch {
-      // The next write reports a disk error. Here it would keep the journal from closing the file.
+      // The next write reports a disk error. Throwing it here would keep the journal from closing the file.
       return false;
     }
   }
@@ -241,7 +242,10 @@ export class DiskFile implements LockedStorage, StoredFile {
     return this.#known?.find(true) ?? (existsSync(this.target) ? "other" : "none");
   }
 
-  /** A backup that was copied over the file has its inode, and a write would spoil it. So the check comes first. */
+  /**
+   * Checks the file before each write. A backup that was copied over the file has the same inode, so a write through
+   * the open descriptor would corrupt that backup.
+   */
   #beginAppend({ length }: Uint8Array): KnownFile {
     const known = this.#known!;
     if (known.find(false) !== "same") throw new Error(this.isHeld() ? goneMessage : lockLostMessage);
@@ -264,7 +268,7 @@ export class DiskFile implements LockedStorage, StoredFile {
     this.#lock!.check();
   }
 
-  /** A link needs no space, and also gets what another program is still writing. */
+  /** Prefers a hard link to a copy: a link needs no disk space, and includes what another program is still writing. */
   async #keepAs(path: string): Promise<void> {
     await link(this.target, path).catch(() => copyFile(this.target, path));
   }

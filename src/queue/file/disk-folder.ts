@@ -47,7 +47,7 @@ export class DiskFolder implements QueueFolder {
     return [...new Set(names)];
   }
 
-  /** The network that the files name. Undefined if none does, as with those of release 0.5. */
+  /** The network name that is stored in the queue files. Undefined if no file has one, as in release 0.5. */
   async network(): Promise<string | undefined> {
     for (const queue of this.queues()) {
       // An unreadable file is reported when its queue is opened.
@@ -86,7 +86,8 @@ export class DiskFolder implements QueueFolder {
    */
   pathOf(queue: string): string {
     const names = [...new Set([fileNameOf(queue), olderFileNameOf(queue)])];
-    // The listing tells names apart that the file system may not: `Mail.queue` is not the older name of `mail`.
+    // The file system may ignore case, so names are compared with the directory listing. Otherwise `Mail.queue` could
+    // be mistaken for the file of the queue `mail`.
     const files = names.length === 1 ? [] : this.#files();
     const found = names.filter((name) => files.includes(name)).map((name) => join(this.#path, name));
     const [path = join(this.#path, names[0]!), unused] = this.#options.prefersOlderNames ? found.reverse() : found;

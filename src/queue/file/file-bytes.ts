@@ -1,4 +1,7 @@
-/** Access to a file in pieces. A file can be twice as large as its jobs, and must not be in memory next to them. */
+/**
+ * Reads a file in pieces. A file can be twice as large as its jobs, so it must not be held in memory as a whole in
+ * addition to them.
+ */
 import { asBuffer } from "../protocol/codec.js";
 
 /** How much is read at a time. The records of one piece take a few milliseconds to apply. */

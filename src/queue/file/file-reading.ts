@@ -8,7 +8,7 @@ import { type FileHead, readHead } from "./read-head.js";
 import { inTurn, type Reader } from "./read-turns.js";
 import { type FileOwner, mustFit, mustOwn, validate } from "./validate.js";
 
-/** A file that has not delivered a piece for this long hangs. */
+/** Reading counts as hung if no piece of the file has arrived for this long. */
 const stallMs = 10_000;
 
 /** What {@link FileReading.restore} has found. */
@@ -63,7 +63,7 @@ export class FileReading {
     if (loaded.largestPageBytes > this.#owner.jobMaxBytes) mustFit(store, this.#owner);
     if (loaded.condition === "damaged") {
       store.markIncomplete();
-      // The copy may have forgotten what it has confirmed, so it is no longer the voter that it was.
+      // A damaged copy may have lost changes that it has acknowledged, so it must give up its ID as a voter.
       store.apply({ ...store.vote, copyId: "" });
     }
     // Only writes follow, which have their own timeouts.

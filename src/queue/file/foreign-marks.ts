@@ -7,7 +7,7 @@ import { fileNameOf } from "./file-names.js";
 import type { ForeignMarks } from "./queue-folder.js";
 
 /**
- * The marks in a folder. Two processes may share it, and a file for each queue needs no lock.
+ * The marks in a folder. Two processes may share the folder, so each mark is a separate file, which needs no lock.
  *
  * @param report - gets the errors of the disk. The process goes on, because only its successor needs the marks
  */

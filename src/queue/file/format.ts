@@ -24,9 +24,9 @@ export const inSection = { marker: 2, checksum: 18, length: 26, body: 34 } as co
 export const sectorBytes = 4_096;
 /** The limit for the records under one checksum, by `recordBytes`. That is at most 64 jobs. */
 export const sectionMaxBytes = 8_192;
-/** A block of this size, or with this many records, is worth a sector of padding. */
+/** A block of at least this size, or with this many records, is followed by a sector of padding. */
 const padded = { bytes: 65_536, records: 512 } as const;
-/** A reader decodes each note, so they are long. A whole number of them fills a sector. */
+/** Padding consists of long notes, because a reader must decode each note. Their size divides that of a sector. */
 const paddingNote = notesOf(" ".repeat(254));
 const stampTag = notesOf("\u0001stamp");
 
@@ -40,7 +40,7 @@ const crcTable = Int32Array.from({ length: 256 }, (_, byte) => {
 const zlibCrc32: ((bytes: Uint8Array, before: number) => number) | undefined =
   globalThis.process?.getBuiltinModule?.("node:zlib").crc32;
 
-/** CRC-32 as in zlib. @param before - that of the preceding bytes */
+/** CRC-32 as in zlib. @param before - the checksum of the preceding bytes */
 export function crc32(bytes: Uint8Array, before = 0): number {
   if (zlibCrc32 !== undefined) return zlibCrc32(bytes, before);
   let crc = ~before;
@@ -84,7 +84,10 @@ export function stampOf(name: string, network: string, marker: Uint8Array): Buff
   return blockWith(marker, stampTag, notesOf(String(latestFormat), name, network));
 }
 
-/** Whether a write needs a stamp. One for each doubling of the size keeps a stamp in the second half of any file. */
+/**
+ * Whether a write needs a stamp. A stamp is written whenever the file's size passes a power of two, so the second half
+ * of any file contains one.
+ */
 export function needsStamp(fileBytes: number, writtenBytes: number): boolean {
   return Math.floor(Math.log2(fileBytes + writtenBytes)) > Math.floor(Math.log2(fileBytes));
 }
@@ -95,7 +98,10 @@ interface Section {
   bytes: number;
 }
 
-/** A job that had lost only its state would run again, or with an outdated payload. So its records stay together. */
+/**
+ * Whether a record must share a section with the previous record. If damage destroyed only a job's state, the job would
+ * run again, or with an outdated payload. So the records of a job stay together.
+ */
 function isAttached(record: QueueRecord, before: QueueRecord): boolean {
   if (record.type === "mark") return true;
   return "seq" in record && "seq" in before && record.seq === before.seq && record.producer === before.producer;
@@ -114,7 +120,7 @@ function place(record: QueueRecord, sections: Section[], mayBegin = true): boole
   return mayBegin;
 }
 
-/** Splits records into the parts that damage can cost. */
+/** Splits records into sections, which are the units that are lost when a file is damaged. */
 export function sectionsOf(records: readonly QueueRecord[]): Section[] {
   const sections: Section[] = [];
   for (const record of records) place(record, sections);
@@ -135,8 +141,8 @@ function putHex(bytes: Buffer, start: number, value: number): void {
  * Encodes records as one block, which its checksum makes atomic. A bulk can have any size, so a large block is divided
  * into *sections* with checksums of their own.
  *
- * The sections of a broken block are used only if another block shows that its write was complete, so an empty one
- * follows. Padding keeps one bad sector from destroying both.
+ * The sections of a damaged block are used only if a later block proves that the write was complete, so an empty block
+ * is appended. Padding between the two keeps one bad sector from destroying both blocks.
  */
 export function blockOf(records: readonly QueueRecord[], marker: Uint8Array): Buffer {
   const sections = sectionsOf(records);

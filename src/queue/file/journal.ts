@@ -107,7 +107,7 @@ export class Journal implements Compactable {
     this.#locked?.listen?.({
       check: () => owner.schedule.soon(() => this.checkFile()),
       keptOther: (path) => {
-        // A plain copy may have read some of the other file's bytes.
+        // If the journal was copying its file, it may have read bytes of the replacement, so it writes a new snapshot.
         this.#isCompactionDue = true;
         owner.report(
           "file-replaced",
@@ -127,7 +127,7 @@ export class Journal implements Compactable {
         this.#fileBytes = content.size;
         const copies = isReusable && this.#slackBytes <= slackMinBytes;
         await (copies ? this.#copy(content, head.marker!) : this.#rewrite()).catch((error) => {
-          // Working off the backlog may be what frees the disk.
+          // A full disk does not prevent opening the queue, because running its jobs may be what frees disk space.
           if (error?.code !== "ENOSPC" && error?.code !== "EDQUOT") throw error;
           this.#fail(error);
         });
@@ -156,7 +156,7 @@ export class Journal implements Compactable {
     return this.#unsaved?.ids() ?? [];
   }
 
-  /** Notes that the file of another replica has the results so far. */
+  /** Forgets the unsaved results so far, because another replica has them in its file. */
   forgetResults(): void {
     this.#unsaved &&= new UnsavedResults(this.#owner.store, []);
   }
@@ -211,8 +211,8 @@ export class Journal implements Compactable {
   }
 
   /**
-   * Notices what an operator has done between writes. It sets {@link error} if the file is no longer in its place, so
-   * that the retry writes it again.
+   * Detects that an operator has moved, replaced or deleted the file between writes. It then sets {@link error}, so
+   * that the retry writes the file again.
    */
   checkFile(): void {
     if (this.#state === "current" && this.#writing === undefined && this.#locked?.isGone?.())
@@ -223,7 +223,7 @@ export class Journal implements Compactable {
   /** Rewrites the file without its dead records. */
   compact(): void {
     this.#isCompactionDue = true;
-    // The caller may be the journal of another peer.
+    // The flush runs on this peer's own schedule, because the caller may be the journal of another peer.
     this.#owner.schedule.soon(() => this.flush());
   }
 
@@ -298,8 +298,9 @@ export class Journal implements Compactable {
         throw error;
       }
     });
-    // Another process would have continued the file. One that is behind is a backup, restored with its whole folder, and
-    // the merge drops its jobs if they have been removed since.
+    // If another process had used the file, its history would have advanced. So a file with an older history is a
+    // backup that was restored with its whole folder. It is preserved, because the merge drops those of its jobs that
+    // have been removed since.
     if (state.size > 0 && compareHistories(state.history, this.#writtenHistory) < 0) this.#locked?.keepIfOther?.();
     this.#owner.absorb(state);
   }
@@ -382,7 +383,7 @@ export class Journal implements Compactable {
     const bytes = this.#takeBlocks();
     const position = this.appended - this.#pending.size;
     const history = this.#pending.size === 0 ? this.#owner.store.history : this.#writtenHistory;
-    // An `append` need not sync more than its own bytes.
+    // An `append` may sync only its own bytes, so earlier unsynced writes are synced first.
     if (this.#unsyncedBytes > 0) await this.#sync();
     await this.#watchdog.append(bytes);
     this.#writtenHistory = history;
@@ -422,7 +423,8 @@ export class Journal implements Compactable {
     const { isCleared, history, vote, voters, entries, snapshotBytes } = store;
     const snapshot = sourceOf(orderedSnapshot(store));
     const clock: QueueRecord = { type: "clock", skewMs: this.skewMs };
-    // One bad sector must not resume a paused backlog, or end its schedules, so these also follow the jobs.
+    // Losing one sector must not resume a paused queue or end its schedules, so these records are written a second time
+    // after the jobs.
     const repeated = sourceOf<QueueRecord>(
       store.size === 0 ? [] : [clock, store.pause, ...entries.ofKind("setting"), ...entries.ofKind("schedule")],
     );
@@ -437,7 +439,8 @@ export class Journal implements Compactable {
       const blocks = takeBlocks(snapshot.first === undefined ? repeated : snapshot, this.#marker);
       bytes += blocks.length;
       yield blocks;
-      // A page may show part of a group, so the new file must not take the old one's place without the rest.
+      // The snapshot reads the live store, so a page may reflect only part of a group of records. The pending changes
+      // are committed now, so that the new file contains the whole group before it replaces the old file.
       const { appended } = this;
       while (this.#state === "current" && this.#pending.size > 0 && this.position < appended)
         committed.push(await this.#commit());

@@ -4,7 +4,7 @@
  */
 import { closeSync, openSync, readSync, statSync } from "node:fs";
 
-/** Enough for a file's random marker. */
+/** The number of leading bytes that are compared, which is enough to include the file's random marker. */
 const sampleBytes = 18;
 
 /** What is at the path: the known file, none, or one that this process has not written. */
@@ -43,10 +43,11 @@ export class KnownFile {
   }
 
   /**
-   * Looks at the path. The file's times decide nothing, because `touch` and `chmod` change them too.
+   * Checks which file is at the path. A new timestamp is no proof of a different file, because `touch` and `chmod` also
+   * change timestamps.
    *
-   * @param isThorough - also finds another file of the same size that was copied over it, which costs too much for each
-   * write
+   * @param isThorough - also detects that a file of the same size was copied over the known file. This is too slow to
+   *   do for each write
    * @throws the errors of Node.js
    */
   find(isThorough: boolean): Found {

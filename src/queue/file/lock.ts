@@ -1,6 +1,7 @@
 /**
- * Gives one process the use of a file. Node.js has no `flock`, so a lock file names its owner. An owner that can't be
- * shown to run, as in another container, loses the lock, and notices that before it acknowledges another write.
+ * Gives one process the use of a file. Node.js has no `flock`, so a lock file names its owner. If a process can't
+ * verify that the owner is running, for example because it is in another container, it takes the lock. The former owner
+ * notices that before it acknowledges another write.
  *
  * The owner renews the lock file's modification time, which shows across containers that it is alive.
  */
@@ -63,7 +64,10 @@ export function lockKindOf(file: string): LockKind | undefined {
   return contentOf(file)?.kind;
 }
 
-/** False if the runtime hides the host's name, so that renewals decide. */
+/**
+ * Whether the lock's owner is on this host. False if the runtime hides the host name, in which case only renewals show
+ * whether the owner is alive.
+ */
 function isOfThisHost(file: string): boolean {
   return hostName() !== "" && contentOf(file)?.host === hostName();
 }
@@ -175,7 +179,7 @@ export class FileLock {
       // longer content.
       writeSync(this.#descriptor, content.padEnd(fstatSync(this.#descriptor).size), 0);
     } catch {
-      // On a full disk, an empty lock still shows a takeover.
+      // The disk may be full. Even an empty lock file lets the former owner detect the takeover.
     }
   }
 
@@ -186,7 +190,7 @@ export class FileLock {
 
   /**
    * Deletes the lock file, unless another process has taken the lock. Only the first call does anything, even if it
-   * throws, because another file may have the descriptor's number by the second.
+   * throws, because the descriptor's number may have been reused by the time of a second call.
    *
    * @throws the errors of Node.js
    */

@@ -16,21 +16,27 @@ export interface OwnStorage extends QueueStorage {
 export interface FileListener {
   /** Called every few seconds while the file is locked, unless the holder of a data directory checks it. */
   check(): void;
-  /** `replace` has found another file at the path, and has kept it under this one. */
+  /** Called when `replace` has found a different file at the queue's path, and has preserved it as `path`. */
   keptOther(path: string): void;
 }
 
 /** What a real file adds to {@link QueueStorage}. Its `open` may be called again after the lock was lost. */
 export interface LockedStorage extends OwnStorage {
-  /** The path behind all links, which is equal for all paths that lead to the file. */
+  /** The file's real path, with all symbolic links resolved. */
   readonly target?: string;
-  /** Reads the file without taking its lock. @returns undefined if `open` would take the file from no other process */
+  /**
+   * Reads the file without taking its lock. @returns undefined if `open` would not take the file away from another
+   * process
+   */
   peek(): Promise<Uint8Array | FileBytes | undefined>;
   /** Whether this process has the lock. */
   isHeld(): boolean;
   /** Whether the process that took the lock has released it or died. A death may show only after repeated calls. */
   isFree(): boolean;
-  /** Appends bytes that survive the end of the process, but a power failure only after {@link sync}. No `append` may be under way. */
+  /**
+   * Appends bytes without syncing. They survive the end of the process, but survive a power failure only after
+   * {@link sync}. It must not be called during an `append`.
+   */
   write?(bytes: Uint8Array): void;
   sync?(): Promise<void>;
   /** Whether the file has been moved, overwritten, deleted or replaced since its last write. */

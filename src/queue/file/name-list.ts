@@ -1,4 +1,4 @@
-/** A list of queue names in a JSON file. It holds no jobs, so it is not synced, and its errors stop nothing. */
+/** A list of queue names in a JSON file. It holds no jobs, so it is not synced, and its errors are not fatal. */
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { fileTrouble } from "../../storage/file-trouble.js";
 import type { NameList } from "./queue-folder.js";

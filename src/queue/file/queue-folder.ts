@@ -1,4 +1,4 @@
-/** Where replicas that start by themselves have their files. The simulator has a virtual one. */
+/** The folder that holds the files of automatically started replicas. The simulator has a virtual implementation. */
 import type { QueueStorage } from "../types.js";
 
 /** Why a spare file is not opened while another process has its lock. */
@@ -9,8 +9,8 @@ export interface StoredFile extends QueueStorage {
   /** Makes `close` delete the file, if this process still has its lock. */
   deleteOnClose(): void;
   /**
-   * A *spare* file is open only so that its jobs are not stranded. Opening it takes the lock from no other process, and
-   * any other process may take its lock.
+   * A *spare* file is open only so that its jobs are not stranded. Opening it never takes the lock away from another
+   * process, while any other process may take its lock.
    */
   setSpare?(isSpare: boolean): void;
 }

@@ -25,7 +25,7 @@ export interface FileHead extends FileIdentity {
   readonly isIntact: boolean;
 }
 
-/** The search for a marker begins a run only at a block of up to this size. */
+/** When searching for the marker, only blocks up to this size are considered as the start of a {@link Run}. */
 const searchedMaxBytes = pieceBytes / 2;
 
 /** Reads a file's marker and identity. If the file is intact, only its first bytes are needed. */
@@ -53,7 +53,10 @@ export async function readHead(file: FileBytes): Promise<FileHead> {
   return { format, name, network, marker, isIntact: false };
 }
 
-/** Release 0.7 writes no stamps. But its snapshots end with a vote, and its commits with a mark, unlike older ones. */
+/**
+ * Infers the format of a file without stamps, which release 0.7 does not write. Unlike older releases, 0.7 ends its
+ * snapshots with a `vote` record, and its commits with a `mark`.
+ */
 async function formatByRecords(file: FileBytes, marker: Uint8Array | undefined): Promise<number | undefined> {
   let format: number | undefined;
   await readPages(file, marker, (page) => {
@@ -62,7 +65,10 @@ async function formatByRecords(file: FileBytes, marker: Uint8Array | undefined):
   return format;
 }
 
-/** Rules out zeros and other fillings, which match everywhere. Fewer than one marker in a million fails this. */
+/**
+ * Rejects zeros and other fill patterns, which would match everywhere. Fewer than one real marker in a million fails
+ * this test.
+ */
 function looksRandom(marker: Uint8Array): boolean {
   return new Set(marker).size > marker.length / 2;
 }
@@ -77,11 +83,12 @@ interface Run {
 }
 
 /**
- * Finds the marker of a file whose start is destroyed. The first thing that looks like a block may be part of a payload,
- * such as a queue file that was attached to a job. But a payload lies within a real block, so it shows only where that
- * is broken, and only real blocks continue to the end of the file.
+ * Finds the marker of a file whose start is destroyed. The first thing that looks like a block may be part of a
+ * payload, such as a queue file that was attached to a job. But a payload lies within a real block, so the search finds
+ * it only where that block is damaged, and only real blocks continue to the end of the file.
  *
- * If the end is broken too, it may show a payload as well. A marker is then accepted only if it has no rival.
+ * If the end of the file is damaged too, the last blocks found may also be part of a payload. A marker is then accepted
+ * only if no different marker was found.
  */
 async function recoverMarker(file: FileBytes): Promise<Uint8Array | undefined> {
   const runs: Run[] = [];
@@ -101,7 +108,10 @@ async function recoverMarker(file: FileBytes): Promise<Uint8Array | undefined> {
   return isProven ? last.marker : undefined;
 }
 
-/** Trying a checksum at each offset would take too long, so a block must end the file, or be followed by its marker. */
+/**
+ * Finds the offset of the next run. Computing a checksum at each offset would take too long, so a candidate block is
+ * checked only if it ends the file, or is followed by the same marker.
+ */
 async function nextRun(file: FileBytes, from: number): Promise<number | undefined> {
   for (let start = from; start < file.size; start += searchedMaxBytes) {
     const piece = await file.read(start, 2 * searchedMaxBytes + at.body);

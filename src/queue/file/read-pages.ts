@@ -43,7 +43,8 @@ export async function readPages(
       start = end;
     } else {
       const next = await nextBlock(file, start + 1, marker);
-      // Without a later block, a power loss may have cut this one short, and then none of its group may count.
+      // If no intact block follows, a power loss may have interrupted the write of this block. Its records must apply
+      // together or not at all, so none of its sections is used.
       if (next === undefined)
         return !isDamaged && hasSnapshot && (await isTorn(file, start, marker)) ? "torn" : "damaged";
       await readSections(file, start, next, tag, onPage);

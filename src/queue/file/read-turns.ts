@@ -18,11 +18,11 @@ const turnMaxMs = 1_000;
 /** The replica that wants to read its file. */
 export interface Reader {
   readonly schedule: Schedule;
-  /** Whether an application waits for the queue, which then goes first. Default: one does. */
+  /** Whether an application is waiting for the queue, in which case its file is read first. Default: true. */
   readonly isAwaited?: (() => boolean) | undefined;
 }
 
-/** Reads a file. @param opened - must be told the size of a content that is in memory as a whole */
+/** Reads a file. @param opened - must be called with the file's size if the whole file was read into memory */
 type Read = (opened: (wholeBytes: number) => void) => Promise<void>;
 
 interface Turn {
@@ -35,7 +35,7 @@ interface Turn {
 class ReadTurns {
   readonly #reading = new Set<Turn>();
   readonly #waiting = new Set<Turn>();
-  /** The largest whole content since the process last had nothing to read. */
+  /** The size of the largest file that was read into memory whole. It is reset when no read is in progress. */
   #largestBytes: number | undefined;
 
   async run(reader: Reader, isWhole: boolean, read: Read): Promise<void> {

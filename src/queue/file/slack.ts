@@ -12,8 +12,8 @@ export const slackMinBytes = 16_384;
 /** The limit for the slack of one file. */
 export const slackMaxBytes = 4_194_304;
 /**
- * The common limit is this part of the memory limit, and enough for two files. With a fixed one that suits a small
- * container, a hundred busy queues would spend much of their time compacting.
+ * The limit for the slack of all files is this fraction of the memory limit, but at least enough for two files. With a
+ * fixed limit that suits a small container, a hundred busy queues would spend much of their time compacting.
  */
 const memoryShare = 1 / 64;
 

@@ -2,10 +2,16 @@
 import { idOf, isFinished, type JobKey, type QueueRecord } from "../model/records.js";
 import type { Store } from "../model/store.js";
 
-/** A completion record from another replica can cover every job that its producer has ever added. */
+/**
+ * The limit for the jobs that are tracked per completion record. A record from another replica can cover every job that
+ * its producer has ever added.
+ */
 const rangeMax = 16_384;
 
-/** The jobs that were unfinished at the last successful write. It has only their numbers, and keeps none in memory. */
+/**
+ * The jobs that were unfinished at the last successful write. Only their sequence numbers are stored, so the jobs
+ * themselves can be freed.
+ */
 export class UnsavedResults {
   readonly #store: Store;
   readonly #byProducer = new Map<string, number[]>();

@@ -41,7 +41,8 @@ export class Watchdog {
     const stalled = this.#stalled;
     let bytes = 0;
     async function* watched(cancel: () => void, startTimeout: StartTimeout): AsyncIterable<Uint8Array> {
-      // Making a chunk may include an append, which has its own timeout.
+      // The timeout is suspended while the next chunk is produced, because that may include an append with its own
+      // timeout.
       const pause = (): void => {
         cancel();
         if (stalled.size > 0) throw stallError();
@@ -84,8 +85,8 @@ export class Watchdog {
     return new Promise((resolve, reject) => {
       if (this.#stalled.size > 0) throw stallError();
       let cancel: (() => void) | undefined;
-      // The timeout counts down in seconds, so that a stall of this process uses up only one, and is not blamed on the
-      // disk.
+      // The timeout counts down in steps of one second. A stall of this process then uses up only one step, and is not
+      // blamed on the disk.
       const countDown = (leftS: number): void => {
         cancel?.();
         if (leftS <= 0) {
