@@ -1,7 +1,7 @@
 /**
- * Notices when the machine's clock moves against the queue's. Nothing announces that a clock was set back, and an idle
- * leader would sleep through the times that the new clock brings. So it compares the two clocks while it has cron
- * schedules, which sends no message.
+ * Detects changes of the machine's clock relative to the queue's clock. There is no notification when a clock is set
+ * back, so an idle leader would miss the cron times on the new clock. While it has cron schedules, the leader therefore
+ * compares the two clocks periodically, which needs no network traffic.
  */
 import type { RunWriter } from "./run-writer.js";
 

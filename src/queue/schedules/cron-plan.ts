@@ -3,7 +3,8 @@
  *
  * A next run that is far away has two possible causes. The runs before it were removed or promoted, and must not come
  * back. Or the clock was ahead when the run was planned, and the schedule must not wait for it. The time of planning
- * tells them apart: the times from then up to the run are taken, and earlier ones are free unless the history has them.
+ * tells them apart: the times between the planning and the run are *taken*, which means that they get no further run.
+ * Earlier times are free unless the history lists them.
  */
 import type { CronSchedule, ScheduleEntry, Span } from "../model/schedule-entry.js";
 import { type CronTimes, cronTimesOf } from "./timing.js";
@@ -12,8 +13,8 @@ import { type CronTimes, cronTimesOf } from "./timing.js";
 export type Plan = Pick<ScheduleEntry, "nextAt" | "history">;
 
 /**
- * A clock that is set back passes times that have had their runs. Skipping more than this much of them would silence
- * the schedule, so a queue then repeats those times, as the system's cron does.
+ * After the clock is set back, it repeats times whose runs have already happened, and the schedule skips them. If that
+ * would suspend the schedule for longer than this, it runs them again instead, as the system's cron does.
  */
 const correctionMaxMs = 3 * 3_600_000;
 /**
@@ -72,8 +73,8 @@ export function mayHaveRunFor(schedule: CronSchedule, at: number): boolean {
 }
 
 /**
- * When the next run was planned. No field has that, but in the entries of every release it follows from the run's
- * delay.
+ * When the next run was planned. This time is not stored, but can be derived from the run's delay in the entries of
+ * every release.
  */
 function plannedAtOf({ nextAt, run }: ScheduleEntry): number {
   return nextAt - Math.max(1, run.dueAt - run.addedAt);
