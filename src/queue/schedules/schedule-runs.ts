@@ -1,4 +1,7 @@
-/** Tells from the job of a schedule's run whether it has started or been moved. `now` is on the machine's clock. */
+/**
+ * Determines from the stored job whether a schedule's run has started or been rescheduled. `now` is on the machine's
+ * clock.
+ */
 
 import { dueAtOf, type StoredJob } from "../model/job-index.js";
 import type { StateRecord } from "../model/records.js";
@@ -30,7 +33,7 @@ function keepsDelay({ record, state }: StoredJob): boolean {
   return state.attempts + claims === 0 && placement !== "last" && delayMs === record.dueAt - record.addedAt;
 }
 
-/** Whether only its schedule has decided when a run is due. */
+/** Whether a run's due time was set by its schedule alone, and has not been changed by an application. */
 export function isAsPlanned(job: StoredJob): boolean {
   return isUntouched(job) || keepsDelay(job);
 }
@@ -44,8 +47,8 @@ export function isRetimedAhead(job: StoredJob, now: number): boolean {
 }
 
 /**
- * Whether a run may be removed after its definition of the schedule has lost a merge. A run that has started before, or
- * that an application has promoted, must be finished.
+ * Whether a run may be removed after a merge has replaced the schedule definition that created it. A run that has
+ * started before, or that an application has promoted, must be finished.
  *
  * @param winner - undefined if the schedule was removed
  */
@@ -58,9 +61,10 @@ export function isUnused(job: StoredJob, winner: ScheduleEntry | undefined, now:
 /**
  * Whether a run of an earlier definition is overdue, and must still happen.
  *
- * New replicas may define a schedule again before the replicas with its files have returned. The same arguments must
- * change nothing, so the overdue run of the earlier definition still happens, unless the new one has a run for that
- * time. The earlier entry is gone by then, so the run itself must show that the arguments were the same.
+ * New replicas may define a schedule again before the replicas with its files have returned. Defining a schedule again
+ * with the same arguments must have no effect, so the overdue run of the earlier definition still happens, unless the
+ * new one has a run for that time. The earlier entry is gone by then, so the run itself must show that the arguments
+ * were the same.
  *
  * @param queue - the present time, and when the winner was defined, both on the queue's clock
  * @throws Error if this process can't compute the winner's times
@@ -74,8 +78,8 @@ export function isMissedRun(
   const { timing, template } = winner;
   const { priority, settings, base64 } = templateOf(job.record);
   if (priority !== template.priority || settings !== template.settings || base64 !== template.base64) return false;
-  // The new interval has other times. Its first run replaces an old run that is nearer to that first run than to the
-  // time of the definition.
+  // A new interval starts at the time of its definition, so its times differ from the old ones. The old run is kept
+  // only if it was due before the middle of the first new interval. Otherwise the first new run replaces it.
   if (timing !== undefined && "everyMs" in timing)
     return dueAtOf(job) <= Math.min(queue.now, queue.definedAt + timing.everyMs / 2);
   if (!isCronSchedule(winner)) return false;

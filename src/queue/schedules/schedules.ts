@@ -38,7 +38,10 @@ import type { RunSpace, RunWriter } from "./run-writer.js";
 import { isAsPlanned, isMissedRun, isRetimedAhead, isUnused, retimed } from "./schedule-runs.js";
 import { nextDueAt } from "./timing.js";
 
-/** The clocks of two leaders always differ a little. A run that is off by less is moved only if it would be early. */
+/**
+ * The clocks of two leaders always differ a little. If a run's due time is off by less than this, it is corrected only
+ * if the run would start early.
+ */
 const driftMaxMs = 500;
 
 /**
@@ -75,7 +78,7 @@ export class Schedules {
     return job !== undefined && stateOf(job) === "waiting" ? job : undefined;
   }
 
-  /** Whether a schedule needs this job to go on. */
+  /** Whether this job is the next run of a schedule, which the schedule needs in order to continue. */
   isNextRun(job: JobRecord): boolean {
     const name = scheduleOf(job);
     const schedule = name === undefined ? undefined : this.get(name);
@@ -117,7 +120,7 @@ export class Schedules {
     return this.#define(name, { timing, template, nextAt, history: kept?.history, run });
   }
 
-  /** The stored schedule, if a definition with this timing keeps the time of its next run. */
+  /** Returns the stored schedule if redefining it with this timing must keep the time of its next run. */
   #keptBy(name: string, timing: Timing, now: number): ScheduleEntry | undefined {
     const old = this.get(name);
     if (old === undefined || !isSame(old.timing, timing)) return undefined;
@@ -165,8 +168,8 @@ export class Schedules {
   }
 
   /**
-   * Creates missing runs and removes surplus ones. After a merge or a crash, a schedule may lack its run, or have one
-   * from a definition that has lost.
+   * Creates missing runs and removes surplus ones. After a merge or a crash, a schedule may lack its run, or have a run
+   * from a definition that has been replaced.
    */
   repair(): void {
     const { store } = this.#writer.term.copy;
@@ -197,7 +200,7 @@ export class Schedules {
 
   /**
    * Whether the next run must be created. An unknown run from before the horizon may have been completed and forgotten,
-   * so it must not.
+   * so it is not created again.
    */
   #lacksRun({ run }: ScheduleEntry): boolean {
     const { store } = this.#writer.term.copy;
@@ -295,8 +298,8 @@ export class Schedules {
   }
 
   /**
-   * Another replica may have accepted a time zone or an expression that this one does not know. That must stop only
-   * the one schedule.
+   * Runs a computation of a schedule's times. Another replica may have accepted a time zone or an expression that this
+   * process does not support, and the resulting error must stop only that schedule.
    *
    * @returns undefined, after a warning, if the computation throws
    */

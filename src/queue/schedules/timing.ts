@@ -70,7 +70,7 @@ function nextRealTime(localTimes: CronTimes, timeZone: string, after: number): n
     const change = offsetChangeIn(timeZone, from + 1, until);
     if (change !== undefined) from = change - 1;
     else if (at === until || !Number.isFinite(at)) return at;
-    // Only a change near either end can affect the result.
+    // Only an offset change near `after` or near `at` can affect the result, so the days in between are skipped.
     else from = Math.max(until, at - 2 * dayMs);
   }
 }
