@@ -42,7 +42,9 @@ export class Bulk {
   #isOver = false;
   #giveUp: (() => void) | undefined;
 
-  /** @param jobs - get their numbers in place, because a copy would double the memory of a large bulk */
+  /**
+   * @param jobs - their sequence numbers are assigned in place, because a copy would double the memory of a large bulk
+   */
   constructor(parts: BulkParts, jobs: readonly JobRecord[]) {
     this.#parts = parts;
     this.#jobs = jobs;
@@ -96,7 +98,8 @@ export class Bulk {
     const wasInDoubt = this.#isInDoubt;
     this.#isInDoubt = true;
     const duplicates: BulkVerdicts["duplicates"][number][] = [];
-    // A new leader has the jobs, but not the rest of this list. Those duplicates then resolve with their own names.
+    // After a failover, the new leader has the jobs, but not the list of duplicates. The remaining duplicates then
+    // resolve with their own keys or IDs.
     while (value !== undefined) {
       for (const duplicate of value.duplicates) duplicates.push(duplicate);
       if (!value.hasMore) break;

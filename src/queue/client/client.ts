@@ -17,7 +17,7 @@ import { Producer, type ResolvesWith } from "./producer.js";
 import { askForRecovery } from "./recovery-call.js";
 import type { Sender } from "./sender.js";
 
-/** What applications call the commands whose own names would mean nothing to them in an error. */
+/** The public method names that error messages use in place of internal command names. */
 const callNames: { readonly [Name in CommandName]?: string } = {
   planRun: "upsertJobScheduler",
   removeSchedule: "unschedule",

@@ -1,7 +1,7 @@
 /**
  * A process declares its schedules when it starts, and seldom awaits that. If the other replicas start late, the call
- * times out, and nothing would ever repeat it. So its command stays under way until the schedule is stored, or its
- * handle replaces it, unschedules it or closes.
+ * times out, and nothing would ever repeat it. So the command is retried even after the timeout, until the schedule is
+ * stored, replaced or removed, or the handle is closed.
  */
 import { HearsayError } from "../../api/errors.js";
 import type { Group } from "../group/group.js";
@@ -69,8 +69,8 @@ export class DeclaredSchedules {
   }
 
   /**
-   * Cancels a declaration that has timed out. If its call is still waiting, it continues, and the lane keeps it ahead
-   * of any later command.
+   * Cancels a declaration that has timed out. A declaration whose caller is still waiting is not canceled, and the lane
+   * keeps it ahead of any later command.
    */
   cancel(name: string): void {
     const declaration = this.#declared.get(name);

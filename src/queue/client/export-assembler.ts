@@ -7,7 +7,7 @@ import { type AttributeRecord, idOf, type JobRecord, type QueueRecord, type Stat
 export class ExportAssembler {
   /** The last job. The next page may have more of its attributes. */
   #open: { record: JobRecord; state: StateRecord | undefined; attributes: AttributeRecord[] } | undefined;
-  /** The number of the run that each exported schedule names, by its producer. */
+  /** The sequence number of each exported schedule's next run, by the run's producer. */
   readonly #nextRuns = new Map<string, number>();
   readonly #listedRuns = new Set<string>();
 

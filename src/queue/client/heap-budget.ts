@@ -29,7 +29,7 @@ export class HeapBudget {
     this.#heap = heap;
   }
 
-  /** Whether one more call fits. The first one always does, because waiting could never help it. */
+  /** Whether one more call fits. If no other call is pending, it always does, because waiting would free no memory. */
   fits(jobBytes: number): boolean {
     if (this.#usedBytes === 0 || this.#heap === undefined) return true;
     const { heapBytes, usedBytes, maxBytes } = this.#heap;

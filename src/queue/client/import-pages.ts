@@ -11,7 +11,7 @@ import { type Item, isJob, scheduleIn, type WholeJob } from "../model/export-ite
 import { stateOf } from "../model/job-life-cycle.js";
 import { contentBytes, type EntryRecord, idOf, type QueueRecord, recordBytes } from "../model/records.js";
 
-/** Records that must share a page, and those that should follow in it. */
+/** `head` holds the records that must share a page. The records of `tail` go into the same page if they fit. */
 type Unit = readonly [head: readonly QueueRecord[], tail: readonly QueueRecord[]];
 
 const bytesOf = (records: readonly QueueRecord[]): number => records.reduce((sum, one) => sum + recordBytes(one), 0);

@@ -1,4 +1,7 @@
-/** The only way to the leader's commands: in order, one batch at a time, and repeated until a leader answers. */
+/**
+ * All commands reach the leader through a lane. It sends them in order, one batch at a time, and retries until a leader
+ * answers.
+ */
 
 import type { Group } from "../group/group.js";
 import type { Member } from "../group/members.js";
@@ -8,10 +11,16 @@ import type { Command, CommandName, CommandResult, LaneName } from "../protocol/
 import { lanes } from "../protocol/commands.js";
 import type { Answer, Reply, StreamPosition } from "../protocol/messages.js";
 
-/** After this wait for its own replica, a producer resends its jobs, so that any follower can confirm them. */
+/**
+ * How long a producer waits for its own replica to receive its jobs. It then resends them, so that any follower can
+ * confirm them.
+ */
 const ownCopyTimeoutMs = 250;
 
-/** A worker waits this long for its own replica. Then it leaves its confirmations to the leader for `slowCopyPauseMs`. */
+/**
+ * How long a worker waits for its own replica to receive a change. After a timeout, it lets the leader confirm its
+ * changes for the next `slowCopyPauseMs`.
+ */
 const slowCopyMs = 50;
 const slowCopyPauseMs = 10_000;
 
@@ -20,7 +29,8 @@ export interface Caller {
   /** @param isResent - whether an earlier leader may have run it too */
   onResult(result: CommandResult, isResent: boolean): void;
   /**
-   * If the caller has this, the command is not resent after a failed request. `isInDoubt`: a leader may have run it.
+   * If defined, this is called after a failed request, and the command is not resent. `isInDoubt` says whether a leader
+   * may have run the command.
    */
   onFailure?(isInDoubt: boolean): void;
   /** Called instead of `onResult` if the queue is closed first. */
@@ -35,9 +45,9 @@ export interface LaneOwner {
   nextNumber(): number;
   /** A request was sent, or has been answered. */
   countUnanswered(change: 1 | -1): void;
-  /** The leader has refused a request for this reason, or has answered it. */
+  /** Called after each request with the reason for the leader's refusal, or with undefined if there is none. */
   onReason(reason: string | undefined): void;
-  /** If the owner has this, its process may be the second copy of a change. See `Follower.reaches`. */
+  /** If defined, this process's own replica may confirm a change as its second copy. See `Follower.reaches`. */
   reaches?(at: StreamPosition, timeoutMs: number): Promise<boolean> | false;
 }
 
@@ -86,7 +96,7 @@ export class Lane {
     return () => this.#pending.delete(pending);
   }
 
-  /** Gives up all commands, at the end of the queue. */
+  /** Gives up all commands when the queue is closed. */
   end(): void {
     for (const { caller } of this.#pending) caller.onEnd?.();
     this.#pending.clear();

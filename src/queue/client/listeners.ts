@@ -12,7 +12,7 @@ import type { Reply, Request } from "../protocol/messages.js";
 export type Deliver = (events: readonly EventRecord[], hasGap: boolean) => void | Promise<void>;
 
 interface Listener {
-  /** The ID of the last event that it has got. */
+  /** The ID of the last event that the listener has received. */
   after: number;
   readonly deliver: Deliver;
 }

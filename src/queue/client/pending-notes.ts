@@ -24,7 +24,7 @@ interface Note {
 }
 
 interface Backlog {
-  /** Oldest first. Those behind the first may have ended. */
+  /** The notes, oldest first. The first is always pending, but later ones may have ended already. */
   readonly order: Queue<Note>;
   readonly notes: Set<Note>;
   bytes: number;

@@ -53,7 +53,8 @@ export class Producer {
   }
 
   /**
-   * Checks that another call may wait. The first always may, because waiting could never help it.
+   * Checks that there is capacity for another pending call. If no other call is pending, there always is, because
+   * waiting would free nothing.
    *
    * @throws HearsayError `busy` if too many jobs wait
    */

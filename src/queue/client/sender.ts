@@ -12,7 +12,10 @@ import { JobNumbers } from "./job-numbers.js";
 
 /** A peer remembers the senders of this many closed queues. */
 const closedMax = 1_000;
-/** BullMQ closes a queue while its metadata is still under way, so the next opening may need another sender. */
+/**
+ * The limit for the senders that are kept per queue. One is not enough: BullMQ closes a queue while its metadata update
+ * is still in flight, and that sender can't be reused until the reply arrives.
+ */
 const sendersPerQueueMax = 4;
 
 /** A sender's name and counters. They are reused together, or new calls would be mistaken for resends. */
