@@ -61,7 +61,7 @@ export class Group {
   readonly ownJobMaxBytes: number;
   /** The largest job that every member can receive. A larger one would block all that follow it. */
   readonly jobMaxBytes: number;
-  /** Whether the members from before this peer's start are known. */
+  /** Whether this peer has learned of the members that joined before it started. */
   readonly isReady: boolean = false;
   /** When a member that listens for events was last declared dead, by `schedule.now`. */
   readonly listenerLostAt: number = Number.NEGATIVE_INFINITY;
@@ -156,7 +156,10 @@ export class Group {
     this.#listener.statusChanged();
   }
 
-  /** Whether a new replica could find this peer: it has contacts, or has met another peer that may lead one to it. */
+  /**
+   * Whether a new replica could find this peer: it has contacts, or has met another peer that could tell the new
+   * replica about it.
+   */
   get mayBeJoined(): boolean {
     const { id } = this.#peer;
     // An observer that has left, such as the CLI, can't tell a new replica about this peer.
@@ -181,14 +184,14 @@ export class Group {
     return `${this.self}-${(++this.#producers).toString(36)}`;
   }
 
-  /** Whether a member's process has neither left gracefully nor is still running. */
+  /** Whether a member's process has crashed or become unreachable, as opposed to running or having left gracefully. */
   isDead(member: string): boolean {
     const { id, epoch } = processOf(member);
     const peer = this.hooks.peer(id);
     return peer?.epoch !== epoch || peer.status === "dead";
   }
 
-  /** Whether a member's process has said that it has ended. */
+  /** Whether a member's process has left the network gracefully. */
   hasLeft(member: string): boolean {
     const { id, epoch } = processOf(member);
     const peer = this.hooks.peer(id);
@@ -249,7 +252,9 @@ export class Group {
     }
   }
 
-  /** Explains in an error message why a call has not succeeded. @param reason - that of the leader's last refusal */
+  /**
+   * Explains in an error message why a call has not succeeded. @param reason - the reason for the leader's last refusal
+   */
   explain(reason: string | undefined): string {
     const directory = this.hooks.dataDirectory?.path;
     if (this.leader === undefined && directory !== undefined)

@@ -30,21 +30,23 @@ export interface VoterShortage {
 /** What a replica announces. */
 export interface ReplicaTraits {
   /**
-   * Higher than the ranks of all replicas that this one saw at its start, whatever its clock says. The lowest rank
-   * leads.
+   * The replica's position in the order of succession: the lowest rank leads. A new replica chooses a higher rank than
+   * all that it sees, even if its clock is behind.
    */
   readonly rank: number;
   /** The `copies` in force, as far as the replica knows. */
   readonly copies: number;
   /** The `copies` in the replica's own options, if that differs. */
   readonly wantedCopies?: number | undefined;
-  /** Whether its own process has chosen that number, as opposed to a default or another process. */
+  /** Whether the replica's own application has set `copies`, as opposed to a default or another process. */
   readonly asksForCopies?: boolean | undefined;
-  /** Release 0.7 leaves it out, and knows no voters. */
+  /** Undefined for release 0.7, which has no voters. */
   readonly kind?: CopyKind | undefined;
-  /** Whether it has a seat in a binding list, as far as it knows. */
+  /** Whether the replica is in a binding voter list, as far as it knows. */
   readonly isVoter?: boolean | undefined;
-  /** Whether its folder has deleted the file of this queue after `obliterate`, and the new copy has no seat yet. */
+  /**
+   * Whether the replica's folder has deleted this queue's file after `obliterate`, and the new copy is not a voter yet.
+   */
   readonly followsDeletion?: boolean | undefined;
   /** Set by a leader that waits for a majority of the voters. */
   readonly shortage?: VoterShortage | undefined;
@@ -134,7 +136,10 @@ export function replicasOf(members: readonly Member[]): ReplicaMember[] {
     );
 }
 
-/** Orders followers by preference: those that stay, then those with a file, then the first of each further host. */
+/**
+ * Orders followers by preference. Those that are not draining come first. Ties go to followers with a file, and then to
+ * the first follower on each host other than the leader's.
+ */
 export function byPreference(leader: Member, followers: readonly ReplicaMember[]): ReplicaMember[] {
   const hostOf = ({ address }: Member): string => splitAddress(address).ip;
   const hosts = new Set([hostOf(leader)]);

@@ -50,8 +50,8 @@ export class RetiredMembers {
   }
 
   /**
-   * Answers a request in a retired format. A process that only adds jobs announces nothing, so this is the first sign
-   * of it. It shows the reason in the error of its call.
+   * Answers a request in a retired format. A process that only adds jobs announces nothing, so its request is the first
+   * sign that it exists. That process includes the refusal's reason in the error of its call.
    */
   refuse(peerId: string): Uint8Array {
     const reason = explain(`the process at ${this.#hooks.peer(peerId)?.address ?? peerId}`, "0.5 or 0.6");

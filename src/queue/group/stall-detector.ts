@@ -28,7 +28,10 @@ export interface DetectorOwner {
   readonly hooks: ExtensionHooks;
   /** @returns whether there was a reply */
   send(to: Member, request: StallRequest): Promise<boolean>;
-  /** {@link StallDetector.review} has another result, although the members are the same. */
+  /**
+   * Called when a new stall was found, so that {@link StallDetector.review} must run although the members are
+   * unchanged.
+   */
   onReport(): void;
 }
 
@@ -128,7 +131,8 @@ export class StallDetector {
     if (check === undefined || (check.silent.size > 0 && ++check.ticks < pingTicks)) return;
     this.#check = undefined;
     const silent = this.#others.filter(({ name, replica }) => check.silent.get(name)?.rank === replica.rank);
-    // On a slow link, the reply may be queued behind other data.
+    // A replica that has sent anything since the ping is not stalled. On a slow link, its reply may be queued behind
+    // other data.
     const stalled = silent.filter(
       (one) => one.replica.mayPause && this.#seenAt(one) <= check.silent.get(one.name)!.seenAt,
     );

@@ -24,7 +24,8 @@ export function isReportedStalled(
  * Whether the queue can continue without these replicas.
  *
  * - They must be fewer than `copies`, or they might be the only ones that have a confirmed change.
- * - `copies` others must stay. Fewer could confirm nothing, and draining ones would take themselves for the last.
+ * - At least `copies` other replicas must remain, because fewer could confirm no change. Draining replicas don't count,
+ *   because they would act as if they were the last ones.
  * - Every member must know the rule, or it would refuse the requests of the next leader.
  */
 export function canContinueWithout(absent: readonly ReplicaMember[], members: readonly Member[]): boolean {

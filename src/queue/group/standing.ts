@@ -16,7 +16,7 @@ export function standingOf(member: ReplicaMember): Standing | undefined {
   return member.replica.hasFile && isRetired(member) ? "opened" : member.replica.standing;
 }
 
-/** Whether the copy of `heir` is a reason to empty the file of `leaver`. */
+/** Whether the copy at `heir` can replace the file of `leaver`, so that this file may be emptied. */
 export function mayReplace(heir: ReplicaMember, leaver: ReplicaMember): boolean {
   if (!leaver.replica.hasFile || standingOf(leaver) === "volunteer") return true;
   return (standingOf(heir) ?? "opened") === "opened";

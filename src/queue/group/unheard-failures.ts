@@ -5,7 +5,10 @@ import type { Group } from "./group.js";
 /** A single crash may be a deployment or a lost machine. From this many on, the job itself is the likely cause. */
 export const repeatedCrashes = 2;
 
-/** An outage can fail every job of every queue. So each queue warns once per window and kind, and a peer five times. */
+/**
+ * An outage can fail every job of every queue. So within one time window, each queue prints one warning of each kind,
+ * and a peer prints at most five.
+ */
 const windowMs = 60_000;
 const warningsMax = 5;
 

@@ -1,4 +1,4 @@
-/** The words for a queue that lacks a majority of its voters. Errors, warnings and `hearsay doctor` all use them. */
+/** The messages for a queue that lacks a majority of its voters. Errors, warnings and `hearsay doctor` share them. */
 import { shellWord } from "../model/shell-word.js";
 import type { VotingStatus } from "../types.js";
 import type { VoterShortage } from "./members.js";
