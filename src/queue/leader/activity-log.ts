@@ -1,4 +1,4 @@
-/** Samples a queue while its leader works anyway, so that an idle queue needs no timer. */
+/** Samples a queue's counts whenever its leader handles a change, so that an idle queue needs no timer. */
 import { type Activity, type ActivitySample, activityStepsMs, thinned } from "../model/activity.js";
 import type { Term } from "../replication/term.js";
 

@@ -84,9 +84,9 @@ export class Admission {
   }
 
   /**
-   * What these jobs would take at most.
+   * An upper bound for the capacity that these jobs need.
    *
-   * @param seen - the keys of the earlier jobs of their bulk. The keys of these jobs are added
+   * @param seen - the keys of the earlier jobs of their bulk. The keys of these jobs are added to the set
    */
   demandOf(records: readonly JobRecord[], seen: Set<string>): Footprint {
     const { store } = this.#writer.term.copy;
@@ -150,7 +150,7 @@ export class Admission {
     const dueAt = settings.dueAt === undefined ? now + delayMs : Math.max(now, settings.dueAt + writer.skewMs);
     Object.assign(record, { dueAt });
     const { replace, dedupe = plainMode } = settings;
-    // BullMQ has one name for each job, so there a custom ID can be the duplicate of a generated one.
+    // BullMQ does not distinguish keys from IDs, so a BullMQ job's custom ID also conflicts with an equal generated ID.
     let replaced = record.key ? store.find(record.key, settings.adapter === undefined ? "key" : undefined) : undefined;
     if (replaced !== undefined && !replace) {
       if (hasEvents) writer.events.emit({ type: "duplicated" }, replaced.record);

@@ -11,8 +11,8 @@ import type { QueueStatus } from "../types.js";
 import type { JobWriter } from "./job-writer.js";
 
 /**
- * Refusing what running jobs write would fail the very jobs that empty a full queue. So they may exceed the capacity by
- * this factor.
+ * Running jobs may exceed the queue's capacity by this factor. Refusing their progress and log lines would fail the
+ * very jobs that empty a full queue.
  */
 const runningReserve = 1.25;
 /** The limit for the jobs that one call of `evictForHeap` evicts, so that it does not block the event loop. */
@@ -119,9 +119,9 @@ export class Capacity {
    * Evicts the oldest completed jobs, and then the oldest failed ones, until `more` fits into `maxJobs` and `maxBytes`.
    *
    * A queue that was stored under higher limits exceeds them from the start, and one call must not delete all of that
-   * excess. So failed jobs give up only the space that a new job takes.
+   * excess. So only as many failed jobs are evicted as the new job needs.
    *
-   * @param added - what is stored already of a new job, or of a new failure
+   * @param added - the footprint of a new job or error that has already been stored
    */
   #evict(more: Readonly<Footprint>, added: Readonly<Footprint>): void {
     const { copy, settings } = this.#writer.term;
@@ -157,9 +157,10 @@ export class Capacity {
   /**
    * Forgets the producers without stored jobs that exceed a replica's allowance.
    *
-   * That raises the horizon, so the finished jobs in the file of an absent replica would come back as doubtful. It is
-   * therefore the last resort while one is absent. If the absent ones may have jobs that this copy lacks, even jobs that
-   * have never run would become doubtful, and nothing is forgotten early.
+   * That raises the horizon, so the finished jobs in the file of an absent replica would come back as doubtful. While a
+   * replica is absent, producers are therefore forgotten early only if the queue is nearly full. If the absent replicas
+   * may have jobs that this copy lacks, even jobs that have never run would become doubtful, so then nothing is
+   * forgotten early.
    *
    * @param links - to all other running replicas
    * @returns when it must be called again

@@ -1,4 +1,4 @@
-/** The leader's side of events: it logs them while a member listens, and streams the log to each such member. */
+/** The leader's side of events: it logs them while any member listens, and streams the log to each such member. */
 
 import { fits } from "../group/members.js";
 import { type EventHead, idsPerMs } from "../model/event-log.js";
@@ -7,12 +7,18 @@ import { idOf, type JobRecord } from "../model/records.js";
 import { Link } from "../replication/link.js";
 import type { Term } from "../replication/term.js";
 
-/** A new listener's `subscribe` may overtake its announcement, so events are logged for this long without one. */
+/**
+ * A new listener's `subscribe` may overtake its announcement, so events are logged for this long even if no listener is
+ * announced.
+ */
 const announcementMs = 60_000;
 /** A listener that was taken for dead may come back, and must then find what it has missed. */
 const absenceMs = 600_000;
 
-/** How long events are gathered for a page while jobs wait, and while more than `longBacklog` do. */
+/**
+ * How long events are collected before a page is sent: `gatherMs` while jobs are waiting, and `longGatherMs` while more
+ * than `longBacklog` are.
+ */
 const gatherMs = 5;
 const longGatherMs = 25;
 const longBacklog = 100;

@@ -22,7 +22,7 @@ import type { EventSource } from "./event-source.js";
  * equal when they are converted.
  */
 const skewJitterMs = 20;
-/** The limit for the overdue jobs that one request of a worker makes waiting. */
+/** The maximum number of overdue jobs that are moved to the waiting state each time a worker asks for a job. */
 const askedMax = 1_000;
 
 /** The parts of a leader that react to changes. */
@@ -78,7 +78,7 @@ export class JobWriter {
     return this.term.write(Object.assign(state, { version }));
   }
 
-  /** Stores a job that the queue does not know, or has only set aside. */
+  /** Stores a new job, or resets a job that was set aside as doubtful. */
   add(record: JobRecord, { isFirst, label }: JobSettings, hasEvents = true): void {
     if (hasEvents && this.events.isOn) {
       this.events.emit({ type: "added", label }, record);

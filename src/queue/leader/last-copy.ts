@@ -1,7 +1,7 @@
 /**
- * A stranded leader runs jobs in the process that has their last copy. If a job crashed that process, the other jobs
- * would be lost, and no drain would report them. So a job whose worker has crashed before waits until there is nothing
- * else to lose.
+ * A leader is *stranded* if it is shutting down, and neither a file nor another replica can take its jobs. It then runs
+ * jobs in the process that has their last copy. If a job crashed that process, the other jobs would be lost, and no
+ * drain would report them. So a job whose worker has crashed before waits until there is nothing else to lose.
  */
 import type { StoredJob } from "../model/job-index.js";
 import type { LocalCopy } from "../replication/local-copy.js";

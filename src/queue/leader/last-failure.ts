@@ -2,8 +2,8 @@
  * Keeps the error and the stack of a job's last failed attempt, in the attributes that BullMQ's workers also use.
  *
  * During an outage every job fails, and a stack is many times as large as a small job. Errors and stacks would fill the
- * queue just when it must buffer new jobs. So they are stored only while the queue has capacity to spare, and stacks
- * give way first.
+ * queue just when it must buffer new jobs. So they are stored only while the queue has capacity to spare, with a lower
+ * limit for stacks than for errors.
  */
 import { attributeRecords } from "../model/attributes.js";
 import { footprintOfText } from "../model/footprint.js";

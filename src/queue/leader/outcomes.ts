@@ -36,7 +36,10 @@ import type { JobWriter } from "./job-writer.js";
 import { forgetFailure, noteFailure } from "./last-failure.js";
 import type { ResultListener } from "./worker-link.js";
 
-/** The limit for the names of stalled jobs that wait for `reclaim`, which no worker may ever send. */
+/**
+ * The limit for the names of stalled jobs that are kept for the next `reclaim`. It is needed because that command may
+ * never come.
+ */
 const stalledNamesMax = 1_000;
 
 /** Errors are cut to this length in a queue that has used up its reserve. */
@@ -162,8 +165,9 @@ export class Outcomes {
   }
 
   /**
-   * Adds the times of the last attempt to a finished state. They use the fields of a claim, which release 0.7 can read.
-   * That takes an extension, which can outweigh a small job, so they are left out when they could displace jobs.
+   * Adds the times of the last attempt to a finished state. They are stored in the fields of a claim, so that release
+   * 0.7 can read them. Those fields need a state extension, which can be larger than a small job, so the times are left
+   * out when the queue is short of space.
    */
   #timed({ record }: StoredJob, state: StateRecord, startedAt: number | undefined): StateRecord {
     if (startedAt === undefined) return state;

@@ -37,8 +37,8 @@ export class Retainer {
    * Deletes the oldest jobs that a rule does not keep.
    *
    * @param finishedAtOf - by the same clock as `now`. Default: by the queue's
-   * @param expiredMax - limit for those that go because of their age
-   * @returns when the next one must go
+   * @param expiredMax - the maximum number of jobs to delete because of their age
+   * @returns when the next job must be deleted
    */
   trim(
     state: "completed" | "failed",

@@ -197,7 +197,7 @@ export class Scheduler implements Work {
     this.#seenPosition = -1;
   }
 
-  /** Runs if anything has changed that a run reads. @returns whether there has been a run since the last call */
+  /** Calls {@link run} if any of its inputs has changed. @returns whether there has been a run since the last call */
   refresh(): boolean {
     if (this.#isStale) this.run();
     const hasRun = this.#hasRun;
@@ -210,7 +210,10 @@ export class Scheduler implements Work {
     if (this.#isStale || this.#timer === undefined || this.#timer.at <= this.#term.copy.now) this.run();
   }
 
-  /** Only a check of the lead and a handover depend on how far the followers have come. */
+  /**
+   * Whether the scheduler must run again. The followers' progress matters only during a leadership check or a handover,
+   * so then this is always true.
+   */
   get #isStale(): boolean {
     const { log, consensus } = this.#replication;
     if (this.#leads !== undefined || this.#term.replica.state !== "serving") return true;
@@ -265,7 +268,10 @@ export class Scheduler implements Work {
     return this.#leads();
   }
 
-  /** No job starts before a due audit. While delayed jobs remain to be promoted, one of them may be more urgent than those that wait. */
+  /**
+   * Whether jobs may start now. A due audit must happen first. All due delayed jobs must also have been promoted,
+   * because one of them may have a higher priority than the waiting jobs.
+   */
   #mayStart(now: number): boolean {
     const { index, pause } = this.#term.copy.store;
     return (
@@ -361,9 +367,9 @@ export class Scheduler implements Work {
   }
 
   /**
-   * Detaches the running jobs, so that the next leader counts no crash for them. The job of a worker that has already
-   * died must still count one. So must a job of this process's own worker, which can report to this replica until the
-   * very end.
+   * Detaches the running jobs, so that the next leader counts no crash for them. There are two exceptions: a worker
+   * that is already dead has really crashed, and this process's own worker can report to this replica until the very
+   * end.
    */
   #detachJobs(): void {
     if (this.#areJobsDetached) return;
@@ -386,7 +392,8 @@ export class Scheduler implements Work {
         const isOver = job !== undefined && hasEnded(job, attempt);
         if (isOver && (isClaimed(job) || link.slots === 0)) link.revoke(attempt);
         else if (isOver || isFinished) link.cancel(attempt);
-        // Only an operator may make a doubtful job runnable again, which a failure of this attempt would do.
+        // A doubtful job is not adopted. If the attempt failed, the job would be retried, and only an operator may make
+        // it runnable again.
         if (job === undefined || isFinished || isDoubtful(job.state)) continue;
         if (!this.links.get(workerOf(job) ?? "")?.attempts.has(id)) this.#adopt(job, id);
       }

@@ -157,7 +157,8 @@ export class WorkerLink extends Link {
     if (results.length === 0) return;
     this.#unsettled.push({ isReplicated: this.#replication.barrier("recorded"), results });
     this.term.changed();
-    // The leader's own worker can't repeat its results after a crash. The next jobs' starts share this write.
+    // The leader's own worker can't repeat its results after a crash, so they are flushed promptly. The short delay
+    // lets the starts of the next jobs share the write.
     if (this.isLocal) this.term.group.schedule.soon(() => this.#replication.flush());
   }
 
@@ -226,8 +227,8 @@ export class WorkerLink extends Link {
   }
 
   /**
-   * Waits until jobs may be sent, because the leader knows that it leads. A worker that has stopped only hands them
-   * back, so then the wait ends.
+   * Waits until the leader has confirmed that it still leads, so that jobs may be sent. The wait also ends if the
+   * worker stops, because it will then only hand the jobs back.
    */
   async #awaitLead(): Promise<void> {
     const replication = this.#replication;
@@ -235,12 +236,13 @@ export class WorkerLink extends Link {
     const until = (isMet: () => boolean): Promise<void> | undefined =>
       isMet() ? undefined : this.until(() => isMet() || this.member.worker !== "active");
     if (!this.isLocal && (concurrency ?? rateLimit) === undefined) return until(replication.mayStart());
-    // If a job crashes this process, its attempt must still count. Limits must also hold under the next leader.
+    // The starts are recorded before the jobs are sent. An attempt must count even if it crashes this process, and the
+    // concurrency and rate limits must also hold under the next leader.
     const isRecorded = replication.barrier("recorded");
     replication.flush();
     await until(isRecorded);
-    // This process may have been frozen since. Another worker would then refuse its request, but its own worker can't
-    // know.
+    // This process may have been frozen and replaced as the leader during that wait. A remote worker would then refuse
+    // the jobs, but the local worker can't tell, so the leadership is checked again.
     if (this.isLocal && !replication.holdsLease) await until(replication.mayStart());
   }
 

@@ -25,8 +25,8 @@ const standbysMs = leaseMs;
 type Batch = Request<"commands">;
 
 /**
- * Whether a batch only adds jobs that have no key, and so can't be duplicates. The last page of a bulk says nothing of
- * its earlier pages.
+ * Whether a batch only adds jobs that have no key, and so can't be duplicates. A bulk of several pages never qualifies,
+ * because its earlier pages may have had keys.
  */
 function addsPlainJobs({ lane, commands, records = [] }: Batch): boolean {
   return (
@@ -67,7 +67,10 @@ export class CommandRequests {
     return batch.lane === "work" ? this.#work(batch, from) : this.#change(batch, from);
   }
 
-  /** Makes a reply valid through other followers. The session shows that the position is one of this term. */
+  /**
+   * Waits until other followers have confirmed a position, for a worker whose own replica is slow. The session proves
+   * that the position belongs to this term.
+   */
   async confirm({ session, position }: StreamPosition): Promise<Reply<"confirm">> {
     const replication = this.#replication;
     if (!replication.links.some((link) => link.session === session)) return refusal;
@@ -90,15 +93,17 @@ export class CommandRequests {
     const { group } = this.#term;
     const replication = this.#replication;
     const { state, isOnDisk } = this.#handover;
-    // No file has the jobs, and all replicas drain. Another process can wait for the next replica. The handlers of this
-    // process must finish, so their jobs are accepted, and its drain reports the loss.
+    // If all replicas are draining and none has a file, new jobs could be lost. Other processes are refused, because
+    // they can wait for the next replica. This process's own handlers must be able to finish, so their jobs are
+    // accepted, and the drain reports any loss.
     const addsJobs = batch.lane === "add" || batch.commands.some(({ name }) => name === "import");
     if (addsJobs && state !== "staying" && !isOnDisk && from !== group.leader!.id)
       return { ok: false, reason: "all its replicas are shutting down" };
     // What a call does to a job depends on whether that has started, which only the workers may know.
     const isReconciled = (): boolean => (batch.lane === "add" ? replication : this.#scheduler).isReconciled;
     const isReady = (): boolean => isReconciled() && replication.isElected && replication.missingCopies === 0;
-    // A shortage of replicas can last, and a held change would take effect after its caller has given up.
+    // A shortage of replicas can last a long time, and a change that waited here would take effect after its caller has
+    // given up. So the batch is refused at once.
     const isHopeless = (): boolean =>
       replication.lacksReplicas ||
       replication.links.length + 1 < this.#term.copies ||
@@ -113,7 +118,8 @@ export class CommandRequests {
     const follower = batch.mayConfirm ? replication.soleFollower(from) : undefined;
     const awaits = follower && (await replication.commitWith(follower));
     if (awaits !== undefined) return { ...answer, awaits };
-    // A resend, or an `add` of duplicates, may write nothing whose copies would show that the leader still leads.
+    // Replicating a write proves that this leader still leads. A resend, or an `add` of duplicates, may write nothing,
+    // and then needs a separate check.
     const isConfirmed =
       (await replication.commit()) && (isApplied || (await this.#whileReplicated(replication.mayAnswer())));
     if (!isConfirmed) return { ...this.#unready, isApplied };
@@ -131,7 +137,8 @@ export class CommandRequests {
     const isReady = (): boolean =>
       this.#scheduler.isReconciled && (replication.isReplicated || replication.lacksReplicas);
     if (!isReady() && !(await this.#hold(isReady))) return this.#unready;
-    // A leader that is cut off misses renewals and results. Its verdict that a job has stalled would outrank those.
+    // A partitioned leader misses renewals and results, and its decision that a job has stalled would override them in
+    // a merge. So it confirms that it still leads before it expires any lease.
     const expiresLeases = replication.isReplicated && batch.commands.some(({ name }) => name === "reclaim");
     if (expiresLeases && !(await this.#whileReplicated(replication.mayAnswer()))) return this.#unready;
     const { answer, isApplied, hasStartedJob } = this.#run(batch);
@@ -144,7 +151,8 @@ export class CommandRequests {
     const isEverywhere = replication.barrier("everywhere");
     replication.flush();
     if (replication.isReplicated) {
-      // A copy of a new record shows that the leader still leads. A batch that has only read must ask.
+      // Replicating a new record proves that this leader still leads. A batch that wrote nothing needs a separate
+      // check.
       if (await this.#whileReplicated(isApplied ? replication.barrier("recorded") : replication.mayAnswer()))
         return answer;
       if (hasStartedJob || !replication.lacksReplicas) return { ok: false, isApplied };

@@ -56,7 +56,8 @@ export class Executor {
     for (const command of unpack<Command>(commands, page)) {
       const { name, number } = command;
       const remembers = isRemembered(name);
-      // A change stops the batch earlier than a read: its result can take a page, and can't be dropped once it has run.
+      // A command that changes the queue runs only while the reply is at most half full. Its result can take a whole
+      // page, and unlike the result of a read, it can't be dropped and computed again.
       if (bytes > group.pageBytes / (remembers ? 2 : 1)) break;
       let result: CommandResult | undefined;
       if (remembers && known !== undefined && number <= known.last) {

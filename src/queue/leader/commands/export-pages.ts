@@ -15,7 +15,7 @@ import { currentRecordOf } from "../../model/views.js";
 import type { ExportCursor, ResultOf } from "../../protocol/commands.js";
 import type { Term } from "../../replication/term.js";
 
-/** The listing keeps finished jobs in memory, so it is dropped after this time without a request. */
+/** The listing keeps deleted jobs from being garbage-collected, so it is dropped after this time without a request. */
 const unusedMs = 60_000;
 
 interface Listing {

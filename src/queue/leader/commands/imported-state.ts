@@ -37,8 +37,9 @@ export function stateOnImport(
   const uncounted = (count: number): number => (isRunning ? Math.max(0, count - 1) : count);
   return {
     ...state,
-    // A schedule removes the runs of other definitions up to version 1. Any other state must outrank those in the files
-    // of the exported queue, whose terms may be later than this leader's.
+    // A job that has not started gets version 1, because a schedule removes the runs of replaced definitions only up to
+    // that version. Any other state must outrank the states in the exported queue's files, whose terms may be later
+    // than this leader's.
     version: isUnstarted(state) ? 1 : versionAfter(0, termAfter(term, now)),
     retriedVersion: 0,
     payloadVersion: 0,

@@ -69,7 +69,8 @@ export class Importer {
     if (this.#isDuplicate(job)) return "duplicates";
     const state = stateOnImport(job, now, store.term);
     if (!capacity.makeSpace(footprintOf({ record, state }))) return state?.phase === "completed" ? "dropped" : "full";
-    // With its original time, a merge could take the job for a leftover of a stale file.
+    // The job gets a new `addedAt`. With the original time, a merge could mistake it for a leftover from an outdated
+    // file.
     term.write({ ...record, addedAt: now, dueAt: Math.max(now, record.dueAt) });
     if (state !== undefined) term.write(state);
     // The job that holds its `dedupeKey` may have finished, or be missing from the export.
@@ -88,7 +89,10 @@ export class Importer {
     return schedule !== undefined && schedule.run.producer !== record.producer && isUnstarted(state);
   }
 
-  /** A job that is present gets its attributes too, because an earlier import may have stopped among them. */
+  /**
+   * Attributes are also added to a job that was already present, because an earlier import may have stopped partway
+   * through them.
+   */
   #addAttribute(attribute: AttributeRecord): Verdict {
     const { term, capacity, writer } = this.#parts;
     const job = term.copy.store.get(attribute);
@@ -131,7 +135,8 @@ export class Importer {
     const wasActive =
       lastJob !== undefined && idOf(lastJob.record) === idOf(run) && ["waiting", "running"].includes(stateOf(lastJob));
     if (needsWorker && wasActive) {
-      // This queue has skipped the run, but only the worker of a run can advance such a schedule.
+      // The import has skipped this run, but such a schedule advances only when a worker takes a run. So the schedule
+      // gets a new run with an unused key.
       while (isTaken(schedule.nextAt)) schedule.nextAt--;
       return { ...schedule, run: { ...run, producer: term.group.newProducer(), seq: 1 } };
     }

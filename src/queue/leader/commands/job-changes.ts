@@ -26,7 +26,8 @@ const logShare = 0.25;
 function lastActivityOf(job: StoredJob, skewMs: number): number {
   const { record, state } = job;
   const { finishedAt, claimedAt } = extensionOf(job);
-  // Only BullMQ goes by the stored time. The queue's own clock also holds after the machine's has been set.
+  // Only BullMQ's jobs use the stored `finishedAt`. Other jobs use the queue's clock, which stays correct when the
+  // machine's clock is changed.
   if (isFinished(state)) return finishedAt >= 0 && isClaimed(job) ? finishedAt : state!.at - skewMs;
   return claimedAt >= 0 ? claimedAt : (settingsOf(record).createdAt ?? record.addedAt - skewMs);
 }
@@ -154,7 +155,8 @@ export function jobChanges({
       const result = records.length === 0 ? {} : annotate(job, records);
       if (result.refusal !== undefined) return result;
       const { now } = copy;
-      // A worker that was taken for dead may still run the job, and how that ends must not undo this call.
+      // A worker that was declared dead may still be running the job, and the outcome of that attempt must not undo
+      // this update.
       const endsAttempts = !hasStarted && (delayMs !== undefined || records.length > 0);
       const ended = endsAttempts ? { endedVersion: writer.nextVersionOf(job) - 1 } : {};
       const extended = { priority: priority ?? priorityOf(job), ...ended };

@@ -1,7 +1,7 @@
 /**
- * Replicas forget old senders to save memory, and can't tell one that has ended from one behind a long partition. The
- * resend of such a sender would look like a new call, and take effect twice. So a sender says how long it has been
- * trying, and the leader does not run the command if it has forgotten anything from that time.
+ * Replicas forget old senders to save memory, and can't tell whether a sender has exited or is cut off by a long
+ * partition. A resend from a forgotten sender would look like a new call, and take effect twice. So a sender says how
+ * long it has been trying, and the leader does not run the command if it has forgotten anything from that time.
  */
 import { resendMaxMs } from "../../model/call-results.js";
 import type { Command, CommandName, CommandResult } from "../../protocol/commands.js";

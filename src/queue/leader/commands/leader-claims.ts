@@ -57,8 +57,8 @@ export class LeaderClaims {
   };
   /**
    * The tokens of refused results. A worker whose result is refused tries to fail the job next, with the same token. So
-   * the claim that has come with that result gets no job: it could get that very job, for which the token would then be
-   * valid again.
+   * a claim that was sent together with the refused result is given no job. Otherwise it could get the same job again,
+   * which would make the token valid for failing it.
    */
   readonly #refusedTokens = new Map<string | undefined, true>();
   readonly #writer: JobWriter;
@@ -138,15 +138,17 @@ export class LeaderClaims {
     if (reason !== undefined && destination.to === "completed") return { refusal: "too-large", reason };
     if (claim !== undefined) this.#scheduler.links.get(member)?.release(name, claim.version);
     if (job === undefined) {
-      // The job is at a replica that this leader has not met yet, and must not run again when that one returns.
-      // But a completion record deletes it, so it can't stand for a job that is to be retained.
+      // The job may be stored at a replica that this leader has not merged yet, and must not run again when that
+      // replica returns. A completion record prevents that, but also deletes the job, so it is written only if the job
+      // is not to be retained.
       const isDeleted = claim !== undefined && destination.to === "completed" && destination.keep.count === 0;
       const isNews = isDeleted && !store.knows(keyOf(name)) && term.write(done(keyOf(name), now));
       return isNews ? {} : { refusal: "missing" };
     }
     const { endedVersion, isStalled } = extensionOf(job);
-    // An attempt's outcome outlives the result of its command if its leader is superseded. If a
-    // later attempt has ended, this one was fenced.
+    // When a leader is superseded, a merge can keep an attempt's outcome but drop the stored result of its `finish`. So
+    // a resend succeeds if its attempt is the last one that has ended. If a later attempt has ended, this one was
+    // fenced.
     if (isResent && claim?.version === endedVersion && !isStalled) return {};
     // The worker was taken for dead, but nobody else has started the job since.
     if (claim !== undefined && claim.version > endedVersion && stateOf(job) === "waiting")
