@@ -1,8 +1,9 @@
 /**
  * The worker's side of claims. A *claimer* is any object that asks for jobs, and a process may have several.
  *
- * The leader learns this process's claims from two sources: the commands that it runs, and the list with which a session
- * begins. Whenever the two may disagree, because a reply was lost or has crossed that list, the session is restarted.
+ * The leader learns this process's claims from two sources: the commands that it runs, and the list with which a
+ * session begins. Whenever the two may disagree, because a reply was lost or was in flight when that list was sent, the
+ * session is restarted.
  */
 
 import type { Client } from "../client/client.js";
@@ -116,8 +117,8 @@ export class Claims {
   }
 
   /**
-   * Notes that a claimer pauses until its next claim. The leader must know, or it may reserve the only replica that
-   * works.
+   * Notes that a claimer pauses until its next claim. The leader must be told, or it might keep the only replica with
+   * an active worker in reserve, and give it no jobs.
    */
   rest(claimer: object): void {
     if (this.#claimers.delete(claimer) && !this.isActive) this.#host.announce();
@@ -211,7 +212,7 @@ export class Claims {
       const onResult = (result: ResultOf<"claim">): void => {
         const error = errorOf(this.#group.queue, result);
         if (error !== undefined) reject(error);
-        // A later session has not listed this job, so the leader takes it back.
+        // If the session has changed, the new session has not listed this job, so the leader takes it back.
         else if (result.refusal !== undefined || this.#host.session() !== session) resolve(undefined);
         else if (result.value === undefined && !result.records?.length) resolve({ emptyAt });
         else resolve(this.#accept(claimer, terms.token, result));
@@ -268,7 +269,7 @@ export class Claims {
     this.#byId.delete(claim.id);
     this.#byHandle.delete(claim.handle);
     if (this.isActive || this.size > 0) return;
-    // The leader's `dismiss` may have come while this claim was still open.
+    // A `dismiss` that arrived while this claim was open has been ignored, so the leader is asked to call again.
     void this.#group.greet();
     this.#group.changes.notify();
   }

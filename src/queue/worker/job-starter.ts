@@ -1,9 +1,10 @@
 /**
  * Starts the handlers of all queues of a peer, one after the other.
  *
- * A replicated write takes several turns of the event loop on each replica. If a batch of computing handlers came
- * before each of these turns, an `add` would take seconds. So only the next handler waits for a time slice, which lets
- * requests pass the rest of the batch, and a long handler is followed by a break in which the replicas can write.
+ * A replicated write takes several turns of the event loop on each replica. If a whole batch of CPU-bound handlers ran
+ * before each of these turns, an `add` would take seconds. So handlers are queued for a time slice one at a time, which
+ * lets requests overtake the rest of the batch. A long handler is also followed by a break in which the replicas can
+ * write.
  */
 import type { DataDirectory } from "../../api/data-directory.js";
 import type { Schedule } from "../../api/scheduling/schedule.js";

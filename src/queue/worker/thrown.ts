@@ -19,7 +19,10 @@ export function messageOf(error: unknown): string {
   }
 }
 
-/** The stack, followed by the message of the cause, without which "fetch failed" says nothing. Undefined if it has none. */
+/**
+ * An error's stack, or undefined if it has none. The message of its cause is appended, because errors such as "fetch
+ * failed" are useless without it.
+ */
 export function stackOf(error: unknown): string | undefined {
   try {
     const { stack, message, cause } = Object(error) as Partial<Error>;

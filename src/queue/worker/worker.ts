@@ -53,7 +53,7 @@ interface Session {
   readonly unsent: Queue<ResultRecord>;
   /** Whether the leader is still reading the attempts and results from before the session. */
   isAttaching: boolean;
-  /** Whether a reply is about to take the results along. */
+  /** Whether a reply is about to be sent that will carry the results. */
   isReplying: boolean;
   isReporting: boolean;
 }
