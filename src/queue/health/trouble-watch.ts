@@ -14,13 +14,19 @@ import type { QueueStatus } from "../types.js";
 import { LastingTroubles } from "./lasting-troubles.js";
 import { disagreementOf, shortageOf, type Trouble, troublesOf } from "./troubles.js";
 
-/** A process hears of a trouble after at most two of these pauses, the leader's and its own, and the grace period. */
+/**
+ * The delay between a change and the next sample. A process reports a trouble after at most two such delays (the
+ * leader's and its own) plus the grace period.
+ */
 const samplePauseMs = 2_000;
 const graceMs = 8_000;
 const presenceKey = "troubles";
 const openingKey = "opening";
 
-/** Programs may switch over all values of `QueueTroubleCause`, so a later cause is a `detail` of an earlier one. */
+/**
+ * A new value of `QueueTroubleCause` would break exhaustive `switch` statements in applications. So a new cause is
+ * reported as the `detail` of an existing one.
+ */
 type Cause = QueueTroubleCause | "differing-copies";
 
 /** With `isNotice`, the trouble is meant only for older releases. This release emits `storage` instead. */
@@ -34,7 +40,10 @@ const resolutions: Readonly<Record<Cause, string>> = {
   paused: "is no longer paused",
 };
 
-/** The queue for which each peer reports a full shared heap. Hundreds of others may have the same trouble. */
+/**
+ * For each peer, the one queue that reports a full shared heap. Otherwise hundreds of queues might report the same
+ * trouble.
+ */
 const sharedReporters = new WeakMap<Peer, TroubleWatch>();
 
 /** What a {@link TroubleWatch} asks about the replica of its own process. */
@@ -78,7 +87,8 @@ export class TroubleWatch {
   #sample(): void {
     const { queue, hooks, schedule } = this.#group;
     this.#cancelSample = undefined;
-    // A drain reports what it waits for, and the rest of the application may be shutting down too.
+    // A draining peer reports no troubles. The drain itself reports what it waits for, and the rest of the application
+    // may be shutting down too.
     if (this.#peer.isDraining) {
       this.#withdraw();
       return;
@@ -94,7 +104,8 @@ export class TroubleWatch {
     const troubles = all.filter(({ cause }) => cause !== "missing-copies" || !this.#areReplicasComing);
     for (const { cause, text, remedy } of this.#lasting.update(this.#withoutRepeated(troubles), schedule.now)) {
       const isResolved = !this.#lasting.isLasting(cause);
-      // Processes that were meant to share a directory may each have their own.
+      // The message names the directory, because processes that were meant to share one may each have their own by
+      // mistake.
       const where = hooks.dataDirectory ? `. This process uses the data directory ${hooks.dataDirectory.path}` : "";
       const message = `the queue ${JSON.stringify(queue)} ${isResolved ? resolutions[cause] : `${text}: ${remedy}${where}`}`;
       const kind = cause === "differing-copies" ? ({ cause: "missing-copies", detail: cause } as const) : { cause };
@@ -104,8 +115,8 @@ export class TroubleWatch {
   }
 
   /**
-   * An idle worker or replica of release 0.6 makes no call whose error could tell it that it is refused. But it logs the
-   * troubles that its leader publishes, if it knows their cause.
+   * A trouble that tells processes of release 0.6 why they are refused. An idle worker or replica makes no calls, so it
+   * would never see an error. But it logs the troubles that its leader publishes, if it knows their cause.
    */
   #noticeToRetired(): PublishedTrouble[] {
     const retired = this.#group.members.find(isRetired);
@@ -125,7 +136,10 @@ export class TroubleWatch {
     return opening > 0 && replicas.length + opening >= (leader?.replica.copies ?? 1);
   }
 
-  /** Leaves out a shared trouble that another queue reports. One that was reported here stays, or it would seem resolved. */
+  /**
+   * Leaves out a shared trouble that another queue reports. A trouble that this queue has already reported is kept, or
+   * it would seem resolved.
+   */
   #withoutRepeated(troubles: readonly Trouble<Cause>[]): readonly Trouble<Cause>[] {
     if (!troubles.some(({ isShared }) => isShared)) this.#stopReportingShared();
     else if (!sharedReporters.has(this.#peer)) sharedReporters.set(this.#peer, this);
