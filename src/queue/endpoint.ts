@@ -1,4 +1,4 @@
-/** All that one peer does with one queue. Its handles share the client, the replica and the worker. */
+/** Everything that one peer has for one queue: the client, the replica and the worker, which all its handles share. */
 
 import { HearsayError } from "../api/errors.js";
 import type { ExtensionHooks } from "../api/extension.js";
@@ -88,7 +88,7 @@ export class Endpoint implements GroupListener {
       () => this.#troubles.end(),
       () => registry.byName.delete(queue),
       () => {
-        // A leader ties its sessions to a member's name.
+        // A name that was announced is not reused, because the leader ties its sessions to member names.
         if (!this.group.hasAnnounced) keepSender(peer, queue, sender);
       },
       () => Requests.of(peer, hooks).set(queue, this, undefined),
@@ -160,8 +160,8 @@ export class Endpoint implements GroupListener {
   }
 
   /**
-   * A factory that starts while a queue's own replicas are down would take the queue for a new one. Only its clients
-   * can tell that factory otherwise.
+   * Announces that a BullMQ queue has had enough replicas of its own. A factory that starts while those are down would
+   * mistake the queue for a new one, and only the queue's clients know better.
    */
   #reportSelfSufficiency(): void {
     const { queue, replicas, hooks } = this.group;
@@ -211,7 +211,7 @@ export class Endpoint implements GroupListener {
     // The handover begins at once, because a slow job may use up all the time.
     await Promise.all([replica && this.#handOver(replica, deadline, call), works && this.worker.finished()]);
     await this.group.changes.until(() => !this.client.isBusy(owner));
-    // The replicas that took over may have gone meanwhile.
+    // The handover is repeated, because the replicas that took over may have left in the meantime.
     if (replica !== undefined) await this.#handOver(replica, deadline, call);
   }
 

@@ -55,7 +55,10 @@ import type {
 } from "./types.js";
 import { DeadLetter, JobSnapshot } from "./worker/jobs.js";
 
-/** A very long name would not fit into a request. Cut to this length, it still matches no key or ID. */
+/**
+ * Job names are truncated to this length, so that they fit into a request. It is longer than any key or ID, so a
+ * truncated name matches no job.
+ */
 const jobNameMax = 1_025;
 
 /** The arguments that name a job in a command. @throws HearsayError `bad-option` */
@@ -171,7 +174,7 @@ export class QueueHandle<Value> implements Queue<Value> {
     do {
       const { value, records } = await this.#sender(options)("list", { state, cursor });
       for (const [index, view] of viewsOf(records).entries()) {
-        // A test network would take a long loop for an idle one, and let its time run out.
+        // Without this, a test network would consider the peer idle during a long loop, and advance its virtual time.
         this.#endpoint.group.schedule.slices.markActive();
         yield new JobSnapshot<Value>(view, state, value!.skewMs, value!.starts?.[index] ?? undefined);
       }

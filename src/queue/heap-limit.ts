@@ -43,7 +43,8 @@ export function memoryFacts(): MemoryFacts {
  * which can be the larger part of a small heap. So an explicit limit is preferred.
  */
 function oldGenerationBytes({ runtime, reportedBytes, givenBytes, containerBytes }: MemoryFacts): number {
-  // Bun's heap has no limit, and the one that it reports follows its peak memory. So it gets what Node.js would have.
+  // Bun's heap has no limit, and the one that it reports follows its peak memory. So the default limit of Node.js is
+  // used instead.
   if (runtime === "bun") return givenBytes || Math.min(defaultMaxBytes, containerBytes / 2);
   if (givenBytes > 0 && givenBytes < reportedBytes) return givenBytes;
   // A limit that was set in another way can't be read. So the young generation is subtracted, whose size Node.js derives

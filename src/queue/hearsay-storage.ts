@@ -1,2 +1,5 @@
-/** What `createPeer` loads for a data directory. Its name must not be that of a file in an application's bundle. */
+/**
+ * The module that `createPeer` loads for a data directory. Its file name is distinctive, so that it does not collide
+ * with a file in an application's bundle.
+ */
 export { storeDirectory } from "./file-storage.js";

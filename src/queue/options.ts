@@ -17,11 +17,14 @@ import type { AddOptions, JobDefaults, JobListState, QueueCallOptions, QueueOpti
 const nameMaxBytes = 200;
 const keyMaxBytes = 1_024;
 const attemptsMax = 1_000_000;
-/** With these, a file stays below the 4 GiB that a buffer of Node.js 20 holds. */
+/**
+ * The upper bounds for `maxJobs` and `maxBytes`. They keep a file below 4 GiB, the maximum size of a buffer in Node.js
+ * 20.
+ */
 const jobsMax = 5_000_000;
 const bytesMax = 1_073_741_824;
 
-/** The limits of a replica that `store` or `file` has made, unless it names its own. */
+/** The default limits of a replica that was opened with `store` or `file`. */
 export const defaultLimits = { maxJobs: 100_000, maxBytes: 67_108_864 } as const;
 /** What a job takes of the heap at most, apart from the bytes that count toward `maxBytes`. */
 const jobOverheadBytes = 1_024;
@@ -30,20 +33,23 @@ const jobOverheadBytes = 1_024;
 export interface ReplicaDirectory {
   /** The `copies` that the directory remembers for new queues. */
   readonly copies: number | undefined;
-  /** Called with a queue's stored list when its file has been read, and whenever that list has changed. */
+  /** Called with a queue's stored voter list when its file has been read, and whenever that list has changed. */
   votersChanged(queue: string, list: VoterList): void;
 }
 
 /** The options of a replica. */
 export interface ReplicaSettings {
-  /** The number that this replica wants. The leader decides which is in force. */
+  /** The number of copies that this replica asks for. The leader decides which value applies. */
   readonly copies: number;
   /** Whether the application of this process has chosen `copies`. Default: it has. */
   readonly asksForCopies?: boolean | undefined;
   readonly directory?: ReplicaDirectory | undefined;
   /** Whether its folder has deleted an earlier file of the queue after `obliterate`. */
   readonly followsDeletion?: boolean | undefined;
-  /** Whether the replica only serves a stopped one's file to a command, which says by itself what may be missing. */
+  /**
+   * Whether a CLI command has started this replica only to read a stopped replica's file. The command itself then
+   * reports what may be missing.
+   */
   readonly isInspected?: boolean | undefined;
   readonly maxJobs: number;
   readonly maxBytes: number;
@@ -56,7 +62,7 @@ export interface ReplicaSettings {
    * file. Default: it must.
    */
   readonly needsHandover?: (() => boolean) | undefined;
-  /** Whether an application waits for the queue, so that its file is read before others. Default: one does. */
+  /** Whether an application waits for the queue, so that its file is read before others. Default: true. */
   readonly isAwaited?: (() => boolean) | undefined;
   /** Default: `opened`. */
   readonly standing?: Standing | undefined;

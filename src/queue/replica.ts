@@ -58,7 +58,7 @@ export class Replica implements OwnReplica, Tenant {
   #lastTerm = 0;
   #wasOnDisk = true;
   #announced: ReplicaTraits | undefined;
-  /** The list that the data directory has last been told of. */
+  /** The voter list that was last reported to the data directory. */
   #reportedVoters: VoterList | undefined;
   /** Whether the file goes out of use once the replica has left. */
   #isLeavingForGood = false;
@@ -166,7 +166,7 @@ export class Replica implements OwnReplica, Tenant {
     void this.#join();
   }
 
-  /** Changes the options that don't concern the file. A leader begins a new term for other limits. */
+  /** Changes the options that don't concern the file. If the limits change, a leader begins a new term. */
   configure(settings: ReplicaSettings): void {
     const { copies, asksForCopies, maxJobs, maxBytes, sharesHeap, needsHandover, standing } = settings;
     const before = this.settings;
@@ -330,8 +330,9 @@ export class Replica implements OwnReplica, Tenant {
   }
 
   /**
-   * Whether a directory without a seat runs next to binding voters, as in a deployment onto new machines. The other
-   * processes of this directory may be about to end too, and then none of them would pass its seat on.
+   * Whether this replica is a voter in a binding list while another data directory is not, as during a deployment onto
+   * new machines. It must then hand over: the other processes of its directory may be about to end too, and none of
+   * them would transfer its place in the voter list.
    */
   get #hasHeirs(): boolean {
     const isHeir = ({ kind, isVoter }: ReplicaTraits): boolean => kind === "directory" && !isVoter;
@@ -414,8 +415,8 @@ export class Replica implements OwnReplica, Tenant {
       // While the jobs are at risk the replica stays, but only for half of its timeout. A long job elsewhere must not
       // fail this drain.
       const lingerMs = reply?.ok && reply.isAtRisk ? this.waitLeftMs : 0;
-      // If this replica has led meanwhile, it may have released the very replica that releases it now. Then it must ask
-      // again.
+      // If this replica has been the leader during the call, the two replicas may have released each other. It must
+      // then ask again.
       if (reply?.ok && lingerMs === 0 && lastTerm === this.#lastTerm) {
         const isOnDisk = group.replicas.some(({ name, replica }) => replica.hasFile && name !== group.self);
         this.#release = { added, isOnDisk };
