@@ -94,7 +94,7 @@ export class Providers {
     answers: new Map<string, readonly Provider[]>(),
     works: new Map<string, readonly Provider[]>(),
   };
-  readonly #advanceSoon: () => void;
+  #isAdvanceDue = false;
   #phase: "unused" | "joining" | "starting" | "running" = "unused";
   /** Which part of the cache {@link prepare} must rebuild. `peers` includes `handlers`. */
   #stale: "nothing" | "handlers" | "peers" = "peers";
@@ -103,10 +103,11 @@ export class Providers {
 
   constructor(sources: ProviderSources) {
     this.#sources = sources;
-    this.#advanceSoon = sources.schedule.once(() => {
-      this.prepare();
-      sources.changed();
-    });
+  }
+
+  /** Whether the providers have changed, and the waiting calls are about to try again. */
+  get isAdvanceDue(): boolean {
+    return this.#isAdvanceDue;
   }
 
   /** Whether the responders and workers of some live peer are still unknown or out of date. */
@@ -196,6 +197,16 @@ export class Providers {
       end();
     };
     schedule.runner.call(({ topics }, now) => topics.poll(now, "read", () => schedule.soon(ended)));
+  }
+
+  #advanceSoon(): void {
+    if (this.#isAdvanceDue) return;
+    this.#isAdvanceDue = true;
+    this.#sources.schedule.soon(() => {
+      this.#isAdvanceDue = false;
+      this.prepare();
+      this.#sources.changed();
+    });
   }
 
   #find(role: "answers" | "works", topic: string, matches: (one: Provider) => boolean): readonly Provider[] {

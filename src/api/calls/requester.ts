@@ -65,15 +65,20 @@ export class Request extends Call<Answer | AnswerStream> {
     const { now } = sources.schedule;
     this.#deadline = now + request.timeoutMs;
     this.begin();
-    this.place(now);
+    this.place(now, true);
   }
 
   /** Sends the request to a responder. If none is known, polls the network for one before failing. */
-  place(now: number = this.sources.schedule.now): void {
+  place(now: number = this.sources.schedule.now, isNew = false): void {
     if (this.isSettled) return;
     const { providers, parked } = this.sources;
     const { topic, payload, note } = this.request;
     const isPrepared = providers.prepare();
+    // Parked requests see a change of the responders only in the next microtask, so a new one would overtake them.
+    if (isNew && parked.size > 0 && providers.isAdvanceDue) {
+      parked.add(this);
+      return;
+    }
     let provider: Provider | undefined;
     try {
       provider = isPrepared ? this.#choose(now) : undefined;

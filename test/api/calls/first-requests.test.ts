@@ -1,0 +1,17 @@
+import { expect, test } from "vitest";
+import { linkedPeers } from "../../support/api/loopback.js";
+
+test("a request does not overtake earlier ones that have waited for the list of responders", async () => {
+  const [peer] = await linkedPeers(2);
+  const started = [];
+  peer.answer("t", (request) => void started.push(request.text()));
+  const names = ["a", "b", "c", "d"];
+  const replies = names.map((name) => {
+    const reply = peer.request("t", name, { timeoutMs: 60_000 });
+    // The wait for the other peer's responders times out during these stalls, so a later call is the first to notice.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200);
+    return reply;
+  });
+  await Promise.all(replies);
+  expect(started).toEqual(names);
+});
