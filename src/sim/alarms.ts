@@ -9,7 +9,7 @@ import { never } from "../core/timing/timers.js";
 import { type Endpoint, SimEvent } from "./link-ends.js";
 import type { EventQueue } from "./queue.js";
 
-/** The wake-ups of all processes in a network, by process number. Times are those of the queue. */
+/** The wake-ups of all processes in a network, by process number. Times use the event queue's clock. */
 export class Alarms<Message> {
   readonly #queue: EventQueue<SimEvent<Message>>;
   /** The valid event of each process. Other events in the queue are stale. */

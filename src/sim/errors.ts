@@ -2,9 +2,9 @@
 export type SimulationErrorCode =
   /** Another running process listens at this address. */
   | "address-taken"
-  /** The process of this input has crashed. */
+  /** The input was given to a process that has crashed. */
   | "process-dead"
-  /** The process of this input is frozen, so its application can't run either. */
+  /** The input was given to a frozen process, whose application could not be running either. */
   | "process-frozen"
   /** An effect called back into its core, which was still busy with another input. */
   | "core-busy"

@@ -8,10 +8,13 @@
  */
 import { isFake } from "../api/scheduling/is-fake.js";
 
-/** Code that polls with `setImmediate` always has one pending, and must not keep virtual time from passing. */
+/**
+ * The most event loop turns per call. Code that polls with `setImmediate` always has an immediate pending, and would
+ * otherwise keep virtual time from passing.
+ */
 const turnsMax = 100;
 
-/** Shared by all networks, which would otherwise keep yielding to each other's immediates. */
+/** The pending event loop turn. All networks share it, or they would keep yielding to each other's immediates. */
 let turning: Promise<void> | undefined;
 
 /**

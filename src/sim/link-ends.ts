@@ -73,7 +73,7 @@ export class SimEvent<Message> implements Queued<SimEvent<Message>> {
 export interface Endpoint<Message> {
   readonly address: Address;
   readonly ip: string;
-  /** All links whose end the core has not seen yet, oldest first. Only the kernel changes the list. */
+  /** The links that the core has not seen close yet, oldest first. Only the kernel changes the list. */
   readonly links: LinkEnd<Message>[];
   /** Whether the listen backlog has capacity for another connection. */
   readonly isAccepting: boolean;
@@ -130,7 +130,7 @@ export class LinkEnd<Message> {
   /** Data that waits for bandwidth. Undefined if none has waited yet. */
   pipe: Pipe<LinkEnd<Message>, SimEvent<Message>> | undefined = undefined;
   /**
-   * The bytes of this side in the queue of its peer's uplink. While they fill its window, further data waits in
+   * The bytes that this side has queued in its peer's uplink. While they fill the link's window, further data waits in
    * `backlog`.
    */
   uplinkBytes = 0;
@@ -150,7 +150,7 @@ export class LinkEnd<Message> {
   /** For a link to a relay, the name by which the relay pairs it with another link. Both sides have it. */
   meeting: string | undefined = undefined;
   readonly isDialer: boolean;
-  /** Only if CPU time is simulated: the inputs that wait, and the last turn of the event loop that has written. */
+  /** The link's unread inputs, and the last event loop turn that wrote to it. Used only if CPU time is simulated. */
   unread: SimEvent<Message>[] | undefined = undefined;
   writtenInTurn = 0;
   /** Whether the dial has sent its SYN. It may wait for another handshake with the same address instead. */

@@ -84,7 +84,9 @@ export class VirtualNetwork<Message> {
   readonly #paths: Paths;
   readonly #trace = new Trace();
   readonly #world: World<Message>;
-  /** Draws one seed for each process. So the random stream of a process depends only on the order of starts. */
+  /**
+   * Draws a random seed for each process, so that its random stream depends only on the order in which processes start.
+   */
   readonly #processSeeds: Random;
   #started = 0;
   /** Files of the peers, by path. All peers share one disk, which is never full. */
@@ -184,7 +186,7 @@ export class VirtualNetwork<Message> {
     return true;
   }
 
-  /** Splits the network into these groups, and one more of all others. Packets on their way still arrive. */
+  /** Splits the network into these groups. All other addresses form one more group. Packets in flight still arrive. */
   partition(groups: readonly (readonly Address[])[]): void {
     this.#paths.partition(groups);
   }
@@ -195,8 +197,8 @@ export class VirtualNetwork<Message> {
   }
 
   /**
-   * Puts an address behind a NAT or firewall, which drops or refuses dials to it. Its process can still dial out.
-   * Undefined removes that. With `by`, only the dials of that process fail.
+   * Puts an address behind a NAT or firewall, which drops or refuses dials to it. Its process can still dial out. An
+   * undefined `how` makes the address dialable again. With `by`, only dials from that address fail.
    */
   setUndialable(address: Address, how: "drop" | "refuse" | undefined, by?: Address): void {
     if (how === undefined) this.#tcp.undialable.delete(address);
@@ -245,8 +247,8 @@ export class VirtualNetwork<Message> {
   }
 
   /**
-   * Reports that a process has read its sockets, or has ended. If it stalls from now on, its connections take only as
-   * much as their receive buffers hold. Needs a bandwidth limit, because messages have no size otherwise.
+   * Reports that a process has read its sockets, or has ended. With `isStalled`, its connections then accept only as
+   * much data as their receive buffers hold. Needs a bandwidth limit, because messages have no size otherwise.
    */
   reportTurn(process: VirtualProcess<unknown>, isStalled: boolean): void {
     this.#tcp.uplinks.receiveBuffers.turned(process as Process<Message, Core<Message>, unknown>, isStalled);

@@ -20,7 +20,7 @@ export class Paths {
   readonly #parts = new Map<Address, number>();
   readonly #cuts = new Map<Address, Set<Address>>();
   readonly #suspended = new Set<Address>();
-  /** End of the clog of a peer's paths. */
+  /** When the clog on all paths to and from each peer ends. */
   readonly #cloggedPeers = new Map<Address, number>();
   readonly #oneWayClogs = new Map<Address, Map<Address, number>>();
   #isAnyClogged = false;
@@ -65,8 +65,8 @@ export class Paths {
   }
 
   /**
-   * Splits the network into these groups, and one more of all other addresses, including later processes. Replaces an
-   * earlier partition, and keeps the cuts. Throws a RangeError if an address is in two groups.
+   * Splits the network into these groups. All other addresses, including those of later processes, form one more group.
+   * Replaces an earlier partition, and keeps the cuts. Throws a RangeError if an address is in two groups.
    */
   partition(groups: readonly (readonly Address[])[]): void {
     const parts = new Map<Address, number>();
@@ -117,7 +117,7 @@ export class Paths {
     this.#isAnyClogged = true;
   }
 
-  /** End of the clog on a path. A time in the past if there is none. */
+  /** When the clog on a path ends. The result is in the past if the path is not clogged. */
   #cloggedUntil(from: Address, to: Address): number {
     if (!this.#isAnyClogged || from === to) return 0;
     return Math.max(

@@ -45,16 +45,16 @@ export interface VirtualProcess<C> {
   readonly frozen: boolean;
   /** Whether all sends and receives of the process wait. See {@link block}. */
   readonly blocked: boolean;
-  /** Its CPU usage and its machine. Undefined unless CPU time is simulated. */
+  /** The process's CPU usage and its machine. Undefined unless CPU time is simulated. */
   readonly work: (Work & { readonly machine: Machine }) | undefined;
-  /** The skew of its clock. Set it before the core's first input. */
+  /** The skew of the process's clock. Set it before the core's first input. */
   clockAheadMs: number;
-  /** Addresses of the processes at the other side of its links that are up, one for each link. */
+  /** The remote address of each established link. */
   linked(): Address[];
   /**
-   * Gives the core an input that is not the driver's, such as `start`, `publish` or `leave`. Then reads its next
-   * wake-up again. Throws a SimulationError: `process-dead`, `process-frozen`, or `core-busy` for a call from within an
-   * effect.
+   * Gives the core an input from the application, such as `start`, `publish` or `leave`, and then reschedules the
+   * core's wake-up. Throws a SimulationError: `process-dead`, `process-frozen`, or `core-busy` for a call from within
+   * an effect.
    */
   call<T>(input: (core: C, now: number) => T): T;
   /**
@@ -148,11 +148,11 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
   #wakesInThisMs = 0;
   /** Milliseconds that each input takes. */
   #costMs = 0;
-  /** End of the work on the inputs so far. */
+  /** When the process will have finished working on the inputs that it has received so far. */
   #busyUntil = 0;
   /** Whether the last waiting input that the core got was its timer. */
   #wasWake = false;
-  /** When the event is due that hands the waiting inputs to the core. -1 if there is none. */
+  /** When the next `drain` event hands the waiting inputs to the core. -1 if none is scheduled. */
   #drainAt = -1;
   #meetings: HostedMeetings<Message> | undefined;
 

@@ -21,7 +21,7 @@ export interface Queued<E> {
 /** An event in the heap. `order` breaks ties by the order of scheduling. */
 type HeapEntry<E> = { readonly event: E; readonly at: number; readonly order: number; place: number };
 
-/** Events ordered by due time, then by order of scheduling. An event can wait only once at a time. */
+/** Events ordered by due time, then by order of scheduling. An event must not be scheduled while it is still queued. */
 export class EventQueue<E extends Queued<E>> {
   readonly #mask: number;
   readonly #first: (E | undefined)[];
@@ -56,7 +56,10 @@ export class EventQueue<E extends Queued<E>> {
     else this.#far.add({ event, at, order: this.#scheduled++, place: 0 });
   }
 
-  /** Takes the next event up to `limit`, and sets `now` to its time. Without one, sets `now` to `limit`. */
+  /**
+   * Takes the next event that is due by `limit`, and advances `now` to its time, or to `limit` if there is no such
+   * event.
+   */
   next(limit: number): E | undefined {
     if (this.#first[this.#now & this.#mask] === undefined) this.#advance(limit);
     const slot = this.#now & this.#mask;

@@ -25,7 +25,7 @@ interface ReceiveBuffer<Message> {
 /** All receive buffers of a network. Only processes that are reported to {@link turned} have any. */
 export class ReceiveBuffers<Message> {
   readonly #launch: (sender: LinkEnd<Message>, event: SimEvent<Message>) => void;
-  /** The buffers that each stalled process has in use, by the sending side. */
+  /** For each stalled process, the senders that have data in its receive buffers. */
   readonly #stalled = new Map<Endpoint<Message> | undefined, Set<LinkEnd<Message>>>();
   readonly #buffers = new WeakMap<LinkEnd<Message>, ReceiveBuffer<Message>>();
   #waitingCount = 0;
@@ -40,7 +40,7 @@ export class ReceiveBuffers<Message> {
     return this.#waitingCount > 0;
   }
 
-  /** Sends an event, or keeps it until its receiver has read. */
+  /** Sends an event. If the receiver's buffer is full, the event waits until the receiver reads its sockets. */
   send(sender: LinkEnd<Message>, event: SimEvent<Message>): void {
     const senders = this.#stalled.get(sender.there);
     if (senders === undefined) {
@@ -60,7 +60,10 @@ export class ReceiveBuffers<Message> {
     this.#fill(sender, buffer, buffer.capacityBytes);
   }
 
-  /** A process has read its sockets, or has ended. @param isStalled - whether it stalls from now on */
+  /**
+   * Reports that a process has read its sockets, or has ended.
+   * @param isStalled - whether it stalls from now on
+   */
   turned(receiver: Endpoint<Message>, isStalled: boolean): void {
     const senders = this.#stalled.get(receiver) ?? new Set();
     if (isStalled) this.#stalled.set(receiver, senders);

@@ -1,4 +1,4 @@
-/** Retry times of a kernel before it gives up, as in Linux. */
+/** The kernel's retry intervals and timeouts, modeled on Linux. */
 
 /** First retransmission timeout (Linux's TCP_RTO_MIN). Each later one is twice as long. */
 export const retransmitFirstMs = 200;

@@ -1,5 +1,6 @@
 /**
- * Simulates TCP for all processes of a network: what a program notices of it, not segments and windows.
+ * Simulates TCP for all processes of a network. It models the behavior that a program can observe, not segments and
+ * windows.
  *
  * Data of one side arrives in order, including its end or reset. A link without traffic survives any partition, because
  * keep-alive is simulated only for relayed connections. The methods below say what happens to dials, losses, ends and
@@ -19,16 +20,17 @@ import { EventQueue } from "./queue.js";
 import { giveUpMs, keepAliveMs, lossesMax, retransmitFirstMs, synAfter } from "./tcp-times.js";
 import { queueHardMaxBytes, queueMaxBytes, Uplinks } from "./uplink.js";
 
-/** The kernel of all processes in a network. Times are those of its queue. */
+/** The kernel of all processes in a network. Times use the clock of its event queue. */
 export class Tcp<Message> {
   readonly queue = new EventQueue<SimEvent<Message>>();
   /** Running processes by address. */
   readonly listeners = new Map<Address, Endpoint<Message>>();
   /**
-   * Addresses that can't be dialed: `how` their SYNs fail, and `by` whom if not by all. Their processes can dial out.
+   * The addresses that can't be dialed, although their processes can dial out. `how` says whether a SYN is dropped or
+   * refused, and `by` restricts the rule to one dialer.
    */
   readonly undialable = new Map<Address, { readonly how: "drop" | "refuse"; readonly by: Address | undefined }>();
-  /** Sides of links whose end the core has not seen yet. */
+  /** The sides of all links that their cores have not seen close yet. */
   readonly links = new LinkTable<Message>();
   /** Wake-up times of the processes. */
   readonly alarms = new Alarms<Message>(this.queue);
@@ -136,8 +138,8 @@ export class Tcp<Message> {
 
   /**
    * Ends this side of a link with a FIN, after all earlier data. The other side gets `linkEnded`, and should close. If
-   * it has ended its side, too, it gets `linkDown` with `closed`. Throws a SimulationError while the link is being
-   * dialed.
+   * the other side has already sent its own FIN, it instead gets `linkDown` with `closed`. Throws a SimulationError
+   * while the link is being dialed.
    */
   end(owner: Endpoint<Message>, link: LinkId): void {
     const end = this.#find(owner, link);
@@ -155,7 +157,7 @@ export class Tcp<Message> {
   close(owner: Endpoint<Message>, link: LinkId): void {
     const end = this.#find(owner, link);
     if (end === undefined) return;
-    // A stopped dial sends nothing. If it was accepted, the answer to the acceptance is a reset.
+    // A canceled dial sends nothing. If its SYN was already accepted, the SYN-ACK is answered with a reset.
     if (end.socket === "open" && !end.hasEnded) this.#sendFin(end);
     this.#forget(end);
   }
@@ -315,7 +317,7 @@ export class Tcp<Message> {
       accepted.join(dialer);
       dialer.join(accepted);
       this.links.add(accepted);
-      // The acceptance leaves first, because the acceptor's core may send at once.
+      // Send the SYN-ACK first, because the acceptor's core may send data at once.
       this.queue.schedule(new SimEvent("up", dialer.owner, dialer), this.#arrivalFrom(accepted));
       acceptor.input(new SimEvent("up", acceptor, accepted));
     }
@@ -468,7 +470,7 @@ export class Tcp<Message> {
       else for (const event of held) this.#depart(end, event);
       if (this.#paths.isOpen(there, here)) {
         end.unacknowledged = undefined;
-        // The reset for an earlier packet was lost, so this packet is answered, too.
+        // The reset that answered an earlier packet was lost, so this retransmission gets a reset too.
         if (!isAnswered && other.socket === "shut") this.#answerWithReset(other);
         return;
       }
@@ -489,7 +491,7 @@ export class Tcp<Message> {
     for (const event of held) this.uplinks.send(end, event);
   }
 
-  /** Gives up a link. If the core has closed it, gives up the rest of its data. */
+  /** Breaks a link and drops its unsent data. The core is notified unless it has already closed the link. */
   #breakLink(end: LinkEnd<Message>, reason: "timeout" | "reset"): void {
     end.socket = "shut";
     end.isSettled = false;
@@ -502,7 +504,10 @@ export class Tcp<Message> {
     return this.#paths.isOpen(from, to) && !this.#paths.drawLoss(to);
   }
 
-  /** Arrival time of a packet that leaves now. Packets of one millisecond arrive together, a FIN with the last data. */
+  /**
+   * Arrival time of a packet that leaves now. Packets sent in the same millisecond arrive together, so a FIN arrives
+   * with the data just before it.
+   */
   #arrivalFrom(end: LinkEnd<Message>): number {
     const { now } = this.queue;
     if (end.lastSentAt === now) return end.lastArrival;

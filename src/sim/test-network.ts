@@ -54,7 +54,10 @@ export interface TestNetworkOptions {
    * machine, and the peers use them in turn. Default: none.
    */
   readonly dataDir?: string | readonly string[] | undefined;
-  /** Number of seeds, through which peers find each other. Default: 0, then each peer joins through another peer. */
+  /**
+   * Number of seeds, through which peers find each other. Default: 0, in which case each peer joins through another
+   * peer.
+   */
   readonly seeds?: number | undefined;
   /** An integer that determines all random choices. Default: 1. */
   readonly randomSeed?: number | undefined;
@@ -81,7 +84,10 @@ export interface TestPeerOptions {
   readonly maxPauseMs?: number | undefined;
   /** The name of a virtual data directory, which outlives its peers. Default: the network's, if it was given only one. */
   readonly dataDir?: string | undefined;
-  /** With false, no other peer can dial it, as behind a NAT. It needs a peer that can be dialed. Default: true. */
+  /**
+   * With false, no other peer can dial this one, as behind a NAT. The network then needs a dialable peer. Default:
+   * true.
+   */
   readonly dialable?: boolean | undefined;
 }
 
@@ -110,8 +116,9 @@ const quietTurns = 64;
 /** Maximum number of microtask rounds before time passes. Code that publishes in an endless loop needs this limit. */
 const turnsMax = 100_000;
 /**
- * Rounds of `process.nextTick` after an event that has not reached the code under test, after one that has, and before
- * `until` lets any time pass. A framework may then still have to load its plugins, with a few rounds for each.
+ * How many rounds of `process.nextTick` to run: `idle` after an event that did not reach the code under test, `active`
+ * after one that did, and `first` before `until` lets any time pass. `first` is large because a framework may still
+ * have to load its plugins, which takes a few rounds each.
  */
 const tickRounds = { idle: 1, active: 4, first: 256 };
 
@@ -137,7 +144,7 @@ export class TestNetwork implements AsyncDisposable {
   readonly #virtual = new Map<Peer, VirtualPeer>();
   readonly #directories: TestDirectories;
   readonly #directoryUsers = new Map<Peer, TestDirectoryUser>();
-  /** Peers whose events wait until the test has had time to add listeners, which is when it lets time pass. */
+  /** Peers whose events are held back until the test first advances time, so that it can add listeners before then. */
   #held: VirtualPeer[] = [];
   /** Number of calls from and to the code under test. */
   #activity = 0;
@@ -254,7 +261,10 @@ export class TestNetwork implements AsyncDisposable {
     return virtual.peer;
   }
 
-  /** Lets virtual time pass, including all events at its end. Throws a RangeError unless it is an integer from 0. */
+  /**
+   * Advances virtual time, including the events due at the end. Throws a RangeError unless `forMs` is a non-negative
+   * integer.
+   */
   async advance(forMs: number): Promise<void> {
     const end = this.#endOf(forMs);
     this.#activity++;
@@ -291,7 +301,7 @@ export class TestNetwork implements AsyncDisposable {
       if (!goal.isReached) await this.#letRun(tickRounds.first);
       for (let isLate = false; ; ) {
         if (goal.poll()) {
-          // An async condition may need no time to settle.
+          // An async condition may settle without any virtual time passing, so let it run before advancing.
           this.#activity++;
           await this.#letRun();
         }
@@ -306,8 +316,8 @@ export class TestNetwork implements AsyncDisposable {
   }
 
   /**
-   * Splits the network into these groups, and one more of all other peers and the seeds. Replaces an earlier partition.
-   * Throws a RangeError if a peer is in two groups.
+   * Splits the network into these groups. All other peers and the seeds form one more group. Replaces an earlier
+   * partition. Throws a RangeError if a peer is in two groups.
    */
   partition(...groups: readonly (readonly Peer[])[]): void {
     this.#network.partition(groups.map((group) => group.map(({ address }) => address)));
@@ -349,7 +359,7 @@ export class TestNetwork implements AsyncDisposable {
 
   /**
    * Runs competing CPU-bound programs on the machine of a peer. Each of them gets the same share of the cores as a busy
-   * peer. 0 ends that.
+   * peer. Pass 0 to stop them.
    *
    * @throws RangeError without the option `processors`, or unless `programs` is an integer from 0
    */
@@ -374,7 +384,7 @@ export class TestNetwork implements AsyncDisposable {
     return this.close();
   }
 
-  /** Runs the next millisecond that has events. Returns false if that is after the end. */
+  /** Runs the next millisecond that has events. Returns false if no event is due by `end`. */
   #step(end: number): boolean {
     let asked = 0;
     let stop = end;

@@ -29,7 +29,7 @@ export interface Bandwidth {
 export const queueMaxBytes = 1_048_576;
 /** Waiting bytes above which a link breaks, as in the real driver. */
 export const queueHardMaxBytes = 16 * queueMaxBytes + 1_048_576;
-/** A link adds data to the queue of its uplink only while it has less than this there. */
+/** A link may add data to its peer's uplink only while it has fewer than this many bytes queued there. */
 const windowBytes = progressBytes;
 const packetBytes = 1_460;
 const stepMs = 50;
@@ -119,12 +119,12 @@ export class Uplinks<Message> {
     return slices;
   }
 
-  /** Reports that data has waited for bandwidth inside its process, which counts like a wait here. */
+  /** Reports that data has waited for bandwidth inside its process. That counts the same as waiting in an uplink. */
   waited(forMs: number): void {
     if (forMs > lateMs) this.lateAt = this.#queue.now;
   }
 
-  /** The step in which a link's bytes arrive: single packets on a slow link, and fewer events on a fast one. */
+  /** The size of a link's slices: single packets on a slow link, and larger slices on a fast one, to save events. */
   #stepBytes(end: LinkEnd<Message>): number {
     const bytes = Math.floor(stepMs * Math.min(this.#linkPace(end), this.#peerPace(end)));
     return Math.max(packetBytes, Math.min(progressBytes, bytes));

@@ -1,4 +1,4 @@
-/** The file of a shared map in a virtual network. Each change is on its disk at once. */
+/** The file of a shared map in a virtual network. Each change is written to the virtual disk synchronously. */
 import { HearsayError } from "../api/errors.js";
 import type { SavedMap, Snapshot } from "../api/runner.js";
 import type { Entry } from "../core/model/message.js";
@@ -6,7 +6,7 @@ import type { Entry } from "../core/model/message.js";
 /** The files of a virtual network, by path. */
 export type VirtualFiles = Map<string, { readonly map: string; readonly entries: Map<string, Entry> }>;
 
-/** Keeps a map under a path. Like a real file, it is not used if it holds another map. */
+/** Stores a map at a path. As on a real disk, a file that holds another map is left untouched. */
 export function virtualFile(files: VirtualFiles, path: string, map: SavedMap): Snapshot {
   const file = files.get(path) ?? { map: map.name, entries: new Map<string, Entry>() };
   const isForeign = file.map !== map.name;

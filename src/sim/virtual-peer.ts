@@ -34,9 +34,9 @@ export interface VirtualPeerOptions {
   readonly onActivity: () => void;
   /** Waits in virtual time. */
   readonly settle: PeerRunner["settle"];
-  /** Reads the clock of its machine. Default: the time of the network. */
+  /** Reads the clock of the peer's machine. Default: the network's time. */
   readonly clockMs?: () => number;
-  /** The skew of all its clocks, including the core's. Default: 0. */
+  /** The skew of all the peer's clocks, including the core's. Default: 0. */
   readonly clockAheadMs?: number;
   /** The data directory that the peer uses. Default: none. */
   readonly dataDirectory?: DataDirectory | undefined;

@@ -17,9 +17,9 @@ function checkName(name: string): void {
 
 /** The directories of one test network, by name. */
 export class TestDirectories {
-  /** The directory of each peer that names none. */
+  /** The directory for peers that are added without a `dataDir`. */
   readonly defaultName: string | undefined;
-  /** The directories that the first peers use in turn. */
+  /** The directories that are assigned round-robin to the initial peers. */
   readonly firstNames: readonly string[];
   readonly #volumes = new Map<string, VirtualVolume>();
   /** Whether the peers run as if they were given seeds or peers. Undefined until the options or a peer decide that. */
@@ -42,8 +42,9 @@ export class TestDirectories {
   }
 
   /**
-   * Admits a peer that is about to start. The peers of a single machine keep one copy of each job. Another machine could
-   * not join them in production, and a test in which it did would seem to have replication without having it.
+   * Admits a peer that is about to start. The peers of a single machine keep only one copy of each job, and in
+   * production no other machine could join them. A test that added one would only appear to have replication, so that
+   * is rejected.
    *
    * @returns its directory, if it names one
    * @throws HearsayError `bad-option`
@@ -81,7 +82,10 @@ export class TestDirectoryUser implements VirtualDirectoryUser {
     return this.#virtual.process;
   }
 
-  /** Does what `createPeer` does once its peer runs. Queues that are loaded later start their storage in `openQueue`. */
+  /**
+   * Starts the directory checks and the queue storage, as `createPeer` does for a running peer. If the queue code has
+   * not been loaded yet, `openQueue` starts the storage later.
+   */
   start(virtual: VirtualPeer, isObserver: boolean): void {
     this.#virtual = virtual;
     this.#hooks.schedule.whenEnded(() => {
@@ -103,7 +107,7 @@ export class TestDirectoryUser implements VirtualDirectoryUser {
     while (this.process.frozen) await new Promise<void>((resolve) => this.#parked.push(resolve));
   }
 
-  /** Call it when the process is no longer frozen. */
+  /** Completes the system calls that returned during a freeze. Call this when the process is thawed. */
   resume(): void {
     for (const resolve of this.#parked.splice(0)) resolve();
   }

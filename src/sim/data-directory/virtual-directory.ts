@@ -161,7 +161,7 @@ export class VirtualDirectory implements DataDirectory {
     client.close();
   }
 
-  /** The other processes that run and can be joined. The entries of ended ones are removed. */
+  /** The contacts of the other running processes that share our secret. Also removes the entries of ended processes. */
   #othersExcept(isKnown: (name: string, contact: Contact) => boolean): Contact[] {
     const { processes, sockets } = this.#volume;
     const others = [...processes].filter(([name, { contact }]) => name !== this.self && !isKnown(name, contact));

@@ -8,7 +8,7 @@ import type { Inode, VirtualVolume, VolumeUser } from "./virtual-volume.js";
 
 const lockLostMessage = "another process has taken it over";
 
-/** The folder as the process of this name sees it. */
+/** The volume's queue folder, as seen by the process named `self`. */
 export function virtualFolder(volume: VirtualVolume, self: string, user: VolumeUser): QueueFolder {
   return {
     queues: () => [...volume.files.keys()],
@@ -46,7 +46,7 @@ class VirtualQueueFile implements LockedStorage, StoredFile {
     this.#queue = queue;
   }
 
-  /** Returns nothing: only the directory's holder locks these files, so no process waits for another's lock on one. */
+  /** Always undefined. Only the directory's holder locks these files, so no process ever waits for a file's lock. */
   async peek(): Promise<undefined> {
     return undefined;
   }

@@ -13,7 +13,7 @@ export type DiskEvent =
 
 /** The event loop of one process. */
 export interface VolumeUser {
-  /** Waits for a system call, which takes this long if time is simulated for it. It waits longer for a frozen process. */
+  /** Waits for a system call. It takes `takesMs` if disk time is simulated, and longer if the process is frozen. */
   systemCall(takesMs: number): Promise<void>;
   record?(event: DiskEvent): void;
 }
@@ -28,7 +28,7 @@ export interface ListedProcess {
 
 /** One side of a connection to the socket of a process. */
 export interface SocketClient {
-  /** The process that asks for the lock over this connection, unless it has withdrawn that. */
+  /** The process that requests the lock over this connection. Undefined once it has withdrawn the request. */
   asker?(): string | undefined;
   answer(): void;
   close(): void;
@@ -50,13 +50,13 @@ export class VirtualVolume {
   /** How long it takes to sync or to read a file. */
   readonly syncMs: number;
   isFull = false;
-  /** What the directory remembers for new queues. */
+  /** The number of copies that the directory remembers for new queues. */
   copies: number | undefined;
   readonly processes = new Map<string, ListedProcess>();
   readonly sockets = new Map<string, ProcessSocket>();
   /** The files, by the name of their queue. */
   readonly files = new Map<string, Inode>();
-  /** By queue, the handle that has created the lock file. The lock file stays when its process is killed. */
+  /** The handle that created each queue's lock file. A lock file stays behind when its process is killed. */
   readonly fileLocks = new Map<string, object>();
   /** See `QueueFolder.obliterated`. */
   obliterated: readonly string[] = [];
@@ -71,7 +71,7 @@ export class VirtualVolume {
     return this.#lock;
   }
 
-  /** A compare-and-swap, as the rename of the real lock is. */
+  /** Passes the lock with a compare-and-swap, which models the atomic rename of the real lock. */
   passLock({ generation, holder }: DirectoryLock, to: string | undefined): boolean {
     if (generation !== this.#lock.generation || holder !== this.#lock.holder) return false;
     this.#lock = { generation, holder: to };

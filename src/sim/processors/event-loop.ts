@@ -35,7 +35,7 @@ export interface LoopRules<Message> {
 /** libuv reads a socket into a buffer of this size. */
 const readMaxBytes = 65_536;
 
-/** The inputs, the outputs and the CPU time of one process. Times are those of the event queue. */
+/** The inputs, the outputs and the CPU time of one process. Times use the event queue's clock. */
 export class EventLoop<Message> implements Task, Work {
   endsAtMs = 0;
   order = 0;
@@ -56,10 +56,12 @@ export class EventLoop<Message> implements Task, Work {
   #state: "idle" | "handling" | "running" | "paused" = "idle";
   #pausedMs = 0;
   #idleSince = -1;
-  /** The output of the running turn, and since when its oldest input has waited. */
+  /** The output of the running turn, and the arrival time of that turn's oldest input. */
   #leaving: (() => void)[] = [];
   #leavingSince = never;
-  /** The number of the next turn, and what it has collected. Calls of the application add to it at any time. */
+  /**
+   * The number of the next turn, followed by its output and cost so far. Application calls can add to both at any time.
+   */
   #turn = 1;
   #output: (() => void)[] = [];
   #since = never;

@@ -28,7 +28,10 @@ interface Turn {
 
 /** The driver's `connectionLifeMs`: a handshake that takes longer has failed. */
 const dialLimitMs = 10_000;
-/** As in the driver, a handshake gets up to this long under overload, or while the core waits. Stalls don't count. */
+/**
+ * The longest that a handshake may be extended under overload, or while the core still waits for it. As in the driver,
+ * stalls don't count toward this limit.
+ */
 const ageMaxMs = 30_000;
 
 /** A dialed connection that further dials to its address wait for. */
@@ -73,7 +76,10 @@ export class Handshakes<Message> {
     this.#load.timerFired(this.#tcp.queue.now, lateByMs);
   }
 
-  /** The core has closed a link. @returns whether its handshake goes on */
+  /**
+   * Called when the core closes a link.
+   * @returns whether the link's handshake continues anyway
+   */
   abandon(end: LinkEnd<Message>): boolean {
     if (end.seen !== "dialing") return false;
     const handshake = this.#byAddress.get(end.remote);

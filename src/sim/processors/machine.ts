@@ -19,7 +19,7 @@ export interface Task {
   done(): void;
 }
 
-/** The cores of one machine. Times are those of the queue, but with fractions of a millisecond. */
+/** The cores of one machine. Times use the event queue's clock, but with fractions of a millisecond. */
 export class Machine {
   readonly #cores: number;
   readonly #schedule: (at: number) => void;

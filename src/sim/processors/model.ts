@@ -3,7 +3,7 @@ import { warnOfUnknown } from "../../api/options/unknown-options.js";
 
 /** CPU time of each kind of work, in milliseconds. */
 export interface WorkCosts {
-  /** A TLS handshake, of both sides together. With 0, links need none, as without a secret. */
+  /** A TLS handshake, for both sides together. With 0, links skip the handshake, as in a network without a secret. */
   readonly handshakeMs: number;
   /** Making a signature. */
   readonly signMs: number;
@@ -29,7 +29,7 @@ export interface ProcessorModel {
 
 /**
  * The default costs: those of Node.js 20 on a small server with two cores, in processes that have just started. Code
- * that has run for long under load is several times faster.
+ * that has warmed up under load is several times faster.
  */
 export const workCosts: WorkCosts = {
   // Measured with X25519 and a certificate that is parsed once. Release 0.3 needs 8.8 ms.
@@ -40,7 +40,7 @@ export const workCosts: WorkCosts = {
   // A bare TLS mesh of 16 to 128 processes spends 0.31 to 0.38 ms on a message: a write, a wake-up and a read.
   wakeMs: 0.15,
   socketCallMs: 0.08,
-  // Fitted, so that 16 peers of release 0.3 need 31 % of a core for the load of a fleet, as real processes do.
+  // Calibrated so that 16 peers of release 0.3 use 31 % of a core under the fleet workload, as real processes do.
   frameMs: 0.1,
   // AES-256-GCM of `node:crypto`, into a new buffer.
   megabyteMs: 2,

@@ -9,7 +9,7 @@ export class Processors<Message> {
   readonly #cores: ProcessorModel["cores"];
   readonly #rules: LoopRules<Message>;
   readonly #machines: Machine[] = [];
-  /** A machine outlives its processes, and so do the other programs on it. */
+  /** The machine of each address. A machine and its competing programs outlive the processes that run on it. */
   readonly #byAddress = new Map<string, Machine>();
 
   /** Throws a RangeError if the model is invalid. */

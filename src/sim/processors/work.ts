@@ -11,7 +11,9 @@ export interface Work {
   readonly handshakes: number;
   /** Signatures that the process has made or checked. */
   readonly signatures: number;
-  /** The longest that an input or a timer has waited for its output to leave, since the last call, in milliseconds. */
+  /**
+   * The longest delay since the last call between an input or a due timer and the resulting output, in milliseconds.
+   */
   takeLagMs(): number;
   /** Adds a signature to the current turn. */
   chargeSignature(cost: "signMs" | "verifyMs"): void;

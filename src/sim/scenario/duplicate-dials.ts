@@ -11,7 +11,7 @@ import type { LinkId } from "../../core/effects.js";
 import type { Address } from "../../core/model/address.js";
 import { type Hello, type Message, straightCapability } from "../../core/model/message.js";
 
-/** Effects of a second dial on the network. */
+/** The network operations that a duplicate dial needs. */
 export interface DuplicateDialEffects {
   dial(address: Address): LinkId;
   send(link: LinkId, message: Message): void;

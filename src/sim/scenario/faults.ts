@@ -71,7 +71,7 @@ export class Faults {
   readonly #losses: Overrides<number>;
   /** The additional packet loss, by receiver. */
   readonly #incomingLosses = new Map<Address, Overrides<number>>();
-  /** The upload limits, by sender. The key undefined is for all peers without limits of their own. */
+  /** The upload limits, by sender. The key `undefined` holds the default for peers without limits of their own. */
   readonly #bandwidths = new Map<Address | undefined, Overrides<Bandwidth | undefined>>();
   readonly #costs = new Map<SimulatedPeer, Overrides<number>>();
   readonly #programs = new Map<Machine, Overrides<number>>();
@@ -98,7 +98,9 @@ export class Faults {
     return this.#isCut || this.#parts.current.length > 0;
   }
 
-  /** Since when the network has had no fault, in milliseconds since 1970. */
+  /**
+   * When the network's last fault ended, in milliseconds since 1970. While a fault is active, this is the current time.
+   */
   get calmSince(): number {
     const { network, scenario } = this.#world;
     if (this.#isSplit || this.#activeFaults > 0 || scenario.network.lossRate > calmLossRate) return network.now;
@@ -148,7 +150,7 @@ export class Faults {
     const state = statesNeeded[fault.do];
     const peers = isLoad ? population.draw(first, state) : population.chosen(first, state);
     if (to === undefined || first === to) return { peers, to: undefined };
-    // No path leads from a peer to itself.
+    // A peer has no path to itself, so a single source peer is excluded from the targets.
     return { peers, to: population.chosen(to, undefined, peers.length === 1 ? peers[0] : undefined) };
   }
 
@@ -272,7 +274,7 @@ export class Faults {
     });
   }
 
-  /** Kills a peer. If its machine was suspended, this also resumes it, so that the next process there can run. */
+  /** Kills a peer. A suspended machine is also resumed, so that the next process at that address can run. */
   #crash(peer: SimulatedPeer): void {
     peer.process.crash();
     this.#world.network.resume(peer.address);

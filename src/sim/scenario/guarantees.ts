@@ -50,7 +50,7 @@ export interface GuaranteeWorld {
   readonly at: number;
   /** Whether packets are lost until the end of the run. */
   readonly isLossy: boolean;
-  /** Since when the network has had no fault, in milliseconds since 1970. */
+  /** When the network's last fault ended, in milliseconds since 1970. */
   readonly calmSince: number;
   /** Like `calmSince`, but CPU overload does not count as a fault. */
   readonly faultlessSince?: number;
@@ -85,29 +85,32 @@ interface CutOff {
   readonly running: number;
 }
 
-/** The grace for a split overlay. A few random neighbors can form a closed group, which detects that and rejoins. */
+/**
+ * The grace period for a split overlay. A few random neighbors can form a closed group, which detects that and rejoins.
+ */
 const splitOverlayGraceMs = 60_000;
 /**
- * The grace for a peer that was unresponsive. Flap damping makes others wait longer each time before they readmit it.
+ * The grace period for a peer that was unresponsive. Flap damping makes others wait longer each time before they
+ * readmit it.
  */
 const flapDampingGraceMs = 120_000;
 /**
- * The grace for a false suspicion. With packet loss, three unanswered probes in a row can happen, and the suspect
- * refutes only when the news reaches it.
+ * The grace period for a false suspicion. With packet loss, three unanswered probes in a row can happen, and the
+ * suspect refutes only when the news reaches it.
  */
 const suspectGraceMs = 20_000;
 /**
- * The grace for reporting lost unretained messages. That needs a connection, and the redial backoff grows to half a
- * minute.
+ * The grace period for reporting lost unretained messages. A report needs a connection, and the redial backoff grows to
+ * half a minute.
  */
 const redialGraceMs = 20_000;
 
-/** The grace after a peer's return, until all others have reported the losses that only that peer knew of. */
+/** The grace period after a peer returns. It may know of lost messages, which the other peers need time to report. */
 const lossReportGraceMs = 10_000;
 
 /**
- * The grace for a replayed record. A new peer knows of earlier deaths only second-hand, so such a record can revive a
- * dead peer in its member list. Correcting that takes a round of its own health checks.
+ * The grace period for a replayed record. A new peer knows of earlier deaths only second-hand, so such a record can
+ * revive a dead peer in its member list. The new peer needs a round of health checks to correct that.
  */
 const replayedGraceMs = 30_000;
 
@@ -137,7 +140,7 @@ export class GuaranteeMonitor {
     this.#config = config;
   }
 
-  /** A peer has published a message. */
+  /** Records that a peer has published a message. */
   published({ id, epoch }: SimulatedPeer, line: TraceLine): void {
     this.#publishedAt.set(`${id}/${epoch}/${line.seq}`, line);
   }
@@ -150,7 +153,7 @@ export class GuaranteeMonitor {
     this.#backdatedMs.set(`${id}/${epoch}/${seq}`, byMs);
   }
 
-  /** A peer reports the first arrival of a message. */
+  /** Checks a message that has arrived at a peer: it must be neither forged nor a duplicate. */
   arrived(peer: SimulatedPeer, envelope: Envelope): void {
     if (envelope.topic === forgeryMarker) {
       this.#reportBadDelivery(
@@ -166,7 +169,7 @@ export class GuaranteeMonitor {
     received.add(envelope.seq);
   }
 
-  /** An application gets a message in order. */
+  /** Checks a message that is delivered to the application: it must be in order, and skipped messages need a `gap`. */
   ordered(peer: SimulatedPeer, envelope: Envelope): void {
     const key = processKeyOf(envelope);
     const before = peer.lastDeliveredSeq.get(key);
@@ -278,7 +281,7 @@ export class GuaranteeMonitor {
         : !this.#wereHealthy(subject, observer, overloadMonitor)
     )
       return;
-    // Flap damping may keep a once unresponsive peer dead. That is allowed as long as all peers agree.
+    // Flap damping may keep a peer marked as dead after it was unresponsive. That is allowed if all peers agree.
     if (subject.seemedUnresponsive && this.#isDeadToAll(subject)) return;
     const first = this.#line(subject, "running", { since: subject.startedAt });
     // The run writes this line to the trace next, so `#note` must not write it too.
@@ -297,9 +300,10 @@ export class GuaranteeMonitor {
   }
 
   /**
-   * Whether nothing excuses a false death in a run with simulated CPU time. Startup load is what these runs test, so it
-   * is no excuse, and other load counts only if it starves one of the two peers. Two cases are more lenient: a lagging
-   * peer can't refute a false accuser in time, and an undialable peer depends on the health of its relays.
+   * Whether both peers were healthy enough for a false death to be a violation, in a run with simulated CPU time. These
+   * runs test startup load, so it does not excuse a false death. Other load does only if it starves one of the two
+   * peers. Two cases are more lenient: a lagging peer can't refute a false accuser in time, and an undialable peer
+   * depends on the health of its relays.
    */
   #wereHealthy(subject: SimulatedPeer, observer: SimulatedPeer, overloadMonitor: OverloadMonitor): boolean {
     const { at, now, processes, calmSince, faultlessSince = calmSince } = this.#world;
@@ -328,7 +332,7 @@ export class GuaranteeMonitor {
     this.#note({ promise: "everyone agrees", message, lines: [running, believed] });
   }
 
-  /** The first wrong entry in a member list. One without a grace period comes first. */
+  /** Finds a wrong entry in a member list, preferring entries that have no grace period. */
   #disagreement(honest: readonly SimulatedPeer[]): Disagreement | undefined {
     const there = new Map(this.#world.processes.filter((peer) => peer.isUp).map((peer) => [peer.id as string, peer]));
     let excusable: Disagreement | undefined;
@@ -338,12 +342,12 @@ export class GuaranteeMonitor {
       for (const [id, other] of there) {
         // Any view of a corrupted peer is allowed.
         if (other.misdeed !== undefined || alive.has(id)) continue;
-        // A peer that was unresponsive may be dead to all others, but not to some of them only.
+        // A peer that was unresponsive may still be marked as dead, provided that all other peers agree.
         if (other.seemedUnresponsive && this.#isDeadToAll(other)) continue;
         const status = peer.core.peer(other.id)?.status ?? "unknown";
-        // With `neighbors`, a peer does not know the other peers.
+        // With `directory: "neighbors"`, a peer is not expected to know all other peers.
         if (status === "unknown" && this.#config.directory.directory === "neighbors") continue;
-        // A false accuser makes peers suspect again and again.
+        // A false accuser keeps raising new suspicions, so a suspect is not a violation.
         if (status === "suspect" && this.#hasMisdeed("false-accuser")) continue;
         const message = `peer ${peer.number} takes peer ${other.number}, which runs, for ${status}`;
         const graceMs = other.seemedUnresponsive
@@ -403,7 +407,8 @@ export class GuaranteeMonitor {
   }
 
   /**
-   * A peer must have a gap for each evicted message that it missed during its lifetime, if a running peer received it.
+   * Checks messages that no peer retains any longer. If a running peer received such a message, every peer that was
+   * running when it was published must have either received it or reported a gap.
    */
   #silentLoss(honest: readonly SimulatedPeer[], isDropped: (key: ProcessKey, seq: number) => boolean): void {
     const { at, now, processes } = this.#world;

@@ -25,7 +25,7 @@ export class MapWorkload {
     this.#random = seededRandom(randomSeed + 0x5a4e);
   }
 
-  /** A random peer changes an entry or asks another peer. Returns the trace line. */
+  /** Makes a random peer change an entry or send a request. Returns the trace line. */
   act(at: number, running: readonly SimulatedPeer[]): TraceLine {
     const peer = this.#oneOf(running);
     const dice = this.#random.below(10);
@@ -43,7 +43,9 @@ export class MapWorkload {
     return { at, peer: peer.number, event: "set", kind, key, value };
   }
 
-  /** At the end, all peers that know each other ask each other. Returns the time when all answers must be there. */
+  /**
+   * Sends the final requests, between all peers that consider each other live. Returns the deadline for the replies.
+   */
   askAll(at: number, honest: readonly SimulatedPeer[]): number {
     const endAt = this.requests.beginFinal(at);
     for (const peer of honest) {

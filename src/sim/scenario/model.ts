@@ -28,7 +28,7 @@ export interface NetworkModel {
 
 /** The messages that peers publish. */
 export interface Workload {
-  /** Time between two messages, of all peers together. 0 for no messages. */
+  /** The interval between messages, across all peers. 0 turns publishing off. */
   readonly everyMs: number;
   /** Payload size. */
   readonly bytes: number;
@@ -38,13 +38,18 @@ export interface Workload {
   readonly messagesMax?: number;
   /** Maximum number of messages that a peer publishes at once, which happens now and then. Default: 1. */
   readonly atOnceMax?: number;
-  /** Time between two changes of a shared map, or requests, of all peers together. Default: none. */
+  /** The interval between shared map changes or requests, across all peers. Default: there are none. */
   readonly shareEveryMs?: number;
-  /** Time between two changes of a subscription, or messages with `retain: false`, of all peers together. Default: none. */
+  /**
+   * The interval between subscription changes or messages with `retain: false`, across all peers. Default: there are
+   * none.
+   */
   readonly unretainedEveryMs?: number;
 }
 
-/** Selects peers: a random number of them, a random share, or by their numbers, counted from 1 in order of starting. */
+/**
+ * Selects peers: a given count or share at random, or specific peers by number. Numbers count from 1 in start order.
+ */
 export type Who = { readonly count: number } | { readonly share: number } | { readonly peers: readonly number[] };
 
 /** What a corrupted (Byzantine) peer does in addition to its normal work. Random scenarios depend on this order. */
@@ -105,15 +110,18 @@ export type Fault =
   | { readonly do: "jump"; readonly who: Who; readonly byMs: number }
   /**
    * Cuts these peers off from all others. Replaces an earlier partition. Without `forMs`, it lasts until `heal`. With
-   * it, an earlier partition returns afterwards, unless that has ended, too. An empty selection ends the partition, but
-   * not the cuts.
+   * `forMs`, the earlier partition is restored afterwards, unless it has expired meanwhile. An empty selection ends the
+   * partition, but not the cuts.
    */
   | { readonly do: "partition"; readonly who: Who; readonly forMs?: number }
-  /** No packet gets from the first peers to the second ones. The opposite direction stays open. */
+  /** No packet gets from the `from` peers to the `to` peers. The opposite direction stays open. */
   | { readonly do: "cut"; readonly from: Who; readonly to: Who }
   /** Ends the partition and all cuts. */
   | { readonly do: "heal" }
-  /** All paths to and from these peers hold their packets back, and then deliver them. `to`: only paths to those. */
+  /**
+   * All paths to and from these peers hold their packets back, and then deliver them. With `to`, only the paths from
+   * `who` to `to` are affected.
+   */
   | { readonly do: "clog"; readonly who: Who; readonly to?: Who; readonly forMs: number }
   /** Packets are lost at this rate: everywhere, or on their way to these peers, in addition to the general loss. */
   | { readonly do: "loss"; readonly rate: number; readonly to?: Who; readonly forMs: number }

@@ -36,16 +36,18 @@ export interface WorkReport {
   readonly worstLagMs: number;
 }
 
-/** From this lag on, replies may time out. Packets that wait for bandwidth have the same threshold. */
+/**
+ * A process counts as lagging from this delay on, because replies may time out. `uplink.ts` uses the same threshold.
+ */
 const laggingMs = 500;
 /** Traffic is measured over this window, which covers several rounds of probes and a shuffle by most peers. */
 const windowMs = 10_000;
 /** Traffic must be back to idle this long after the scenario's `calmMs`. It is twice the longest redial backoff. */
 export const recoveryGraceMs = 60_000;
 /**
- * Maximum frames and dials in a recovered network, per peer and second. Right after a load, a healthy peer sends 10 to
- * 15 frames, and dials every 2 to 20 s. In a collapse on two cores, each of 32 sends over 100, and dials 20 times a
- * second. Unlike a bound on CPU time, counts hold for any costs.
+ * Maximum frames and dials in a recovered network, per peer and second. Right after a burst of load, a healthy peer
+ * sends 10 to 15 frames a second, and dials every 2 to 20 s. When 32 peers collapse on two cores, each sends over 100
+ * frames and dials 20 times a second. Unlike a limit on CPU time, these limits don't depend on the configured costs.
  */
 const framesPerSMax = 30;
 const dialsPerSMax = 1;
@@ -135,7 +137,7 @@ export class OverloadMonitor {
     const { counters } = network;
     this.#window = { at, counters };
     if (before === undefined) return;
-    // Peers also dial those that have ended, so the rates are per address, including those of ended peers.
+    // Peers keep dialing ended peers, so the rates are divided by the number of all addresses, not just the live ones.
     const peers = new Set(processes.map(({ address }) => address)).size;
     const rate = (count: number) => Math.round((count * 100_000) / (at - before.at) / peers) / 100;
     const framesPerS = rate(counters.messages - before.counters.messages);

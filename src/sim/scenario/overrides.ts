@@ -1,6 +1,6 @@
 /**
- * A value with temporary overrides. If several overrides overlap, the latest one counts. After its end, the one before
- * it counts again, until it ends, too.
+ * A value with temporary overrides. If several overrides overlap, the latest one counts. When it ends, the most recent
+ * override that is still active applies again.
  */
 export class Overrides<Value> {
   readonly #apply: (value: Value) => void;

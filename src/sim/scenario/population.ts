@@ -14,7 +14,7 @@ interface Identity {
   readonly number: number;
   readonly id: PeerId;
   readonly address: Address;
-  /** The skew of its clock. Negative if the clock is behind. */
+  /** The skew of the peer's clock. Negative if the clock is behind. */
   readonly aheadMs: number;
 }
 
@@ -124,7 +124,9 @@ export class Population {
     this.processes.push(peer);
   }
 
-  /** Peers that can't be dialed need one that can. If none is left, this starts one. */
+  /**
+   * Undialable peers need a dialable peer to connect through. Starts new peers until there is an honest, dialable one.
+   */
   keepDialable(): void {
     const isMissing = () => this.processes.every(({ isHonest, number }) => !isHonest || this.#isUndialable(number));
     while (this.undialableShare > 0 && isMissing()) this.start();

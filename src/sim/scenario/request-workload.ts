@@ -51,7 +51,10 @@ export class RequestWorkload {
   /** The first wrong outcome of a request at each peer. */
   readonly #violations = new Map<SimulatedPeer, Violation>();
 
-  /** @param world - without it, only the final requests must not time out */
+  /**
+   * @param world - tells whether a fault explains a timeout. Without it, only the final requests are checked for
+   * timeouts
+   */
   constructor(world?: RequestWorld) {
     this.#world = world;
   }
@@ -146,7 +149,9 @@ export class RequestWorkload {
     return one.dueAt <= now;
   }
 
-  /** Whether both peers and the network never had a fault, or none since long before the request. */
+  /**
+   * Whether both peers and the network have been free of faults since their start, or since long before the request.
+   */
   #wereHealthy(peer: SimulatedPeer, { other, line, aheadMs }: PendingRequest): boolean {
     if (this.#world === undefined || peer.process.core.aheadMs !== aheadMs) return false;
     const { at, now, calmSince } = this.#world;

@@ -197,7 +197,10 @@ export class ScenarioRun implements GuaranteeWorld {
     return this.#scenario;
   }
 
-  /** Adds a step. The resulting scenario gives the same run. Throws a RangeError if the step is invalid or too late. */
+  /**
+   * Adds a step. Running the resulting scenario from the start reproduces this run. Throws a RangeError if the step is
+   * invalid or too late.
+   */
   add(step: Step): void {
     const { forMs, steps } = this.#scenario;
     if (step.atMs < this.at) throw new RangeError(`it is ${this.at} ms already: nothing can be done at ${step.atMs}`);
@@ -237,7 +240,7 @@ export class ScenarioRun implements GuaranteeWorld {
     return this.#faults.calmSince;
   }
 
-  /** Runs until a time since the start, or to the end. */
+  /** Runs until `at` milliseconds after the start, or until the run ends. */
   to(at: number): void {
     while (this.at < at && !this.#isOver) {
       this.#doDue();

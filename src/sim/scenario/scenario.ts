@@ -100,12 +100,14 @@ export function suspend(who: Who, forMs: number): Fault {
   return { do: "suspend", who, forMs };
 }
 
-/** Each input takes a process this long, for some time. */
+/** Slows processes down for some time, so that each input takes `msPerInput`. */
 export function slow(who: Who, msPerInput: number, forMs: number): Fault {
   return { do: "slow", who, msPerInput, forMs };
 }
 
-/** Other programs compute on the machines of these peers, or of all, for some time. The scenario needs `processors`. */
+/**
+ * Runs competing CPU-bound programs on the machines of these peers, or of all peers. The scenario needs `processors`.
+ */
 export function overload(programs: number, forMs: number, who?: Who): Fault {
   return who === undefined ? { do: "overload", programs, forMs } : { do: "overload", who, programs, forMs };
 }

@@ -52,7 +52,9 @@ export async function shrinkScenario(
   return smallest;
 }
 
-/** Each function makes one thing simpler. It returns undefined if that is as simple as possible. */
+/**
+ * Each function simplifies one aspect of a scenario, or returns undefined if that aspect can't be simplified further.
+ */
 const simplifications: readonly ((scenario: Scenario) => Scenario | undefined)[] = [
   (one) => (one.peers > 2 ? { ...one, peers: 2 } : undefined),
   (one) => (one.peers > 3 ? { ...one, peers: Math.ceil(one.peers / 2) } : undefined),

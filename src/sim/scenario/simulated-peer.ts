@@ -41,7 +41,9 @@ export interface SimulatedPeerOptions {
 
 /** Receives the events of a simulated peer. */
 export interface PeerListener {
-  /** Whether peers subscribe to the workload from their start. Otherwise publishers hold its batches for a while. */
+  /**
+   * Whether peers subscribe to the workload's topic at startup. If they don't, publishers delay that topic's batches.
+   */
   readsWorkload?(): boolean;
   arrived(peer: SimulatedPeer, envelope: Envelope, round: number): void;
   ordered(peer: SimulatedPeer, envelope: Envelope): void;
@@ -71,7 +73,7 @@ export class SimulatedPeer {
   readonly process: VirtualProcess<SkewedCore>;
   /** When the process started, by the network's clock, in milliseconds since 1970. */
   readonly startedAt: number;
-  /** Since when the peer has had no fault. */
+  /** When the peer's last fault ended. Infinity while a fault is active. */
   calmSince: number;
   /** Sequence number of the last message that the application got from each publisher. */
   readonly lastDeliveredSeq = new Map<ProcessKey, number>();
@@ -97,7 +99,10 @@ export class SimulatedPeer {
   #activeFaults = 0;
   readonly #network: VirtualNetwork<AnyMessage>;
   readonly #duplicateDials: DuplicateDials;
-  /** For each connection, the channel that leads to a neighbor, and the one that the core has last written on. */
+  /**
+   * By connection, `#links` has the channel that leads to a neighbor, and `#writing` the channel that the core last
+   * used.
+   */
   readonly #links = new Map<number, number>();
   readonly #writing = new Map<number, number>();
   /** What a replayer has sent, and will send again. */
@@ -262,7 +267,10 @@ export class SimulatedPeer {
     if (isSigned && this.#recorded.length < recordedMax) this.#recorded.push(message);
   }
 
-  /** Publishes a batch with one message for each size. @returns how far the time of that call lags behind its clock */
+  /**
+   * Publishes a batch with one message for each size.
+   * @returns how far the batch's timestamp lags behind the peer's clock
+   */
   publish(token: number, bytes: readonly number[]): number {
     const contents = bytes.map((length) => ({ topic: workloadTopic, payload: new Uint8Array(length) }));
     return this.call((core, now) => {

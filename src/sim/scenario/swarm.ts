@@ -44,7 +44,10 @@ import {
 export interface SwarmLimits {
   /** Maximum number of peers at the start. Default: 24. */
   readonly peersMax?: number;
-  /** Names of faults to remove from the drawn scenario. The rest stays the same, but without `overload` work takes no time. Default: none. */
+  /**
+   * Names of faults to remove from the drawn scenario. The rest of the scenario stays the same, except that removing
+   * `overload` also turns off simulated CPU time. Default: none.
+   */
   readonly without?: readonly string[];
 }
 
@@ -89,7 +92,7 @@ const faultNames =
 /** The names of all faults that random scenarios can have. */
 export const swarmNames: readonly string[] = [...faultNames.split(" "), ...misdeeds];
 
-/** At most one of this many peers is corrupted. */
+/** At most one in this many peers is corrupted. */
 const corruptShare = 6;
 
 /** One in this many scenarios simulates CPU time. These take longer to run. */
@@ -111,9 +114,9 @@ export function swarmScenario(randomSeed: number, limits: SwarmLimits = {}): Sce
 /** Changes a scenario so that its peers run on few cores, with bursts of load and of competing programs. */
 function overloaded(plain: Scenario, random: Random): Scenario {
   const cores = oneOf(random, [1, 1, 2, "each"] as const);
-  // Other faults excuse a death for a while, so half of these runs have none.
+  // A false death is tolerated for a while after any other fault, so half of these runs have no other faults.
   const isPure = random.below(2) === 0;
-  // Each event takes the simulator longer, so these runs are shorter.
+  // Simulating CPU time makes each event more expensive, so these runs are shorter.
   const forMs = Math.min(plain.forMs, isPure ? 20_000 : 30_000);
   // Leave out hostile peers: they never stop, which would disable the check that the network recovers.
   const steps = isPure ? [] : plain.steps.filter((step) => step.do !== "corrupt" && step.atMs < forMs);

@@ -1,8 +1,8 @@
 /**
  * The changing subscriptions of a run, and its messages with `retain: false`.
  *
- * A peer gets such a message at most once, and in order. If its subscription was ready and has lasted, it gets the
- * message or a `gap`, as long as the publisher runs. In the end, all peers know all subscriptions.
+ * A peer gets such a message at most once, and in order. If its subscription was ready at publication and is still
+ * open, it gets the message or a `gap`, as long as the publisher runs. In the end, all peers know all subscriptions.
  */
 import { type Batch, unretainedSeqMin } from "../../core/model/batch.js";
 import type { Gap, PeerEvent } from "../../core/peer-events.js";
@@ -51,7 +51,10 @@ export class UnretainedWorkload {
     this.#random = seededRandom(randomSeed + 0x0e7a);
   }
 
-  /** A random peer changes its interest, or publishes. Few publish, so that each stream has many messages. */
+  /**
+   * Makes a random peer subscribe, unsubscribe or publish. Only a few peers publish, so that each stream has many
+   * messages.
+   */
   act(running: readonly SimulatedPeer[]): void {
     if (this.#random.below(3) === 0) this.#toggle(this.#oneOf(running), this.#oneOf(patterns));
     else {
@@ -138,7 +141,7 @@ export class UnretainedWorkload {
       peer.core.fanout.unsubscribed(pattern);
       return;
     }
-    // Retained messages need no wait. Their topic only decides who gets them first.
+    // A subscription to retained messages need not wait to become ready. It only affects which peers get them first.
     const subscription: Subscription = { knownTo: pattern === workloadTopic ? [] : undefined, owed: [] };
     subscriptions.set(pattern, subscription);
     const before = this.#world.processes.filter((other) => isAliveTo(peer, other));
@@ -182,7 +185,9 @@ function isAliveTo({ core }: SimulatedPeer, { id, epoch }: SimulatedPeer): boole
   return state?.status === "alive" && state.epoch === epoch;
 }
 
-/** Whether the table of topics has a subscription of another peer, if the table is in use. */
+/**
+ * Whether the first peer's topic table lists a subscription of the second peer. Always true if the table is not in use.
+ */
 function knowsOf({ core: { topics } }: SimulatedPeer, { id, epoch }: SimulatedPeer, pattern: string): boolean {
   return topics.isMixed || (topics.of(id, epoch)?.match("subscribes", pattern) ?? 0) > 0;
 }

@@ -80,7 +80,7 @@ interface HighlightedMessage {
   readonly at: number;
 }
 
-/** Collects the arrows to draw. Until the highlighted message is known, these are the arrows of the last moments. */
+/** Collects the arrows to draw. Until the highlighted message is known, it keeps the most recent arrows. */
 export class SpacetimeRecorder {
   readonly #scenario: Scenario;
   readonly #wanted: SpacetimeOptions;
@@ -101,7 +101,7 @@ export class SpacetimeRecorder {
   readonly #lifelines: { peer: number; from: number; to: number }[] = [];
   /** The highlighted message. While it is only a candidate, the next message replaces it. */
   #followed: HighlightedMessage | undefined;
-  /** Time range of the diagram. Without any message, the beginning of the run. */
+  /** The time range of the diagram. If no message is published, it covers the beginning of the run. */
   #window: readonly [fromMs: number, toMs: number];
   /** Whether the window can no longer move to a later message. */
   #isWindowFinal: boolean;

@@ -14,7 +14,7 @@ export interface TraceFilter {
   readonly message?: MessageName | undefined;
 }
 
-/** A message: the number of its publisher, or the first digits of the publisher's id, and the message's own number. */
+/** Identifies a message by its publisher (a peer number or an id prefix) and its sequence number. */
 export interface MessageName {
   readonly origin: string;
   readonly seq: number;
