@@ -38,12 +38,12 @@ export interface PublishedMessage {
 }
 
 interface Receivers {
-  /** Peers that should receive it, and have not. */
+  /** The peers that should receive the message, but have not yet. */
   readonly pending: Set<string>;
   readonly delivered: Set<string>;
 }
 
-/** Messages whose receivers are remembered. Peers forget older messages, too. */
+/** The number of recent messages whose receivers are tracked. Peers forget older messages, too. */
 const messagesMax = 10_000;
 const trailsMax = 100;
 const hopsMax = 1_000;

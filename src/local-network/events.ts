@@ -12,10 +12,10 @@ export type NetworkEvent =
   | { readonly type: "redis"; readonly peer: string; readonly url: string }
   /** The peer is part of the network. */
   | { readonly type: "joined"; readonly peer: string }
-  /** Each side of a link sends its own event. `reason` is the dialect's, or `killed`. */
+  /** Each side of a link emits its own event. The `reason` of `unlinked` comes from the dialect, or is `killed`. */
   | { readonly type: "linked"; readonly peer: string; readonly neighbor: string }
   | { readonly type: "unlinked"; readonly peer: string; readonly neighbor: string; readonly reason: string }
-  /** `expected`: number of other peers that should receive it. */
+  /** A peer has published a message. `expected` is the number of other peers that should receive it. */
   | {
       readonly type: "published";
       readonly peer: string;
@@ -26,7 +26,10 @@ export type NetworkEvent =
       /** In milliseconds since 1970. */
       readonly at: number;
     }
-  /** `complete`: the last expected delivery. `extra`: the peer joined after the message was published. */
+  /**
+   * A peer has received a message. The outcome is `complete` for the last expected delivery, and `extra` if the peer
+   * joined after the message was published.
+   */
   | {
       readonly type: "delivered";
       readonly peer: string;
@@ -34,14 +37,17 @@ export type NetworkEvent =
       readonly id: string;
       readonly body: string;
       readonly outcome: "counted" | "complete" | "extra" | "duplicate";
-      /** The neighbor that sent it, and the hops from the origin. Null where the dialect does not tell. */
+      /**
+       * The neighbor that sent the message, and the hops from its origin. Null if the dialect does not provide them.
+       */
       readonly from: string | null;
       readonly round: number | null;
       /** In milliseconds since 1970. */
       readonly at: number;
     }
   /**
-   * The status of `peer` changed in the member list of `observer`. `isFirst`: the first member list with this status.
+   * The status of `peer` changed in the member list of `observer`. `isFirst` is true for the first observer to see this
+   * status.
    */
   | {
       readonly type: "status";
@@ -65,7 +71,7 @@ export type NetworkEvent =
   | { readonly type: "kept"; readonly seed: string; readonly peer: string }
   /** A peer was killed on request. */
   | { readonly type: "killed"; readonly peer: string }
-  /** A peer was stopped, continues, or has left, on request. */
+  /** A peer was frozen, was thawed, or has left, at the user's request. */
   | { readonly type: "frozen" | "thawed" | "left"; readonly peer: string }
   /** The path between two peers or seeds was cut. */
   | { readonly type: "cut"; readonly a: string; readonly b: string }

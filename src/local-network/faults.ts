@@ -10,7 +10,7 @@ export interface Cut {
 
 /** The faults of one network. */
 export class Faults {
-  /** Given to all peers and seeds: drops the connections of cut paths. */
+  /** The connection filter that all peers and seeds share. It drops the connections of cut paths. */
   readonly wires = new Wires();
   readonly #names = new Map<number, string>();
   readonly #cuts = new Map<string, Cut>();
@@ -57,7 +57,10 @@ export class Faults {
     return true;
   }
 
-  /** Cuts all paths between these groups. Replaces an earlier partition. Peers and seeds in no group form one more. */
+  /**
+   * Cuts all paths between these groups. Replaces an earlier partition. All unlisted peers and seeds form one more
+   * group.
+   */
   partition(groups: readonly (readonly string[])[]): void {
     this.#groups = groups;
     this.#groupOf = new Map(groups.flatMap((names, group) => names.map((name) => [name, group] as const)));

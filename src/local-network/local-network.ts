@@ -44,32 +44,35 @@ export interface LocalNetworkOptions {
   readonly config?: PeerTuning;
   /** Folder for all logs. Default: no logs. */
   readonly logDir?: string | undefined;
-  /** Repeats all random choices, but not the timing of sockets. */
+  /** Makes all random choices repeatable. The timing of sockets still varies between runs. */
   readonly randomSeed?: number | undefined;
-  /** Chooses warnings that are not reported, because they would hide the real ones. Default: none. */
+  /** Selects expected warnings, which are not reported because they would hide the real ones. Default: none. */
   readonly isExpectedWarning?: ((line: string) => boolean) | undefined;
   readonly onEvent?: (event: NetworkEvent) => void;
 }
 
 /** The state of a peer. Its neighbors are in order of starting. */
 export interface PeerState extends NetworkPeer {
-  /** Messages that {@link LocalNetwork.publish} has asked of it. `published` also counts those of the endpoint. */
+  /**
+   * The number of messages published through {@link LocalNetwork.publish}. `published` also counts those that were
+   * published through the admin endpoint.
+   */
   readonly generated: number;
 }
 
-/** A peer that was started. It stays here after its end. */
+/** A peer that was started. Its record is kept after it has ended. */
 export interface RunningPeer {
   readonly name: string;
   readonly address: Address;
   readonly peer: LocalPeer;
   readonly startedAt: number;
-  /** Infinity before it has joined. */
+  /** When the peer joined. Infinity until then. */
   joinedAt: number;
-  /** Whether it was killed or has left. */
+  /** Whether the peer was killed or has left. */
   hasEnded: boolean;
   hasLeft: boolean;
   isFrozen: boolean;
-  /** Infinity before its end. */
+  /** When the peer ended. Infinity until then. */
   endedAt: number;
   /** Whether the event `dead` was sent. */
   isReportedDead: boolean;
@@ -177,7 +180,10 @@ export class LocalNetwork {
     return true;
   }
 
-  /** Lets a peer say goodbye and end. Resolves after that. Resolves with false if no running peer has this name. */
+  /**
+   * Makes a peer leave gracefully, and resolves when it has ended. The result is false if no running peer has this
+   * name.
+   */
   async leave(name: string): Promise<boolean> {
     const running = this.#peers.get(name);
     if (running === undefined || running.hasEnded) return false;
@@ -228,7 +234,7 @@ export class LocalNetwork {
     return { peers: [...this.#peers.values()].filter(({ hasEnded }) => !hasEnded), seeds: this.#seeds };
   }
 
-  /** The ports for Redis clients of the peers that have not ended, by name. */
+  /** The name and Redis port of each running peer that serves Redis clients. */
   redisPorts(): [peer: string, port: number][] {
     return [...this.#redisPorts];
   }
@@ -238,7 +244,7 @@ export class LocalNetwork {
     return this.#deliveries.latest(count);
   }
 
-  /** The name of the peer or seed at an address. Without one, the address itself. */
+  /** The name of the peer or seed at an address, or the address itself if it is unknown. */
   nameOf(address: Address): string {
     return this.#names.get(address) ?? address;
   }
@@ -278,7 +284,7 @@ export class LocalNetwork {
     return twoWayLinks(new Map(this.living().map((name) => [name, new Set(this.#neighborsOf(name))])));
   }
 
-  /** Peers that the first one reaches over two-way links, itself included. */
+  /** The number of peers that the first running peer reaches over two-way links, itself included. */
   reachable(): number {
     return reachableFrom(this.living()[0], this.links());
   }
@@ -345,7 +351,8 @@ export class LocalNetwork {
     const seed = await Seed.start({
       port: this.#port(),
       host: loopback,
-      // Accept both even with HEARSAY_SECRET: only this machine can reach the seed, and classic peers can't encrypt.
+      // Accept both dialects even with HEARSAY_SECRET: only this machine can reach the seed, and classic peers can't
+      // encrypt.
       dialects: ["native", "classic"],
       logDir: this.#options.logDir,
       wires: this.faults.wires,
@@ -360,7 +367,7 @@ export class LocalNetwork {
     this.#emit({ type: "seed-started", seed: name, address });
   }
 
-  /** The server ends with its peer. */
+  /** Starts a Redis server for a native peer, if the options ask for one. The server closes when the peer ends. */
   async #serveRedis({ name, peer }: RunningPeer): Promise<void> {
     const { redisPort } = this.#options;
     if (redisPort === undefined || peer.native === undefined || this.#closed) return;
@@ -451,7 +458,7 @@ export class LocalNetwork {
     this.#emit({ type: "dead", peer: name, afterMs: now() - endedAt });
   }
 
-  /** Counts the views of all native peers that joined before this one ended. */
+  /** Counts how the other running native peers see this peer. Peers that joined after it ended are left out. */
   #tallyOf({ name, endedAt }: RunningPeer): StatusTally | undefined {
     const isAsked = (other: RunningPeer) =>
       other.peer.native !== undefined && !other.hasEnded && other.name !== name && other.joinedAt < endedAt;
@@ -484,7 +491,7 @@ export class LocalNetwork {
 
   #onLiveness(name: string, liveness: LivenessAnswer): void {
     const tested = this.#peers.get(name);
-    // After one neighbor has reported it dead, the others still count silences.
+    // After one neighbor has reported the peer dead, others still report missed probes. Those must not replace `dead`.
     if (tested === undefined || (tested.liveness.type === "dead" && liveness.type === "silent")) return;
     tested.liveness = liveness;
   }
@@ -498,7 +505,7 @@ export class LocalNetwork {
     }
   }
 
-  /** Replaces addresses by names. Warnings about ended peers are dropped. */
+  /** Emits a warning, with peer names in place of addresses. Warnings about ended peers are dropped. */
   #warning(source: string, text: string): void {
     if (this.#closed || this.#options.isExpectedWarning?.(text)) return;
     let line = text;

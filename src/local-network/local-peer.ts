@@ -157,13 +157,16 @@ interface Arrival {
   readonly at: number;
   readonly round: number;
   readonly from: Address | undefined;
-  /** At the publisher, the delivery reports of other peers. They are held until it has reported the publication. */
+  /**
+   * Used only at the publisher: other peers' delivery reports, which are held until the publication has been reported.
+   */
   readonly deliveries: (() => void)[];
 }
 
 /**
- * The arrivals of each peer of this process, by id. Each peer runs its handlers in slices of its own, so a reader may get
- * a message before its publisher does. The counts need the publication first.
+ * The arrivals of each peer of this process, by id. Each peer runs its handlers in its own time slices, so a subscriber
+ * may see a message before its publisher does. The delivery counts need the publication first, so the subscriber looks
+ * here to see whether it must wait.
  */
 const arrivalsByPeer = new Map<string, ReadonlyMap<string, Arrival>>();
 
@@ -239,7 +242,7 @@ export async function startClassicLocalPeer(options: LocalPeerOptions): Promise<
     port,
     host: loopback,
     seeds,
-    // The publisher of `up` decides when it publishes.
+    // Turn off the peer's own messages, because the `Publisher` of `hearsay up` decides when it publishes.
     config: { probeIntervalMs: options.livenessMs ?? classicPeerDefaults.probeIntervalMs, messages: 0 },
     logDir,
     wires: options.wires,
@@ -267,7 +270,7 @@ export async function startClassicLocalPeer(options: LocalPeerOptions): Promise<
   };
 }
 
-/** The id of a message at native peers. If its origin is a classic peer, this is the whole text. */
+/** The id under which native peers know this message. For a message from a classic peer, that is its whole text. */
 function classicMessageId(gossip: Gossip): string {
   const native = nativeIdOf(gossip);
   if (native === undefined) return gossip.text;

@@ -29,7 +29,7 @@ export class Publisher {
     this.#options = options;
   }
 
-  /** Starts all peers. The first message is published at once. */
+  /** Starts publishing for all peers. The first message is published at once. */
   start(): void {
     const living = this.#network.living();
     for (const [index, peer] of living.entries()) {
@@ -37,7 +37,7 @@ export class Publisher {
     }
   }
 
-  /** Starts one more peer, after `delayMs` and after it has joined. */
+  /** Starts publishing for one more peer, once `delayMs` has passed and the peer has joined. */
   add(peer: string, delayMs = 0): void {
     const { messages } = this.#options;
     if (messages > 0) this.#turns.add({ peer, at: now() + delayMs, left: messages });
@@ -69,8 +69,8 @@ export class Publisher {
       return;
     }
     turn.left--;
-    // Counted from the planned time, so that late timers do not make the run longer. A run without an end must not
-    // catch up on a night in which the machine has slept.
+    // A finite run counts from the planned time, so that late timers don't lengthen it. An endless run counts from now,
+    // or it would publish all the messages that it missed while the machine was asleep.
     turn.at = (turn.left === Number.POSITIVE_INFINITY ? at : turn.at) + this.#options.intervalMs;
   }
 }

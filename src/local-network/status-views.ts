@@ -14,7 +14,7 @@ export interface StatusTally {
 
 /** Each peer's view of the status of the others. */
 export class StatusViews {
-  /** By subject, then by observer. `alive` is not kept. */
+  /** The statuses by observed peer, then by observer. `alive` is not stored. */
   readonly #byPeer = new Map<string, Map<string, PeerStatus>>();
 
   /** Records the status that an observer sees. Returns whether it is the first observer to see it. */

@@ -175,7 +175,7 @@ export class NetworkSubject implements Subject {
   }
 }
 
-/** Messages have a stream of their own. */
+/** Whether an event is about a message. The endpoint subscribes to these events separately. */
 function isMessage({ type }: NetworkEvent): boolean {
   return type === "published" || type === "delivered";
 }
@@ -243,7 +243,7 @@ function networkAnswer(network: LocalNetwork, dialect: NetworkDialect, messagesM
   };
 }
 
-/** Each link once, even if only one side knows it. */
+/** Lists each link once, even if only one side knows it. */
 function linksOf(network: LocalNetwork, peers: readonly PeerState[]): NetworkLink[] {
   const at = now();
   const dialects = new Map(peers.map(({ name, dialect }) => [name, dialect]));

@@ -17,7 +17,10 @@ interface Instance {
   readonly peer: Peer;
   readonly mail: Promise<Queue>;
   isReplica: boolean;
-  /** The timeouts of a frozen peer never fire, so orders would pile up if it could have more than one. */
+  /**
+   * Whether an order is in progress. A frozen peer's timeouts never fire, so orders would pile up without a limit of
+   * one.
+   */
   isOrdering: boolean;
 }
 
@@ -53,7 +56,10 @@ export class Demo {
     return this.#network.running.peers.filter(({ peer }) => peer.native !== undefined && peer.isJoined);
   }
 
-  /** The queue would stop after the second kill, so the next peer replaces each replica that has ended. */
+  /**
+   * Starts the shop on new peers, and replaces replicas that have ended. Otherwise the queue would stop after the
+   * second kill.
+   */
   #assignRoles(): void {
     const staying = this.#instances.filter(({ running }) => !running.hasEnded);
     const idle = this.#nativePeers().filter((one) => !staying.some(({ running }) => running === one));
