@@ -5,9 +5,12 @@ import type { Peer } from "../api/peer.js";
 
 /** A metric to show next to the peer's own. */
 export interface CustomMetric {
-  /** Such as `redis_clients`. Prometheus sees it with `hearsay_` in front. The name of a counter ends with `_total`. */
+  /**
+   * The metric's name, such as `redis_clients`. Prometheus sees it with the prefix `hearsay_`. A counter's name must
+   * end with `_total`.
+   */
   readonly name: string;
-  /** What it counts, in a few words. The dashboard shows it as the number's title. */
+  /** What the metric counts, in a few words. The dashboard shows it as the number's title. */
   readonly help: string;
   /** A counter only grows. A gauge goes up and down. */
   readonly type: "counter" | "gauge";

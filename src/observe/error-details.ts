@@ -15,7 +15,7 @@ export function stackWith(error: unknown, message: string): string | undefined {
   return typeof stack === "string" ? [`${name}: ${message}`, ...framesOf(error)].join("\n    ") : undefined;
 }
 
-/** An error message without the payload of the received message or outgoing call that has failed. */
+/** Shortens an error message, and redacts the payload of `subject`, which is the message or call that failed. */
 export function redactedMessage(message: string, subject: object): string {
   const payload = "payload" in subject ? (subject.payload as Uint8Array) : outgoingPayloads.get(subject);
   return redactPayload(message.slice(0, messageCharactersMax), payload ?? "");

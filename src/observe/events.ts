@@ -24,18 +24,18 @@ export interface Reported {
 export interface EventTexts<Event> {
   line?(event: Event, reported: Reported): string | undefined;
   warning?(event: Event, reported: Reported): string | undefined;
-  /** The text of a `notice` in the event stream. Not for events that the stream has a schema for. */
+  /** The text of a `notice` in the event stream. Events that have their own schema in the stream don't need it. */
   notice?(event: Event): string;
 }
 
 /** Limit of remembered peers of other networks. Each of them is reported once. */
 const strangersMax = 1_000;
 
-/** All events, in the order of a peer's life. Operators do not see those with `null`. */
+/** The texts for all events, in the order of a peer's lifecycle. Events set to `null` are hidden from operators. */
 const events: { readonly [Type in keyof PeerEventMap]: EventTexts<PeerEventMap[Type]> | null } = {
   registered: {
     line({ seed, contacts }, { seeds }) {
-      // Renewals happen all the time.
+      // Registrations are renewed all the time, so only the first one with each seed is logged.
       if (seeds.has(seed)) return undefined;
       seeds.add(seed);
       return `Registered -- ${seed} (${counted(contacts, "other peer")})`;
@@ -43,7 +43,7 @@ const events: { readonly [Type in keyof PeerEventMap]: EventTexts<PeerEventMap[T
   },
   "seed-failed": {
     warning({ seed, failure, retryInMs }, { strangers }) {
-      // This seed belongs to another network, and will not change that. It was reported once.
+      // This seed belongs to another network, so every retry fails. The mismatch has already been reported.
       if (strangers.has(seed)) return undefined;
       return `seed ${seed} ${printable(failure)}; next try in ${(retryInMs / 1000).toFixed(1)} s`;
     },
@@ -63,7 +63,7 @@ const events: { readonly [Type in keyof PeerEventMap]: EventTexts<PeerEventMap[T
     notice: mismatchText,
   },
   alone: {
-    // At the start this is normal: the peer joins as the first one.
+    // Being alone before the join needs no warning, because the peer may be the first in its network.
     warning: (_event, { isJoined }) =>
       isJoined ? "no other peer can be reached; trying again with growing pauses" : undefined,
     notice: () => "no other peer can be reached",
@@ -72,7 +72,7 @@ const events: { readonly [Type in keyof PeerEventMap]: EventTexts<PeerEventMap[T
     line({ alone }, reported) {
       reported.isJoined = true;
       if (!alone) return "Joined";
-      // Only a seed knows that there are no other peers. Without one, they may exist and be unreachable.
+      // Only a seed knows that there are no other peers. Without a seed, others may exist and be unreachable.
       return reported.seeds.size > 0 ? "Joined, the first here" : "Started, no other peer found yet";
     },
   },
@@ -104,7 +104,8 @@ const events: { readonly [Type in keyof PeerEventMap]: EventTexts<PeerEventMap[T
   unsent: { warning: ({ message }) => printable(message) },
   "attempt-failed": {
     warning({ message, error }) {
-      // The frames of a timeout or a crash are Hearsay's own, and an `AnswerError` is not a bug that needs them.
+      // Omit stack frames that don't help: those of a timeout or a crash point into Hearsay, and an `AnswerError` is
+      // thrown on purpose.
       const isOwn = error instanceof HearsayError && (error.code === "timeout" || error.code === "gone");
       return printable([message, ...(isOwn || detailOf(error) !== undefined ? [] : framesOf(error))].join(" "));
     },
@@ -132,11 +133,11 @@ export function textsOf({ type }: LoggedEvent): EventTexts<LoggedEvent> {
   return events[type] ?? {};
 }
 
-/** Passes on each event that operators see. The returned function ends this. */
+/** Calls the listener for each event that operators see. Returns a function that unsubscribes it. */
 export function watchEvents(peer: Pick<Peer, "on">, listener: (event: LoggedEvent) => void): () => void {
   const types = Object.keys(events) as (keyof PeerEventMap)[];
   const pass = (event: LoggedEvent): void => {
-    // A job that throws causes both events, and `attempt-failed` says more.
+    // A job that throws emits both `handler-error` and `attempt-failed`. Keep only the latter, which has more detail.
     if (event.type !== "handler-error" || event.jobId === undefined) listener(event);
   };
   const stops = types.filter((type) => events[type] !== null).map((type) => peer.on(type, pass));
@@ -145,7 +146,7 @@ export function watchEvents(peer: Pick<Peer, "on">, listener: (event: LoggedEven
   };
 }
 
-/** Undefined for an observer: tools come and go all the time. */
+/** The log line for a membership change. Undefined for an observer, because tools come and go all the time. */
 function memberLine(what: string, { address, isObserver }: PeerState, tags: Tags = {}): string | undefined {
   if (isObserver) return undefined;
   const text = tagsText(tags);

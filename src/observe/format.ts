@@ -3,7 +3,7 @@
 import type { ReceivedMessage } from "../api/messages/received-message.js";
 import type { Tags } from "../core/model/record.js";
 
-/** Such as `1 peer` or `2 peers`. */
+/** Formats a count with its noun, such as `1 peer` or `2 peers`. */
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }
@@ -17,7 +17,10 @@ export function textOf(message: Pick<ReceivedMessage, "text">): string | undefin
   }
 }
 
-/** Invisible characters, such as those that change the reading direction. Persian and emoji need the two exceptions. */
+/**
+ * Invisible characters, such as those that change the reading direction. The zero-width joiner and non-joiner are
+ * exempt, because Persian and emoji need them.
+ */
 const unseen = /(?![\u200c\u200d])\p{Cf}/u;
 
 /** Makes control characters visible: text from strangers must not control a terminal, or imitate other lines. */
@@ -32,7 +35,9 @@ export function printable(text: string): string {
   return result;
 }
 
-/** Such as `role=worker zone=a`. Other peers choose their tags, so control characters are made visible. */
+/**
+ * Formats tags, such as `role=worker zone=a`. Other peers choose their tags, so control characters are made visible.
+ */
 export function tagsText(tags: Tags): string {
   const texts = Object.entries(tags).map(([name, value]) => `${name}=${value}`);
   return printable(texts.join(" "));

@@ -65,7 +65,7 @@ export class EventJournal<Event> implements DriverOwner<Event> {
     if (warning !== undefined) this.#warnings.warn(warning);
   }
 
-  /** Adds a warning that comes from no event. */
+  /** Logs a warning that is not tied to an event. */
   warn(line: string): void {
     this.#warnings.warn(line);
   }
@@ -74,7 +74,7 @@ export class EventJournal<Event> implements DriverOwner<Event> {
     this.#warnings.warn(refusalWarning(refused));
   }
 
-  /** Reports the warnings that were only counted so far, and closes the log. */
+  /** Reports the number of suppressed warnings, and closes the log. */
   async close(): Promise<void> {
     this.#warnings.flush();
     await this.#log?.close();

@@ -23,7 +23,7 @@ export class LogFile {
   #stream: WriteStream | undefined;
   /** Size of the file, including unwritten text. */
   #bytes = 0;
-  /** `Infinity` while the file is being opened, and after it is closed. */
+  /** The earliest time to try opening the file again. `Infinity` while it is being opened, and after it is closed. */
   #reopenAt = 0;
   #isClosed = false;
   #dropped = 0;
@@ -88,7 +88,7 @@ export class LogFile {
       try {
         copyFileSync(this.path, `${this.path}.1`);
       } catch {
-        // The old lines are lost: a log without a limit would be worse.
+        // The copy failed too. Losing the old lines is better than letting the log grow without limit.
       }
       this.#use("w");
     }
@@ -137,7 +137,8 @@ export class LogFile {
       }
     });
     stream.on("error", (error) => {
-      // `close` has let go of the stream, but still waits for its last lines.
+      // Ignore errors of a replaced stream, except after `close`, which clears `#stream` but still waits for the last
+      // lines.
       if (this.#stream !== stream && !this.#isClosed) return;
       this.#stream = undefined;
       this.#dropped += this.#unwritten;

@@ -1,6 +1,6 @@
 /**
- * What seeds and peers write to their logs and to the screen. Events that the original programs log have the same lines
- * here. Events of Hearsay alone have similar ones.
+ * What seeds and peers write to their logs and to the screen. Events that the original classic programs also log use
+ * the same lines. Events that only Hearsay has use a similar format.
  */
 
 import { createHash } from "node:crypto";

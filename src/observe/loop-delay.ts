@@ -1,15 +1,15 @@
-/** Measures how late this process runs its timers, but only while somebody asks. */
+/** Measures how late this process runs its timers, but only while the result is being read. */
 import { readFileSync } from "node:fs";
 
 const stepMs = 50;
 /** Length of one period. The result is the longest delay of this period and the one before. */
 const spanMs = 5_000;
-/** The measuring ends if nobody has asked for this time. */
+/** Measuring stops if `read` has not been called for this long. */
 const idleMs = 20_000;
 
 /**
- * Measures how long the event loop keeps a timer waiting. Not with `monitorEventLoopDelay`: Deno 2.9 always reports 0,
- * and Node.js misses a stall that begins right after `enable` or `reset`.
+ * Measures how long the event loop keeps a timer waiting. It does not use `monitorEventLoopDelay`, with which Deno 2.9
+ * always reports 0, and Node.js misses a stall that begins right after `enable` or `reset`.
  */
 export class LoopDelay {
   #timer: NodeJS.Timeout | undefined;

@@ -4,7 +4,7 @@ import type { Peer } from "../api/peer.js";
 import type { PeerState, PeerStatus } from "../core/model/record.js";
 import type { LoggedEvent } from "./events.js";
 
-/** The status that operators see. An observer is there, or has left. */
+/** The status that operators see. An observer is shown only as `alive` or `left`. */
 export function shownStatusOf({ status, isObserver }: PeerState): PeerStatus {
   if (!isObserver) return status;
   return status === "alive" || status === "suspect" ? "alive" : "left";

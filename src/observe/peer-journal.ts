@@ -12,7 +12,7 @@ export function journalOf(peer: Peer, options: JournalOptions<LoggedEvent>): Eve
   return journal;
 }
 
-/** The texts for one log of a peer. They remember what they have reported, and do not repeat it. */
+/** Creates the formatter for one log of a peer. It remembers what it has reported, and does not repeat that. */
 export function formatterOf(peer: Peer): JournalFormatter<LoggedEvent> {
   const reported: Reported = { seeds: new Set(), strangers: new Set(), isJoined: false };
   return {

@@ -15,9 +15,11 @@ type Level = keyof Logger;
 type WithFields = (fields: object, message: string) => unknown;
 
 const levels: readonly Level[] = ["debug", "info", "warn", "error"];
-/** Trouble may last for days, and ten lines of a kind in this time are enough to see it. */
+/** The rate limit period for warnings. A problem may last for days, and ten lines a minute are enough to notice it. */
 const limitMs = 60_000;
-/** These events happen all the time in a healthy network, and an application's log has more important lines. */
+/**
+ * Events that are logged as `debug`. They are frequent in a healthy network, and would clutter the application's log.
+ */
 const routine: ReadonlySet<LoggedEvent["type"]> = new Set(["link", "unlink", "update"]);
 
 /** @throws HearsayError `bad-option` if this is neither a logger nor undefined */
@@ -32,7 +34,7 @@ export function logTo(logger: Logger, peer: Peer, watch: PeerWatch, dataDir?: st
   const { id: self, address, network } = peer;
   const log = (level: Level, event: string, line: string, fields: object = {}) =>
     write(logger, level, printable(line), { event, self, ...fields });
-  // One limit for each kind of warning, so that a flood of one hides no other.
+  // Each kind of warning has its own rate limit, so that a flood of one kind can't hide the others.
   const limits = new Map<string, Warnings>();
   const limitOf = (level: Level, event: string) => {
     const key = `${level} ${event}`;
@@ -50,7 +52,8 @@ export function logTo(logger: Logger, peer: Peer, watch: PeerWatch, dataDir?: st
     const level = isLoss(event) || event.type === "handler-error" ? "error" : "warn";
     if (limitOf(level, event.type).admit()) log(level, event.type, warning, eventFields(event));
   });
-  // Without a listener the peer warns of these, and the log would have them twice.
+  // The peer warns about these events itself if they have no listener. Add empty listeners, or they would be logged
+  // twice.
   for (const type of ["storage", "unsent", "duplicate-identity", "queue-trouble", "attempt-failed"] as const)
     peer.on(type, () => {});
   watch.whenEnded(() =>
@@ -98,6 +101,6 @@ function write(logger: Logger, level: Level, line: string, fields: object): void
       : logger[level](`hearsay: ${line}`);
     if (result instanceof Promise) result.catch(() => {});
   } catch {
-    // There is no other place to report it, and a full disk must not end the peer.
+    // A logger's error can't be reported anywhere else, and a full disk must not crash the peer.
   }
 }

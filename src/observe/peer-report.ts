@@ -1,6 +1,7 @@
 /**
  * What a peer reports about itself and its view of the network. Another peer asks for it when somebody looks at the
- * whole network: see `src/http/overview.ts`. Before the first request, this costs only a short list of recent changes.
+ * whole network: see `src/http/overview.ts`. Until the first request, the only cost is keeping a short list of recent
+ * changes.
  */
 
 import { idOfText } from "../core/anti-entropy/digest-index.js";
@@ -24,7 +25,7 @@ export function shortId(id: PeerId): string {
 export interface ReportRequest {
   /** Only changes of the last `lastMs` milliseconds are wanted. */
   readonly lastMs: number;
-  /** {@link PeerReport.viewSum} of the asking peer. A peer with the same view does not repeat it. */
+  /** The requester's {@link PeerReport.viewSum}. A peer with the same view omits `notAlive` from its report. */
   readonly viewSum: string;
 }
 
@@ -35,8 +36,9 @@ export interface ReportRequest {
 export type ChangeType = "join" | "suspect" | "alive" | "dead" | "leave" | "unlink" | "late";
 
 /**
- * One change: its age in milliseconds, its type, and the peer ({@link shortId}). With `suspect` and `dead`: `gone` if
- * the peer's address refuses connections, otherwise `silent`. With `late`: the duration in milliseconds.
+ * One change: its age in milliseconds, its type, and the peer ({@link shortId}). For `suspect` and `dead`, `more` is
+ * `gone` if the peer's address refuses connections, and otherwise `silent`. For `late`, it is the duration in
+ * milliseconds.
  */
 export type ReportedChange = readonly [
   agoMs: number,
@@ -53,24 +55,27 @@ export type ReportedLink = readonly [
   queuedBytes: number,
 ];
 
-/** The answer, as JSON: some 400 bytes while all is well. */
+/** A peer's report. It is sent as JSON, and takes about 400 bytes in a healthy network. */
 export interface PeerReport {
   /** Milliseconds since 1970, by this peer's clock. */
   readonly at: number;
   readonly version: string;
   readonly counters: PeerCounters;
-  /** Number of peers that it considers alive, including itself. */
+  /** Number of peers that this peer considers alive, including itself. */
   readonly alive: number;
-  /** Hash of all peers that it does not consider alive, and their states. */
+  /** Hash of all peers that this peer does not consider alive, and their states. */
   readonly viewSum: string;
-  /** Peers that it does not consider alive, latest change first, at most 500. Missing if the asker's view is equal. */
+  /**
+   * Peers that this peer does not consider alive, latest change first, at most 500. Missing if the asker's view is
+   * equal.
+   */
   readonly notAlive?: readonly (readonly [peer: string, status: PeerStatus])[];
   readonly links: readonly ReportedLink[];
   /** The longest delay of the event loop in the last five to ten seconds. */
   readonly loopDelayMs: number;
   /** How long the process has waited for a CPU since its start; null if unknown. */
   readonly processorWaitMs: number | null;
-  /** Oldest first. */
+  /** The recent changes, oldest first. */
   readonly changes: readonly ReportedChange[];
   /** The address at which this peer has last found another process with its id. That process may have ended since. */
   readonly duplicateAt?: string;
@@ -95,7 +100,10 @@ const changesMax = 256;
 /** Separate limit for harmless changes. A busy machine has so many that they would otherwise evict the deaths. */
 const triflesMax = 64;
 const notAliveMax = 500;
-/** Only processes younger than this count as new: a peer that starts also hears of all that were there before it. */
+/**
+ * Only the join of a process younger than this is recorded, because a starting peer also gets a `join` event for every
+ * existing member.
+ */
 const youngMs = 30_000;
 
 /** Remembers changes, and makes the report. */
@@ -142,7 +150,7 @@ export class PeerReporter {
     }
   }
 
-  /** This process was stopped or blocked for `forMs`, until now. */
+  /** Records that this process has just been stopped or blocked for `forMs`. */
   late(self: PeerId, forMs: number): void {
     this.#add("late", self, Math.round(forMs));
   }

@@ -1,4 +1,4 @@
-/** What code outside of the application may see of a running peer, and do to it. */
+/** The interface through which tools, such as the admin endpoint, inspect and control a running peer. */
 
 import type { Peer } from "../api/peer.js";
 import type { Inspection } from "../core/inspection.js";
@@ -13,7 +13,7 @@ export interface Arrival {
   readonly batch: Batch;
   /** Hops from its origin; 0 for the peer's own batches, and for classic messages that were first heard here. */
   readonly round: number;
-  /** The neighbor that sent it; undefined for the peer's own batches, and those of classic peers. */
+  /** The neighbor that sent the batch; undefined for the peer's own batches, and those of classic peers. */
   readonly from: Contact | undefined;
 }
 
@@ -30,7 +30,7 @@ export interface LinkProof {
 
 /** Hooks for code that watches a peer. They cost nothing when they are left out. */
 export interface WatchOptions {
-  /** Paths to other programs of this process. They can be cut: see wires.ts. */
+  /** The network paths to other peers and seeds in this process, which can be cut: see wires.ts. */
   readonly wires?: Wires | undefined;
   /** Called while the peer handles an input. Must be short, and must not call the peer. */
   readonly onArrival?: ((arrival: Arrival) => void) | undefined;
@@ -38,36 +38,36 @@ export interface WatchOptions {
 
 /** A running peer, for code that watches it. */
 export interface PeerWatch {
-  /** The port that it listens on. Others may use another port to reach it. */
+  /** The port that the peer listens on. Others may reach it through a different port. */
   readonly port: number;
   /** When the peer was started, in milliseconds since 1970. */
   readonly epoch: number;
   readonly connections: number;
   /** Whether the event `joined` has happened. */
   readonly isJoined: boolean;
-  /** The peer's events. They are never held back, and a listener here does not count as one of the application. */
+  /** The peer's events. They are never held back, and listeners added here don't count as application listeners. */
   readonly events: Pick<Peer, "on">;
   /** Whether the peer is closed, or has crashed. */
   readonly isEnded: boolean;
-  /** Gives a warning to the peer's logger, or else to the process. */
+  /** Sends a warning to the peer's logger, or emits a process warning if there is no logger. */
   warn(message: string): void;
   /** Calls the listener when the peer has ended; at once if it has. Returns a function that removes the listener. */
   whenEnded(listener: () => void): () => void;
-  /** Whether other machines can connect to it without encryption. */
+  /** Whether other machines can connect to the peer without encryption. */
   readonly isExposed: boolean;
   /** The accepted secrets, as in the peer's record. */
   readonly secrets: readonly string[];
   /** Number of refused connections since the start, by reason. */
   readonly refusals: ReadonlyMap<string, number>;
-  /** Trees, history, tunables. */
+  /** Read access to the core's broadcast trees, history and tunables. */
   readonly inspection: Inspection;
-  /** When its certificate expires, in milliseconds since 1970; undefined without `tls`. */
+  /** When the peer's certificate expires, in milliseconds since 1970; undefined without `tls`. */
   readonly certificateExpiresAt: number | undefined;
   /** Bytes that wait to be written to a neighbor; undefined for classic neighbors, and for other peers. */
   queuedBytes(neighbor: Contact["id"]): number | undefined;
   /** The proof of a neighbor's identity; undefined without encryption. */
   proofOf(neighbor: Contact["id"]): LinkProof | undefined;
-  /** The report about itself and its view: see {@link PeerReporter}. */
+  /** The peer's report about itself and its view: see {@link PeerReporter}. */
   report(request: ReportRequest): PeerReport;
   /** Stops the peer like SIGSTOP stops a process. Afterwards, only {@link thaw}, a crash or closing is allowed. */
   freeze(): void;

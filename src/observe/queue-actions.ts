@@ -24,7 +24,10 @@ export async function retryAllFailed(queue: Queue, waitMs: number): Promise<numb
   return retried;
 }
 
-/** @throws HearsayError `busy` if the queue has workers or running jobs, which suggests that it is the wrong one */
+/**
+ * @throws HearsayError `busy` if the queue has workers or running jobs, which suggests that the operator has named the
+ * wrong queue
+ */
 export function checkDeletable({ name, workers, counts }: QueueStatus): void {
   if (workers > 0 || counts.running > 0)
     throw new HearsayError(

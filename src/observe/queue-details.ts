@@ -59,7 +59,7 @@ export async function schedulesWithTiming(peer: Peer, queue: Queue, call: QueueC
   return schedules.map(({ name, timing, adapter, nextAt }) => ({ name, ...(timing ?? bullmqTiming(adapter)), nextAt }));
 }
 
-/** The types are checked, because an import can have put any JSON there. */
+/** Reads the timing of a BullMQ job scheduler. The types are checked, because an import may have stored any JSON. */
 function bullmqTiming(adapter: unknown): Omit<ScheduleInfo, "name" | "nextAt"> {
   const { every, pattern, tz }: Record<string, unknown> = Object(adapter);
   if (typeof every === "number" && every > 0) return { everyMs: every };

@@ -60,7 +60,7 @@ export async function settingsAtLeader(peer: Peer, queue: Queue, options: QueueC
   return (await client.command(queue, "settings", {}, { ...options, lane: "status" })).value!.settings;
 }
 
-/** The last `count` lines of a job's log, and the number of all. */
+/** The last `count` lines of a job's log, and the total number of lines. */
 export function logTail(
   peer: Peer,
   queue: Queue,
@@ -70,7 +70,7 @@ export function logTail(
   return readLog(senderOf(peer, queue, call), job, { start: -count, end: -1, isReversed: false });
 }
 
-/** A part of `queue.list`, as it is at one moment. It does not fetch the jobs before it. */
+/** A snapshot of one range of `queue.list`. The jobs before `offset` are not fetched. */
 export async function* listRange(
   peer: Peer,
   queue: Queue,
@@ -89,13 +89,13 @@ export async function* listRange(
   yield* items;
 }
 
-/** What the leader has seen in its term. */
+/** The samples of backlog and throughput that the queue's leader has taken during its term. */
 export async function activityAtLeader(peer: Peer, queue: Queue, options: QueueCallOptions): Promise<Activity> {
   return (await senderOf(peer, queue, options)("activity", {})).value!;
 }
 
 /**
- * Like `queue.add`. With a `name`, it adds the job as BullMQ would, whose workers read its options in their own form.
+ * Like `queue.add`. With a `name`, it adds a BullMQ job, and stores the options in the form that BullMQ's workers read.
  *
  * @throws HearsayError as a rejection: also `bad-payload` if such a job is not JSON, and `bad-option`
  */

@@ -22,10 +22,13 @@ import { missingVoterOf } from "./queue-voters.js";
 
 export { usageOf } from "../queue/internal.js";
 
-/** A trouble is shown if it is still there after this time. It is shorter than the log's, as a user is waiting. */
+/**
+ * A problem is shown only once it has lasted this long. This is shorter than the log's delay, because a user is
+ * waiting.
+ */
 export const confirmationMs = 4_000;
 
-/** A trouble as it is seen from outside, where the leader may also be silent. */
+/** A queue problem as a tool sees it. That includes causes that the leader does not report, such as its own silence. */
 export type SurveyedTrouble = Trouble<QueueTroubleCause | "no-answer" | "damaged-file" | "missing-voter">;
 
 /** One queue, with its leader's status or the reason why there is none. */
@@ -62,7 +65,10 @@ export function unopenedQueues(peer: Peer): Map<string, SurveyedTrouble> {
   return troubles;
 }
 
-/** Asks a queue's leader for its status. A silent leader is a result, so that it does not hide the other queues. */
+/**
+ * Asks a queue's leader for its status. If the leader does not respond, the error is returned rather than thrown, so
+ * that the other queues are still shown.
+ */
 export async function surveyQueue(peer: Peer, listing: QueueListing, waitMs: number): Promise<SurveyedQueue> {
   if (listing.replicas === 0) return { ...listing, status: null, error: "no replica is running" };
   try {
@@ -118,7 +124,10 @@ export function surveyedTroubles(peer: Peer, { name, replicas, status, error }: 
   return [shortageOf(replicas, 1) ?? { cause: "no-answer", text: `does not respond (${error})`, remedy }];
 }
 
-/** A survey has one trouble for each cause, and a queue that lacks copies has the more urgent one. */
+/**
+ * Adds a disagreement between the replicas, under the cause `missing-copies`. A survey has only one problem per cause,
+ * so an actual lack of copies takes precedence, being more urgent.
+ */
 function withDisagreement(peer: Peer, queue: string, troubles: Trouble[]): Trouble[] {
   const entries = peer.presence(queuePrefix + queue).list();
   const disagreement = disagreementOf(replicasOf(entries.flatMap((entry) => memberOf(entry) ?? [])));

@@ -8,7 +8,10 @@ export function missingVoters({ voters }: VotingStatus): VoterStatus[] {
   return voters.filter(({ isPresent, error }) => !isPresent || error !== undefined);
 }
 
-/** Where voters run, or were last seen. It is sorted, so that queues with the same voters get the same text. */
+/**
+ * The addresses at which voters run, or were last seen. They are sorted, so that the same voters always give the same
+ * text.
+ */
 export function addressesOf(voters: readonly Pick<VoterStatus, "address">[]): string {
   return voters
     .map(({ address }) => address)
@@ -16,7 +19,7 @@ export function addressesOf(voters: readonly Pick<VoterStatus, "address">[]): st
     .join(", ");
 }
 
-/** Continues "the queue survives …". */
+/** How many more failures a queue tolerates, as text that completes "the queue survives …". */
 export function toleranceText({ failuresTolerated }: VotingStatus): string {
   return failuresTolerated === 0 ? "no further failure" : counted(failuresTolerated, "more failure");
 }
@@ -30,8 +33,8 @@ export function lostMajorityText({ name, voting }: QueueStatus): string | undefi
 }
 
 /**
- * The trouble of a queue that has its majority, but not all of its voters. A queue that needs no majority never has it,
- * because its replicas may have been scaled down on purpose, and nothing would end the report.
+ * Reports a queue that has a majority, but not all of its voters. Queues that need no majority are never reported:
+ * their replicas may have been scaled down on purpose, and the report would then never clear.
  */
 export function missingVoterOf({ voting }: QueueStatus): Trouble<"missing-voter"> | undefined {
   if (!voting?.needsMajority || !voting.hasMajority) return undefined;

@@ -3,7 +3,7 @@ import { now } from "../net/platform/clock.js";
 
 const perPeriodMax = 10;
 
-/** Passes on up to ten warnings in each period, and the number of further ones. */
+/** Passes on up to ten warnings in each period, and reports how many more were suppressed. */
 export class Warnings {
   readonly #say: (line: string) => void;
   readonly #periodMs: number;
@@ -39,7 +39,7 @@ export class Warnings {
     return true;
   }
 
-  /** Reports how many warnings were only counted. */
+  /** Reports how many warnings were suppressed. */
   flush(): void {
     if (this.#unsaid === 0) return;
     clearTimeout(this.#timer);
