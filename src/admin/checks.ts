@@ -36,11 +36,15 @@ export function watchOf(peer: Peer): PeerWatch {
   return watch;
 }
 
-/** The tokens of the options, or else of the environment. @throws HearsayError `bad-option` */
+/**
+ * Reads the tokens from the options, falling back to the environment.
+ * @throws HearsayError `bad-option`
+ */
 export function tokensOf({ token, metricsToken }: AdminOptions): FoundTokens {
   const tokens = {
     admin: givenToken(token, "token", "the options") ?? tokenOfEnvironment(adminTokenVariable),
-    // A Deno program that passes `token` may have no access to variables. Without this token, /metrics is still guarded.
+    // A Deno program that passes `token` may not be allowed to read the environment, so that is not an error here.
+    // Without a metrics token, the admin token still protects /metrics.
     metrics:
       givenToken(metricsToken, "metricsToken", "the option metricsToken") ??
       tokenOfEnvironment(metricsTokenVariable, readVariable),

@@ -21,7 +21,7 @@ export interface Admin {
   readonly fetch: (request: Request, bindings?: unknown) => Promise<Response>;
   /**
    * Ends the event streams of open dashboards, which a closing server of Bun or Deno would wait for. Afterwards, only
-   * the health checks are served. The end of the peer does the same.
+   * the health checks are served. This also happens when the peer closes.
    */
   readonly close: () => Promise<void>;
 }
@@ -29,8 +29,8 @@ export interface Admin {
 /**
  * Makes the dashboard, the health checks, the metrics and the HTTP API of a peer, for a server of your own.
  *
- * It needs a token, or `auth: "application"`. "This machine only" can't be checked here: behind a proxy, all requests
- * come from this machine.
+ * It needs a token, or `auth: "application"`. It can't restrict access to local clients instead, because behind a
+ * proxy, all requests come from this machine.
  *
  * @throws HearsayError `bad-option`, `closed`
  */
@@ -75,8 +75,8 @@ export function createAdmin(peer: Peer, options: CreateAdminOptions = {}): Admin
 }
 
 /**
- * The dashboard finds its files only if its address ends with a slash. Returns that address for a request to the bare
- * prefix. It is relative, because a proxy may have removed a prefix of its own.
+ * The redirect target for a request to the bare mount prefix, and otherwise undefined. The dashboard finds its files
+ * only if its URL ends with a slash. The target is relative, because a proxy may have removed a prefix of its own.
  *
  * @param mountedUrl - the URL with the prefix
  */
@@ -85,7 +85,7 @@ function slashed(url: string | undefined, mountedUrl: string | undefined): strin
   return url?.split("?")[0] === "/" && last ? `./${last}/` : undefined;
 }
 
-/** Undefined if the application checks the requests. */
+/** The tokens that requests must present. Undefined if the application does the authentication. */
 function requiredTokens(options: CreateAdminOptions): FoundTokens | undefined {
   if (choice("auth", options.auth ?? "token", ["token", "application"]) === "application") {
     if (options.token === undefined && options.metricsToken === undefined) return undefined;

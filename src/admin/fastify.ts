@@ -1,7 +1,7 @@
 /** Mounts a handler of `node:http` in Fastify. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 
-/** What is used of the instance that Fastify gives to a plugin. */
+/** The parts of a Fastify instance that this plugin uses. */
 export interface Fastify {
   readonly prefix: string;
   removeAllContentTypeParsers(): void;

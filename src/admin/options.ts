@@ -4,8 +4,9 @@ import type { MetricsRegistry } from "../http/metrics-registry.js";
 /** Options of both `serveAdmin` and `createAdmin`. */
 export interface AdminOptions {
   /**
-   * All requests need it, except those for `/healthz`, `/readyz` and the dashboard's files. At least 16 printable ASCII
-   * characters. Default: the variable `HEARSAY_HTTP_TOKEN`, or the file in `HEARSAY_HTTP_TOKEN_FILE`.
+   * The admin token. All requests need it, except those for `/healthz`, `/readyz` and the dashboard's files. At least
+   * 16 printable ASCII characters. Default: the variable `HEARSAY_HTTP_TOKEN`, or the file in
+   * `HEARSAY_HTTP_TOKEN_FILE`.
    */
   readonly token?: string | undefined;
   /**
@@ -13,9 +14,9 @@ export interface AdminOptions {
    * variable `HEARSAY_METRICS_TOKEN`, or the file in `HEARSAY_METRICS_TOKEN_FILE`.
    */
   readonly metricsToken?: string | undefined;
-  /** A registry of prom-client. It gets the peer's metrics, and `/metrics` serves all that it has. */
+  /** A prom-client registry. The peer's metrics are added to it, and `/metrics` serves the whole registry. */
   readonly registry?: MetricsRegistry | undefined;
-  /** Called with errors inside the endpoint. Default: a warning of the peer, which its `logger` gets. */
+  /** Called with errors inside the endpoint. By default they become peer warnings, which go to the peer's `logger`. */
   readonly onError?: ((error: unknown) => void) | undefined;
 }
 
@@ -23,15 +24,15 @@ export interface AdminOptions {
 export interface ServeAdminOptions extends AdminOptions {
   /** Default: any free port. */
   readonly port?: number | undefined;
-  /** IP or name to listen on. Default: loopback. All others need a token. */
+  /** IP or name to listen on. Default: loopback. Any other host needs a token. */
   readonly host?: string | undefined;
 }
 
 /** Options of `createAdmin`. */
 export interface CreateAdminOptions extends AdminOptions {
   /**
-   * Who checks the requests. `token` (default): the endpoint. `application`: your own middleware in front of it. Whoever
-   * passes that can read messages, publish, and write shared maps.
+   * Who authenticates requests: with `token` (the default) the endpoint does, and with `application` your own
+   * middleware does. Any client that gets through can read messages, publish, and write shared maps.
    */
   readonly auth?: "token" | "application" | undefined;
 }

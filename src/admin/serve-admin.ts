@@ -14,10 +14,12 @@ import { registerMetrics } from "./register-metrics.js";
 
 /** A running admin endpoint. */
 export interface AdminServer extends AsyncDisposable {
-  /** Such as `http://127.0.0.1:9090/`. Works on this machine, also if the endpoint listens on all interfaces. */
+  /**
+   * The endpoint's URL, such as `http://127.0.0.1:9090/`. It uses loopback if the endpoint listens on all interfaces.
+   */
   readonly url: string;
   readonly port: number;
-  /** Closes the port and all its connections. The end of the peer does the same. */
+  /** Closes the port and all its connections. This also happens when the peer closes. */
   close(): Promise<void>;
 }
 
