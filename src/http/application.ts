@@ -1,4 +1,6 @@
-/** Answers the requests of an admin endpoint. The server is that of `server.ts`, or one of the user's application. */
+/**
+ * Handles the requests of an admin endpoint, either in the server of `server.ts` or in the application's own server.
+ */
 
 import type { IncomingMessage } from "node:http";
 import { getRequestListener, type HttpBindings } from "@hono/node-server";
@@ -55,7 +57,7 @@ export interface Application {
  */
 type Env = { Bindings: Partial<HttpBindings> & { source?: IncomingMessage | undefined } };
 
-/** Pages may load files from here only, and may not be put into frames. */
+/** The Content-Security-Policy of pages: they may load files only from this origin, and may not be framed. */
 const pagePolicy = [
   "default-src 'self'",
   "img-src 'self' data:",
@@ -80,7 +82,8 @@ const streamHeaders = { ...safety, "Cache-Control": "no-store, no-transform", "X
 export function createApplication(subject: Subject, access: Access, options: ApplicationOptions): Application {
   const { registry, webFolder, onError = () => {} } = options;
   const stream = new EventStream(subject, streamHeaders, { ...streamLimits, ...options.stream });
-  // Created lazily, as many endpoints are never scraped. The import is static: one that hits EMFILE would fail forever.
+  // The metrics are created lazily, because many endpoints are never scraped. Their module is still imported
+  // statically, because a dynamic import that hits EMFILE would keep failing forever.
   let measuring: EndpointMetrics | undefined;
   const metrics = async () => {
     measuring ??= endpointMetrics(subject, stream, registry);
@@ -129,7 +132,7 @@ function makeApplication(
     if (services.stream.isClosed && !isOpen(path)) throw new RequestFailure(503, "closed", "this endpoint is closed");
     await next();
   });
-  // The answer for 500 peers has 400 kB, with many repetitions.
+  // The overview of 500 peers is 400 kB of repetitive JSON, so it is worth compressing.
   application.use("/api/v1/overview", compress({ threshold: 16_384 }));
   for (const route of routes) {
     const path = route.path.replaceAll(/\{(\w+)\}/g, ":$1");

@@ -7,7 +7,7 @@ export interface SeenChange {
   /** The peer that has changed. */
   readonly peer: string;
   readonly by: string;
-  /** By the observer's clock. */
+  /** When the change was seen, by the observer's clock. */
   readonly at: number;
   readonly isGone: boolean;
   readonly forMs: number | null;

@@ -1,6 +1,7 @@
 /**
  * Lets the application's server close while a dashboard is open. `server.close()` waits for an event stream, and for a
- * connection that the page keeps busy with its polls. It emits no event until then, so only `listening` shows it.
+ * connection that the page keeps busy with its polls. The server emits no event until those end, so the only way to
+ * notice that it is closing is to check `listening`.
  */
 import type { IncomingMessage } from "node:http";
 import type { Server, Socket } from "node:net";
@@ -9,8 +10,8 @@ import type { StreamResponse } from "./event-stream.js";
 const checkIntervalMs = 250;
 
 /**
- * The servers that were seen listening. One that is handed its connections, as with sticky sessions, never listens, and
- * must not be mistaken for a closing one.
+ * The servers that were seen listening. A server that is handed its connections, as with sticky sessions, never
+ * listens, and must not be mistaken for a closing one.
  */
 const listened = new WeakSet<Server>();
 
@@ -28,7 +29,7 @@ export function endWithServer(request: IncomingMessage | undefined, response: St
   const timer = setInterval(() => {
     if (!isServerClosing(request)) return;
     response.destroy();
-    // A response of the Fetch standard would leave its connection open.
+    // Ending a Fetch API response does not close its connection, so destroy the socket too.
     request.socket.destroy();
   }, checkIntervalMs).unref();
   response.on("close", () => clearInterval(timer));

@@ -2,7 +2,7 @@
 import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
 import { Summary } from "prom-client";
 
-/** Time between two measurements. The histogram has this time plus the delay. */
+/** The interval between measurements. Each histogram value is this interval plus the delay. */
 const resolutionMs = 20;
 const quantiles = [0.5, 0.9, 0.99, 1] as const;
 

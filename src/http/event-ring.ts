@@ -15,7 +15,7 @@ export interface RingLimits {
   readonly bytesMax: number;
 }
 
-/** Remembers the latest events for listeners that are slow or come back. */
+/** Remembers the latest events for listeners that are slow or that reconnect. */
 export class EventRing {
   /** Distinguishes the events of this ring from those of another process or time. */
   readonly name = randomBytes(5).toString("hex");

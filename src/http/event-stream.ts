@@ -64,7 +64,7 @@ interface Client {
   readonly past: StreamEvent[];
   /** Number of the next event to send. */
   next: number;
-  /** When backpressure on its socket began; undefined while it is writable. */
+  /** When backpressure began on the client's socket. Undefined while the socket is writable. */
   fullSince: number | undefined;
   writtenAt: number;
 }
@@ -74,14 +74,14 @@ type StreamSubject = Pick<Subject, "kind" | "listen" | "listenToMessages">;
 const writeBytes = 16_384;
 /** Events within this time are sent together. */
 const batchWindowMs = 25;
-/** Number of listeners to write to without a break. */
+/** The number of listeners to write to in one turn of the event loop. */
 const clientsPerTurn = 16;
 
 /** Number of earlier events in one write. */
 const replayBatchSize = 50;
 /** Number of events to keep for later listeners. */
 const replayMax = 1_000;
-/** Too frequent to keep, and not important later: a peer may change its tags every second. */
+/** Events that are not kept for replay, because they are frequent and soon irrelevant: tags may change every second. */
 const unretainedTypes: ReadonlySet<StreamEvent["type"]> = new Set(["update"]);
 
 /** All listeners of one endpoint. */
@@ -152,7 +152,7 @@ export class EventStream {
       client.fullSince = undefined;
       this.#pump(client);
     });
-    // 'close' follows.
+    // Errors need no handling, because a `close` event follows.
     response.on("error", () => {});
     this.#clients.add(client);
     const at = now();
@@ -189,7 +189,7 @@ export class EventStream {
     this.#pumpSoon();
   }
 
-  /** Collects messages too, from now on. */
+  /** Starts collecting messages in addition to the other events. */
   #follow(): void {
     if (this.#stopMessages !== undefined) return;
     this.#ring = new EventRing(this.#limits);

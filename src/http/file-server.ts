@@ -1,4 +1,4 @@
-/** A server that has nothing but files: that of the playground. */
+/** A static file server, used for the playground. */
 import type { Server } from "node:http";
 import { createAdaptorServer } from "@hono/node-server";
 import { Hono } from "hono";

@@ -19,7 +19,7 @@ export interface GuardedRequest {
 /** A token, or a function that returns the current one. */
 export type Token = string | (() => string);
 
-/** The tokens of an endpoint. A route that neither opens is closed. */
+/** The tokens of an endpoint. A route is inaccessible unless one of them grants access to it. */
 export interface Tokens {
   /** The admin token, which opens everything. */
   readonly token?: Token | undefined;
@@ -28,8 +28,8 @@ export interface Tokens {
 }
 
 /**
- * Who may ask. `loopback`: whoever reaches a server that listens on loopback only. `application`: whoever the
- * application's own middleware lets through.
+ * Who may use the endpoint. `loopback` admits any client of a server that listens only on loopback, and `application`
+ * any client that the application's middleware lets through.
  */
 export type Access = "loopback" | "application" | Tokens;
 
@@ -72,7 +72,8 @@ export class Guard {
     let message = isForMetrics ? "this token opens only /metrics" : "this endpoint needs a token";
     if (token === undefined && path !== "/metrics")
       message = "this endpoint has no admin token, and serves only /metrics";
-    // With Basic, browsers ask for a password. Only people who open an address need that: the dashboard has a form.
+    // Offering Basic makes browsers show a password prompt. Only direct navigation needs that, because the dashboard
+    // has its own form.
     const mode = headers["sec-fetch-mode"];
     const basic = mode === undefined || mode === "navigate" ? ', Basic realm="hearsay", charset="UTF-8"' : "";
     // The metrics token gets a 401 too, because after a 403 neither a browser nor the dashboard asks for another token.

@@ -77,7 +77,7 @@ function entryKeyOf({ kind, map, key, origin }: Entry): string {
   return kind === "latest" ? place : `${place}/${origin}`;
 }
 
-/** Entries that are valid now: not deleted, and no presence at a peer that has gone. */
+/** The entries that are currently valid. Skips deleted entries, and the presence entries of peers that are gone. */
 function* current(peer: Peer, entries: Iterable<Entry>): Iterable<Entry> {
   const epochs = new Map<PeerId, number>();
   for (const { id, epoch, status } of peer.peers()) {
@@ -115,7 +115,7 @@ export function fieldsOf(bytes: Uint8Array): Pick<EntryAnswer, "text" | "base64"
 class SmallestByKey<One> {
   readonly #max: number;
   #found: [key: string, one: One][] = [];
-  /** Keys after this one are not among the first. */
+  /** The largest key that is kept. Larger keys can be skipped at once. */
   #last: string | undefined;
 
   constructor(max: number) {

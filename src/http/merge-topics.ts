@@ -43,7 +43,7 @@ export function mergeTopics(reporters: readonly TopicReporter[]): Pick<TopicsAns
   }
   const ranked = [...byTopic].map(([topic, uses]) => ({ topic, uses, weight: weightOf(uses) }));
   const kept = ranked.sort((a, b) => b.weight - a.weight).slice(0, topicsMax);
-  // A report does not say how a name is matched. Nearly all names with these characters are patterns.
+  // A report does not say whether a name is a pattern, so treat any name with a glob character as one.
   const patterns = ranked
     .filter(({ topic }) => /[*?[]/.test(topic))
     .slice(0, topicsMax)

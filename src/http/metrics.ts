@@ -33,8 +33,8 @@ const sampleMs = 5_000;
 const bucketsS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5];
 
 /**
- * How prom-client's cluster mode joins the gauges whose sum means nothing. Gauges that alerts use report the worst
- * process. All peers hold the same member list, history and maps.
+ * How prom-client's cluster mode aggregates the gauges that make no sense as a sum. Gauges that alerts use report the
+ * worst process. The member list, history and maps are the same at all peers, so they use the maximum.
  */
 const aggregators: Readonly<Record<string, Aggregator>> = {
   hearsay_start_time_seconds: "max",
@@ -51,7 +51,10 @@ const aggregators: Readonly<Record<string, Aggregator>> = {
 /** Gauges of prom-client with names that Prometheus reserves for counters. */
 const untyped = ["nodejs_active_handles_total", "nodejs_active_requests_total", "nodejs_active_resources_total"];
 
-/** The metrics of an endpoint: those of the application's registry, or else those of the subject and this process. */
+/**
+ * The metrics that an endpoint serves: the application's registry if one is given, and otherwise a new registry with
+ * the metrics of the subject and this process.
+ */
 export function endpointMetrics(subject: Subject, stream: EventStream, given?: MetricsRegistry): EndpointMetrics {
   if (given !== undefined) return { contentType: given.contentType, text: () => given.metrics(), close() {} };
   const registry = new Registry();
@@ -343,7 +346,7 @@ const authFailures = [
   "impostor",
 ];
 
-/** Refusals of all peers and seeds, by reason. The sums keep those of peers and seeds that have ended. */
+/** Refusals of all peers and seeds, by reason. The totals still include peers and seeds that have ended. */
 function refusalsOf(subject: Subject): () => [reason: string, count: number][] {
   const known = new Map<string, ReadonlyMap<string, number>>();
   return () => {

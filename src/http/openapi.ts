@@ -80,7 +80,9 @@ function queryParameters(query: z.ZodType, schemaOf: (schema: z.ZodType, io: "in
   });
 }
 
-/** OpenAPI 3.1 uses JSON Schema as it is. Only the named schemas move to another place. */
+/**
+ * Converts a zod schema for OpenAPI 3.1, which uses plain JSON Schema. Named schemas move from `$defs` to `components`.
+ */
 function jsonSchema(schema: z.ZodType, io: "input" | "output", components: Map<string, Json>): Json {
   const made = z.toJSONSchema(schema, { target: "draft-2020-12", io }) as Json;
   const { $schema: _schema, $defs = {}, ...rest } = made;

@@ -66,9 +66,9 @@ type Report = z.infer<typeof reportSchema>;
 interface PeerReportState {
   readonly report: OverviewReport;
   readonly processorWaitMs: number | null;
-  /** Peers that it does not consider alive. */
+  /** The peers that the reporting peer does not consider alive. */
   readonly notAlive: ReadonlyMap<string, Disagreement["views"][number]["status"]>;
-  /** With times by its own clock. */
+  /** The changes that the peer has reported, with times by its own clock. */
   readonly changes: ReadonlyMap<string, SeenChange>;
   readonly answeredAt: number;
 }
@@ -136,7 +136,7 @@ export class Overview {
     if (answer !== undefined) this.#reporters.set(id, reportStateOf(id, answer, before, { askedAt, notAlive }));
   }
 
-  /** Undefined if there is no valid answer. */
+  /** Requests and validates one peer's report. Undefined if there is no valid answer. */
   async #answerOf(id: PeerId, request: ReportRequest): Promise<Report | undefined> {
     const text = await this.#subject.askReport!(id, request);
     if (text === undefined || text.length > answerMaxCharacters) return undefined;
@@ -183,7 +183,7 @@ function changesOf({ changes, report: { clockAheadMs } }: PeerReportState): Seen
   return [...changes.values()].map((change) => ({ ...change, at: change.at - clockAheadMs }));
 }
 
-/** Peers that others see differently. If an answer does not name a peer, that peer is alive in its view. */
+/** The peers whose status the reporters disagree about. A reporter considers every peer alive that it does not list. */
 function disagreementsOf(reporters: ReadonlyMap<string, PeerReportState>): Disagreement[] {
   const named = new Set([...reporters.values()].flatMap(({ notAlive }) => [...notAlive.keys()]));
   return [...named].flatMap((peer) => {
@@ -200,8 +200,8 @@ function disagreementsOf(reporters: ReadonlyMap<string, PeerReportState>): Disag
 }
 
 /**
- * Tries the addresses of lost peers. A stopped process still has an open port, because the kernel accepts connections
- * for it. These dials are nothing new: this peer has dialed the same addresses to check whether they answer.
+ * Probes the ports of suspect and dead peers. A stopped process still has an open port, because the kernel accepts
+ * connections for it. This contacts no new hosts, since failure detection has already dialed the same addresses.
  */
 async function portsOf(entries: readonly DirectoryEntryAnswer[]): Promise<ReadonlyMap<string, OverviewPeer["port"]>> {
   const lost = entries.filter(({ status }) => status === "suspect" || status === "dead");

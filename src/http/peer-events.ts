@@ -11,7 +11,7 @@ import { previewOf } from "./message-preview.js";
 import { entryOf, peerRefOf } from "./peer-pages.js";
 import type { PeerRef, StreamEvent } from "./schemas.js";
 
-/** Passes on a peer's events, without messages. The returned function ends this. */
+/** Passes on a peer's events, without messages. Returns a function that unsubscribes. */
 export function peerEvents(peer: Peer, watch: PeerWatch, who: PeerRef, emit: (event: StreamEvent) => void): () => void {
   return watchEvents(watch.events, (event) => {
     const streamed = isCausedByObserver(event, peer) ? undefined : streamedOf(event, who);
@@ -19,7 +19,7 @@ export function peerEvents(peer: Peer, watch: PeerWatch, who: PeerRef, emit: (ev
   });
 }
 
-/** Passes on the messages that arrive at a peer. The returned function ends this. */
+/** Passes on the messages that arrive at a peer. Returns a function that unsubscribes. */
 export function peerMessages(peer: Peer, who: PeerRef, emit: (event: StreamEvent) => void): () => void {
   const stop = new AbortController();
   void emitMessages(peer, who, emit, stop.signal);
@@ -33,8 +33,8 @@ async function emitMessages(
   signal: AbortSignal,
 ): Promise<void> {
   try {
-    // The loop never waits, so the buffer is empty after each input. With a limit, a large batch would cause the event
-    // `overflow`, which the application would take for its own.
+    // With a buffer limit, a large batch would emit `overflow`, which the application would attribute to its own
+    // subscriptions. No limit is needed, because this loop never waits and so empties the buffer after each input.
     const limits = { bufferMax: Number.POSITIVE_INFINITY, bufferMaxBytes: Number.POSITIVE_INFINITY };
     const subscription = peer.subscribe(undefined, { history: "none", order: "any", signal, ...limits });
     markAdminReader(subscription);
@@ -54,7 +54,7 @@ async function emitMessages(
     }
   } catch (error) {
     const isClosed = error instanceof HearsayError && error.code === "closed";
-    // Aborted, because nobody listens any more.
+    // Two errors are expected: the abort when no listener is left, and the closing of the peer.
     if (!signal.aborted && !isClosed) throw error;
   }
 }

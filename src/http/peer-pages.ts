@@ -28,7 +28,7 @@ export type NameOf = (address: Address) => string | null;
 /** Only peers of a network in one process have names. */
 export const nameless: NameOf = () => null;
 
-/** Reads a running peer. */
+/** Creates the admin endpoint's view of a running peer. */
 export function pagesOf(peer: Peer, watch: PeerWatch, nameOf = nameless): PeerPages {
   const who = peerRefOf({ id: peer.id, address: peer.address }, nameOf);
   /** Finds a peer by its id. Trees and the history contain only ids, and the member list has the addresses. */

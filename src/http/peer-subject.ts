@@ -21,7 +21,7 @@ const readyMaxMs = 5_000;
 /** The timeout for a report. It is long because busy machines answer late, and their reports matter. */
 const reportMaxMs = 15_000;
 
-/** Shows a peer. */
+/** Adapts a peer to the interface that the admin endpoint serves. */
 export function peerSubject({ peer, watch }: Pick<StartedPeer, "peer" | "watch">): Subject {
   const pages = pagesOf(peer, watch);
   const customMetrics = customMetricsOf(peer);
@@ -44,7 +44,8 @@ export function peerSubject({ peer, watch }: Pick<StartedPeer, "peer" | "watch">
       if (peer.isDraining) return ["it is draining"];
       const faults = certificateFaults(watch.certificateExpiresAt);
       if (!watch.isJoined) return [...faults, "it has not joined yet"];
-      // A peer that is alone stays ready if it is the last instance. One that never found its contacts is misconfigured.
+      // A peer that is alone may be the last running instance, so it stays ready. But a peer that has never reached its
+      // configured contacts is misconfigured.
       const { hasContacts }: ExtensionHooks = Reflect.get(peer, extensionKey);
       return hasContacts && peer.isAlone && !watch.inspection.hasFoundNetwork
         ? [...faults, "no other peer can be reached"]
@@ -130,7 +131,10 @@ export async function ask(peer: Peer, request: AskRequest, nameOf?: NameOf): Pro
   });
 }
 
-/** Undefined if the asked peer has died, or this peer is closed. */
+/**
+ * Requests another peer's report. Undefined if the request fails, for example because that peer died or this one is
+ * closed.
+ */
 async function askReport(peer: Peer, to: PeerId, request: ReportRequest): Promise<string | undefined> {
   try {
     const { answers } = await peer.ask(reportTopic, JSON.stringify(request), { to, timeoutMs: reportMaxMs });

@@ -1,6 +1,6 @@
 /** Polls all peers in rounds. Concurrent readers share one round, and rounds are some seconds apart. */
 
-/** Pause between two rounds. With each peer, it becomes longer by `restPerPeerMs`. */
+/** The pause between two rounds. It grows by `restPerPeerMs` for each peer. */
 const restMs = 2_000;
 const restPerPeerMs = 5;
 
@@ -8,7 +8,7 @@ const restPerPeerMs = 5;
 export const roundMaxMs = 2_000;
 /** The answer of a peer is used for this long. */
 export const freshMs = 20_000;
-/** Rates are not computed over a longer time, because they would not be current. */
+/** The longest interval over which a rate is computed. A rate over a longer interval would be out of date. */
 export const rateMaxMs = 60_000;
 
 /** Caches the latest round of one kind of request. */

@@ -9,17 +9,17 @@ import type { PeerRef, QueueHistoryAnswer } from "./schemas.js";
 const stintsMax = 60;
 const stepsMs = { "5m": activityStepsMs.fine, "1h": activityStepsMs.coarse } as const;
 
-/** A process that leads. Its totals begin again when it restarts. */
+/** A process that leads the queue. Its totals are reset when it restarts. */
 export interface LeaderProcess {
   readonly peer: PeerRef;
   readonly epoch: number;
 }
 
-/** The time in which one process has led. */
+/** A period during which one process led the queue. */
 interface Stint extends LeaderProcess {
   /** Whether another process has led before it. */
   isFailover: boolean;
-  /** Never empty. In milliseconds since 1970. */
+  /** The samples of this period, at least one. Their times are in milliseconds since 1970. */
   samples: ActivitySample[];
 }
 

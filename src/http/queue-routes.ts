@@ -13,10 +13,10 @@ import * as schemas from "./schemas.js";
 import type { PeerPages } from "./subject.js";
 
 const kinds = ["peer", "network"] as const;
-/** Long enough for a failover, and shorter than the dashboard waits for a response. */
+/** The timeout of queue calls. It is long enough for a failover, and shorter than the dashboard's request timeout. */
 const waitMs = 8_000;
 
-/** All other errors of a queue are temporary. */
+/** The HTTP status for each error code. All other queue errors are temporary, and get 503. */
 const statuses: Readonly<Partial<Record<HearsayErrorCode, FailureStatus>>> = {
   "bad-option": 400,
   "bad-payload": 400,

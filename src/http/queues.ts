@@ -25,7 +25,7 @@ import type { QueueAnswer, QueueHistoryAnswer, QueueStatusAnswer, QueuesAnswer }
 import type { PeerPages } from "./subject.js";
 
 const queuesMax = 500;
-/** Queues beyond the listed ones can be asked for by name. */
+/** The most histories to keep. It exceeds `queuesMax`, because clients can also request unlisted queues by name. */
 const historiesMax = queuesMax + 100;
 
 /** The status of a queue at one time. */
@@ -39,14 +39,14 @@ export class Queues {
   #rounds: PollCache<QueuesAnswer> | undefined;
   #samples: ReadonlyMap<string, QueueSample> = new Map();
   #troubles: ReadonlyMap<string, LastingTroubles<SurveyedTrouble["cause"]>> = new Map();
-  /** Least recently used first. */
+  /** The history of each queue, least recently used first. */
   readonly #histories = new Map<string, QueueHistory>();
   #observer: Peer | undefined;
   #askedAt = 0;
 
   /** The latest statuses, a few seconds old at most. A status whose leader has gone since is left out. */
   async read(observer: PeerPages): Promise<QueuesAnswer> {
-    // In `hearsay up`, the peer that has asked may be the one that was killed.
+    // In `hearsay up`, the peer that made the cached request may have been killed since, so a new observer asks again.
     if (observer.peer !== this.#observer) this.invalidate();
     this.#observer = observer.peer;
     this.#rounds ??= new PollCache(({ queues }) => queues.length);
@@ -62,9 +62,9 @@ export class Queues {
   }
 
   /**
-   * The recent past of a queue. While its leader does not respond, it has what is already known.
+   * The recent history of a queue. If its leader does not respond, this returns the samples collected so far.
    *
-   * @throws HearsayError as a rejection: `no-responder` if neither the queue nor its past is known
+   * @throws HearsayError as a rejection: `no-responder` if neither the queue nor its history is known
    */
   async history({ peer }: PeerPages, name: string, range: "5m" | "1h"): Promise<QueueHistoryAnswer> {
     try {
@@ -134,13 +134,19 @@ export class Queues {
   }
 }
 
-/** The timeouts of a frozen peer in `hearsay up` never fire, and its round would block all later ones. */
+/**
+ * Rejects when a round takes too long. The timeouts of a frozen peer in `hearsay up` never fire, so its round would
+ * otherwise block all later ones.
+ */
 async function overdue(): Promise<never> {
   await sleep(3 * roundMaxMs, undefined, { ref: false });
   throw new RequestFailure(503, "timeout", "the peer that asks for the queues is not responding");
 }
 
-/** A status with the rates since the previous sample. Each leader has its own totals, so both must come from one. */
+/**
+ * A status with the rates since the previous sample. Each leader has its own totals, so both samples must come from the
+ * same leader.
+ */
 export function statusAnswerOf({ at, status }: QueueSample, previous: QueueSample | undefined): QueueStatusAnswer {
   const perS = (total: keyof QueueTotals): number | null => {
     if (previous?.status.leader !== status.leader) return null;

@@ -5,8 +5,8 @@ import { RequestFailure } from "./request-failure.js";
 const bodyMaxBytes = 1_048_576;
 
 /**
- * A body must have the type JSON. Browsers let pages of other sites send any other type without asking this server
- * first. An empty body stands for an empty object.
+ * Reads and parses a body. The content type must be JSON, because browsers let other sites send form and text bodies
+ * without a CORS preflight. An empty body stands for an empty object.
  *
  * @param incoming - the same request, if it came from `node:http`
  */

@@ -7,7 +7,7 @@ export type FailureStatus = 400 | 401 | 403 | 404 | 405 | 408 | 409 | 413 | 415 
 /** Thrown to answer a request with an error. */
 export class RequestFailure extends Error {
   readonly status: FailureStatus;
-  /** One word for programs. */
+  /** A machine-readable error code. */
   readonly code: string;
   readonly headers: Readonly<Record<string, string>>;
 

@@ -32,7 +32,7 @@ export interface ValidatedRequest<Query, Body> {
   readonly params: Readonly<Record<string, string>>;
 }
 
-/** An answer with a status of its own. */
+/** A response that sets its own HTTP status. */
 export interface StatusAnswer {
   readonly status: 200 | 503;
   readonly body: object;
@@ -47,13 +47,13 @@ export interface Route {
   readonly kinds: readonly SelfAnswer["kind"][];
   readonly summary: string;
   readonly query: z.ZodType;
-  /** For POST only. */
+  /** The schema of the request body. Only POST routes have one. */
   readonly body: z.ZodType | undefined;
-  /** The schema of a JSON answer, or the type of another answer, which the server makes. */
+  /** The schema of a JSON response, or the content type of a response that `application.ts` produces itself. */
   readonly answer: z.ZodType | "text/event-stream" | "text/plain" | "application/json";
   /** Other statuses than 200 whose answers have the same schema. */
   readonly statuses: readonly 503[];
-  /** Missing if the server makes the answer. */
+  /** Handles the request. Absent if `application.ts` produces the response itself. */
   run?(asked: ValidatedRequest<unknown, unknown>): object | Promise<object>;
 }
 
@@ -66,12 +66,12 @@ interface TypedRoute<Query, Body> extends Pick<Route, "kinds" | "summary" | "ans
   run?(asked: ValidatedRequest<Query, Body>): object | Promise<object>;
 }
 
-/** Makes a route that reads. */
+/** Defines a GET route. */
 export function get<Query, Body>(path: string, typed: TypedRoute<Query, Body>): Route {
   return { method: "GET", path, query: noQuerySchema, body: undefined, statuses: [], ...typed };
 }
 
-/** Makes a route that acts. */
+/** Defines a POST route. */
 export function post<Query, Body>(path: string, typed: TypedRoute<Query, Body>): Route {
   return { ...get(path, typed), method: "POST" };
 }

@@ -267,7 +267,7 @@ export function routesFor(kind: Subject["kind"]): Route[] {
   return [...health, ...readings, ...actions, ...queueRoutes].filter(({ kinds }) => kinds.includes(kind));
 }
 
-/** What is wrong with a request, for people. */
+/** Formats a validation error as one readable line. */
 export function faultOf(error: z.ZodError): string {
   return z
     .prettifyError(error)

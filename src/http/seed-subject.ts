@@ -8,7 +8,7 @@ import { nameless, peerRefOf } from "./peer-pages.js";
 import type { PeerRef, StreamEvent } from "./schemas.js";
 import { certificateFaults, type SeedPages, type Subject } from "./subject.js";
 
-/** Reads a running seed. */
+/** Creates the admin endpoint's view of a running seed. */
 export function seedPagesOf(seed: Seed, nameOf = nameless): SeedPages {
   return {
     who: peerRefOf({ id: undefined, address: seed.address }, nameOf),
@@ -22,7 +22,10 @@ export function seedPagesOf(seed: Seed, nameOf = nameless): SeedPages {
   };
 }
 
-/** Shows a seed. The seed's owner passes its events on to {@link event}. */
+/**
+ * Adapts a seed to the interface that the admin endpoint serves. The seed's owner passes its events on to
+ * {@link event}.
+ */
 export class SeedSubject implements Subject {
   readonly kind = "seed";
   readonly #seed: Seed;

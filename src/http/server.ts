@@ -10,7 +10,7 @@ import type { Subject } from "./subject.js";
 
 /** Options of {@link startEndpoint}. */
 export interface EndpointOptions extends ApplicationOptions, Tokens {
-  /** IP or name to listen on. Default: loopback. All others need one of the tokens. */
+  /** IP or name to listen on. Default: loopback. Any other host needs one of the tokens. */
   readonly host?: string | undefined;
   /** 0 takes any free port. */
   readonly port: number;
@@ -18,7 +18,9 @@ export interface EndpointOptions extends ApplicationOptions, Tokens {
 
 /** A running endpoint. */
 export interface Endpoint {
-  /** Such as `http://127.0.0.1:8080/`. Works on this machine, also if the endpoint listens on all interfaces. */
+  /**
+   * The endpoint's URL, such as `http://127.0.0.1:8080/`. It uses loopback if the endpoint listens on all interfaces.
+   */
   readonly url: string;
   readonly port: number;
   close(): Promise<void>;

@@ -5,7 +5,7 @@ import type { StreamResponse } from "./event-stream.js";
 const queuedMaxBytes = 16_384;
 const encoder = new TextEncoder();
 
-/** A `Response` that is written like a `ServerResponse`, and is full when its reader is slow. */
+/** A `Response` that is written like a `ServerResponse`, and signals backpressure when its reader is slow. */
 export class StreamedResponse extends EventEmitter implements StreamResponse {
   readonly #body: ReadableStream<Uint8Array>;
   #controller!: ReadableStreamDefaultController<Uint8Array>;
@@ -34,7 +34,7 @@ export class StreamedResponse extends EventEmitter implements StreamResponse {
     return this.#isDestroyed;
   }
 
-  /** Read it once, after `writeHead`. */
+  /** The response to send. Read this property only once, after `writeHead`. */
   get response(): Response {
     return new Response(this.#body, this.#head);
   }

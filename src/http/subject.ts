@@ -36,21 +36,21 @@ import type {
 /** What the endpoint reads of one native peer. All results are snapshots. */
 export interface PeerPages {
   readonly who: PeerRef;
-  /** For queues, which are built on the public API. */
+  /** The peer itself. The queue routes need it, because they use the public API. */
   readonly peer: Peer;
   readonly connections: number;
-  /** All peers that it knows, sorted by id; classic ones come last, sorted by address. */
+  /** The peer's member list, sorted by id; classic ones come last, sorted by address. */
   directory(): DirectoryEntryAnswer[];
   neighbors(): NeighborAnswer[];
   trees(): TreeAnswer[];
-  /** Whether it publishes by direct fan-out instead of a tree. */
+  /** Whether the peer publishes by direct fan-out instead of a tree. */
   sendsStraight(): boolean;
   /** Number of messages in the history, and their size. */
   kept(): { readonly messages: number; readonly bytes: number };
-  /** Sorted by origin and epoch. */
+  /** The history watermark of each publishing process, sorted by origin and epoch. */
   marks(): WatermarkAnswer[];
   readonly maps: MapPages;
-  /** What its application does with each topic. */
+  /** What the peer's application does with each topic. */
   topics(): TopicState[];
   /** Asks all peers for their topics. */
   askTopics(options: TopicsOptions): Promise<PeerTopics[]>;
@@ -66,12 +66,15 @@ export interface SeedPages {
   readonly who: PeerRef;
   /** See {@link PeerPages.refusals}. */
   refusals(): ReadonlyMap<string, number>;
-  /** Sorted by address. */
+  /** The registered peers, sorted by address. */
   registrations(): RegistrationAnswer[];
   config(): Record<string, unknown>;
 }
 
-/** Actions on a network in one process. False: there was nothing to do. Unknown names throw a RequestFailure. */
+/**
+ * Actions on a network in one process. An action returns false if there was nothing to do. Unknown names throw a
+ * RequestFailure.
+ */
 export interface NetworkActions {
   /** Starts peers, and returns their names. */
   addPeers(request: AddPeersRequest): Promise<string[]>;
@@ -88,7 +91,7 @@ export interface NetworkActions {
   heal(): boolean;
 }
 
-/** Why a program with this certificate is not ready; empty if it is. */
+/** The reasons why a certificate with this expiry makes its peer or seed unready. Empty if there are none. */
 export function certificateFaults(expiresAt: number | undefined): string[] {
   return hasExpired(expiresAt) ? ["its certificate has expired"] : [];
 }
@@ -106,7 +109,7 @@ export interface WriteRequest {
 export interface Subject {
   readonly kind: SelfAnswer["kind"];
   self(): Omit<SelfAnswer, "version" | "now" | "isReady" | "notReady" | "kind">;
-  /** Why it is not ready; empty if it is. */
+  /** The reasons why the subject is not ready. Empty if it is ready. */
   notReady(): string[];
   counters(): CountersAnswer;
   /** The living native peers, in order of start; frozen ones come last. */
@@ -126,8 +129,11 @@ export interface Subject {
   readonly actions?: NetworkActions;
   /** What other code has added with `addMetrics`. */
   readonly customMetrics?: CustomMetrics;
-  /** Calls `emit` for each event from now on, without messages. The returned function ends this. */
+  /** Calls `emit` for each event from now on, without messages. Returns a function that unsubscribes. */
   listen(emit: (event: StreamEvent) => void): () => void;
-  /** Calls `emit` for each message and hop, maybe thousands a second. So it is used only while somebody listens. */
+  /**
+   * Calls `emit` for each message and hop. There may be thousands a second, so this is used only while the stream has
+   * clients.
+   */
   listenToMessages?(emit: (event: StreamEvent) => void): () => void;
 }

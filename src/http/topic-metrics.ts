@@ -63,7 +63,8 @@ export class TopicMetrics {
   }
 
   #add(state: TopicState, before: TopicState | undefined): void {
-    // A total falls when the peer forgets a quiet topic, or when a subscription ends.
+    // A total drops when the peer forgets an idle topic or a subscription ends. Counters must not, so only growth is
+    // added.
     const growth = (name: CallTotal | "dropped") => Math.max(0, state[name] - (before?.[name] ?? 0));
     this.#buffered += state.buffered;
     this.#dropped += growth("dropped");

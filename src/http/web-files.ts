@@ -21,7 +21,7 @@ interface WebFile {
 
 /** Maximum number of files to list. A folder with more is assumed not to hold a web page. */
 const filesMax = 5_000;
-/** Such as `app.3f9c1a2b.js`: if the content changes, the name changes too. */
+/** Matches names with a content hash, such as `app.3f9c1a2b.js`. Such a file never changes under the same name. */
 const hashedName = /[.-][0-9A-Za-z_-]{8,}\.\w+$/;
 
 /** The files of one page. */
@@ -75,7 +75,7 @@ export class WebFiles {
     return context.body(bytes);
   }
 
-  /** Each file is read once. */
+  /** The file at a URL path. It is read once, and then cached. */
   async #get(path: string): Promise<WebFile | undefined> {
     const name = nameOf(path);
     const read = name === undefined ? undefined : this.#files.get(name);

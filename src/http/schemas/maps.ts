@@ -32,7 +32,7 @@ export const mapsSchema = z
   })
   .meta({ id: "Maps" });
 
-/** One entry of a shared map: a value, or somebody who is present. */
+/** One entry of a shared map: a `latest` value or a `presence` entry. */
 export const entrySchema = z
   .object({
     kind: mapKind,

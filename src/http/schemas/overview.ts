@@ -56,7 +56,7 @@ export const overviewPeerSchema = z
   })
   .meta({ id: "OverviewPeer" });
 
-/** A peer that others see differently. */
+/** A peer whose status the other peers disagree about. */
 export const disagreementSchema = z
   .object({
     peer: shortId.describe("the peer that others see differently"),

@@ -176,7 +176,7 @@ const peerCounters = z.object({
   repairs: count.optional().describe("repair frames received; missing before release 0.4"),
 });
 
-/** A number that other code in the peer's process has added. */
+/** A metric that was added with `addMetrics`. */
 const customMetricSchema = z
   .object({
     name: z.string(),

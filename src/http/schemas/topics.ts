@@ -4,7 +4,7 @@ import { count, peerRefSchema, time } from "./parts.js";
 
 const perS = z.number().min(0).nullable();
 
-/** The peers that do one thing with a topic. */
+/** The peers that have one role for a topic, such as its publishers. */
 export const topicPeersSchema = z
   .object({ count, peers: z.array(peerRefSchema).describe("the first 10 of them") })
   .meta({ id: "TopicPeers" });
