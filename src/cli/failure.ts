@@ -20,7 +20,7 @@ export class Failure extends Error {
   readonly exitCode: number;
 
   constructor(message: string, exitCode: number, cause?: unknown) {
-    // Errors repeat arguments, and an argument may be a secret in the wrong place.
+    // Error messages quote arguments, and the user may have passed a secret by mistake, so secrets are redacted.
     super(withoutKeys(message), { cause });
     this.name = "Failure";
     this.exitCode = exitCode;
@@ -32,7 +32,9 @@ export function usageFailure(message: string): Failure {
   return new Failure(message, exitUsage);
 }
 
-/** Runs code that reads what the user has named. Its error becomes a usage failure: `what`, and then the reason. */
+/**
+ * Runs code that reads a user-supplied file or value. An error becomes a usage failure with the message `what: reason`.
+ */
 export function orUsageFailure<Result>(what: string, read: () => Result): Result {
   try {
     return read();

@@ -56,8 +56,8 @@ export async function observe<Result>(
   work: (peer: Peer, output: Output) => Promise<Result>,
 ): Promise<Result> {
   const observer = await Observer.start(contacts, options);
-  // While the application is stopped, the command reads the queues' files itself, and its output may then lack jobs.
-  // It also rewrites an empty file, so the application would never report that one.
+  // While the application is stopped, the command reads the queue files itself, so it must warn about a damaged file:
+  // its output may lack jobs. It also rewrites an empty file, which the application could then no longer report.
   observer.peer.on("storage", (event) => {
     if (event.code === "file-damaged" || event.code === "file-empty") output.warning(storageText(event));
   });

@@ -50,13 +50,13 @@ export function makeProgram(): Command {
     .helpCommand(false)
     .option("--no-color", "print without colors, as with the variable NO_COLOR")
     .addHelpText("after", rootExamples)
-    // Options after a command's name belong to that command: `sim replay` has some of the names that `sim` has.
+    // Options after a command's name belong to that command, because `sim` and `sim replay` share some option names.
     .enablePositionalOptions()
     .exitOverride()
     .configureOutput({
       // main.ts prints errors itself, on one line.
       outputError: () => {},
-      // Writes at once: the program ends right after the help, and would not notice a full disk.
+      // Write synchronously. The program exits right after the help, and would otherwise not notice a full disk.
       writeOut: writeNow,
     });
   for (const make of commands) program.addCommand(make());

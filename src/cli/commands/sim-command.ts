@@ -187,7 +187,7 @@ function refuseStray(outer: Command, called: Command): void {
   );
 }
 
-/** Options that may also stand before the name of any command. */
+/** Options that may also appear before the name of any command. */
 const ofEveryCommand = ["json", "color"];
 
 /** Options that work with `--scenario` or `--swarm`. All others describe the scenario. */

@@ -33,7 +33,10 @@ export async function readContacts(options: ContactOptions): Promise<Contacts> {
   return { ...(await addressesOf(options, impliedConfig(options))), ...(dataDir !== undefined && { dataDir }) };
 }
 
-/** Like {@link readContacts}, for a command whose folder leads to no process, and so does not replace `config.txt`. */
+/**
+ * Like {@link readContacts}, but ignores `dataDir`. It is for a single replica's folder, which lists no processes, so
+ * `config.txt` still applies.
+ */
 export function readAddresses(options: ContactOptions): Promise<Contacts> {
   return addressesOf(options, defaultConfig(options));
 }
@@ -69,7 +72,7 @@ function defaultConfig({ config, seed, peer }: ContactOptions): string | undefin
 /**
  * Like {@link readContacts}, but throws a {@link Failure} if no seed, peer or data directory is named.
  *
- * @param createsDirectory - whether a data directory may be missing. Otherwise that is taken for a typing error
+ * @param createsDirectory - whether a data directory may be missing. Otherwise it is reported as a typo
  */
 export async function readSomeContacts(options: ContactOptions, createsDirectory = false): Promise<Contacts> {
   const contacts = await readContacts(options);

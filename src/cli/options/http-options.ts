@@ -79,7 +79,9 @@ export function printEndpoint(endpoint: Endpoint | undefined, output: Output): v
   output.event("http", { url: endpoint.url });
 }
 
-/** The admin token of the file, or else of the environment. Throws a {@link Failure} if it can't be used. */
+/**
+ * Reads the admin token from the file, falling back to the environment. Throws a {@link Failure} if it can't be used.
+ */
 export async function readToken(file: string | undefined): Promise<string | undefined> {
   return (await findToken(file, adminTokenVariable).catch(failForToken))?.text;
 }

@@ -57,7 +57,10 @@ export function printSecurity(
   );
 }
 
-/** Warns that everybody can join. Only programs started like the originals may be open without a secret. */
+/**
+ * Warns that anyone can join. Only programs started like the original classic ones are open to other machines by
+ * default.
+ */
 export function warnOfOpenPort(output: Output, port: number, host: string | undefined): void {
   if (host !== undefined && isLoopback(host)) return;
   output.warning(`everybody who can reach port ${port} can join, read and publish; --host 127.0.0.1 keeps others out`);

@@ -1,8 +1,9 @@
 /**
  * The contacts of a command that only visits a network.
  *
- * A peer turns its `dataDir` into a data directory of its own network. A visitor may not know that network, and the
- * folder's owner could then no longer start. So a visitor joins only a folder that already is a data directory.
+ * Starting a peer with `dataDir` makes that folder a data directory of the peer's network. A visiting command may have
+ * the wrong network name, and the application that owns the folder could then no longer start. So a visitor joins only
+ * a folder that already is a data directory.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { now } from "../../net/platform/clock.js";
@@ -30,9 +31,9 @@ export type VisitorOptions = ContactOptions & { readonly network?: string };
 export interface Visit {
   readonly output: Output;
   readonly shutdown: ShutdownSignal;
-  /** How long it waits for an application that is just starting there. */
+  /** How long the command waits for an application that is just starting in the folder. */
   readonly waitMs: number;
-  /** Whether it starts a network there instead, as the first process of an application would. */
+  /** Whether the command creates the data directory instead of waiting, as an application's first process would. */
   readonly creates?: boolean;
 }
 
@@ -62,7 +63,9 @@ export async function replicaContacts(
   );
 }
 
-/** The network that the user has named, or else the one of a folder's files. */
+/**
+ * The network from `--network`, or else the one recorded in the folder's files. Undefined if HEARSAY_NETWORK applies.
+ */
 export async function networkFor(folder: DiskFolder, { network }: VisitorOptions): Promise<string | undefined> {
   return network ?? (readVariable("HEARSAY_NETWORK")?.trim() ? undefined : await folder.network());
 }

@@ -11,9 +11,9 @@ export type InputLine = string | typeof tooLong;
 export class LineSplitter {
   readonly #maxBytes: number;
   #decoder: InstanceType<typeof TextDecoder> | undefined;
-  /** A first byte that does not show the encoding yet. */
+  /** The first byte of the input, held back until a second byte reveals the encoding. */
   #first: Uint8Array = new Uint8Array(0);
-  /** Undefined while a long line is skipped. */
+  /** The incomplete current line. Undefined while the rest of an overlong line is being skipped. */
   #line: string | undefined = "";
   #lineBytes = 0;
   #isAfterReturn = false;

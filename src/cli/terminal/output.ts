@@ -17,7 +17,10 @@ import { Failure } from "../failure.js";
 import { BoundedLog } from "./bounded-log.js";
 import { printableJson, printableLines } from "./escapes.js";
 
-/** Written to directly, because the first use of `process.stdout` makes a pipe non-blocking. */
+/**
+ * The file descriptor of stdout. `writeNow` uses it directly, because accessing `process.stdout` makes a pipe
+ * non-blocking.
+ */
 const stdoutFile = 1;
 
 /** Options of every command. */
@@ -141,7 +144,7 @@ export class Output {
     const { stdout } = process;
     // A failed write empties the buffer without a `drain`.
     if (this.#readerGone || !stdout.writableNeedDrain || stdout.writableLength === 0) return;
-    // The listener of the constructor handles an error.
+    // Errors are ignored here, because the `error` listener added in the constructor handles them.
     this.#drained ??= once(stdout, "drain", { signal: this.#waits.signal }).catch(() => {});
     await this.#drained;
     this.#drained = undefined;
@@ -184,7 +187,7 @@ function missingLine(count: number): string {
 /** Resolves when a stream has written everything, or has failed. */
 export async function written(stream: NodeJS.WriteStream): Promise<void> {
   if (stream.writableLength > 0) await new Promise((resolve) => stream.write("", resolve));
-  // A stream reports its error after the callback.
+  // A stream emits `error` only after the write callback, so wait one more turn for it.
   await new Promise((resolve) => setImmediate(resolve));
 }
 

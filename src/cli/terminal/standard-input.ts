@@ -92,7 +92,7 @@ export function logFolder({ port, logDir }: { port?: number | undefined; logDir?
 export async function askPort(input: StandardInput, what: "seed" | "peer", output: Output): Promise<number> {
   output.prompt(`Enter port number for ${what}: `);
   const line = await input.next();
-  // A terminal shows the typed line end, a pipe does not.
+  // A terminal echoes the typed line end, but a pipe does not, so end the prompt's line here.
   if (!process.stdin.isTTY || line === undefined) output.prompt("\n");
   if (line === undefined) {
     throw usageFailure("there is no port number on standard input: give one there, or with --port");

@@ -5,7 +5,10 @@ import stringWidth from "string-width";
 import type { LivenessAnswer } from "../../http/schemas.js";
 
 const graphemes = new Intl.Segmenter("en", { granularity: "grapheme" });
-/** Characters that move the cursor, break a line or change its direction. Persian and emoji need the two exceptions. */
+/**
+ * Characters that move the cursor, break a line or change its direction. The zero-width joiner and non-joiner are
+ * exempt, because Persian and emoji need them.
+ */
 const controls = /(?![\u200c\u200d])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 
 /** The size of a terminal, in character cells. */
@@ -84,7 +87,7 @@ export function livenessText(liveness: LivenessAnswer): string {
 export class Keyboard {
   readonly #onKey: (key: string) => void;
   readonly #listener = (chunk: string) => this.#typed(chunk);
-  /** After Ctrl-Z and `fg`, the shell has reset the terminal to line mode. */
+  /** Restores raw mode after Ctrl-Z and `fg`, because the shell has reset the terminal to line mode. */
   readonly #resumed = () => process.stdin.setRawMode(true);
   #open = false;
 
@@ -119,7 +122,7 @@ export class Keyboard {
   }
 
   #typed(chunk: string): void {
-    // Arrow keys and other special keys arrive as one escape sequence.
+    // Ignore arrow keys and other special keys, which arrive as one escape sequence.
     if (chunk.startsWith("\u001b")) return;
     for (const key of chunk) this.#onKey(key === "\u0003" || key === "\u0004" ? "ctrl-c" : key.toLowerCase());
   }

@@ -19,7 +19,8 @@ export async function checkDirectory(options: DoctorOptions, findings: Findings)
   if (path === undefined) return options;
   try {
     const { seeds, peers } = await readContacts(options);
-    // The folder of a single replica lists no processes, which is reported next, but its files can be checked.
+    // A single replica's folder has no process list, so `directoryContacts` will report an error. Check its files
+    // first.
     const isShared = isDataDirectory(path);
     if (!isShared) await checkFiles(path, { isRunning: false, isAlone: false }, findings);
     const { peer, ...access } = await directoryContacts(path, options);

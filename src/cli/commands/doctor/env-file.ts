@@ -15,7 +15,7 @@ export interface Assignment {
   readonly mistake: Mistake | undefined;
 }
 
-/** A quoted value may span lines. */
+/** Matches one `NAME=value` assignment. A quoted value may span lines. */
 const assignmentPattern = /^[^\S\n]*(?:export[^\S\n]+)?([\w.-]+)[^\S\n]*=[ \t]*((?:"[^"]*"|'[^']*'|`[^`]*`)?[^\n]*)/gm;
 
 /** The variables that Node.js sets, and the last assignment of each name. */

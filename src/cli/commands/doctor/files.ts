@@ -29,7 +29,7 @@ export interface DirectoryUse {
   readonly isAlone: boolean;
 }
 
-/** Reports damaged files, and for a service that is alone, queues that need other replicas. */
+/** Reports damaged files. If the service is alone, also reports queues that need other replicas. */
 export async function checkFiles(directory: string, use: DirectoryUse, findings: Findings): Promise<void> {
   const folder = new DiskFolder(directory, { report() {} });
   const remedy = use.isRunning
@@ -51,7 +51,7 @@ export async function checkFiles(directory: string, use: DirectoryUse, findings:
         voterTexts.add(`${list.voters.length} voters (last seen at ${addressesOf(list.voters)})`);
       else if (gap !== undefined && use.isAlone) reportGap(queue, gap, findings);
     } catch (error) {
-      // The holder deletes the file of an obliterated queue.
+      // The file may have vanished since the listing, because the holder deletes the file of an obliterated queue.
       if ((error as NodeJS.ErrnoException).code === "ENOENT") continue;
       report(
         `has an unreadable file (${path}): ${fileTrouble(error as Error)}`,
@@ -71,7 +71,10 @@ function reportStoredVoters(voters: string, { isAlone }: DirectoryUse, findings:
   else findings.skipped("queues", `${text}, and hearsay queue status shows which of them are in reach`);
 }
 
-/** This command may share a small container with the service, so it keeps only the records that decide about a gap. */
+/**
+ * Reads a queue's file to find damage, a gap and the voters. This command may share a small container with the service,
+ * so it keeps in memory only the records that it needs for that.
+ */
 async function examine(
   file: FileBytes,
   queue: string,

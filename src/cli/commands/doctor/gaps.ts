@@ -6,7 +6,10 @@ import { type Gap, Transfer } from "../../../queue/internal.js";
 import { gapRemedy, gapText } from "../queue/gap-text.js";
 import type { Findings } from "./findings.js";
 
-/** Asks a queue's leader for its gap. Also undefined if the leader is silent, which is reported separately. */
+/**
+ * Asks a queue's leader whether it may lack jobs. Undefined if not, or if the leader is silent, which is reported
+ * separately.
+ */
 export async function gapAtLeader(peer: Peer, queue: string, timeoutMs: number): Promise<Gap | undefined> {
   try {
     return await withQueue(peer, queue, timeoutMs, async () => (await Transfer.begin(peer, queue, timeoutMs)).gap());

@@ -18,7 +18,7 @@ export function advertisedHost(running: readonly Answer[], { advertise }: Servic
 }
 
 /**
- * Checks what can be seen from this machine. Returns false if the address can't work.
+ * Checks the advertised address as far as that is possible from this machine. Returns false if the address can't work.
  *
  * @param far - a seed or peer on another machine
  */
@@ -104,7 +104,8 @@ export async function checkInbound(
   for (const answer of running) {
     const { id, address } = answer.hello.self;
     const tried = await dial(address);
-    // A requested dial only shows that something is listening. The service's own reachability test shows who.
+    // A requested dial only shows that something is listening. The service's own reachability test also shows whether
+    // that is the service.
     const hasFailed = isUndialable((await viewOf(answer, service))?.living.find((member) => member.id === id));
     if (tried.outcome === undefined && !hasFailed) findings.skipped("way-back", unknown);
     else if (!isReached(tried) || (hasFailed && isOffRoute(address, far)))
@@ -130,7 +131,7 @@ export async function checkInbound(
   else checkIdlePort(tried, tried.outcome === "refused" && isReached(await dial(spare)), far, findings);
 }
 
-/** Whether an address is that of another interface than the one that leads to this peer. */
+/** Whether an address belongs to a local interface other than the one that routes to this peer. */
 function isOffRoute(address: Address, { localIp }: Answer): boolean {
   const { ip } = splitAddress(address);
   return ip !== localIp && interfaceOf(ip) !== undefined;
@@ -140,7 +141,9 @@ function isReached({ outcome }: Dial): boolean {
   return outcome === "answered" || outcome === "replaced";
 }
 
-/** Without a fixed port, the port of this command is as good as that of the service. */
+/**
+ * Checks a service that has no fixed port. A dial to this command's own port then stands in for a dial to the service.
+ */
 function checkAnyPort(tried: Dial, far: Answer, findings: Findings): void {
   const fault = undialableFault(tried, far);
   if (isReached(tried)) findings.ok("way-back", `${far.address} can dial this machine at ${tried.address}`);

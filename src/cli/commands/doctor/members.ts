@@ -96,7 +96,7 @@ export async function checkMembers(
   return views;
 }
 
-/** Whether a peer knows no other, except observers. */
+/** Whether a peer knows no other peers, apart from observers. */
 export function isAlone({ living }: View): boolean {
   return living.filter((member) => !isObserver(member)).length <= 1;
 }

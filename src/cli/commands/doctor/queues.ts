@@ -15,7 +15,7 @@ export async function checkQueues(peer: Peer, timeoutMs: number, findings: Findi
     const listings = await knownQueues(peer, timeoutMs);
     const examine = async (listing: QueueListing) => {
       const queue = await surveyQueue(peer, listing, timeoutMs);
-      // A queue that lacks copies is reported anyway, and with the same remedy.
+      // Skip the gap check for a queue that lacks copies, which is already reported with the same remedy.
       const gap = queue.status?.missingCopies === 0 ? await gapAtLeader(peer, queue.name, timeoutMs) : undefined;
       const leader = queue.status?.replicas.find(({ role }) => role === "leader")?.address;
       return [
@@ -30,7 +30,7 @@ export async function checkQueues(peer: Peer, timeoutMs: number, findings: Findi
     const isHealthy = [...first.values()].every(({ troubles, gap }) => troubles.length === 0 && gap === undefined);
     const second = isHealthy ? first : await sleep(confirmationMs, undefined, { ref: false }).then(sample);
     let healthy = 0;
-    /** Hundreds of queues may share a full heap, which is one finding. */
+    /** Hundreds of queues may share one leader's full heap, so that is reported only once for each leader. */
     const reportedHeaps = new Set<string | undefined>();
     for (const [name, { troubles, gap, leader }] of second) {
       const earlier = first.get(name);
@@ -56,7 +56,7 @@ export async function checkQueues(peer: Peer, timeoutMs: number, findings: Findi
   }
 }
 
-/** Names the voters of replicated queues that lack none. Queues with the same voters are one finding. */
+/** Lists the voters of replicated queues that have all their voters. Queues with the same voters share one finding. */
 function reportVoters(votings: readonly VotingStatus[], findings: Findings): void {
   const counts = new Map<string, number>();
   for (const voting of votings) {

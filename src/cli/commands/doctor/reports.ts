@@ -1,4 +1,4 @@
-/** Compares the versions and clocks of other peers with those here, for `hearsay doctor`. */
+/** Compares the versions and clocks of other peers with this machine's, for `hearsay doctor`. */
 import ms from "ms";
 import type { Peer } from "../../../api/peer.js";
 import { parseAddress } from "../../../core/model/address.js";
@@ -13,7 +13,7 @@ import type { Findings } from "./findings.js";
 interface Sample {
   readonly address: string;
   readonly version: string;
-  /** A lower bound for its clock skew, after subtracting the round trip. Negative if its clock is behind. */
+  /** A lower bound for the peer's clock skew, after subtracting the round trip. Negative if its clock is behind. */
   readonly aheadMs: number;
   /** Another process with this peer's id, if the peer has found one. */
   readonly duplicate: Contact | undefined;

@@ -102,8 +102,8 @@ async function examineNetwork(
   }
   if (mayWork && far !== undefined) await checkInbound(running, far, started.peer.address, service, findings);
   sightings.push(...(await checkReports(started.peer, timeoutMs, findings)));
-  // If one of those replaces the other, the report request fails before the `join` event arrives. So the member list is
-  // read too.
+  // If a duplicate process replaces the one that was asked, the report request fails before the `join` event arrives.
+  // So the member list is read too.
   for (const { id, address } of started.peer.peers()) if (id !== undefined) sightings.push({ id, address });
   await checkQueues(started.peer, timeoutMs, findings);
 }

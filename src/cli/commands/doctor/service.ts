@@ -27,9 +27,9 @@ export interface DoctorOptions extends ObserverOptions {
 /** The settings of the service, from flags and variables. */
 export interface Settings extends Contacts {
   readonly network: string;
-  /** The ports that it may listen on. Empty if it takes any free port. */
+  /** The ports that the service may listen on. Empty if it takes any free port. */
   readonly ports: readonly number[];
-  /** Undefined for all interfaces. */
+  /** The interface that the service listens on. Undefined for all interfaces. */
   readonly host: string | undefined;
   /** An IP or a name, with or without a port. */
   readonly advertise: string | undefined;
@@ -37,17 +37,17 @@ export interface Settings extends Contacts {
 
 /** The settings, and the credentials needed to connect as the service would. */
 export interface Service extends Settings {
-  /** With the service's secret or certificate, but another identity. */
+  /** The credentials to dial with: the service's secret or certificate, combined with a new identity. */
   readonly security: Security | undefined;
-  /** Whether it must not dial other machines, because it has no secret. */
+  /** Whether the service must not dial other machines, because it has no secret. */
   readonly isConfined: boolean;
-  /** The id in its identity file, if that exists. */
+  /** The id in the service's identity file, if that file exists. */
   readonly id: PeerId | undefined;
   readonly timeoutMs: number;
 }
 
 /**
- * A certificate that expires within this time gets a warning, as from the alert `HearsayCertificateExpiring` in
+ * A certificate that expires within this time gets a warning, matching the alert `HearsayCertificateExpiring` in
  * deploy/.
  */
 const expiringMs = 86_400_000;

@@ -57,7 +57,10 @@ export function checkVariables(findings: Findings): void {
   for (const name of unknownVariables()) checkName(name, false, findings);
 }
 
-/** Values are never printed: a misread one may contain the secret of the next line. */
+/**
+ * Reports a misspelled or misread assignment. It never prints the value, which may have swallowed a secret from the
+ * next line.
+ */
 function checkAssignment({ name, line, actual, mistake }: Assignment, findings: Findings): void {
   checkName(name, name.toUpperCase().startsWith(variablePrefix), findings);
   if (mistake === undefined || !knownVariables.includes(name)) return;

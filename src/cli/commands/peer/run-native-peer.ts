@@ -104,8 +104,8 @@ async function publishMessages(
 }
 
 /**
- * Publishes a message, or warns that it can't. Chat needs another peer now, but test messages are replayed to later
- * ones.
+ * Publishes a message, or warns that it can't. A chat line needs a connected peer, whereas test messages may be
+ * published alone, and are replayed to peers that join later.
  */
 async function publishText(peer: Peer, topic: string, text: string, output: Output): Promise<void> {
   try {

@@ -98,7 +98,7 @@ function print(answer: DirectoryAnswer, options: PeersCommandOptions, output: Ou
   } else for (const line of tableOf(answer, wantsColor(process.stdout, options))) output.coloredLine(line);
 }
 
-/** Asks again until stopped. A terminal shows the current table, any other output gets the changes. */
+/** Polls until stopped. A terminal shows a live table, and any other output gets a line for each change. */
 async function watch(
   first: DirectoryAnswer,
   ask: () => Promise<DirectoryAnswer>,

@@ -63,7 +63,10 @@ export async function runAdd(name: string, text: string | undefined, options: Ad
   );
 }
 
-/** A job without a BullMQ name may have any payload, but in a BullMQ queue, one that is not JSON is probably a typo. */
+/**
+ * Returns a warning if a payload for a BullMQ queue is not JSON. That is allowed without `--name`, but is probably a
+ * typo.
+ */
 async function jsonWarning(
   peer: Peer,
   queue: Queue,

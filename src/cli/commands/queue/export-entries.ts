@@ -28,7 +28,9 @@ import {
 } from "./export-fields.js";
 import { contentOf } from "./export-jobs.js";
 
-/** The name is part of an export's cursor, which must fit into the head of a message. */
+/**
+ * The limit for an entry's name. The name becomes part of an export's cursor, which must fit into a message's header.
+ */
 const nameMaxBytes = 1_024;
 
 const checks: Readonly<Record<EntryKind, (name: string, value: unknown) => void>> = {
@@ -84,7 +86,10 @@ export function entryOf(fields: Fields, maxBytes: number): EntryRecord {
   return entry;
 }
 
-/** The two limits have their own checks, because BullMQ can set them to 0, which `configure` refuses. */
+/**
+ * Validates a setting. `concurrency` and `rateLimit` have their own checks, because BullMQ can set them to 0, which
+ * `configure` refuses.
+ */
 function checkSetting(name: string, value: unknown): void {
   if (name === "concurrency") integerOf({ concurrency: value }, name);
   else if (name === "rateLimit") {
@@ -104,7 +109,7 @@ function checkSchedule(name: string, value: unknown): void {
   if (schedule.timing !== undefined) {
     const timing = checkedObject("timing", schedule.timing, ["everyMs", "cron", "timeZone"]);
     if ("cron" in timing) stringOf(timing, "timeZone");
-    // An expression whose last time has passed since the export is still valid.
+    // Check from time 0, so that a cron expression whose last run has passed since the export is still accepted.
     timingOf(timing, 0);
   }
   if (schedule.adapter !== undefined && !isObject(schedule.adapter)) throw new Error("adapter must be an object");

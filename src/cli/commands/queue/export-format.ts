@@ -18,7 +18,10 @@ export interface Header {
   /** Milliseconds since 1970. */
   readonly exportedAt: number;
   readonly isPaused: boolean;
-  /** Only the default for a new data directory, so a reader may ignore it. Exports of release 0.6 lack it. */
+  /**
+   * The queue's network. It only serves as the default for a new data directory, so a reader may ignore it. Exports of
+   * release 0.6 lack it.
+   */
   readonly network?: string;
 }
 
@@ -34,7 +37,7 @@ export function headerLine(header: Header): string {
   return lineOf({ format, version, ...header });
 }
 
-/** Writes the last line. A reader takes an export without it for incomplete. */
+/** Writes the last line. A reader treats an export without this line as incomplete. */
 export function trailerLine(counts: LineCounts): string {
   return lineOf({ end: true, ...counts });
 }

@@ -1,4 +1,6 @@
-/** The lines of a job in an export: its own, and one for each attribute, since a log can be larger than any job. */
+/**
+ * Writes and reads the jobs of an export. Each attribute gets a separate line, since a log can be larger than any job.
+ */
 import { isUtf8 } from "node:buffer";
 import {
   type AttributeName,
@@ -91,7 +93,8 @@ export function jobLines({ record, state, attributes = [] }: WholeJob): string {
   const phase = state?.phase === "detached" ? "running" : (state?.phase ?? "waiting");
   const extension = state?.extension;
   const payload = Buffer.from(record.payload, "latin1");
-  // In `text`, U+FFFD is the sign of a file that was saved in a wrong encoding.
+  // An import rejects U+FFFD in `text` as a sign of a wrong encoding, so a payload that contains it is written as
+  // base64.
   const isText = isUtf8(payload) && !payload.includes("\ufffd");
   const line = lineOf({
     id,

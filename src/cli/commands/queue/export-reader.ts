@@ -1,4 +1,4 @@
-/** Reads an export from a stream of bytes, in the encodings and with the line ends that people save. */
+/** Reads an export from a byte stream. It accepts the encodings and line endings that editors and shells produce. */
 import { counted } from "../../../observe/format.js";
 import {
   type AttributeRecord,
@@ -15,7 +15,7 @@ import { type Fields, fieldsOf } from "./export-fields.js";
 import { type Header, headerOf, type LineCounts, trailerOf } from "./export-format.js";
 import { attributeOf, wholeJobOf } from "./export-jobs.js";
 
-/** JSON writes a control character as six bytes, and headers are escaped in the same way. */
+/** The most that JSON escaping can expand one byte of a payload or header: a control character becomes six bytes. */
 const escapedBytes = 6;
 const otherFieldsMaxBytes = 65_536;
 const nouns = { jobs: "job", attributes: "attribute", entries: "entry line" } as const;
@@ -31,9 +31,9 @@ export interface ReaderRules {
 
 /** Validates an export line by line, and yields its jobs and entries. An instance can read only once. */
 export class ExportReader {
-  /** Set before the first item is yielded. Read-only outside. */
+  /** The export's header, which is set before the first item is yielded. Only this class may change it. */
   header: Header | undefined;
-  /** The lines that were read so far. Read-only outside. */
+  /** The number of lines of each kind that were read so far. Only this class may change it. */
   readonly counts: LineCounts = { jobs: 0, attributes: 0, entries: 0 };
   readonly #scheduleProducers = new Set<string>();
   readonly #rules: ReaderRules;

@@ -13,12 +13,15 @@ import type { Observation } from "../../observer.js";
 const pollIntervalMs = 100;
 const turnOf = (folder: string): string => join(folder, "command");
 
-/** Whether a command has the folder's files now. */
+/** Whether a command currently holds the lock on the folder's files. */
 export function isTurnTaken(folder: string): boolean {
   return isLocked(turnOf(folder));
 }
 
-/** Waits for the other commands. Release the lock after the files. @throws Failure after the timeout or a signal */
+/**
+ * Takes the folder's lock, waiting for other commands if needed. Close the files before releasing it.
+ * @throws Failure after the timeout or a signal
+ */
 export async function takeTurn(folder: string, { options, shutdown, unfinished }: Observation): Promise<FileLock> {
   for (const deadline = now() + options.timeout; ; await sleep(pollIntervalMs)) {
     const lock = FileLock.exclusive(turnOf(folder));

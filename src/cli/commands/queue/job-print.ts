@@ -10,8 +10,8 @@ import { payloadFields } from "../../terminal/message-print.js";
 const previewMax = 200;
 
 /**
- * Replaces the `error` of a doubtful job for people. That string names only one cause and can't change, and the job does
- * not record which one it had.
+ * The text shown in place of a doubtful job's `error`. That string can't be changed, and names only one of two possible
+ * causes. The job does not record which one applies, so this text names both.
  */
 export const doubtText =
   "another job has its key, or it came from an outdated replica and may already have run: retry or remove it";

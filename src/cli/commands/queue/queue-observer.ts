@@ -44,7 +44,8 @@ export async function withQueueObserver(
     });
   }
   const isInUse = (): boolean => stored.some((queue) => isLocked(folder.pathOf(queue)));
-  // A command may release both locks between the first two checks.
+  // Locked files mean a running replica, unless another command holds them. That command may release both of its locks
+  // between the first two checks, so the files are checked again.
   const isRunning = isInUse() && !isTurnTaken(dataDir) && isInUse();
   if (isRunning) return observe(await replicaContacts(dataDir, folder, options), run, work);
 

@@ -38,7 +38,7 @@ export function runExport(name: string, given: string | undefined, options: Expo
     let attributes = 0;
     let entries = 0;
     async function* lines(): AsyncIterable<string> {
-      // The header waits for the first page, so that a refused export prints nothing.
+      // The header is written together with the first page, so that a refused export prints nothing.
       let header = headerLine({ queue: name, exportedAt: Date.now(), isPaused, network: peer.network });
       for await (const page of transfer.read(onGap, isUnconfirmed)) {
         yield header + page.map(itemLines).join("");
@@ -60,8 +60,8 @@ export function runExport(name: string, given: string | undefined, options: Expo
 }
 
 /**
- * Refuses an export that would replace a good backup with a part of the queue. A queue that an application runs without
- * its other replicas gets only a warning, because it may have replaced them for good, and its backups must continue.
+ * Refuses an incomplete export, which could replace a good backup. If an application is running the queue without its
+ * other replicas, this only warns: they may have been replaced for good, and backups must keep working.
  *
  * @param readsFiles - whether this command has opened the queue's file itself
  */
@@ -98,7 +98,7 @@ async function save(lines: AsyncIterable<string>, file: string): Promise<void> {
     for await (const text of lines) await handle.writeFile(text);
   };
   try {
-    // A rename would replace a pipe or a device.
+    // Write directly to a pipe or a device, because a rename would replace it.
     if ((await stat(file).catch(() => undefined))?.isFile() === false) {
       const handle = await open(file, "w");
       return await write(handle).finally(() => handle.close());

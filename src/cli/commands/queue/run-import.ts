@@ -49,7 +49,8 @@ export async function runImport(
       );
     const transfer = await withProgress(output, "waiting for the queue", Transfer.begin(peer, name, options.timeout));
     const rules = { source, jobMaxBytes: transfer.jobMaxBytes, allowIncomplete };
-    // Jobs may run as soon as they are added, so a file is checked first. A pipe can be read only once.
+    // Jobs may run as soon as they are added, so a file is validated in full first. A pipe is not, as it can be read
+    // only once.
     const total = stats?.isFile() ? await check(new ExportReader(rules), file!, output) : undefined;
     const reader = new ExportReader(rules);
     async function* items(): AsyncIterable<Item> {
@@ -84,8 +85,9 @@ export async function runImport(
 }
 
 /**
- * The data directory, if the import creates it and nothing says which network it belongs to. It then gets the export's
- * network: `export` takes that name from its own directory, so the user may never have typed it.
+ * The data directory, if the import creates it and nothing says which network it belongs to. Such a directory gets the
+ * network named in the export, because `export` reads that name from its own directory, so the user may never have
+ * typed it.
  */
 async function unnamedDirectory(options: ImportCommandOptions): Promise<string | undefined> {
   const { dataDir, seeds, peers } = await readContacts(options);

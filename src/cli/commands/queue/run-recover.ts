@@ -24,8 +24,9 @@ export interface RecoverOptions extends ObserverOptions {
 }
 
 /**
- * A replica that has just started, as this command's own may have, has yet to meet the others. A machine also has no
- * replica while its files change hands. Neither must be taken for a loss.
+ * How long to wait for missing voters before giving them up. A replica that has just started, possibly in this command,
+ * has not met the others yet, and a machine has no replica while its files pass to another process. Neither case means
+ * that a voter is lost.
  */
 const searchMs = 5_000;
 
@@ -69,7 +70,7 @@ class Recovery {
     return exitFine;
   }
 
-  /** The queues of the data directory, or without one, those of the network. */
+  /** The names of the data directory's queues, or of the network's queues if there is no data directory. */
   async #allNames(): Promise<string[]> {
     const directory = DirectoryStorage.of(this.#peer);
     const known = await withProgress(

@@ -17,7 +17,10 @@ const onlyWhenAsked: StoragePolicy = {
   standingOfFile: () => undefined,
 };
 
-/** Lets a peer without contacts be the only replica of a folder's queues. Each one opens with its call of `store`. */
+/**
+ * Lets a peer without contacts be the only replica of a folder's queues. A queue is opened only by calling `store` for
+ * it.
+ */
 export function storeFolder(peer: Peer, folder: QueueFolder): StoredQueues {
   const hooks: ExtensionHooks = Reflect.get(peer, extensionKey);
   measureHeap(peer);

@@ -71,7 +71,7 @@ export function* readTrace(path: string, from: TracePosition = traceStart): Gene
   }
 }
 
-/** The offset of the next line end, or -1. In UTF-16, a match at an odd offset is only the halves of two characters. */
+/** The offset of the next line end, or -1. In UTF-16, a match at an odd offset spans two characters, and is skipped. */
 function lineEnd(bytes: Buffer, newline: Buffer, from: number): number {
   let end = bytes.indexOf(newline, from);
   while (end >= 0 && end % newline.length !== 0) end = bytes.indexOf(newline, end + 1);

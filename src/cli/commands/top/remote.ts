@@ -69,7 +69,7 @@ export class Remote {
     try {
       message = ((await response.json()) as ErrorAnswer).error.message;
     } catch {
-      // The server is not Hearsay's.
+      // The body is not a Hearsay error, so the message stays the HTTP status.
     }
     return new Failure(`${this.url} is not an admin endpoint of Hearsay: ${message}`, exitFailed);
   }

@@ -209,7 +209,7 @@ function summaryOf(seeds: number, network: LocalNetwork): Summary {
   return { seeds, peers: network.peerCount, messages, expected, delivered, missing, duplicates };
 }
 
-/** `8 peers · 80 messages · 560 of 560 deliveries · 0 missing` */
+/** Formats the summary, such as `8 peers · 80 messages · 560 of 560 deliveries · 0 missing`. */
 function summaryLine(summary: Summary, network: { living(): readonly string[] }): string {
   const { peers, messages, expected, delivered, missing, duplicates } = summary;
   const killed = peers - network.living().length;
