@@ -1,6 +1,6 @@
 /**
  * The classic dialect: its messages and defaults, and the interface of the component that speaks it. That component is
- * in `src/classic`, and a peer gets it when it is made.
+ * in `src/classic`, and is passed to the peer at construction.
  *
  * On the wire, messages are plain text, one per connection. A gossip is relayed byte for byte, because the hash of the
  * whole text identifies it. So fields that are relayed are kept as text.
@@ -63,7 +63,7 @@ export interface Gossip {
   readonly timestamp: string;
   /** The peer that first sent this gossip. */
   readonly origin: Address;
-  /** From the fourth field on: `GOSSIP1` … `GOSSIP10`, or `GOSSIP ` and what a person typed. */
+  /** The text from the fourth field on: `GOSSIP1` … `GOSSIP10`, or `GOSSIP ` followed by what a user typed. */
   readonly body: string;
 }
 
@@ -87,7 +87,10 @@ export type ClassicMessage =
   | Gossip
   | DeathReport;
 
-/** Seconds since 1970 with six decimals, as in the original. `sequence` (0–999) separates texts of one millisecond. */
+/**
+ * Formats a time as seconds since 1970 with six decimals, as the original programs do. `sequence` (0–999) distinguishes
+ * messages that are created in the same millisecond.
+ */
 export function classicTimestamp(now: number, sequence = 0): string {
   const seconds = Math.floor(now / 1000);
   return `${seconds}.${String(now % 1000).padStart(3, "0")}${String(sequence % 1000).padStart(3, "0")}`;
@@ -116,7 +119,10 @@ export interface ClassicPeerConfig {
    * so 10,000 are enough.
    */
   readonly seenMax: number;
-  /** GOSSIP messages that the peer generates itself, from its first link on. The original generates 10. 0 for none. */
+  /**
+   * How many GOSSIP messages the peer generates, starting when it gets its first link. The original program generates
+   * 10, and 0 disables them.
+   */
   readonly messages: number;
   /** Time between two generated messages. The original waits 5 s. */
   readonly messageIntervalMs: number;
@@ -142,7 +148,7 @@ export const classicPeerDefaults: ClassicPeerConfig = {
 export interface ClassicSide extends Core<ClassicMessage> {
   /** Whether any classic peer is known, linked or not. */
   readonly knowsPeers: boolean;
-  /** Whether a batch holds the text of a classic peer. It has no signature, and its origin is not a peer. */
+  /** Whether a batch wraps a message from a classic peer. Such a batch is unsigned, and its origin is not a member. */
   isText(batch: Batch): boolean;
   neighbors(): NeighborState[];
   /** Whether a link belongs to this side: it was dialed here, or passed to `linkUp`. */
@@ -176,7 +182,7 @@ export type ClassicSideEvent =
   /** A classic neighbor is a Hearsay program, and may also speak the native protocol. */
   | { readonly type: "may-be-native"; readonly address: Address };
 
-/** What the classic side may use. */
+/** The effects and queries that the peer provides to its classic side. */
 export interface ClassicIo {
   readonly effects: Effects<ClassicMessage, PeerEvent>;
   readonly random: Random;

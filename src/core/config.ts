@@ -6,10 +6,14 @@ import { type RetiredTuning, renamedTunables, retiredOfPeer } from "./retired-tu
 export interface OverlayConfig {
   /**
    * Number of neighbors, 1 to 8. The default is HyParView's 5: log₁₀(10,000) + 1. A message that each peer floods to
-   * four others reaches all living peers, even if half of all peers fail at once. One more costs every peer a link.
+   * four others reaches all living peers, even if half of all peers fail at once. Each additional neighbor costs every
+   * peer another link.
    */
   readonly activeViewMax: number;
-  /** Contacts in reserve. The default is HyParView's 30: with 90 % of all peers dead, three of them are alive. */
+  /**
+   * How many contacts are kept in reserve to replace lost neighbors. The default is HyParView's 30: even if 90 % of all
+   * peers die, about three of these contacts are still alive.
+   */
   readonly passiveViewMax: number;
 }
 
@@ -23,7 +27,10 @@ export interface HistoryConfig {
   readonly retainedMaxBytes: number;
   /** How long a message is retained after it entered the network, ±1 %. */
   readonly retainedMaxAgeMs: number;
-  /** Limit for messages buffered out of order. Above it, the publisher with the most loses its oldest missing range. */
+  /**
+   * Limit for messages buffered out of order. When it is exceeded, the oldest missing range of the publisher with the
+   * most buffered messages is declared lost.
+   */
   readonly reorderMax: number;
   /** Size limit for the messages that are buffered out of order. */
   readonly reorderMaxBytes: number;
@@ -99,13 +106,16 @@ export interface LinkConfig {
   readonly probeIntervalMs: number;
   /** How long an ack may take. After that the next probe is sent. */
   readonly probeTimeoutMs: number;
-  /** The link to a neighbor is dropped after this many unanswered probes in a row. The first starts a health check. */
+  /**
+   * The link to a neighbor is dropped after this many unanswered probes in a row. The first unanswered probe already
+   * starts a health check.
+   */
   readonly silencesMax: number;
   /** How long a neighbor may send messages but answer no probe. Busy links get a probe every 3 × `probeIntervalMs`. */
   readonly unresponsiveMaxMs: number;
   /**
-   * How long the link to a neighbor may be congested without progress, before another one replaces it. Does not apply
-   * if all neighbors are slow: then this peer's own network is the cause.
+   * How long the link to a neighbor may be congested without progress before the neighbor is replaced. This does not
+   * apply if all neighbors are slow, because this peer's own network is then the cause.
    */
   readonly slowMaxMs: number;
 }
@@ -123,11 +133,14 @@ export interface BroadcastConfig {
 
 /** Tunables of publishing. */
 export interface PublishConfig {
-  /** Timeout from the request to the first acknowledgement, waiting included. Four times as long under overload. */
+  /**
+   * The timeout from a publish call to its first acknowledgement, including the time in the queue. It is four
+   * times as long under overload.
+   */
   readonly publishTimeoutMs: number;
-  /** Limit for payload bytes that are sent but not acknowledged. More must wait. */
+  /** Limit for payload bytes that are sent but not acknowledged. Further messages are queued. */
   readonly windowMaxBytes: number;
-  /** Limit for batches that are sent but not acknowledged. More must wait. */
+  /** Limit for batches that are sent but not acknowledged. Further messages are queued. */
   readonly windowMax: number;
   /** Limit for messages that wait to be sent. Further ones are rejected as `busy`. */
   readonly waitingMax: number;
@@ -151,7 +164,7 @@ export type PeerTuning = {
   readonly [Part in keyof PeerConfig]?: PeerConfig[Part] extends number ? number : Partial<PeerConfig[Part]>;
 } & RetiredTuning;
 
-/** For machines near each other. `docs/performance.md` lists the tested network sizes. */
+/** The default settings, which suit a local network. `docs/performance.md` lists the tested network sizes. */
 export const peerDefaults: PeerConfig = {
   /**
    * HyParView's values for 10,000 peers. That size ran only in the simulator. For 100,000, use a passive view of 60.
@@ -162,7 +175,10 @@ export const peerDefaults: PeerConfig = {
   },
   /** For networks with latencies of some ten milliseconds. */
   broadcast: { ihaveBatchCount: 15, straightPeersMax: 256 },
-  /** Ten minutes of up to 100,000 messages. Sequence numbers of 20,000 publishers take some 10 MB more. */
+  /**
+   * Retains up to 100,000 messages for ten minutes. Tracking the sequence numbers of 20,000 publishers takes about
+   * 10 MB on top of that.
+   */
   history: {
     retainedMax: 100_000,
     retainedPerOriginMax: 10_000,
@@ -207,7 +223,8 @@ export const peerDefaults: PeerConfig = {
 };
 
 /**
- * The defaults with some changes. Retired tunables are validated. Renamed ones still apply, and the rest are ignored.
+ * Merges the given settings into the defaults. Retired settings are still validated. If a setting was only renamed, its
+ * old name still takes effect. The other retired settings are ignored.
  *
  * @throws RangeError for an unknown setting, or an impossible value
  */
@@ -282,7 +299,7 @@ export const presets = {
     links: { probeIntervalMs: 2_000, probeTimeoutMs: 2_000, unresponsiveMaxMs: 20_000 },
     directory: { checkTimeoutMs: 5_000, newsHoldMs: 100, refusedGraceMs: 2_000, silentGraceMs: 4_000 },
   },
-  /** One machine. */
+  /** For peers that all run on one machine. */
   local: {
     links: { probeIntervalMs: 500, probeTimeoutMs: 300, unresponsiveMaxMs: 3_000 },
     directory: { checkTimeoutMs: 600, newsHoldMs: 20, refusedGraceMs: 200, silentGraceMs: 400 },

@@ -41,7 +41,7 @@ export type DownReason =
   | "local";
 
 /**
- * The outside world of a core.
+ * The operations through which a core acts on the outside world. The driver implements them.
  *
  * @typeParam Message - messages on this core's links
  * @typeParam Event - events for the owner of the core
@@ -72,7 +72,8 @@ export interface Effects<Message, Event> {
   stalledMs?(): number;
   /**
    * Signals a transfer, in either direction, whose sender sizes its window from the timing of acks. The driver must
-   * then keep measuring stalls during the transfer's pauses. For its own fragments, it does so without this call.
+   * then keep measuring stalls during the transfer's pauses. Transfers that use the driver's own fragmentation don't
+   * need this call.
    */
   timingAcks?(): void;
   /** Relayed connections. If the driver lacks them, two peers behind NAT can't connect to each other. */
@@ -81,7 +82,10 @@ export interface Effects<Message, Event> {
   readonly fragments?: FragmentEffects<Message> | undefined;
 }
 
-/** Sends frames in parts. Each part and each request is answered by one {@link Core.fragmentAcked}, in order. */
+/**
+ * Sends frames in fragments. The driver answers each `send` and each `requestAck` with one call of
+ * {@link Core.fragmentAcked}, in order.
+ */
 export interface FragmentEffects<Message> {
   /** False if nothing should wait for an ack, for example because the process may end before it comes. */
   canAwaitAcks(link: LinkId): boolean;

@@ -21,7 +21,7 @@ export interface TreeState {
   readonly root: PeerId;
   /** Whether a message came on the tree, or was published on it here, in the last minute. */
   readonly isInUse: boolean;
-  /** Milliseconds from the root, as far as links are measured. Undefined if unknown. */
+  /** The latency from the root in milliseconds, based on measured round trips. Undefined if unknown. */
   readonly distance: number | undefined;
   /** The next neighbor on the way to the root. Undefined at the root itself, and if unknown. */
   readonly parent: Contact | undefined;

@@ -14,17 +14,20 @@ export interface NeighborState {
   readonly id: PeerId | undefined;
   readonly address: Address;
   readonly dialect: Dialect;
-  /** The URIs in its certificate, such as SPIFFE ids. Empty without `tls`. */
+  /** The URIs in the neighbor's certificate, such as SPIFFE ids. Empty without `tls`. */
   readonly names: readonly string[];
-  /** When it became a neighbor, in milliseconds since 1970. */
+  /** When the peer became a neighbor, in milliseconds since 1970. */
   readonly since: number;
   /** The last round trip in milliseconds; undefined before the first. */
   readonly rttMs: number | undefined;
-  /** Whether it currently reads too slowly. Such a neighbor is sent announcements instead of messages. */
+  /** Whether the neighbor currently reads too slowly. If so, it is sent announcements instead of messages. */
   readonly isCongested: boolean;
 }
 
-/** Messages that no peer within reach has any more. Reported once, where they would have been delivered. */
+/**
+ * Messages that this peer missed and that no reachable peer still retains. A gap is reported once, at the position
+ * where the messages would have been delivered.
+ */
 export interface Gap {
   readonly origin: PeerId;
   /** The origin's epoch: when its process started, in milliseconds since 1970. */
@@ -164,15 +167,15 @@ export const listenedEvents = {
 
 /** The identity of a peer, and what it says about itself. */
 export interface PeerSelf extends Partial<PeerProfile> {
-  /** Its id, and the address at which others reach it. */
+  /** The peer's id, and the address at which other peers reach it. */
   readonly contact: Contact;
   /** When this process started, in milliseconds since 1970. Differs after a restart. */
   readonly epoch: number;
   /** The network's name: at most 255 bytes of UTF-8. */
   readonly network: string;
-  /** How it signs its statements. Default: it does not sign, and verifies no signatures. */
+  /** How the peer signs and verifies statements. By default it does neither. */
   readonly signatures?: Signatures;
-  /** Whether it asks other peers if they can dial it. Default: false, it assumes that they can. */
+  /** Whether the peer asks other peers to test its address. Default: false, so it assumes that it can be dialed. */
   readonly testsAddress?: boolean;
 }
 
@@ -197,7 +200,8 @@ export interface PeerCounters {
   readonly duplicates: number;
   /** Messages that were given up. */
   readonly gaps: number;
-  // A peer always has the next three. They are optional, so that test doubles written for 0.3 still compile.
+  // A real peer always sets the next three counters. They are optional so that test doubles written for 0.3 still
+  // compile.
   /** Connections dialed to peers and seeds, also those that failed. Classic ones do not count. */
   readonly dials?: number;
   /** Health checks of other peers that were started. Probes of neighbors do not count. */

@@ -51,7 +51,8 @@ export interface AntiEntropyEvent {
 /** The state of one neighbor. */
 interface NeighborState {
   /**
-   * Replies left for this neighbor in this interval. They are limited, because a tiny request can ask for everything.
+   * How many more replies this neighbor gets in this interval. Replies are limited because a tiny request can ask for a
+   * whole set.
    */
   answersLeft: number;
   readonly sentAllAt: Map<SetName, number>;
@@ -61,14 +62,14 @@ interface NeighborState {
 }
 
 /**
- * A digest mismatch is most likely gossip in flight, so every other one is ignored. On a link younger than this, each
- * is examined at once.
+ * A digest mismatch usually means that gossip is still in flight, so every second mismatch is ignored. On a link that
+ * is younger than this, every mismatch is examined.
  */
 const youngMs = 3_000;
 /** Limit for the replies to one neighbor per interval. A large reply counts once more for every `answerBytes`. */
 const answersMax = 64;
 const answerBytes = 65_536;
-/** A neighbor that has less than this share of the ids gets everything. */
+/** A neighbor that has less than this fraction of our ids is sent the whole set. */
 const fewShare = 0.25;
 /** A neighbor that discards most of a set would get all of it in every round, so full transfers are this far apart. */
 const sentAllMs = 10_000;
@@ -120,7 +121,10 @@ export class AntiEntropy {
     if (this.#neighbors.size === 0) this.#timer.clear();
   }
 
-  /** Data has changed here, or differs at a neighbor. If rounds had slowed down while idle, the next comes sooner. */
+  /**
+   * Records that data has changed here or differs at a neighbor. If rounds had slowed down during an idle period, the
+   * next round is brought forward.
+   */
   markActive(now: number): void {
     if (this.#idleDetector.markActive(now) && this.#neighbors.size > 0) this.#timer.setBy(this.#nextTurn(now));
   }
@@ -155,7 +159,7 @@ export class AntiEntropy {
     }
   }
 
-  /** Handles an anti-entropy frame. @returns false if it is invalid, and its sender misbehaves */
+  /** Handles an anti-entropy frame. @returns false if the frame is invalid, which is a protocol violation */
   receive(now: number, neighbor: Neighbor, message: Summary | Sums | VersionsOf | Ask): boolean {
     const state = this.#neighbors.get(neighbor);
     if (state === undefined || state.answersLeft <= 0) return true;

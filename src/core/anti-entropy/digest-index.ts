@@ -2,11 +2,12 @@
  * Digests for anti-entropy: 64 bits per id, which stand for everything known about it.
  *
  * This is range-based set reconciliation (A. Meyer, 2022). The digest of a set is the sum of its ids' digests. So a
- * change takes constant time, and two sets are compared by one number. If it differs, sixteen digests, one for each
- * next digit of the ids, show where.
+ * change takes constant time, and two sets are compared by one number. If that number differs, the ids are split into
+ * sixteen groups by their next hex digit, and the digests of the groups locate the difference.
  *
- * Digests are added, not xored. For a given xor, 64 linear equations yield a matching set; for a given sum it takes a
- * search. An attacker with enough time can still do that, and hide something from its own neighbors.
+ * If digests were combined with XOR, an attacker could construct a set with any given digest by solving 64 linear
+ * equations. They are therefore added, so that a collision takes a search. An attacker with enough time can still find
+ * one, and hide a difference from its own neighbors.
  */
 
 import type { PeerId } from "../model/identity.js";
@@ -46,7 +47,10 @@ export class DigestIndex {
     return this.#entries.size;
   }
 
-  /** Adds to the digest of an id (1), or subtracts what was added (-1). When all is subtracted, the id has none. */
+  /**
+   * Adds a digest to that of an id (`sign` 1), or subtracts one that was added earlier (`sign` -1). The id is removed
+   * once all of its digests have been subtracted.
+   */
   tally(id: PeerId, { lower, upper }: Digest, sign: 1 | -1): void {
     const entry = this.#entries.get(id) ?? { lower: 0, upper: 0, parts: 0 };
     entry.parts += sign;

@@ -25,7 +25,10 @@ export interface SyncRules {
   /** Bounds for the hop count to the nearest peer that awaits data. Reaching the maximum means that there is none. */
   readonly distanceMin: number;
   readonly distanceMax: number;
-  /** After the first link, the distance starts to grow when the neighbor search ends, but within these bounds. */
+  /**
+   * The distance starts to grow when the neighbor search ends. These are the shortest and the longest wait for that,
+   * measured from the first link.
+   */
   readonly searchMinMs: number;
   readonly searchMaxMs: number;
 }
@@ -109,7 +112,7 @@ export abstract class InitialSync<Request = unknown> {
   protected decide(now: number, maySendStatus = this.#timers.load.batchingMs(0, checkMs) === 0): void {
     const { distanceMax, searchMinMs, searchMaxMs } = this.#rules;
     const searchedMs = now - this.#linkedAt;
-    // Only the first search counts: a peer with few neighbors searches again and again.
+    // A peer with few neighbors keeps searching for more, so only the end of its first search is awaited.
     this.hasSearched ||= searchedMs >= searchMinMs && (searchedMs >= searchMaxMs || !this.#isSearching());
     const { distance, isWaiting } = this.advance(this.hasSearched ? this.#nextDistance() : this.distance);
     this.#isStatusSent &&= distance === this.distance;
@@ -122,8 +125,9 @@ export abstract class InitialSync<Request = unknown> {
   }
 
   /**
-   * One hop more than the lowest distance that a neighbor reports. If each new neighbor reset the count, no sync would
-   * end under churn, so a neighbor that has not reported yet only keeps it from growing.
+   * Computes the next distance, which is one hop more than the lowest that a neighbor reports. If each new neighbor
+   * reset the distance, no sync would end under churn. So a neighbor that has not reported yet only keeps the distance
+   * from growing.
    */
   #nextDistance(): number {
     const { distanceMax } = this.#rules;

@@ -1,4 +1,7 @@
-/** The first index below `length` that fails the test, or else `length`. All that pass it must come first. */
+/**
+ * The first index below `length` for which `isBefore` is false, or `length` if there is none. All indexes for which it
+ * is true must come first.
+ */
 export function partitionPoint(length: number, isBefore: (index: number) => boolean): number {
   let low = 0;
   let high = length;
@@ -10,7 +13,10 @@ export function partitionPoint(length: number, isBefore: (index: number) => bool
   return low;
 }
 
-/** The index of the first item that has reached a point, or else the length. All later items must have reached it too. */
+/**
+ * The index of the first item for which `hasReached` is true, or the length if there is none. `hasReached` must also be
+ * true for all later items.
+ */
 export function firstReaching<Item>(items: readonly Item[], hasReached: (item: Item) => boolean): number {
   return partitionPoint(items.length, (index) => !hasReached(items[index]!));
 }

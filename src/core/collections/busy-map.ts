@@ -9,7 +9,9 @@ import type { Writable } from "../writable.js";
  */
 export class BusyMap<Key, Value> {
   readonly #writable: Writable<BusyMap<Key, Value>> = this;
-  /** Use this for everything but `set`. Don't keep a reference, because `set` may replace it. */
+  /**
+   * The underlying map, for every operation except `set`. Don't keep a reference to it, because `set` may replace it.
+   */
   readonly current = new Map<Key, Value>();
   #sets = 0;
 

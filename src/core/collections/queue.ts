@@ -37,7 +37,7 @@ export class Queue<Item> {
     return item;
   }
 
-  /** The item with `index` older ones before it; undefined if there is none. */
+  /** The item at this position, where 0 is the oldest. Undefined if the index is out of range. */
   at(index: number): Item | undefined {
     return index >= 0 && index < this.size ? this.#ring[(this.#head + index) & (this.#ring.length - 1)] : undefined;
   }

@@ -152,7 +152,7 @@ export class SequenceRanges {
     return true;
   }
 
-  /** Adds all of these numbers, also if the set already has some of them. */
+  /** Adds all of these numbers, even if the set already has some of them. */
   addAll(others: Ranges): void {
     this.#set(union(this.bounds, others));
   }
@@ -163,7 +163,7 @@ export class SequenceRanges {
     else this.#set(subtract(this.bounds, [first, last]));
   }
 
-  /** The lowest range of missing numbers, also if it is before the first number. Undefined if none is missing. */
+  /** The lowest range of missing numbers, which may start at 1. Undefined if no number is missing. */
   get lowestHole(): readonly [first: number, last: number] | undefined {
     if (this.isWhole) return undefined;
     return this.first > 1 ? [1, this.first - 1] : [this.#bounds![1]! + 1, this.#bounds![2]! - 1];

@@ -1,6 +1,6 @@
 /**
- * Fetches the member list when a peer starts. With a partial one, the peer would consider itself the owner of too many
- * keys.
+ * Fetches the member list when a peer starts. With an incomplete list, the peer would consider itself the owner of too
+ * many keys.
  *
  * The peer sends each new neighbor an empty digest, and so gets the whole member list. A probe follows that request. A
  * link keeps its order, so the ack comes after the last record. Unlike the other initial syncs, this one waits only for

@@ -29,7 +29,10 @@ import { type Changed, type ChangeType, DirectoryTable } from "./table.js";
 export type DirectoryEvent =
   | PartitionEvent
   | { readonly type: "changed"; readonly change: ChangeType; readonly record: PeerRecord }
-  /** A peer has renewed its record. `hasRestarted`: its process is a new one. `before`: the record until now. */
+  /**
+   * A peer has renewed its record. `hasRestarted` is true if the record is from a new process, and `before` is the
+   * record that it replaces.
+   */
   | {
       readonly type: "renewed";
       readonly record: PeerRecord;
@@ -40,7 +43,7 @@ export type DirectoryEvent =
   | { readonly type: "own-id-seen"; readonly address: Address }
   /** Another peer says that this one does not answer. */
   | { readonly type: "accused-by"; readonly accuser: PeerRecord }
-  /** A neighbor has passed on an accusation of one peer by another. */
+  /** A neighbor has forwarded an accusation in which this peer is neither the accuser nor the accused. */
   | { readonly type: "heard-accusation"; readonly accusation: Accusation; readonly from: Neighbor }
   /** A neighbor that was declared dead says that it is alive. */
   | { readonly type: "returned"; readonly neighbor: Neighbor; readonly record: PeerRecord }
@@ -106,7 +109,7 @@ export class Directory implements ReplicatedSet {
     });
   }
 
-  /** Whether all other peers have died or left. A member list that holds only neighbors cannot tell. */
+  /** Whether all other peers have died or left. Always false if the member list holds only neighbors. */
   get isLastMember(): boolean {
     return this.#hasFullDirectory && this.table.present === 1 && !this.own.hasLeft;
   }
@@ -182,7 +185,7 @@ export class Directory implements ReplicatedSet {
     this.#io.send(neighbor.link, { type: "news", records: [this.own], ended: [], accusations: [] });
   }
 
-  /** `hasEnded`: the neighbor said goodbye. */
+  /** Handles the loss of a neighbor. `hasEnded` is true if the neighbor said goodbye. */
   neighborDown(now: number, neighbor: Neighbor, hasEnded: boolean): void {
     const { id } = neighbor.contact;
     this.#joinLimiter.neighborDown(neighbor);
@@ -331,7 +334,10 @@ export class Directory implements ReplicatedSet {
       this.gossip.spreadRecord(now, record, from, isRefutation ? "refutation" : isJoin ? "join" : "change");
   }
 
-  /** `isOver`: the accused is already dead. Its accuser may have died since. */
+  /**
+   * Handles a gossiped accusation. `isOver` means that the accused is already dead. The accusation then counts even if
+   * its accuser has died since.
+   */
   #onAccusation(now: number, from: Neighbor, accusation: Accusation, isOver: boolean): void {
     const { subject, accuser } = accusation;
     const ownId = this.own.id;

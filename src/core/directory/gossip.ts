@@ -28,11 +28,14 @@ const holdPeers = 32;
 /** Caps the batching delay: a refutation must cross the network within its grace period, even if each hop delays it. */
 const holdFactorMax = 4;
 /**
- * Flushes that skip the batching delay after an idle period. One event needs several: a death takes two accusations,
- * and a join takes a record and its topics.
+ * How many flushes may skip the batching delay after an idle period. A single event needs several flushes: a death
+ * takes two accusations, and a join takes a record and the new peer's topics.
  */
 const burst = 3;
-/** A larger burst for refutations and reports of gone processes, because a rollout uses up the ordinary one. */
+/**
+ * The burst for refutations and for reports that a process is gone. It is larger, because a rollout uses up the
+ * ordinary burst.
+ */
 const urgentBurst = 2 * burst;
 const accusationBytes = 44 + proofBytes;
 
@@ -77,7 +80,7 @@ export class DirectoryGossip {
     this.#spread(kind === "join" ? this.#io.load.coalesce(at) : at, this.#records, record.id, record, from);
   }
 
-  /** A neighbor has sent a record that was already known, so it is removed from that record's recipients. */
+  /** A neighbor has sent a record that was already known, so the record need not be forwarded to that neighbor. */
   onDuplicate(neighbor: Neighbor, record: PeerRecord): void {
     const rumor = this.#records.get(record.id);
     if (rumor !== undefined && !isNewer(rumor.item, record)) rumor.to = rumor.to.filter((other) => other !== neighbor);

@@ -31,7 +31,7 @@ export class JoinRateLimiter {
   /** Buckets of former neighbors. New neighbors inherit them, so an attacker gains nothing by connecting again. */
   readonly #freeBudgets: TokenBucket[] = [];
   #newUntil = longAgo;
-  /** The neighbor without a limit while this peer is new: the first one that reports a peer. */
+  /** The neighbor that is exempt from the limit while this peer is new. It is the first neighbor to report a peer. */
   #guide: Neighbor | undefined;
 
   /**

@@ -12,7 +12,10 @@ import type { Writable } from "../writable.js";
 
 /** The shortest pause between two refutations. It must be shorter than the time to refute an accusation. */
 const pauseMinMs = 100;
-/** The longest pause while another process uses the same identity. The two would refute each other forever. */
+/**
+ * Two processes with the same identity would refute each other forever, so the pause between refutations grows up to
+ * this limit.
+ */
 const pauseMaxMs = 30_000;
 
 /**

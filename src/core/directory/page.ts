@@ -37,7 +37,7 @@ export class PageBudget {
 }
 
 /**
- * The page that follows the key `after`. It needs no memory of earlier requests.
+ * Builds the page of entries that follow the key `after`. No state is kept between requests.
  *
  * @param entryOf - makes the member list entry of a peer on the page
  */
@@ -46,7 +46,8 @@ export function pageAfter<T extends { readonly id: PeerId | undefined; readonly 
   after: string,
   entryOf: (one: T) => DirectoryEntry,
 ): DirectoryPage {
-  // The lowest keys above `after`, ascending. One more than a page holds shows whether this page is the last.
+  // Collects the lowest keys above `after`, in ascending order. One extra key is kept to detect whether another page
+  // follows.
   const lowest: { readonly key: string; readonly one: T }[] = [];
   for (const one of all) {
     const key = entryKey(one);

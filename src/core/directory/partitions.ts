@@ -74,9 +74,9 @@ export class Partitions {
   }
 
   /**
-   * A random peer has sent the digest of its member list. `isSame`: this peer or one of its neighbors has the same one,
-   * so all are on the same side. The neighbors count because a peer that was declared dead differs from all others
-   * until it is readmitted.
+   * Handles the member list digest of a random peer. `isSame` means that this peer or one of its neighbors has the same
+   * digest, so no partition separates them. The neighbors' digests count too, because a peer that was declared dead has
+   * a different digest from all other peers until it is readmitted.
    */
   onDigestCompared(now: number, contact: Contact, isSame: boolean): void {
     if (isSame) this.#differences = 0;
@@ -92,8 +92,8 @@ export class Partitions {
   }
 
   /**
-   * A seed has named these peers. Those that the member list lacks may be across a partition. So that not everyone
-   * dials them, a hash of both ids selects a few peers to do it.
+   * Handles the peers that a seed has listed. A peer that the member list lacks may be across a partition. All peers
+   * would then dial it, so a hash of both ids selects only a few to do that.
    */
   onSeedContacts(now: number, contacts: readonly Contact[]): void {
     for (const contact of contacts) {

@@ -23,7 +23,7 @@ export type ChangeType = "join" | "update" | "suspect" | "alive" | "dead" | "lea
 /** Called after each change. */
 export type Changed = (now: number, type: ChangeType, record: PeerRecord) => void;
 
-/** The status of a peer that is not alive. Live peers have none, which saves memory. */
+/** The status of a peer that is suspect, dead or has left. To save memory, live peers have no such entry. */
 interface StatusEntry {
   status: "suspect" | "dead" | "left";
   since: number;
@@ -31,7 +31,7 @@ interface StatusEntry {
   accusations: readonly Accusation[];
   /** Whether the entry counts in the digest, and is sent to neighbors. */
   isReplicated: boolean;
-  /** Whether the peer was already dead when this member list first heard of it. The death was not judged here. */
+  /** Whether the peer was already dead when this peer first heard of it, so that the verdict came from other peers. */
   readonly isHearsay?: boolean;
 }
 
@@ -90,7 +90,7 @@ export class DirectoryTable implements Members {
     return this.#records.size - this.#ended;
   }
 
-  /** Whether peers that were known before {@link invalidate} are neither back nor dead. */
+  /** Whether some peers from before {@link invalidate} have not yet been confirmed by a neighbor or declared dead. */
   get isRelearning(): boolean {
     return this.#unconfirmed.size > 0;
   }
@@ -220,8 +220,8 @@ export class DirectoryTable implements Members {
   }
 
   /**
-   * Forgets all other peers until a neighbor mentions them again. This peer was away for so long that others may have
-   * forgotten the dead, and the old entries would bring them back. See {@link expireUnconfirmed}.
+   * Forgets all other peers until a neighbor mentions them again. After a long absence of this peer, the others may
+   * have dropped their tombstones, so its old entries would revive dead peers. See {@link expireUnconfirmed}.
    */
   invalidate(now: number, self: PeerId): void {
     for (const [id, record] of this.#records) {
@@ -241,8 +241,8 @@ export class DirectoryTable implements Members {
     this.#tally(record, -1);
     this.#records.delete(id);
     this.#notes.delete(id);
-    // In V8, an iterator that is not advanced keeps each table that its Map has replaced, with the records in it. After
-    // this many removals its position means little, so it starts over.
+    // In V8, an idle iterator retains every hash table that its Map has outgrown or replaced, including the removed
+    // records. The cursor is therefore recreated after many removals, when its position no longer matters.
     if (++this.#removedSinceStep <= this.#records.size) return;
     this.#removedSinceStep = 0;
     this.#cursor = this.#records.values();

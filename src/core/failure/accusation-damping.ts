@@ -5,7 +5,10 @@ import type { PeerId } from "../model/identity.js";
 import { backoffMs } from "../timing/backoff.js";
 import { longAgo } from "../timing/timers.js";
 
-/** After a false accusation, this peer accuses nobody of silence for this long. It doubles with each further one. */
+/**
+ * After a false accusation, this peer accuses no peer of silence for this long. The time doubles with each further
+ * false accusation.
+ */
 const muteFirstMs = 2_000;
 const muteMaxMs = 120_000;
 /** A refutation makes other accusations less credible for this time. */
@@ -23,10 +26,10 @@ const refutersMax = 64;
 /**
  * Slows failure detection down after accusations have proved false.
  *
- * A malicious member can accuse in any peer's name, or with signatures can still invent accusers. Refutations expose
- * that: a process that is gone can't refute, and several silent peers seldom refute together. After such refutations,
- * all suspects get a longer grace period for a minute. If this peer was the false accuser, it also stops reporting
- * silence for a while.
+ * Without signatures, a malicious member can accuse in any peer's name. Even with them, it can invent accusers.
+ * Refutations expose that: a process that is gone can't refute, and several silent peers seldom refute together. After
+ * such refutations, all suspects get a longer grace period for a minute. If this peer was the false accuser, it also
+ * stops reporting silence for a while.
  *
  * Specification: docs/internals/protocol/directory.md, "Suspicion timeout".
  */

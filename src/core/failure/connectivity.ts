@@ -1,5 +1,5 @@
 /**
- * Whether this peer's own network works.
+ * Determines whether this peer's own network works.
  *
  * A peer that hears from no other peer may be cut off, or may be the last one alive. Only a seed can tell the two
  * apart. Its answer has to be as recent as a neighbor's would be, because the network can fail at any moment, and
@@ -11,7 +11,7 @@ import { longAgo } from "../timing/timers.js";
 
 /** A peer that receives nothing for this long counts as cut off: normally something arrives every second. */
 const unheardMs = 5_000;
-/** Seeds are probed halfway through that time, which leaves the other half for their reply. */
+/** Seeds are probed after half of `unheardMs`, which leaves the other half for their reply. */
 const seedProbeIntervalMs = unheardMs / 2;
 
 /**

@@ -1,9 +1,10 @@
 /**
  * Flap damping: decides when a peer that was declared dead counts as alive again.
  *
- * The peer's own word is not enough: with a bad path it would refute late, be accused again, and so on. So the neighbor
- * that it contacts probes it repeatedly. A prompt answer adds one point, a late or missing one costs three. The peer
- * needs nine points, and more after each further death. If it answers nine of ten probes, it gets there soon.
+ * A refutation alone is not enough, because a peer on a bad path would refute late, be accused again, and keep
+ * flapping. So the neighbor that it contacts probes it repeatedly. A prompt answer adds one point, a late or missing
+ * one costs three. The peer needs nine points, and more after each further death. If it answers nine of ten probes, it
+ * gets there soon.
  *
  * A path that alternates between good and bad would still pass. So after its second death, an unresponsive peer must
  * also answer well for some time, which doubles with each death. The first death does not count, because a machine that
@@ -58,7 +59,7 @@ const scoreMore = 3;
 const scoreMax = 18;
 /** Limit for the doublings of `flapDampingMs`. */
 const doublingsMax = 5;
-/** Peers whose deaths are remembered. The oldest death is forgotten first. */
+/** Limit for the peers whose deaths are remembered. The oldest death is forgotten first. */
 const deathsMax = 4_096;
 
 /**
@@ -96,8 +97,9 @@ export class FlapDamping {
   }
 
   /**
-   * A neighbor that was declared dead says that it is alive. If this peer only heard of the death, it does not know the
-   * number of deaths. It then assumes two for an unresponsive neighbor, one for others.
+   * Starts probation for a neighbor that was declared dead and says that it is alive. If this peer only heard of the
+   * death from others, it does not know how often the neighbor has died. It then assumes two deaths if the neighbor was
+   * unresponsive, and one otherwise.
    */
   onReturned(now: number, neighbor: Neighbor, record: PeerRecord, wasUnresponsive: boolean): void {
     const known = this.#probations.get(neighbor);

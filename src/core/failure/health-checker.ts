@@ -60,7 +60,7 @@ interface Check extends Exchange {
   readonly begunAt: number;
   /** If this check fails, neighbors are asked to check the peer too. */
   isUrgent: boolean;
-  /** Whether the peer has failed as a neighbor of this one. */
+  /** Whether the checked peer was a neighbor, so that this peer saw the failure itself. */
   isFirstHand: boolean;
   /** The peer was active a moment ago. If it can't be dialed now, it is unresponsive rather than silent. */
   wasActive: boolean;
@@ -77,7 +77,7 @@ interface Check extends Exchange {
 }
 
 const checksMax = 16;
-/** Dials per check. The kernel resends a lost SYN only after a second. Another dial is faster. */
+/** Limit for the dials of one check. The kernel resends a lost SYN only after a second, so dialing again is faster. */
 const dialsMax = 3;
 /** The minimum timeout of a check, in round trips. A dial takes four, and a reverse dial three times as many. */
 const checkTrips = 6;
@@ -99,7 +99,10 @@ const hurriedMax = 40;
 const turnsPerDial = 4;
 /** Factor for the sweep's interval while it runs faster. */
 const hurryShare = 1 / 8;
-/** Timeout factor for a check that no missed probe precedes, to make up for the probe's time: 1.8 s by default. */
+/**
+ * A check usually follows a missed probe, which has already given the peer time to answer. Without such a probe, the
+ * timeout is multiplied by this factor, which makes it 1.8 s by default.
+ */
 const unprobedFactor = 1.5;
 /** A busy peer is slow to accept connections, so a routine check of the sweep waits this many times as long. */
 const routineFactor = 4;
@@ -182,7 +185,8 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
   check(now: number, id: PeerId, wasActive = false): void {
     const { members } = this.#sources;
     const record = members.get(id);
-    // An active peer is checked even if others declared it dead: they may not know that it is unresponsive.
+    // A recently active peer is checked even if it was already declared dead, because its accusers may not know that it
+    // is unresponsive rather than silent.
     const isOfUse = members.isPresent(id) || wasActive;
     if (record === undefined || !isOfUse) return;
     // A former neighbor is a real peer, so the rate limit against invented peers must not block its check.
@@ -363,7 +367,8 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     const isHurried = this.#hurried > 0;
     if (isHurried) this.#hurried--;
     this.#sweepTimer.setWithSlack(now, now + this.#sweepPauseMs(now));
-    // A suspicion can begin long after the stall that causes it, and must still see that the peer was new.
+    // A suspicion can begin long after the stall that causes it, and needs to know whether the suspect was new at the
+    // time. So these entries are kept beyond their grace period.
     this.#sources.untested.expire(now - suspicionMaxMs);
     const record = this.#nextInSweep();
     if (record === undefined || !(isHurried || this.#isAffordable(record.id))) return;
@@ -392,9 +397,9 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     const { members, untested } = this.#sources;
     const latestAt = Math.max(untested.until(record.id), this.io.delays.caughtUpAt(record.id));
     if (now >= latestAt) return false;
-    // Load and a slow start delay the peer's reachability test. Allowing for that would keep the killed processes of a
-    // crash loop listed, so a refusal gets the extra time only if the network has peers behind NAT. Silence always gets
-    // the allowance for load.
+    // Load and a slow start delay a new peer's reachability test, so it may need extra time. But that time would also
+    // keep the killed processes of a crash loop listed. After a refused dial, it is therefore granted only if the
+    // network has peers behind NAT. After an unanswered dial, the extra time for load is always granted.
     const withoutNatAt = evidence === "silent" ? untested.until(record.id) : untested.unloadedUntil(record.id);
     const notBefore = [...members.records()].some(isUndialable) ? latestAt : withoutNatAt;
     if (now >= notBefore) return false;
@@ -471,17 +476,18 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     const current = members.get(id);
     if (current?.address !== address || current.epoch !== epoch) return;
     if (isRoutine && this.#defersUntested(now, record, evidence)) return;
-    // Every peer verifies a reported refusal. If each then accused too, all would gossip, run extra checks and report
-    // to the seeds. So once there is a quorum, only its former neighbors add accusations.
+    // Every peer verifies a reported refusal. If each of them then accused the suspect too, they would all gossip, run
+    // extra checks and report to the seeds. So once there is a quorum, only the suspect's former neighbors add
+    // accusations.
     if (!check.isFirstHand && suspicion.isReportedGone(id)) return;
     // Without a neighbor no gossip comes, so only the sweep can find further deaths.
     const isGone = evidence === "refused" || (isUnreachable && isUndialable(current));
     if (isGone && this.io.neighbors.length === 0) this.speedUpSweep(now);
     // A peer that still sends data is only behind with its reading. If it never catches up, keepalive detects that.
     const wasHeard = links.wasHeardSince(id, begunAt);
-    // If all neighbors are silent, the fault is probably local, so this peer normally accuses nobody. The exception is
-    // a peer that has declared pauses, because messages are kept for it only while it is a suspect. A paused peer's
-    // machine still accepts connections, unless it is behind NAT.
+    // If all neighbors are silent, the fault is probably local, so this peer normally accuses nobody. It still accuses
+    // a peer that has set `maxPauseMs`, because messages are kept for such a peer only while it is a suspect. A paused
+    // peer's machine still accepts connections, unless it is behind NAT.
     const mayBePaused =
       maxPauseMsOf(current) > 0 && (!isUnreachable || isUndialable(current) || untested.hasFailed(id));
     if (evidence !== "silent") this.#accuse(now, current, evidence, isUrgent);
@@ -512,7 +518,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
 
   #nextInSweep(): PeerRecord | undefined {
     const { members } = this.#sources;
-    // Each peer starts at another member. Otherwise all peers would check the oldest member first.
+    // Each peer starts its sweep at a random member. Otherwise all peers would check the oldest member first.
     if (!this.#isSweepOffset && members.present > 1) {
       this.#isSweepOffset = true;
       for (let skips = this.io.random.below(members.present); skips > 0; skips--) members.next();

@@ -23,7 +23,7 @@ import type { UntestedPeers } from "./untested-peers.js";
 
 /** Events of {@link Suspicion}. */
 export type SuspicionEvent =
-  /** An accusation to pass on. `accusations` holds all against this peer, and may grow while the peer is suspect. */
+  /** An accusation to forward. `accusations` holds all accusations of the same suspect, and may still grow. */
   | {
       readonly type: "accused";
       readonly record: PeerRecord;
@@ -36,9 +36,7 @@ export type SuspicionEvent =
   | { readonly type: "cleared"; readonly record: PeerRecord }
   /** A suspect has too few accusers, or doubtful ones: this peer must check it. */
   | { readonly type: "check-needed"; readonly record: PeerRecord }
-  /**
-   * This peer has heard from no other peer for a while. An answer of a seed would show that the fault is not its own.
-   */
+  /** This peer has heard from no other peer for a while. A reply from a seed would show that its own network works. */
   | { readonly type: "peers-silent" }
   | { readonly type: "died"; readonly record: PeerRecord; readonly accusations: readonly Accusation[] };
 
@@ -57,7 +55,7 @@ interface Case {
   readonly since: number;
   /** How long the accused may stall. Until then, silence alone decides nothing. */
   readonly maxPauseMs: number;
-  /** Whether the accused, unlike this peer, was too new to have tested for NAT when it was first accused. */
+  /** Whether, at the first accusation, the accused was still too new to have tested for NAT while this peer was not. */
   readonly isUntested: boolean;
   /** Whether the accused may have begun a declared pause before it could announce that it is behind NAT. */
   readonly mayHideNat: boolean;
@@ -86,19 +84,25 @@ const goneAccusersMin = 2;
 /** Accusers needed if they only say that the peer is silent. */
 const silentAccusersMin = 3;
 /**
- * A suspect that has not refuted after this time is dead, even with few accusers. Up to four times as long while this
- * peer receives nothing from any peer or seed, or is overloaded.
+ * A suspect that has not refuted after this time is declared dead, even without a quorum of accusers. The time is up to
+ * four times as long while this peer is overloaded, or receives nothing from any peer or seed.
  */
 export const suspicionMaxMs = 30_000;
 /** Pause before this peer checks a suspect that has too few accusers, and between such checks. */
 const checkAfterMs = 1_000;
 /** Delay before unconfirmed accusations are gossiped again. A suspect that got them has usually refuted by then. */
 const repeatAfterMs = 4_000;
-/** A random extra pause, which grows by this much per peer, so that they don't all dial the suspect at once. */
+/**
+ * Each peer adds a random delay before its check, so that they don't all dial the suspect at once. The range of that
+ * delay grows by this much per member.
+ */
 const checkSpacingMs = 5;
-/** Round trips to a neighbor that a refutation takes: the accusation and the answer each cross a few links. */
+/** How long a refutation takes, in round trips to a neighbor. The accusation and the answer each cross a few links. */
 const refutationTrips = 4;
-/** Turns of this event loop that a refutation takes: one to pass the accusation on, and one to read the answer. */
+/**
+ * How many event loop turns a peer that is reported gone gets to refute. This process needs one turn to forward the
+ * accusation, and one to read the answer.
+ */
 const goneTurns = 2;
 /**
  * How many event loop turns a peer accused of silence gets to refute. It and every peer on the path may be as slow as
@@ -111,7 +115,7 @@ const doubtMaxMs = 6_000;
 const lastSuspicionMinMs = 10_000;
 /** A peer that is cut off waits up to this many times {@link suspicionMaxMs}. */
 const unheardFactor = 4;
-/** Accusers remembered per case. A decision needs no more. */
+/** Limit for the accusers that are remembered per suspect. No verdict needs more than this. */
 export const accusersMax = 8;
 /** Limit for simultaneous suspects. Above it, accusations of further peers are ignored. */
 const casesMax = 100_000;
@@ -189,7 +193,10 @@ export class Suspicion {
     return one.agreedAt === undefined && now >= one.since + one.maxPauseMs && this.connectivity.isCutOff(now);
   }
 
-  /** A neighbor is silent or lost. If all of them are, the seeds are probed, even before any peer is accused. */
+  /**
+   * Schedules a probe of the seeds, because a neighbor is silent or lost. If all neighbors stay silent, the probe is
+   * sent even though no peer is accused yet.
+   */
   scheduleSeedProbe(now: number): void {
     this.#timer.setBy(Math.max(now, this.connectivity.seedProbeAt));
   }
@@ -208,7 +215,10 @@ export class Suspicion {
     if (accusations !== undefined) this.#io.emit(now, { type: "accused", record, accusation, accusations, from });
   }
 
-  /** A peer has answered this one. Its accusations are dropped, and count again only if others repeat them. */
+  /**
+   * A suspect has passed this peer's health check. The accusations against it are dropped, and count again only if
+   * other peers repeat them.
+   */
   onCheckPassed(now: number, record: PeerRecord): void {
     const one = this.#cases.get(record.id);
     if (one?.incarnation !== record.incarnation) return;
@@ -315,7 +325,8 @@ export class Suspicion {
     const own = accusations.findIndex((other) => other.accuser === accuser);
     if (own < 0 && accusations.length < accusersMax) accusations.push(accusation);
     else {
-      // The `silent` of the peer that knows of the NAT must stay in the list: see `decisive`.
+      // Only the peer that has tested a newcomer's address knows that it is behind NAT, and that peer reports `silent`.
+      // `decisive` relies on this accusation, so another accuser's `unresponsive` must not displace it.
       if (own < 0 && one.mayHideNat && !saysGone(accusation)) return undefined;
       // Stronger evidence replaces weaker even when the list is full, as when a frozen process is killed.
       const index = own >= 0 ? own : accusations.findIndex((other) => outweighs(accusation, other));
@@ -380,7 +391,10 @@ export class Suspicion {
     return factor === 1 ? usualAt : Math.max(usualAt, load.after(agreedAt, Math.min(doubtMaxMs, graceMs * factor)));
   }
 
-  /** Lifeguard's timeout: it falls from the maximum to the grace period with the logarithm of the accusers. */
+  /**
+   * The timeout for a suspect without a quorum of accusers. As in Lifeguard, it falls from `suspicionMaxMs` to the
+   * grace period with the logarithm of the number of accusers.
+   */
   #unconfirmedMs({ accusations }: Case): number {
     const { silentGraceMs } = this.#config;
     const share = Math.log(accusations.length) / Math.log(silentAccusersMin);
@@ -389,9 +403,9 @@ export class Suspicion {
   }
 
   /**
-   * Whether this peer should check a suspect itself. Usually a random few do, because dials from all would slow a busy
-   * peer further. After false reports that peers are gone, all do: such a report may never reach the accused, which
-   * then can't refute it.
+   * Whether this peer should check a suspect itself. Dials from all peers would slow a busy suspect further, so usually
+   * only a few random peers check. But after false reports that peers are gone, every peer checks, because such a
+   * report may never reach the accused, which then can't refute it.
    */
   #mustCheck(now: number, one: Case): boolean {
     const { accusations, agreedAt, since, hearingSince } = one;
@@ -483,7 +497,8 @@ export class Suspicion {
       if (place === address || accusations.some(({ accuser }) => accuser === id)) continue;
       const its = this.#cases.get(id);
       if (its?.isUntested || its?.accusations.some(isOwnFinding)) continue;
-      // Wait for an established peer. If this peer has just started, all look new to it, so it waits for any.
+      // Wait for the accusation of an established peer. If this peer has just started, all other peers look new to it,
+      // so each of them counts as established.
       if (now >= untested.until(id) || now < untested.until(ownId)) return true;
       hasNewcomer = true;
     }
@@ -492,7 +507,8 @@ export class Suspicion {
 }
 
 /**
- * The accusations that count at once. If the suspect has declared that it may pause, silence does not.
+ * The accusations that count without waiting for the suspect's `maxPauseMs` to pass. If the suspect has set that
+ * option, accusations of mere silence are excluded.
  *
  * Unanswered dials normally show that its machine is lost. But a newcomer may stall before it has learned that it is
  * behind NAT. Only the peer that has tested its address knows that, and reports mere silence. So for a newcomer,
@@ -515,7 +531,7 @@ export function isSurplus(accusation: Accusation, all: readonly Accusation[]): b
 
 const weights: Readonly<Record<Evidence, number>> = { refused: 2, replaced: 2, unresponsive: 1, silent: 0 };
 
-/** Whether `one` replaces `other`, an accusation by the same accuser. */
+/** Whether `one` has stronger evidence than `other`, and may therefore replace it. */
 export function outweighs(one: Accusation, other: Accusation): boolean {
   return weights[one.evidence] > weights[other.evidence];
 }

@@ -27,7 +27,7 @@ export class UntestedPeers {
     return this.#times.get(id)?.unloadedUntil ?? longAgo;
   }
 
-  /** This peer has tested another's address at its request, and no dial was answered. */
+  /** Records that a peer asked this peer to test its address, and that the test dial went unanswered. */
   markFailed(id: PeerId): void {
     lruSet(this.#failed, id, true, rememberedMax);
   }

@@ -19,9 +19,10 @@ interface Backlog {
  * Makes the publisher wait for subscribers that are far behind.
  *
  * A subscriber whose acks are late may be frozen, and must not stop the others. It may also be busy, or held up by
- * topics that it doesn't read, and must not lose messages. So there are two limits. A prompt subscriber is waited for
- * at `backlogBytes`, and any other just before its queue overflows. Waiting ends when it can't help: the subscriber has
- * gone silent, or its link is too slow for the topics that it has asked for.
+ * topics that it doesn't read, and must not lose messages. So there are two limits. The publisher waits for a prompt
+ * subscriber once its backlog reaches `backlogBytes`, and for any other subscriber only just before its queue
+ * overflows. Waiting ends when it can't help: the subscriber has gone silent, or its link is too slow for the topics
+ * that it has asked for.
  *
  * Specification: docs/internals/protocol/broadcast.md#acknowledgements-and-backpressure
  */
@@ -59,7 +60,7 @@ export class Backpressure {
     return true;
   }
 
-  /** Until when the publisher waits for this subscriber, unless it hears from it. */
+  /** The time until which the publisher waits for this subscriber. Hearing from the subscriber can extend it. */
   #waitUntil(now: number, lane: BroadcastSender, backlog: Backlog): number {
     const { link } = lane.remote;
     backlog.heardAt = Math.max(backlog.heardAt, link?.heardAt ?? longAgo);

@@ -45,7 +45,10 @@ interface TreeFallback {
    * extends the period.
    */
   spareBytes: number;
-  /** Whether even a tree needs too many copies, and the bytes acknowledged promptly in this period. */
+  /**
+   * Whether the uplink is too slow even for a tree's copies. `promptBytes` counts the bytes that were acknowledged
+   * promptly in this period.
+   */
   readonly isLowBandwidth: boolean;
   promptBytes: number;
 }

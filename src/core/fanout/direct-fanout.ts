@@ -74,8 +74,9 @@ export class DirectFanout {
       acked: this.sender.acked,
       unwanted: this.sender.unwanted,
       interestChanged: (now, { process }) => this.#published.review(now, this.#table.open(process)),
-      // The uplink window also looks slow while the only reader that acknowledges is on a slow link. The estimator
-      // needs late acks from several readers, but these may have stalled together. So both must agree.
+      // Neither signal is proof on its own, so both must agree. The uplink window also looks slow if the only reader
+      // that acknowledges is on a slow link. The estimator needs late acks from several readers, but those readers may
+      // have stalled together.
       isUplinkFull: (now) => io.admission.uplink.isSlow && this.bandwidth.isFallingBack(now),
       linkLost: (now, session) => this.#stalls.onConnectionLost(now, session),
       lost: (now, session) => this.#stalls.giveUp(now, session),

@@ -141,7 +141,8 @@ export class InterestRounds {
 }
 
 /**
- * Whether a process will send everything in this version of our interest. One that never connected sends all topics.
+ * Whether a process will send us every topic in this version of our interest. A process that has never connected sends
+ * all topics anyway.
  */
 function knowsVersion({ reach, wasReached, interest }: Session, version: number): boolean {
   if (reach === "unreachable" && !wasReached) return true;

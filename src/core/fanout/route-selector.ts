@@ -89,7 +89,8 @@ export class RouteSelector {
 
   /**
    * Whether bulk data should take a tree, which needs fewer copies. A tree has no backpressure, though, so a subscriber
-   * of the publisher's other topics could lose those. In a small network, the few copies saved are not worth that.
+   * of the publisher's other topics could lose messages on those topics. In a small network, the few copies saved are
+   * not worth that.
    */
   #prefersTree({ topics }: Batch, all: readonly Session[]): boolean {
     if (all.length <= this.#config.overlay.activeViewMax) return false;

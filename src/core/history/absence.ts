@@ -58,7 +58,7 @@ export class Absence {
     this.heardOf(neighbor.contact.id, neighbor.epoch);
   }
 
-  /** `isSilent`: the link had stopped working before it ended. */
+  /** Handles the loss of a neighbor. `isSilent` is true if its link had stopped working before it ended. */
   neighborDown(now: number, neighbor: Neighbor, isSilent: boolean): void {
     const at = this.#watched.get(neighbor)!.confirmedAt;
     this.#watched.delete(neighbor);
@@ -89,8 +89,9 @@ export class Absence {
   }
 
   /**
-   * The neighbors that last answered a probe before another neighbor's watermarks begin. If one went silent now, the
-   * time in between would have no witness, and could be reported as a false gap. So they must be probed again.
+   * The neighbors that must be probed again, because their last ack is older than the start of another neighbor's
+   * watermarks. If such a neighbor went silent now, no peer could account for the time in between, and a false gap
+   * could be reported.
    */
   unwitnessed(): Neighbor[] {
     let since = Number.NEGATIVE_INFINITY;

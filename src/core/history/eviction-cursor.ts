@@ -6,7 +6,10 @@
  * that leave for another reason, such as their age, would then never be freed. So an idle iterator is discarded.
  */
 
-/** An idle iterator is discarded after this share of the Set was deleted. That pays for the scan of the next one. */
+/**
+ * An idle iterator is discarded after this fraction of the Set was deleted. These deletions amortize the scan with
+ * which a new iterator finds its position.
+ */
 const idleShare = 1 / 8;
 
 /** Walks through a Set whose items are added in the order of their numbers, and starts over at its end. */

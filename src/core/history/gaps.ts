@@ -263,9 +263,10 @@ export class Gaps {
   }
 
   /**
-   * Whether the neighbors must be asked again. One that evicts a message after offering it ignores the request, and all
-   * later messages wait. A failed request does not prove a loss, though, so it only invalidates the answers. And new
-   * answers must wait for a batch that may be in transit, because they would overtake it.
+   * Whether the neighbors must be asked for their inventories again. A neighbor that evicts a message after offering it
+   * ignores the request for it, which holds up all later messages. A failed request does not prove a loss, though, so
+   * it only invalidates the neighbors' answers. That is postponed while a batch may be in transit, because new
+   * answers would overtake that batch.
    */
   #isOutdated(now: number, { origin, epoch, seen }: EpochView, { askedAt, offered }: Hole): boolean {
     if (now >= askedAt + replyValidMs) return true;

@@ -1,9 +1,10 @@
 /**
  * A peer remembers the sequence numbers of all messages that it has seen, and retains the latest batches for repairs.
  *
- * Messages are numbered per epoch, one run of their origin's process, so a few ranges describe what was seen. Retention
- * is limited by count, size and age. Age counts from when a message entered the network, so a late repair expires with
- * the other copies and cannot circulate forever. All peers expire messages at the same moments, so their digests agree.
+ * Messages are numbered per epoch (one run of the publisher's process), so a few ranges describe what was seen.
+ * Retention is limited by count, size and age. Age counts from when a message entered the network, so a late repair
+ * expires with the other copies and cannot circulate forever. All peers expire messages at the same moments, so their
+ * digests agree.
  */
 
 import { type Digest, DigestIndex, hashOf } from "../anti-entropy/digest-index.js";
@@ -99,7 +100,8 @@ const overheadBytes = 100;
 /**
  * Deduplicates and retains batches.
  *
- * A message is unseen, retained, or only seen: after it has expired, was evicted, or was given up by `Gaps`.
+ * A message is either unseen, retained, or only marked as seen. The last state follows when the message expires, is
+ * evicted, or is declared lost by `Gaps`.
  *
  * Invariants:
  * - Every retained number is also seen.
@@ -194,7 +196,7 @@ export class History {
     return log === undefined ? [] : union(log.kept.bounds, this.#evicted.seqs(log, startedAt)).slice(-2 * rangesMax);
   }
 
-  /** A neighbor gets an announcement in place of this batch, and may ask for it soon. */
+  /** Records that this batch was announced to a neighbor instead of sent, so the neighbor may request it soon. */
   announced(now: number, { origin, epoch }: MessageId): void {
     const log = this.#find(origin, epoch);
     if (log !== undefined) log.announcedAt = now;
@@ -292,7 +294,7 @@ export class History {
   /**
    * The retained batches in order of arrival. Their reference counts are raised, so the caller may keep them.
    *
-   * @param topic - only batches with this topic. `config/*`: with one that begins with `config/`. Default: all
+   * @param topic - selects only the batches with this topic, or with a prefix such as `config/*`. Default: all batches
    */
   retained(topic?: string): Batch[] {
     const found = topic === undefined ? [...this.#kept] : this.#ofTopic(topic);
@@ -352,8 +354,9 @@ export class History {
   }
 
   /**
-   * Enforces the limit for epochs when an origin begins another one. Clocks can be set back, so the epoch that has been
-   * silent for longest is removed, not the lowest one. If more of its messages arrive, it continues at its last number.
+   * Enforces the limit for epochs when an origin begins another one. Epochs without retained messages or holes are
+   * always removed. If too many remain, the one that has been silent for longest is removed rather than the lowest,
+   * because clocks can be set back. If a removed epoch gets more messages, it resumes from its last sequence number.
    */
   #limitEpochs(now: number, logs: EpochLog[]): void {
     for (const log of [...logs]) if (log.count === 0 && log.seen.isWhole) this.#end(now, logs, log);
@@ -362,7 +365,7 @@ export class History {
     this.#end(now, logs, quietest);
   }
 
-  /** Forgets all of an epoch but its last number. */
+  /** Forgets everything about an epoch except its last sequence number. */
   #end(now: number, logs: EpochLog[], log: EpochLog): void {
     logs.splice(logs.indexOf(log), 1);
     this.#forgetEpoch(now, log);
@@ -471,7 +474,8 @@ export class History {
    * Evicts a batch. A recently announced one moves to the eviction buffer, because a neighbor may still request it.
    *
    * When a peer freezes, the others announce batches only for the moment in which they disagree on whether it is
-   * present. It needs the later batches too when it resumes, so an announcement covers its whole epoch.
+   * present. The frozen peer also needs the later batches when it resumes, so one announcement counts for all batches
+   * of the epoch.
    */
   #evict(now: number, kept: Kept): void {
     const { log, arrivedAt } = kept;

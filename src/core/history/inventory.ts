@@ -42,7 +42,8 @@ export class Inventory implements ReplicatedSet {
   }
 
   /**
-   * Sends the inventory of these origins. With `mayEnd`, a complete one also fixes a joining peer's catch-up targets.
+   * Sends the inventory of these origins. With `mayEnd`, a complete inventory is marked as final, which tells a joining
+   * neighbor that it now knows all messages to catch up on.
    */
   sendItems(_now: number, neighbor: Neighbor, ids: Iterable<PeerId>, isAll: boolean, mayEnd = false): number {
     const { history, gaps, isCaughtUp } = this.#sources;

@@ -19,7 +19,10 @@ import type { History } from "./history.js";
 const waitMs = 300;
 /** Upper limit for {@link waitMs} when batches come late. */
 const waitMaxMs = 2_000;
-/** The next neighbor is asked if one sends nothing for this time, or for 1.5 times the longest recent delay. */
+/**
+ * If a neighbor sends nothing for this long after a request, the next neighbor is asked. The timeout grows to 1.5 times
+ * the longest recent delay.
+ */
 const retryMs = 400;
 /** Upper limit for {@link retryMs} when batches come late. */
 const retryMaxMs = 5_000;
@@ -35,7 +38,10 @@ const messageMinBytes = 1_024;
 /** A neighbor is faster than another if it has lately sent this many times as much, and at least `fasterMinBytes`. */
 const fasterFactor = 4;
 const fasterMinBytes = 1_048_576;
-/** The shortest interval between cancellations to one neighbor. Duplicates that are in flight need none. */
+/**
+ * The shortest interval between two cancellations to one neighbor. Duplicates that were already in flight should not
+ * each trigger another cancellation.
+ */
 const cancelIntervalMs = 50;
 /** Limit for remembered ranges. Anti-entropy rediscovers whatever is left out. */
 const rangesHeldMax = 100_000;
@@ -67,7 +73,7 @@ interface Missing extends EpochId {
   sources: Source[];
   /** When to look at the sources again. */
   dueAt: number;
-  /** The neighbor to ask first, because it has overtaken another one. */
+  /** The neighbor to ask first, because it has proved much faster than the one that was asked before. */
   preferred?: Neighbor;
 }
 
@@ -110,10 +116,10 @@ export type IsComing = (id: MessageId, knownSince?: number) => boolean;
  * A source is *waiting*, then *asked*, and is removed when its batches have arrived, its request times out, or its
  * neighbor is lost. A sequence number is requested from only one neighbor at a time.
  *
- * A neighbor on a slow link keeps sending, so its requests do not time out. They would delay their messages, and the
- * later ones from other neighbors would overflow the reorder buffer. So a source goes back to waiting when another
- * neighbor has *overtaken* it. That takes data from the other neighbor as proof: if this peer's own link is the slow
- * one, asking again would only add duplicates.
+ * A neighbor on a slow link keeps sending, so its requests do not time out. The requested messages would arrive late,
+ * while later messages from other neighbors overflow the reorder buffer. So a source goes back to waiting when another
+ * neighbor has *overtaken* it, that is, has delivered data much faster. Slowness alone is not enough: if this peer's
+ * own link is the slow one, asking again would only add duplicates.
  *
  * Specification: docs/internals/protocol/anti-entropy.md#message-repair
  */
@@ -209,7 +215,11 @@ export class RepairFetcher {
     this.#timer.setBy(forMs === 0 ? dueAt : this.#timing.load.coalesce(dueAt));
   }
 
-  /** Records a new batch from a neighbor. @returns who had offered it and on which tree, if anyone had */
+  /**
+   * Records a new batch from a neighbor.
+   *
+   * @returns the neighbors that had offered the batch and its tree, or undefined if it was not offered
+   */
   arrived(now: number, from: Neighbor, batch: Batch): Expected | undefined {
     if (this.#missing.size === 0) return undefined;
     const { origin, epoch, seq } = batch;
@@ -248,9 +258,9 @@ export class RepairFetcher {
   }
 
   /**
-   * A requested batch must wait in the reorder buffer while an earlier one is requested from another neighbor. Before
-   * that buffer fills, a much faster sender is asked for the earlier ones too. It sends the lowest first, so it stops
-   * running ahead.
+   * A requested batch must wait in the reorder buffer while earlier batches are still expected from another neighbor.
+   * Before that buffer fills, the request for the earlier batches moves to this batch's sender, if it is much faster. A
+   * neighbor sends the lowest numbers first, so the fast sender then stops running ahead.
    */
   #noteAhead(now: number, missing: Missing, from: Neighbor, batch: Batch): void {
     const seen = this.#history.seen(missing.origin, missing.epoch);
@@ -265,8 +275,8 @@ export class RepairFetcher {
   }
 
   /**
-   * Moves requests to a neighbor that has proved much faster, if it offers their batches. A request first gets its
-   * usual time, unless the neighbor that it was sent to is known to be slow.
+   * Moves requests to a neighbor that has proved much faster, if it offers their batches. A request moves only after
+   * its usual timeout, unless the neighbor that it was sent to is known to be slow.
    */
   #moveToFaster(now: number, missing: Missing): void {
     for (const source of missing.sources) {
@@ -300,7 +310,8 @@ export class RepairFetcher {
   }
 
   /**
-   * A neighbor has sent a duplicate. It does not know that a request was withdrawn, and would send all the rest too.
+   * A neighbor has sent a duplicate. A neighbor is not told when a request is withdrawn, so it would send all the
+   * remaining batches too.
    *
    * @returns whether to send it an inventory, which cancels the request for all that has arrived
    */
@@ -332,7 +343,7 @@ export class RepairFetcher {
     };
   }
 
-  /** A neighbor is gone. Others are asked at once for what it had not sent. */
+  /** Handles the loss of a neighbor. The batches that it still owed are requested from other neighbors at once. */
   neighborDown(now: number, neighbor: Neighbor): void {
     for (const missing of this.#missing.values()) this.#lose(now, missing, (source) => source.neighbor === neighbor);
     this.#asked.delete(neighbor);
@@ -393,8 +404,8 @@ export class RepairFetcher {
       const { neighbor, askedAt } = source;
       const { sentAt, otherAt = askedAt } = this.#asked.get(neighbor)!;
       const answerDueAt = Math.max(askedAt, sentAt) + answerMs;
-      // Incoming bytes extend the timeout, as they may be a large repair. But repairs overtake new batches, so if those
-      // keep arriving, no repair is on its way.
+      // Incoming bytes extend the timeout, because they may be part of a large repair. But a neighbor sends repairs
+      // before new batches, so if new batches keep arriving from it, no repair is on its way.
       const bytesDueAt = otherAt > answerDueAt ? 0 : this.#downloadedAt(neighbor.contact.id) + transferPauseMs;
       source.dueAt = Math.min(Math.max(answerDueAt, bytesDueAt), askedAt + extensionsMax * answerMs);
       return source.dueAt > now;

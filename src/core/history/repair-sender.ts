@@ -46,7 +46,7 @@ const checkBytes = 16_384;
 const turnBytes = 32_768;
 /** The window of a new neighbor: bytes that may be in flight to it. */
 const windowStartBytes = 524_288;
-/** Limits for the window. The largest one sends 64 MB in four seconds if a round trip takes 250 ms. */
+/** Bounds for the window. At the maximum, 64 MB take four seconds if a round trip takes 250 ms. */
 const windowMinBytes = 131_072;
 const windowMaxBytes = 4_194_304;
 /** The window doubles if an ack took at most this much longer than the fastest one. */
@@ -146,7 +146,7 @@ export class RepairSender {
 
   /**
    * Cancels requested repairs that the neighbor has since received elsewhere. On a slow link, they would delay the
-   * rest.
+   * repairs that it still needs.
    */
   onInventory(neighbor: Neighbor, { epochs }: InventoryList): void {
     const { wants } = this.#requesters.get(neighbor)!;

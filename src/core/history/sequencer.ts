@@ -91,9 +91,9 @@ export class Sequencer {
   }
 
   /**
-   * Corrects the time at which an unreleased batch entered the network. Such an estimate is late by the batch's time in
-   * transit, so a batch can seem older than the one before it. A new reader skips all that seems older than itself, and
-   * would get a sequence with a hole. So the times of an epoch never decrease.
+   * Corrects the estimated time at which an unreleased batch entered the network. Each estimate is late by the batch's
+   * transit time, so a batch can seem older than its predecessor. A new listener skips every batch that seems to
+   * predate it, and would then get a sequence with a hole. So the times within an epoch are never allowed to decrease.
    */
   timeOf({ origin, epoch }: Batch, arrivedAt: number): number {
     const log = this.#history.epoch(origin, epoch);
@@ -193,7 +193,11 @@ export class Sequencer {
     this.#account(waiting, batch, 1);
   }
 
-  /** @returns false if the slice is full. The next one follows when subscribers have had a turn */
+  /**
+   * Counts a batch toward the current slice.
+   *
+   * @returns false if the slice is full. The next slice is released after subscribers have had a chance to run
+   */
   #admitToSlice({ count, payloadBytes }: Batch): boolean {
     if (this.#timer !== undefined && this.#sliceShare >= 1) {
       this.#timer.setBy(this.#now + 1);

@@ -31,7 +31,10 @@ export class TopicIndex<Item extends object> {
     }
   }
 
-  /** The items of a topic, or with `config/*` of all topics that begin with `config/`. Each once, in no order. */
+  /**
+   * The items of a topic, or of all topics that match a prefix such as `config/*`. The result is unordered and has no
+   * duplicates.
+   */
   find(wanted: string): Item[] {
     const found = new Set<Item>();
     for (const topic of wanted.endsWith("*") ? this.#topicsWith(wanted.slice(0, -1)) : [wanted]) {

@@ -26,7 +26,10 @@ import type { Retained } from "./history.js";
 const marksMax = 20_000;
 /** The interval for sending changed watermarks and checking for missing messages. */
 const checkMs = 500;
-/** How many checks neighbors get to offer missing messages. Counting checks excludes any pause of this process. */
+/**
+ * Neighbors have this many checks' time to offer missing messages. The time is counted in checks, so that a pause of
+ * this process does not use it up.
+ */
 const checksMin = 4;
 
 /** Requests a probe of the neighbor, to confirm that it is still reachable: see {@link Absence.unwitnessed}. */
@@ -83,7 +86,7 @@ export class Watermarks {
     this.#send(now, neighbor, [...this.#marks.keys()].slice(-listMax));
   }
 
-  /** `isSilent`: the neighbor was given up because it did not answer. */
+  /** Handles the loss of a neighbor. `isSilent` is true if it was dropped because it did not answer. */
   neighborDown(now: number, neighbor: Neighbor, isSilent: boolean): void {
     this.absence.neighborDown(now, neighbor, isSilent);
     this.#unsent.delete(neighbor);
@@ -128,7 +131,10 @@ export class Watermarks {
     }
   }
 
-  /** The highest number known of each epoch, for a `goodbye`. Like a new neighbor, its receiver gets only the latest. */
+  /**
+   * The highest known sequence number of each epoch, for a `goodbye` frame. As for a new neighbor, the list is limited
+   * to the most recent epochs.
+   */
   lastKnown(now: number): Watermark[] {
     const { history } = this.#sources;
     const marks = new Map(this.#marks);

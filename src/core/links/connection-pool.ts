@@ -36,7 +36,10 @@ import type { Backlog } from "./send-queue.js";
 const idleCheckMs = 10_000;
 /** Limit for the connections kept open only for the other side's benefit, per idle check interval. */
 const unwantedMax = 1_024;
-/** The peer with the lower ID closes duplicate connections. The other one steps in only above this many. */
+/**
+ * Normally only the peer with the lower ID closes duplicate connections. The peer with the higher ID does so too once
+ * there are more than this many connections between them.
+ */
 const sparesMax = 3;
 /** After a secret rotation, older connections get no new channels for this long, because they may be closed next. */
 const renewalMs = 10_000;
@@ -82,7 +85,7 @@ export class ConnectionPool {
   #unwanted = 0;
   #renewal = { upTo: -1, until: 0 };
   #hasLeft = false;
-  /** Whether this peer can't be dialed, as its hellos then state. */
+  /** Whether this peer can't be dialed. If so, its hellos carry `undialableBit`. */
   readonly isUndialable: boolean = false;
 
   constructor(self: HelloSelf, effects: LinkEffects, timing: Timing) {
@@ -340,7 +343,7 @@ export class ConnectionPool {
   /**
    * From now on, each connection ends with its last channel.
    *
-   * @param goodbyeTo - the frame, if any, that follows the queued ones on each pooled connection to a process
+   * @param goodbyeTo - creates the `goodbye`, if any, that is sent on a pooled connection after its queued frames
    */
   leave(goodbyeTo: (hello: Hello) => Goodbye | undefined = () => undefined): void {
     this.#hasLeft = true;
@@ -441,7 +444,11 @@ export class ConnectionPool {
     if (connection.isPooled && !isCongested) this.#owner.pooledChanged(now, connection as PooledConnection);
   }
 
-  /** Marks a connection for replacement, and closes the idle ones, which are cheap to redial. @returns its links */
+  /**
+   * Marks a connection for replacement. All other idle connections are closed too, because they are cheap to redial.
+   *
+   * @returns the links that the marked connection carries
+   */
   retire(link: LinkId): LinkId[] {
     const connection = this.#connections.get(link);
     if (connection === undefined) return [];

@@ -34,7 +34,7 @@ export interface Handshake extends Exchange {
   readonly purpose: Purpose;
   /** The address that was dialed, or that an incoming link comes from. */
   readonly address: Address;
-  /** The peer to reach, if it is known. After the hello: the peer that answered. */
+  /** The peer that is being dialed, if it is known. After the hello, this is the peer that actually answered. */
   contact: Contact | undefined;
   /** When the other side's process started; 0 before its hello. */
   epoch: number;
@@ -68,7 +68,7 @@ export class Handshakes extends PendingExchanges<Handshake, never, HelloFailure>
     this.failed = onFailed;
   }
 
-  /** Outgoing handshakes that may make a peer a neighbor: the one with this id, or any. */
+  /** The outgoing handshakes that may result in a new neighbor. If `id` is given, only those with that peer. */
   searches(id?: PeerId): Handshake[] {
     return this.all.filter(({ purpose, state, contact }) => {
       const isSearch = purpose !== "accepted" && purpose !== "shuffle" && purpose !== "identify" && state !== "parting";

@@ -24,7 +24,10 @@ const backoffFactor = 3;
 const transferFactor = 20;
 /** A link that carries messages is still probed after this many intervals, to see whether the neighbor reads. */
 const busyIntervals = 3;
-/** A round-robin cycle lasts this many probe intervals. Below `turnsMin` neighbors, its probes would be too sparse. */
+/**
+ * A round-robin cycle lasts this many probe intervals. With fewer than `turnsMin` neighbors, the probes would be too
+ * far apart, so round-robin probing is not used.
+ */
 const roundIntervals = 5;
 const turnsMin = 4;
 /** A neighbor's round-robin probe may be late by this fraction of `probeIntervalMs` before we probe it ourselves. */
@@ -34,7 +37,7 @@ const slackShare = 0.1;
 export type KeepaliveEvent =
   /** Everything sent to the neighbor before `request` was called with this mark has arrived. */
   | { readonly type: "taken"; readonly neighbor: Neighbor; readonly mark: number }
-  /** A probe was answered; `isInTime`: without delay. Everything sent before `askedAt` has arrived. */
+  /** A probe was answered, so everything sent before `askedAt` has arrived. `isInTime` is false for a late ack. */
   | {
       readonly type: "acked";
       readonly neighbor: Neighbor;
@@ -59,7 +62,10 @@ interface Watched {
   /** When the current probe was last sent. */
   sentAt: number;
   ackedAt: number;
-  /** When the link last worked in both directions: the last answered probe was sent, or an upload moved. */
+  /**
+   * When the link was last known to work in both directions. This is when the last answered probe was sent, or when the
+   * neighbor last acknowledged bulk data.
+   */
   confirmedAt: number;
   /** When the oldest unanswered probe was sent. */
   unansweredSince: number;
@@ -171,7 +177,7 @@ export class Keepalive {
     this.#lastHeardAt = now;
   }
 
-  /** Bulk data moves on a neighbor's link. A probe or its ack may wait behind that. */
+  /** Bulk data is moving on a neighbor's link. A probe or its ack may be queued behind it, so the timeouts restart. */
   onProgress(now: number, neighbor: Neighbor): void {
     const watched = this.#all.get(neighbor);
     if (watched === undefined || watched.unansweredSince === never) return;
@@ -326,7 +332,10 @@ export class Keepalive {
     this.#io.emit(now, { type: "acked", neighbor, isInTime, askedAt });
   }
 
-  /** Under overload the interval only doubles, unlike other maintenance, because failure detection depends on it. */
+  /**
+   * The current probe interval. Under overload it at most doubles, which is less than for other maintenance, because
+   * failure detection depends on it.
+   */
   #intervalMs(since?: number): number {
     const { probeIntervalMs } = this.#config;
     return Math.min(2 * probeIntervalMs, this.#io.load.scale(probeIntervalMs, since));

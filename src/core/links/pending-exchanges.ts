@@ -89,7 +89,10 @@ export abstract class PendingExchanges<One extends Exchange, Event = never, Reas
     one.deadline = now + timeoutMs;
   }
 
-  /** Sends a message, if there is one. Then the other side must answer in time, or (`parting`) close the link. */
+  /**
+   * Moves an exchange to a new state, and sends the message if one is given. The other side must answer before the
+   * timeout, or close the link if the state is `parting`.
+   */
   say(now: number, one: One, state: One["state"], message?: Message): void {
     one.state = state;
     this.wait(now, one);

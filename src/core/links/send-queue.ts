@@ -29,7 +29,10 @@ const trickleMs = 2_000;
 /** How long a neighbor is assumed to need to forward a batch to other peers. */
 const spreadMs = 3_000;
 
-/** What is queued: nothing, only frames that a repair would overtake (`broadcasts`), or also other `repairs`. */
+/**
+ * What is queued: nothing (`none`), only frames that a new repair would overtake (`broadcasts`), or earlier repairs as
+ * well (`repairs`).
+ */
 export type Backlog = "none" | "broadcasts" | "repairs";
 
 interface Entry {
@@ -89,7 +92,7 @@ export class SendQueue {
     this.#effects = effects;
   }
 
-  /** The receiver acknowledges fragments, so the window applies from now on. */
+  /** Starts pacing frames by the uplink window. Call it once the receiver is known to acknowledge fragments. */
   pace(uplink: UplinkWindow): void {
     if (this.#effects.fragments !== undefined) this.#flow = uplink.open(flowMaxBytes);
   }
@@ -165,7 +168,7 @@ export class SendQueue {
     return this.#flow?.isCompeting(now) === true;
   }
 
-  /** Whether a batch has queued here, and the receiver has yet to get it or to pass it on. */
+  /** Whether a batch had to wait in this queue, and the receiver may not have received or forwarded it yet. */
   isSpreading(now: number, batch: Batch): boolean {
     return (
       this.#pending?.has(batch) === true || now - (this.#writtenAt?.get(batch) ?? Number.NEGATIVE_INFINITY) < spreadMs

@@ -12,8 +12,8 @@ import type { Neighbor } from "../model/identity.js";
 import type { CopyOffer } from "../model/message.js";
 
 /**
- * No two peers are 12 hops apart. Newcomers may find each other before they find the network, so each looks for further
- * neighbors for two seconds.
+ * The distance limit assumes that no two peers are 12 hops apart. Newcomers may find each other before they find the
+ * rest of the network, so each keeps looking for neighbors for at least two seconds.
  */
 const rules: SyncRules = { timer: "check-copy", distanceMin: 1, distanceMax: 12, searchMinMs: 2_000, searchMaxMs };
 /**
@@ -52,7 +52,7 @@ export class MapBootstrap extends InitialSync<Source> {
   readonly #send: ComponentContext<never>["send"];
   /** The entry count of the largest full copy received so far, or -1 before the first. */
   #copiedCount = -1;
-  /** A neighbor that is still syncing but has more entries, while it is being copied. */
+  /** The neighbor that is being copied because it has more entries, although its own sync has not finished. */
   #ahead: Neighbor | undefined;
   #aheadCount = 0;
 

@@ -2,7 +2,7 @@
 import type { Entry } from "../model/message.js";
 import type { PeerState } from "../model/record.js";
 
-/** `unsigned`: this peer has written the entry, and must still sign it. `signed`: it needs no signing. */
+/** `unsigned` means that this peer wrote the entry and has yet to sign it. All other entries count as `signed`. */
 export type ProofState = "unsigned" | "signed";
 
 /**

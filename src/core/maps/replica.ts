@@ -23,7 +23,10 @@ export interface EntryRequest extends Pick<Entry, "kind" | "map" | "key" | "valu
   readonly isDefault?: boolean | undefined;
 }
 
-/** Where an entry comes from. `kept`: it was restored from a file, or reissues an existing value. */
+/**
+ * Where an entry comes from: a local `write`, or a neighbor. `kept` means that the entry was restored from a file, or
+ * that it reissues an existing value.
+ */
 export type Cause = "write" | "kept" | Arrival;
 
 /** What a replica needs of the rest of the peer. */
@@ -105,8 +108,8 @@ export class MapReplica {
   }
 
   /**
-   * An `older` entry from a file may have a later timestamp, if the clock was ahead. It would then override this
-   * process's write of the same key, so that write is reissued with a still later time.
+   * Keeps an entry from an outdated file from overriding this process's write of the same key. The file's entry may
+   * have the later timestamp if the clock was ahead, so the write is reissued with a still later one.
    */
   outdo(now: number, older: Entry): void {
     const stored = this.store.get(older);

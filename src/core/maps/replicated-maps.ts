@@ -140,7 +140,7 @@ export class ReplicatedMaps implements ReplicatedSet {
     this.#watcher = watcher;
   }
 
-  /** Sets a value for all peers. @returns the limit that refuses it, if one does */
+  /** Sets a value for all peers. @returns the limit that the write would exceed, if it is rejected */
   set(now: number, request: EntryRequest): StoreLimit | undefined {
     const limit = this.replica.set(now, request);
     if (request.kind === "presence" && request.value === undefined) this.replica.compact(now, manyTombstones);
@@ -172,7 +172,10 @@ export class ReplicatedMaps implements ReplicatedSet {
     return [...this.#streams.values()].some((stream) => stream.isRead(now));
   }
 
-  /** Sends the last changes, with a cost limit to protect the event loop. In virtual time there is no limit. */
+  /**
+   * Sends the queued changes before this peer leaves. The CPU time for this is limited so that the event loop is not
+   * blocked, except in virtual time.
+   */
   leave(): void {
     const costMax = this.#sources.workLater === undefined ? Number.POSITIVE_INFINITY : lastCostMax;
     for (const stream of this.#streams.values()) stream.sendLast(costMax);
@@ -277,7 +280,7 @@ export class ReplicatedMaps implements ReplicatedSet {
 
   /**
    * Handles the end of a neighbor's copy. Anti-entropy sends a copy only to the side with far fewer entries. If most of
-   * them are obsolete here, the sender would never learn that, so it gets a copy in return.
+   * the copied entries are obsolete here, the sender would never learn that, so it is sent our entries in return.
    */
   #onCopyComplete(now: number, stream: ReplicationStream): void {
     const isMostlyOver = stream.takeReceivedCount() > 2 * (this.size + this.#unverified.size);
@@ -291,7 +294,10 @@ export class ReplicatedMaps implements ReplicatedSet {
     for (const stored of this.replica.store.all()) yield this.#isWithin(scope, stored.entry) ? stored : undefined;
   }
 
-  /** Whether a copy includes an entry. The presence of forgotten peers is left out, or it would circulate forever. */
+  /**
+   * Whether a copy includes an entry. Presence entries of forgotten peers are left out, or they would circulate
+   * forever.
+   */
   #isWithin(scope: CopyRequest["scope"], entry: Entry): boolean {
     if (scope === "own") return entry.origin === this.#id;
     if (entry.kind === "latest") return true;

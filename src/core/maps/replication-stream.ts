@@ -18,8 +18,8 @@ const windowMaxBytes = 262_144;
 /** Each entry counts as at least this size, because the receiver's work also depends on the number of entries. */
 const entryMinBytes = 768;
 /**
- * A neighbor counts as reading for this long after an ack. A full copy gets longer, as this peer may be its only
- * source.
+ * How long after an ack a neighbor still counts as reading. The time is longer during a full copy, because this peer
+ * may be the neighbor's only source.
  */
 const readingMs = 1_000;
 const copyReadingMs = 5_000;
@@ -111,7 +111,10 @@ export class ReplicationStream {
     return !this.#isEnded && this.#sentBytes - this.#confirmedBytes < this.#windowBytes;
   }
 
-  /** Adds a change. A key that changes again while it waits is sent once. `isWrite`: it must be confirmed. */
+  /**
+   * Queues a change. A key that changes again while it is queued is sent only once. `isWrite` marks a write of this
+   * peer, which the neighbor must confirm.
+   */
   add(stored: StoredEntry, isWrite = false): void {
     if ((stored.queuedSlots & this.#slotBit) === 0) this.#waiting.push(stored);
     stored.queuedSlots |= this.#slotBit;
@@ -230,7 +233,8 @@ export class ReplicationStream {
   }
 
   /**
-   * Requests an ack after own writes, or after a quarter of the window. Forwarded changes alone need none before that.
+   * Requests an ack after this peer's own writes. Forwarded changes need no confirmation, so for them an ack is
+   * requested only once they fill a quarter of the window.
    */
   #probeIfDue(): void {
     const { nonce, position, bytes } = this.#lastMark;

@@ -78,7 +78,7 @@ export class EntryStore {
     stored.isRestored = true;
   }
 
-  /** Records that an entry needs no more signing or verification. The caller removes it if it is forged. */
+  /** Records that an entry no longer needs to be signed. */
   markProven(stored: Writable<StoredEntry>): void {
     stored.proof = "signed";
   }

@@ -20,7 +20,7 @@ export interface NeighborNegotiation {
  * - `greeting`: only a hello.
  * - `greeted`: a request, such as a neighbor request, a shuffle or a member list query.
  * - `asked`: the reply to this peer's request.
- * - `parting`: anything, which is ignored until the link closes.
+ * - `parting`: any frame. All are ignored, except that a `disconnect` closes the link.
  *
  * Any other frame closes the link.
  *
@@ -114,7 +114,7 @@ export class InboundDispatcher {
     this.#search.resume(now);
   }
 
-  /** A request of a peer that has said hello, but is not a neighbor. @returns false if the message is unexpected */
+  /** Handles a request from a peer that has said hello but is not a neighbor. @returns false if it is unexpected */
   #onRequest(now: number, handshake: Handshake, message: Message): boolean {
     const { handshakes, views, sources } = this.#context;
     if (message.type === "neighbor-request") this.#negotiation.onRequest(now, handshake, message.priority);
@@ -129,7 +129,7 @@ export class InboundDispatcher {
     return true;
   }
 
-  /** The answer to this peer's request. @returns false if the message is unexpected */
+  /** Handles the reply to this peer's request. @returns false if the message is unexpected */
   #onReply(now: number, handshake: Handshake, message: Message): boolean {
     const { handshakes, views } = this.#context;
     const contact = handshake.contact!;

@@ -51,7 +51,7 @@ export class NeighborSearch {
   readonly #timer: Timer;
   readonly #failedDials = new TokenBucket(failedDialsPerSecond, failedDialsBurst);
   readonly #spareDials = new TokenBucket(spareDialsPerSecond, spareDialsBurst);
-  /** The newcomer that takes this peer's place at a neighbor. It should have free slots, so it is dialed first. */
+  /** The newcomer for which a neighbor is evicting this peer. It probably has free slots, so it is dialed first. */
   #successor: Contact | undefined;
   /** Refusals in the current search. */
   #refusals = 0;
@@ -74,7 +74,10 @@ export class NeighborSearch {
     this.#timer.clear();
   }
 
-  /** A neighbor that is about to evict this peer first sends a shuffle reply with one contact: its replacement. */
+  /**
+   * Handles a neighbor's shuffle reply. Before a neighbor evicts this peer, it sends a reply with a single contact,
+   * which is the newcomer that takes this peer's slot.
+   */
   onNeighborShuffleReply(now: number, contacts: readonly Contact[]): void {
     this.#successor = contacts.length === 1 ? contacts[0] : undefined;
     this.meet(now, contacts);
@@ -109,8 +112,9 @@ export class NeighborSearch {
   }
 
   /**
-   * Takes the member list's answer to `contacts-needed`. Those contacts are not new, so a new round would end in
-   * `contacts-needed` again, without a pause. They therefore only extend the current round.
+   * Adds the contacts that the member list has supplied after `contacts-needed`. They are not new, so starting a new
+   * round with them would end in `contacts-needed` again, in a loop without a pause. They therefore only extend the
+   * current round.
    */
   fallBackOn(now: number, contacts: readonly Contact[]): void {
     const { views } = this.#context;

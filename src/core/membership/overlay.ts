@@ -26,8 +26,9 @@ import { Shuffler } from "./shuffler.js";
 import { Views } from "./views.js";
 
 /**
- * Rate limit for evicting a neighbor for another peer. Each new neighbor gets a copy of the member list, so a peer that
- * a whole fleet joins through would do little else. Beyond the limit it refers newcomers to peers that it knows.
+ * Rate limit for evicting a neighbor in favor of another peer. Each new neighbor gets a copy of the member list, so a
+ * peer through which a whole fleet joins would do little else. Above the limit, this peer refers newcomers to other
+ * peers instead.
  */
 const evictionsPerSecond = 2;
 const evictionsBurst = 3;
@@ -38,8 +39,8 @@ const evictionsBurst = 3;
  * This is HyParView (Leitão, Pereira, Rodrigues, DSN 2007). With five random links per peer, a network survives the
  * failure of half its peers. {@link NeighborSearch} finds candidates, {@link Shuffler} refreshes the backup contacts,
  * and {@link InboundDispatcher} handles their frames. This class admits and evicts neighbors:
- * - A full peer refuses a request, unless the other peer has hardly any neighbors. Then it evicts one of its own, or
- *   names other peers. So a new peer needs only one address.
+ * - A peer without a free slot (a *full* peer) refuses a request, unless the requester has hardly any neighbors. In
+ *   that case it evicts a neighbor, or refers the requester to other peers. So a new peer needs only one address.
  * - A full peer replaces a neighbor by a much nearer one, but keeps the farthest. X-BOT (Leitão, Marques, Pereira,
  *   Rodrigues, SRDS 2009) does the same with more messages.
  *
@@ -125,7 +126,7 @@ export class Overlay {
     if (this.#isRunning && this.#views.addresses.includes(name)) this.#expect(now, addresses);
   }
 
-  /** Peers should be at these addresses. An unknown peer there may belong to a lost part of the network. */
+  /** Remembers addresses at which peers are expected. An unknown peer at such an address may be across a partition. */
   #expect(now: number, addresses: readonly Address[]): void {
     this.#reconnect.expect(now, addresses);
     for (const address of addresses) this.meetAddress(address);
@@ -168,7 +169,7 @@ export class Overlay {
     if (!hasProspects && !this.#sources.isWaitingForSeeds() && !this.#sources.listsOthers?.()) this.becomeAlone(now);
   }
 
-  /** There is no other peer. The search goes on, but nothing waits for it. */
+  /** Concludes that there is no other peer. The neighbor search continues, but the join no longer waits for it. */
   becomeAlone(now: number): void {
     if (this.#isAlone || !this.#isRunning) return;
     this.#isAlone = true;
@@ -251,7 +252,7 @@ export class Overlay {
   }
 
   /**
-   * A message on a link that was passed to `linkUp`. Handles every message from peers that are not neighbors.
+   * Handles the overlay's messages from neighbors, and all messages from other peers on links passed to `linkUp`.
    *
    * @returns false if a neighbor sent an unexpected message
    */
@@ -299,7 +300,8 @@ export class Overlay {
       this.#views.markTried(contact.id);
       this.#search.resume(now);
     } else {
-      // If full peers kept refusing, a few peers could end up linked only to each other. So insist after a refusal.
+      // If full peers kept refusing, a few peers could end up linked only to each other. So a peer that is short of
+      // neighbors asks with high priority after a refusal.
       const isInNeed = this.neighbors.length === 0 || (this.#views.isShort && this.#search.wasRefused);
       const priority = isUrgent || isInNeed ? "high" : "low";
       this.#handshakes.say(now, handshake, "asked", { type: "neighbor-request", priority });

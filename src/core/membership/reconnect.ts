@@ -1,6 +1,6 @@
 /**
- * Heals partitions. HyParView cannot: each side repairs itself until all its peers are full, and nothing joins the
- * sides again.
+ * Heals partitions, which HyParView alone does not do. Each side replaces its lost neighbors until no peer has a free
+ * slot, and after that no peer has a reason to dial the other side.
  *
  * So a peer remembers addresses where a peer should be: those of lost neighbors, and its configured *start addresses*
  * if it knows no peer there. It redials them for a day, with backoff. One link between two sides joins them.
@@ -42,7 +42,7 @@ export interface ReconnectSources {
   readonly hasFullDirectory: boolean;
 }
 
-/** A peer should be at this address. */
+/** An address to redial, because a peer is expected there. */
 interface Target {
   /** The neighbor that was lost; undefined if no peer has been seen there yet. */
   readonly lost: Neighbor | undefined;
@@ -66,7 +66,10 @@ export class Reconnect {
   readonly #timer: Timer;
   /** The addresses to redial, oldest first. */
   readonly #targets = new Map<Address, Target>();
-  /** The peer that last answered at each start address. Records can't tell, because the address may be a host name. */
+  /**
+   * The peer that last answered at each start address. A start address may be a host name, so it can't be looked up in
+   * the member list.
+   */
   readonly #sightings = new Map<Address, PeerId>();
 
   constructor(handshakes: Handshakes, sources: ReconnectSources, io: ComponentContext<never>) {
@@ -116,7 +119,11 @@ export class Reconnect {
     }
   }
 
-  /** A dialed peer has answered. @returns whether it is in another part of the network; if not, forgets its address */
+  /**
+   * Handles the hello of a redialed peer, and forgets its address unless the peer is across a partition.
+   *
+   * @returns whether the peer is across a partition
+   */
   onAnswered({ address, epoch, contact }: Handshake): boolean {
     const target = this.#targets.get(address);
     if (target === undefined) return false;

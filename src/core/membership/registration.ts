@@ -31,7 +31,10 @@ const helloTimeoutMs = 2_000;
 const retryMinMs = 500;
 /** The longest pause before a failed seed is asked again. */
 const retryMaxMs = 15_000;
-/** The pause before a classic seed gets another hello. Doubles each time. Short at first: the seed may be busy. */
+/**
+ * The pause before a classic seed gets another hello, which doubles each time. It starts short, because a busy native
+ * seed can be mistaken for a classic one.
+ */
 const classicRetryMinMs = 5_000;
 const classicRetryMaxMs = 600_000;
 /** Shorter leases count as this long, so that no seed can make peers renew constantly. */
@@ -64,7 +67,7 @@ interface Seed {
   /** The result of the last request. `classic`: the seed does not speak this protocol. */
   state: "unasked" | "registered" | "failed" | "classic";
   leaseEndsAt: number;
-  /** How many times in a row the last result has repeated. Decides the next pause. */
+  /** How many times in a row the last failure has repeated, which determines the backoff. */
   repeats: number;
   askAt: number;
   /** Whether the seed has ever said hello. If so, later silence means that it is slow or down, not classic. */
@@ -313,8 +316,8 @@ export class Registration extends PendingExchanges<SeedRequest, RegistrationEven
   }
 
   /**
-   * The time until a lease is renewed: two thirds of it, less up to a tenth, so that peers that start together do not
-   * renew together.
+   * The time until a lease is renewed. It is two thirds of the lease, shortened by a random amount of up to 10 %, so
+   * that peers that start together do not renew together.
    */
   #renewalPause(leaseMs: number): number {
     const longest = Math.floor((leaseMs * 2) / 3);

@@ -5,7 +5,10 @@ import { IdleDetector } from "../timing/idle-detector.js";
 import type { Timer } from "../timing/timers.js";
 import { dialUnlessLinked, type OverlayContext } from "./overlay-context.js";
 
-/** Time between shuffles, ±25 %: how fast views forget dead peers. Four times as long while no peer joins or leaves. */
+/**
+ * Time between shuffles, ±25 %, which determines how fast dead peers leave the passive view. It is four times as long
+ * while no peer joins or leaves.
+ */
 const shuffleMs = 10_000;
 /**
  * Time between shuffles while this peer shuffles with all contacts. It leaves capacity for dials in search of
@@ -67,8 +70,8 @@ export class Shuffler {
   }
 
   /**
-   * Shuffles with a contact, or else with a neighbor. A full member list has all contacts, so a shuffle is then worth a
-   * handshake only to find a nearer neighbor.
+   * Shuffles with the given contact, or else with a neighbor. In a large network the member list already provides
+   * enough contacts, so a shuffle is worth a new connection only if it may find a nearer neighbor.
    */
   shuffle(now: number, contact: Contact | undefined): void {
     const { io, views, sources } = this.#context;

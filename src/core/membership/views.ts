@@ -16,7 +16,7 @@ import { type Random, sample } from "../random.js";
 const fairShare = 2;
 /** A contact replaces a neighbor only if the neighbor's round trip is this many times as long. */
 const nearerTimes = 2;
-/** A contact replaces a neighbor only if the neighbor's round trip is longer by this much: less does not matter. */
+/** The neighbor's round trip must also be longer by this much, because a smaller gain is not worth a replacement. */
 const nearerMs = 10;
 /** One slow reply says little, so a neighbor is measured for this long before a nearer contact may replace it. */
 const measuringMs = 30_000;
@@ -95,8 +95,9 @@ export class Views {
   }
 
   /**
-   * The neighbors that may be evicted for a new one with this IP, if all slots are taken: those with the same IP, if
-   * there are two or more; else those that share an IP with two or more others; else all.
+   * The neighbors that may be evicted for a newcomer with this IP when all slots are taken. If two or more neighbors
+   * have the newcomer's IP, they are the candidates. Otherwise the candidates are the neighbors on any IP that three or
+   * more of them share. If there is no such IP, all neighbors are candidates.
    */
   expendable(ip: string): readonly Neighbor[] {
     const on = (one: string) => this.#neighbors.filter((neighbor) => neighbor.ip === one);
@@ -125,9 +126,9 @@ export class Views {
   }
 
   /**
-   * Adds a contact to the passive view, unless it is a neighbor. Only one peer can be at an address, but invented
-   * contacts may all share one, so it replaces any contact with the same id or address. In a full view it replaces a
-   * contact sent in the last shuffle, or else a random one.
+   * Adds a contact to the passive view, unless it is a neighbor. Only one peer can be at an address, but an attacker
+   * could invent many contacts there, so the new contact replaces one with the same id or address. In a full view it
+   * replaces a contact sent in the last shuffle, or else a random one.
    */
   remember(contact: Contact): void {
     const passive = this.#passive;

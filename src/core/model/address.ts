@@ -49,7 +49,7 @@ export function parseConfiguredAddress(text: string): Address | undefined {
   return parseAddress(text.replace(/^([^:]*|\[.*\]):0+/, "$1:"));
 }
 
-/** Like {@link parseAddress}, without the root dot: addresses that peers tell each other have one spelling. */
+/** Like {@link parseAddress}, but drops a name's trailing dot, so that an address has only one spelling on the wire. */
 export function parseWireAddress(text: string): Address | undefined {
   const colon = text.lastIndexOf(":");
   if (colon <= 0) return undefined;
@@ -93,7 +93,7 @@ export function isLoopback(host: string): boolean {
   return ip === "localhost" || ip === "::1" || (isIPv4(ip) && ip.startsWith("127."));
 }
 
-/** Whether two addresses are on one machine. Does not resolve names, and so may miss that they are. */
+/** Whether two addresses are on the same machine. Names are not resolved, so false negatives are possible. */
 export function isSameHost(one: Address, other: Address): boolean {
   const [ip, otherIp] = [splitAddress(one).ip, splitAddress(other).ip];
   return ip === otherIp || (isLoopback(ip) && isLoopback(otherIp));
@@ -117,10 +117,13 @@ export function canonicalIp(text: string): string | undefined {
   return hostNamePattern.test(name) ? name.replace(/\.$/, "") : undefined;
 }
 
-/** The URL Standard reads IPv6, and writes it as RFC 5952 does. But it writes a mapped IPv4 address in hex. */
+/**
+ * Normalizes IPv6 with the URL parser, whose output follows RFC 5952. The parser writes an IPv4-mapped address in hex,
+ * so that case is converted here.
+ */
 function canonicalIPv6(text: string): string | undefined {
   const url = `http://[${text}]`;
-  // A URL may hold more than a host, and its parser skips tabs and line breaks.
+  // Check the characters first, because the URL parser accepts more than a host, and skips tabs and line breaks.
   if (!/^[0-9a-f:.]{2,45}$/i.test(text) || !URL.canParse(url)) return undefined;
   const ip = new URL(url).hostname.slice(1, -1);
   const mapped = /^::ffff:(\w+):(\w+)$/.exec(ip);

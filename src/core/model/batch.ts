@@ -83,7 +83,7 @@ export interface Batch extends BatchHead {
   release?(): void;
 }
 
-/** Unretained messages are numbered from here on, so that they leave no holes among the others. */
+/** Unretained messages are numbered from here on, so that they leave no holes in the sequence of retained messages. */
 export const unretainedSeqMin = 1_000_000_000_000_001;
 /** The most messages in one batch. */
 export const batchMax = 4_096;

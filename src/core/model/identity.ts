@@ -25,9 +25,9 @@ export interface Contact {
   readonly address: Address;
 }
 
-/** The other side of a link. */
+/** The contact of the peer at the other end of a link. */
 export interface LinkedContact extends Contact {
-  /** The names in its certificate, if there are any. They are not sent to others. */
+  /** The names in the peer's certificate, if any. They are not forwarded to other peers. */
   readonly names?: readonly string[];
 }
 
@@ -38,7 +38,7 @@ export const slotsMax = 8;
 export interface Neighbor {
   readonly contact: LinkedContact;
   readonly link: LinkId;
-  /** 0 to 7: the lowest free number when the link came up. No other neighbor has it at the same time. */
+  /** The lowest number from 0 to 7 that was free when the link came up. It is unique among the current neighbors. */
   readonly slot: number;
   /** When the neighbor's process started, in milliseconds since 1970. */
   readonly epoch: number;

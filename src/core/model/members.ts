@@ -4,7 +4,10 @@ import type { Accusation, PeerRecord, PeerStatus } from "./record.js";
 
 /** What other components read from the member list. */
 export interface Members {
-  /** Peers that can accuse another peer. 1 if member lists hold neighbors only: then each peer judges alone. */
+  /**
+   * How many peers could accuse a suspect. It is 1 if member lists hold only neighbors, because each peer then decides
+   * alone.
+   */
   readonly possibleAccusers: number;
   /** Number of peers that are alive or suspect. */
   readonly present: number;

@@ -24,14 +24,20 @@ export interface Hello {
   readonly self: LinkedContact;
   /** When this process started, in milliseconds since 1970. Differs after a restart. */
   readonly epoch: number;
-  /** Proves who the sender is if its certificate does not: 32 bytes of public key, 64 of signature. Made by drivers. */
+  /**
+   * Proves the sender's identity if its certificate does not. The driver creates it, from a 32-byte public key and a
+   * 64-byte signature.
+   */
   readonly proof?: Uint8Array | undefined;
 }
 
 /** Asks the other side of a link to become a neighbor. */
 export interface NeighborRequest {
   readonly type: "neighbor-request";
-  /** `high`: the sender has no other neighbor, or was refused and has far too few. The receiver must accept. */
+  /**
+   * `high` means that the sender has too few neighbors, or needs this particular link, for example to heal a partition.
+   * A receiver without a free slot then evicts a neighbor, or refers the sender to other peers.
+   */
   readonly priority: "high" | "low";
 }
 
@@ -152,7 +158,7 @@ export interface InventoryList {
   readonly epochs: readonly EpochInventory[];
 }
 
-/** Says that an epoch had messages up to `last`, which is no longer retained. */
+/** States that an epoch had messages up to the number `last`, and that this last message is no longer retained. */
 export interface Watermark extends EpochId {
   /** The last sequence number. 0 if the process became unreachable, and what it published after that is unknown. */
   readonly last: number;
@@ -181,7 +187,7 @@ export interface Goodbye {
 /** The sender is new. It asks for a whole inventory, as soon as the receiver has caught up itself. */
 export interface CatchingUp {
   readonly type: "catching-up";
-  /** Hops to the nearest peer that waits for a dial, an answer or messages. 0 if the sender does. */
+  /** Hops to the nearest peer that waits for a dial, an answer or messages. 0 if the sender itself is waiting. */
   readonly distance: number;
 }
 
@@ -265,7 +271,7 @@ export interface Straight {
   readonly type: "straight";
   /** The frame number, which grows with each fan-out batch of the sender's process. */
   readonly number: number;
-  /** The last number that the sender has from the receiver. It serves as an acknowledgement. */
+  /** The last frame number that the sender has received in the opposite direction. It serves as an acknowledgement. */
   readonly heard: number;
   /** How long the sender has held the batch. */
   readonly ageMs: number;
@@ -471,7 +477,9 @@ export type TopicRole = (typeof topicRoles)[number];
 export interface TopicEntry {
   readonly role: TopicRole;
   readonly topic: string;
-  /** 0 removes the entry. Otherwise the concurrency of a worker, or see `topics/topic-set.ts`. */
+  /**
+   * 0 removes the entry. For a worker, other values are its concurrency. For other roles, see `topics/topic-set.ts`.
+   */
   readonly value: number;
 }
 
@@ -485,9 +493,9 @@ export interface TopicHead {
 
 /** One step in the log of a process. */
 export interface TopicPage extends TopicHead {
-  /** Whether it replaces all earlier pages. */
+  /** Whether this page replaces all earlier pages. */
   readonly isSnapshot: boolean;
-  /** Whether it completes a change. A large one has several pages, and counts only as a whole. */
+  /** Whether this page completes a change. A large change has several pages, and takes effect only with the last. */
   readonly isLast: boolean;
   /** Whether a neighbor of this process lacks {@link topicsCapability}. */
   readonly hasTablelessNeighbor: boolean;
@@ -513,7 +521,7 @@ export interface Poll extends TopicHead {
   readonly kind: PollKind;
 }
 
-/** The answer to a {@link Poll}, with the end of its sender's log. It goes back the way that the poll came. */
+/** The reply to a {@link Poll}, with its sender's latest log position. It returns along the path that the poll took. */
 export interface PollAck extends TopicHead {
   readonly nonce: number;
 }
@@ -524,7 +532,7 @@ export interface TopicNews {
   readonly pages: readonly TopicPage[];
   /** The latest positions of topic logs whose new pages are too large to push. The receiver must request them. */
   readonly heads: readonly TopicHead[];
-  /** The sender asks for the pages after these. */
+  /** Log positions of the sender, which requests the pages that follow them. */
   readonly wants: readonly TopicHead[];
   readonly polls: readonly Poll[];
   readonly acks: readonly PollAck[];

@@ -1,5 +1,6 @@
 /**
- * Records and accusations. A peer describes itself in a record. About others, it only says that they do not answer.
+ * Records and accusations. A peer describes itself in a record. Its only statement about another peer is an accusation,
+ * which says that the accused does not answer.
  *
  * Only the peer itself renews its record, each time with a higher incarnation. All others keep the record with the
  * highest incarnation. So all end up with the same one, in whatever order records arrive. The first incarnation of a
@@ -90,9 +91,9 @@ export interface PeerState extends PeerProfile {
   readonly incarnation: number;
   /** Since when the peer is in this state, in milliseconds since 1970. For an alive peer: the start of its process. */
   readonly since: number;
-  /** When this peer last heard from that one directly. Undefined if it knows that peer only through others. */
+  /** When the local peer last heard from this peer directly. Undefined if it is known only through gossip. */
   readonly seenAt: number | undefined;
-  /** The last round trip to it in milliseconds. Undefined unless it is a neighbor or was checked. */
+  /** The last round-trip time to the peer, in milliseconds. Undefined unless it is a neighbor or had a health check. */
   readonly rttMs: number | undefined;
   readonly isSelf: boolean;
   /** Whether it was started with `observer: true`, as tools are. Such a peer never owns a key. */
@@ -169,8 +170,8 @@ export function recordBytes(record: PeerProfile & Pick<PeerRecord, "address" | "
 }
 
 /**
- * A boolean that a peer always sets, but that literals written for release 0.2 lack. Only with `any` can a field be
- * optional, and yet be read as a `boolean`.
+ * A boolean field that Hearsay always sets, but that object literals written for release 0.2 lack. It must therefore be
+ * optional and still be assignable to `boolean`, which only `any` allows.
  */
 // biome-ignore lint/suspicious/noExplicitAny: see above.
 type AddedBoolean = any;

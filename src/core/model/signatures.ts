@@ -1,6 +1,6 @@
 /**
- * Signatures prove who said something. Neighbors pass on what others say about themselves, whom they accuse, and what
- * they publish. In a network with a secret, each peer signs all that, so no member can speak in another's name.
+ * Peers forward each other's records, accusations and messages, so the connection does not prove who wrote them. In a
+ * network with a secret, each peer therefore signs its own, and no member can impersonate another.
  *
  * The driver makes the signatures: see `net/security/`. `wiring/batch-verifier.ts` checks batches as they arrive.
  */

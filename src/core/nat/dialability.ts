@@ -2,9 +2,10 @@
  * Finds out whether this peer can be dialed, by asking other peers to try.
  *
  * The answer depends on who tries: a peer behind the same NAT gets through. So neighbors at several *sites* (subnets)
- * are asked, and any peer that accuses this one. One failure is enough to use relays, which does no harm if it was bad
- * luck. The application gets an event after the second failure. The peer that failed, the *witness*, is asked again
- * from time to time. If it is gone, another peer takes its place, or this peer would count as undialable forever.
+ * are asked, and so is any peer that accuses this one. This peer starts using relays after a single failure, because
+ * they do no harm if the failure was temporary. The application gets an event after the second failure. The peer whose
+ * dial failed, the *witness*, is asked again from time to time. If it is gone, another peer takes its place, or this
+ * peer would count as undialable forever.
  */
 
 import type { ComponentContext } from "../component.js";

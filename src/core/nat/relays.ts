@@ -1,9 +1,10 @@
 /**
- * A peer that can't be dialed stays connected to a few peers that can, its relays. Others ask it through them to
- * connect back (`reverse-dials.ts`). Unlike neighbors, relays stay as long as they answer, and a peer may be the relay
- * of any number of others.
+ * A peer that can't be dialed stays connected to a few peers that can, its relays. To reach it, another peer asks it
+ * through a relay to connect back (`reverse-dials.ts`). Unlike neighbors, relays stay as long as they answer, and a
+ * peer may be the relay of any number of others.
  *
- * Only this side can repair such a link. So it greets each relay regularly, and dials at once when a link ends.
+ * A relay cannot reopen a broken connection to such a peer. So the peer checks each relay regularly with a handshake,
+ * and redials at once when a connection ends.
  */
 
 import { lruSet } from "../collections/lru.js";
@@ -81,7 +82,7 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
     this.setDue(now);
   }
 
-  /** This peer can be dialed, or leaves. */
+  /** Stops using relays, because this peer has become dialable or is leaving. */
   stop(): void {
     this.#relays.clear();
     this.#announced = undefined;

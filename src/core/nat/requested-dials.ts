@@ -95,7 +95,7 @@ export class RequestedDials extends PendingExchanges<RequestedDial> {
     else if (meeting !== undefined) meetings?.host(meeting);
   }
 
-  /** The hello on a dialed link. */
+  /** Handles the hello on a link that was dialed at another peer's request. */
   receive(now: number, link: LinkId, message: Message): void {
     const dial = this.on(link)!;
     const isAsker = message.type === "hello" && message.self.id === dial.asker;

@@ -2,10 +2,11 @@
  * Gets a connection to a peer that can't be dialed: one of its relays asks it to connect back.
  *
  * If this peer can't be dialed either, both dial that relay for a *meeting*, and the relay joins the two connections.
- * It passes only bytes on, so encryption and identities hold from end to end.
+ * The relay only forwards bytes, so encryption and authentication remain end to end.
  *
- * The peer's own address is tried too, because what one member can't dial, others often can. It goes first if it is in
- * the same subnet, or would avoid proxying, or if all relays have failed. Otherwise it follows the first relay.
+ * The target's own address is tried too, because an address that one member can't dial is often reachable for others.
+ * It is tried first if it is in this peer's subnet, if the connection would otherwise have to be proxied, or if all
+ * relays have failed. In other cases it is tried after the first relay.
  *
  * The components that wait for the link know nothing of this. If no relay has a link to the peer, their dials are
  * `refused`: a live peer would have opened a new one at once.
@@ -40,9 +41,12 @@ interface Search {
   asks: number;
   /** Rounds in which no relay has forwarded the request. */
   failedRounds: number;
-  /** The dial to the peer's own address. `last`: no relay can be reached, so its failure ends the search. */
+  /**
+   * The state of the dial to the target's own address. `last` means that no relay can be reached, so the search fails
+   * if this dial does.
+   */
   ownAddress: "untried" | "dialing" | "last" | "failed";
-  /** Whether, in this round, this peer has sent the request as a relay itself. */
+  /** Whether this peer is one of the target's relays, and has sent it the request directly in this round. */
   isSentByMe: boolean;
   hasLinklessRelay: boolean;
 }
@@ -57,7 +61,7 @@ interface Ask extends Exchange {
 const askTimeoutMs = 3_000;
 /** The time for a dial with TLS and its hello, in round trips. */
 const dialTrips = 4;
-/** The second round gives a peer whose links broke the time to open new ones. */
+/** How many times each relay is asked. The second round gives a target whose connections broke time to reconnect. */
 const roundsMax = 2;
 /** How long a dial to the target or to a relay runs alone, before the next route is tried in parallel. */
 const headStartMs = 100;

@@ -132,7 +132,10 @@ export class Announcements {
     this.#timer.setBy(this.#timing.load.coalesce(at));
   }
 
-  /** A message was missing, or a neighbor was lost: announce often for a while, beginning with all that waits now. */
+  /**
+   * Switches to fast mode because a message was missing or a neighbor was lost. Pending announcements are sent sooner
+   * too.
+   */
   speedUp(now: number): void {
     this.#fastUntil = now + fastModeMs;
     for (const waiting of this.#waiting) if (waiting.count > 0) this.#flushBy(waiting, now + this.#fastIntervalMs(now));

@@ -1,8 +1,8 @@
 /**
- * Spreads batches: whole along the links of a tree, and as short announcements along all others. This is Plumtree
- * (Leitão, Pereira, Rodrigues, *Epidemic broadcast trees*, SRDS 2007). If an announced batch does not arrive, this peer
- * asks for it, and repairs the tree: the announcer becomes its new parent (a graft). A congested neighbor gets
- * announcements only.
+ * Sends whole batches along the links of a tree, and short announcements of them along all other links. This is
+ * Plumtree (Leitão, Pereira, Rodrigues, *Epidemic broadcast trees*, SRDS 2007). If an announced batch does not arrive,
+ * this peer asks for it, and repairs the tree: the announcer becomes its new parent (a graft). A congested neighbor
+ * gets announcements only.
  */
 
 import { intersect, subtract } from "../collections/ranges.js";
@@ -24,7 +24,10 @@ export type PlumtreeEvent =
   | { readonly type: "delivered"; readonly batch: Batch; readonly round: number; readonly arrivedAt: number }
   /** Another copy of a known batch arrived. */
   | { readonly type: "duplicate" }
-  /** A neighbor still serves a request that has moved to another one. It needs an inventory of what has arrived. */
+  /**
+   * A neighbor is still serving a repair request that has moved to another neighbor. It must be sent an inventory, so
+   * that it skips the batches that have already arrived.
+   */
   | { readonly type: "repair-unwanted"; readonly neighbor: Neighbor; readonly origin: PeerId };
 
 /** After a neighbor is lost, the request to the other neighbors for missed messages is repeated this many times. */
@@ -164,7 +167,10 @@ export class Plumtree {
     }
   }
 
-  /** A requested batch has arrived. It continues on the tree that it was announced on, or else is announced. */
+  /**
+   * Handles a requested batch. If it was announced with a tree, it is forwarded on that tree. Otherwise it is only
+   * announced to the other neighbors.
+   */
   #repaired(now: number, neighbor: Neighbor, { batch, round, ageMs }: Repair): void {
     if (!this.#history.add(now, batch, round, neighbor.slot, ageMs)) {
       this.#io.emit(now, { type: "duplicate" });
@@ -237,7 +243,10 @@ export class Plumtree {
     this.#announcements.add(now, neighbors, batch, tree);
   }
 
-  /** Sends a neighbor its announcements. `isAsking`: even if there are none, to ask for missing messages. */
+  /**
+   * Sends a neighbor its announcements. With `isAsking`, the frame is sent even if it is empty, because the neighbor
+   * then announces the messages that this peer seems to lack.
+   */
   #flush(neighbor: Neighbor, isAsking = false): void {
     const entries = this.#announcements.take(neighbor);
     if (entries.length > 0 || isAsking) this.#io.send(neighbor.link, { type: "ihave", entries });
@@ -260,7 +269,8 @@ export class Plumtree {
 
   /**
    * Whether a batch has bypassed us on its tree. If an eager neighbor only announces a batch, it handled that batch
-   * before the link became eager and will not send it. The long wait for a backlog would then be pointless.
+   * before the link became eager, and will not send it. Waiting for the tree's backlog to drain would then be
+   * pointless.
    */
   #hasBypassed(tree: PeerId, announcer: Neighbor): boolean {
     return this.#fetch.backlogMs > 0 && this.trees.isEager(tree, announcer);

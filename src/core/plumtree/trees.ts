@@ -31,7 +31,7 @@ const detoursPerSecond = 0.2;
 const growDelayMs = 1_000;
 /** The delay before a network's first tree is started. During a mass start, a peer with a lower ID may still appear. */
 const plantDelayMs = 250;
-/** Other peers publish on a new tree only after this time: by then all peers know it. */
+/** A new tree counts as ready for publishing only after this time, when its beacons have reached all peers. */
 const warmUpMs = 2_000;
 /** Two paths to a root count as equally long if they differ by less than this share. */
 const differenceShare = 0.1;
@@ -148,7 +148,8 @@ export class Trees {
     this.#share += (1 - this.#share) / 64;
     let tree = this.#trees.get(this.#self);
     if (tree === undefined || tree.readyAt > now) {
-      // Even a tree that is not ready beats a new one: only the peers that do not know it yet will flood the batch.
+      // Even a tree that is not ready is better than a new one, because only the peers that do not know it yet will
+      // flood the batch.
       tree = this.#nearest(now, true) ?? tree ?? this.#nearest(now, false) ?? this.#root(now, true, now);
       const isGrowing = this.#growTimer.isOn;
       // Only a peer that keeps publishing on a distant tree exhausts this rate limit.
@@ -228,7 +229,8 @@ export class Trees {
       const tree = this.#trees.get(root) ?? this.#add(root, epoch, false, now + warmUpMs);
       if (epoch < tree.epoch) continue;
       if (epoch > tree.epoch) {
-        // The root has restarted. Until a shorter path is known, messages take the old ones.
+        // The root has restarted, so the distances are reset. Messages keep their old paths until a new parent is
+        // chosen.
         tree.epoch = epoch;
         tree.distance = Number.POSITIVE_INFINITY;
         for (const edge of tree.edges) edge.distance = Number.POSITIVE_INFINITY;
@@ -268,8 +270,8 @@ export class Trees {
   }
 
   /**
-   * A neighbor has made this peer its parent on some trees. If it was the parent here, it has lost its path to the
-   * root, and this peer needs another parent.
+   * A neighbor has made this peer its parent on some trees. If that neighbor was this peer's own parent, it has lost
+   * its path to the root, and this peer needs another parent.
    */
   onGraft(now: number, trees: readonly Tree[], neighbor: Neighbor): void {
     const lost: Tree[] = [];
@@ -308,7 +310,10 @@ export class Trees {
     }
   }
 
-  /** A neighbor without other neighbors wants the messages of all trees. It gets beacons, since it knows no tree. */
+  /**
+   * Handles a graft for all trees, which a peer sends to its only neighbor. The sender may not know any tree yet, so it
+   * gets the beacons too.
+   */
   onGraftAll(now: number, neighbor: Neighbor): void {
     const trees = [...this.#trees.values()];
     this.onGraft(now, trees, neighbor);
@@ -422,8 +427,9 @@ export class Trees {
   /**
    * Makes the neighbor with the shortest path to the root the parent. Neighbors that are no farther from the root than
    * this peer come first, then all others with a known path. If there is none, all neighbors may be below this peer in
-   * the tree. Then this peer asks all that are not its children for messages, or else even its children, which then
-   * look for another path themselves. Copies of the next message show which links are not needed.
+   * the tree. This peer then sends a graft to every neighbor that is not its child. If it has only children, they get
+   * the graft, and look for another path themselves. Duplicates of the next message then show which links can be
+   * pruned.
    *
    * @param asker - a neighbor that is looking for a path as well
    * @returns whether the path has become longer, or was unknown before
@@ -490,9 +496,10 @@ export class Trees {
 }
 
 /**
- * Whether a lost parent may be replaced by a neighbor with a longer path. Until it is, our outdated short distance
- * makes neighbors choose us as their parent. But a longer path can form a loop that is never pruned, so this applies
- * only to trees that have carried no message here. The others are repaired through announcements.
+ * Whether a lost parent may be replaced by a neighbor with a longer path. While this peer has no parent, its outdated
+ * short distance still makes neighbors choose it as theirs. But accepting a longer path can form a loop that is never
+ * pruned, so it is allowed only on trees that have carried no message here. Other trees are repaired through
+ * announcements.
  */
 function acceptsAnyPath({ parent, activeAt, publishedAt }: Tree): boolean {
   return parent === undefined && activeAt === longAgo && publishedAt === longAgo;

@@ -43,7 +43,10 @@ export class OwnEpoch {
     return epoch === this.#self.epoch && origin === this.#self.contact.id;
   }
 
-  /** Whether a batch claims to be from this process, but is not. Its numbers are skipped, unless they are far ahead. */
+  /**
+   * Whether a batch falsely claims to be from this process. If so, this process skips the forged sequence numbers,
+   * unless they are far ahead of its own.
+   */
   isImpersonated(now: number, batch: Batch): boolean {
     if (!this.has(batch)) return false;
     const last = lastOfBatch(batch);

@@ -22,7 +22,10 @@ import type { Plumtree } from "../plumtree/plumtree.js";
 import { longAgo, never, type Timer } from "../timing/timers.js";
 import type { OwnEpoch } from "./own-epoch.js";
 
-/** Only one neighbor is asked for an acknowledgement at first. After this time, all that got the batch are. */
+/**
+ * At first only one neighbor is asked for an acknowledgement. After this time, every neighbor that got the batch is
+ * asked.
+ */
 const askAllAfterMs = 250;
 /** Limit for the payload bytes of all queued requests. */
 const waitingMaxBytes = 16_777_216;
@@ -90,7 +93,7 @@ interface Sent {
   /** When the other holders are asked as well. */
   readonly askAllAt: number;
   /**
-   * The earliest time for a resend. Until then, direct fan-out may still deliver it, regardless of neighbor changes.
+   * The earliest time to resend the batch. Until then, direct fan-out may still deliver it even if neighbors change.
    */
   readonly resendAt: number;
   /** How many neighbors were sent the batch, including lost ones. */
@@ -222,7 +225,7 @@ export class Publisher {
     this.onCapacity(now);
   }
 
-  /** A neighbor is gone. Batches that only it may have are sent again. */
+  /** Handles the loss of a neighbor. Unacknowledged batches that no remaining neighbor was sent are resent. */
   neighborDown(now: number, neighbor: Neighbor): void {
     for (const sent of this.#sent.values()) {
       // If only the lost neighbor was asked for an ack, ask the batch's other receivers now.

@@ -121,7 +121,10 @@ export class BroadcastSender {
   #lastNumber = 0;
   #lastUnretained = 0;
   #dueUpTo = 0;
-  /** The last frame added while the subscriptions were unknown, and the last one for which an ack was requested. */
+  /**
+   * The last frame added while the reader's subscriptions were unknown, and the last frame for which an ack was
+   * requested.
+   */
   #unsureUpTo = 0;
   #askedUpTo = 0;
   /** Unretained messages that were acknowledged or dropped. */
@@ -222,9 +225,9 @@ export class BroadcastSender {
   linkChanged(now: number): void {
     const { link, reach } = this.remote;
     this.queue.rewind();
-    // A full uplink may have caused the stall, and retransmitting would keep it full. Leave retained batches to gossip.
-    // If the uplink is not full, a subscriber was only busy or stalled, and its queue may hold batches that no history
-    // retains.
+    // A full uplink may have caused the stall, and retransmitting would keep it full, so retained batches are normally
+    // left to gossip. They are retransmitted only to a subscriber, and only if the uplink is not full. The subscriber
+    // was then merely busy or stalled, and its queue may hold batches that no history retains any more.
     const isResent = this.isSubscriber && !this.#context.observer.isUplinkFull(now);
     if (reach === "stalled" && !isResent) this.#discard(({ isRetained }) => isRetained);
     this.#isDropWritten = false;

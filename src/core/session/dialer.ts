@@ -26,8 +26,9 @@ type Priority = keyof typeof backoffs;
 /** A maintenance dial is dropped if it has not started within this time after it was last requested. */
 const usefulMs = 20_000;
 /**
- * All publishers learn of a new peer at once, and their simultaneous dials would delay more urgent ones. Random delays
- * spread them to about one per this interval. The first interval is left free for the batch that was just published.
+ * All publishers learn of a new peer at once, and their simultaneous dials would delay more urgent ones. So each waits
+ * a random time, such that the new peer gets about one dial per interval of this length. No dial starts in the first
+ * interval, which is left for the batch that was just published.
  */
 const acceptPauseMs = 150;
 

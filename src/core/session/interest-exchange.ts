@@ -24,8 +24,9 @@ interface SessionParts {
 /**
  * Exchanges interest with one process, independently in each direction.
  *
- * Their interest is unknown, requested or known. Ours is either not watched, or watched and acknowledged up to some
- * version. Versions never decrease, and a snapshot takes effect only with its last page.
+ * The other process's interest is either unknown, requested or known. If that process *watches* this peer's interest,
+ * it is sent every change and acknowledges each version. Versions never decrease, and a snapshot takes effect only with
+ * its last page.
  *
  * Specification: docs/internals/protocol/broadcast.md#interest
  */
@@ -123,7 +124,10 @@ export class InterestExchange {
     this.#session.broadcastIn.sendAck("nothing");
   }
 
-  /** Their interest has a newer version that we lack. Until it arrives, they count as subscribed to everything. */
+  /**
+   * The other process has a newer version of its interest than we have received. Until that version arrives, the
+   * process counts as subscribed to all topics.
+   */
   markOutdated(now: number, version: number): void {
     if (version <= this.version) return;
     this.#outdatedBelow = Math.max(this.#outdatedBelow, version);

@@ -8,10 +8,9 @@
  * | | replies | an answer is replaced by a short failure |
  * | drop-oldest | broadcasts | the oldest is dropped. Gossip repairs it, or the reader gets a loss report |
  *
- * A session also holds one incomplete payload that it receives: see `slicer.ts`.
- * Behind the lanes, a link's write buffer counts as congested from 1 MiB on, and the drop-oldest lane then waits.
- * `api/outbound/send-buffer.ts` lists what waits in front of them. Retained batches share their memory with the
- * history.
+ * A session also holds one incomplete payload that it receives: see `slicer.ts`. The lanes feed a link's write buffer.
+ * That buffer counts as congested from 1 MiB on, and the drop-oldest lane then waits. `api/outbound/send-buffer.ts`
+ * lists what is buffered before it reaches the lanes. Retained batches share their memory with the history.
  */
 
 import { Queue } from "../collections/queue.js";
@@ -32,7 +31,7 @@ export const reliableLimits = {
   /** Limits for queued messages and requests. A larger payload is still accepted if no other is queued. */
   requestBytes: 16_777_216,
   requests: 10_000,
-  /** Queued replies of all sessions together. Beyond this, each session may still queue one window. */
+  /** Limit for the queued replies of all sessions together. Above it, each session may still queue `windowBytes`. */
   allReplyBytes: 268_435_456,
   /** With this many replies queued, further requests from that process are not accepted. It retransmits them. */
   replies: 100_000,

@@ -12,7 +12,7 @@ export interface PendingRequest {
   /** The responder's process and the sequence number, used to match the reply. Undefined and 0 until sent. */
   processKey: string | undefined;
   seq: number;
-  /** Its index in the heap. */
+  /** The request's index in the deadline heap. */
   place: number;
 }
 

@@ -84,8 +84,9 @@ export const smallMaxBytes = 16_384;
 const rateMs = 1_000;
 
 /**
- * The requests of a process have sequence numbers above this one, so that a reply to an earlier process of the same
- * peer cannot match one of them. That leaves 1,024 numbers for each millisecond between the two starts.
+ * The number above which a process numbers its requests. A reply to an earlier process of the same peer must not match
+ * a new request, so this number grows with the start time. The earlier process can use 1,024 numbers per millisecond
+ * between the two starts without a collision.
  */
 function questionFloorOf(epoch: number): number {
   return (Math.floor(epoch) % 2 ** 38) * 1_024;
@@ -351,7 +352,10 @@ export class ReliableSender {
     return this.#count(entry, -1);
   }
 
-  /** A process that is neither connected nor in the topic table may be gone, so it takes no share of the window. */
+  /**
+   * Whether an entry is sent in slices, which the uplink window paces. A receiver that is neither connected nor in the
+   * topic table may be gone and must not take a share of that window, so its payloads are not sliced.
+   */
   #isSliced({ offset, bytes, messages }: Entry): boolean {
     if (offset > 0) return true;
     if ((bytes <= smallMaxBytes && !messages.isBulk) || messages.contents.length > 1) return false;

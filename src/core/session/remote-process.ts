@@ -222,8 +222,9 @@ export abstract class RemoteProcess {
   }
 
   /**
-   * Handles an overdue ack by choosing a new relay and marking the connection as stuck: after a partition, TCP's own
-   * retransmission can take very long. A connection that worked recently is kept unless the timeout `isRepeated`.
+   * Handles an overdue ack by choosing a new relay and marking the connection as stuck, because TCP's own
+   * retransmission can take very long after a partition. A connection that worked recently is kept unless the timeout
+   * `isRepeated`.
    *
    * @returns whether the frames must be retransmitted
    */

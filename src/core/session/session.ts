@@ -26,7 +26,7 @@ import { SubscriptionFilter } from "./subscription-filter.js";
 export interface BroadcastObserver extends BatchObserver {
   /** The session's link has ended, and is about to be detached. */
   linkLost(now: number, session: Session): void;
-  /** The process has ended. */
+  /** The session's process is no longer present, for example because it has died or left. */
   lost(now: number, session: Session): void;
 }
 
@@ -146,8 +146,9 @@ export class Session extends RemoteProcess {
   }
 
   /**
-   * Handles an ack of the reliable lane. It returns on the route of its frames, so a connection that seemed stuck is
-   * used again: the other process was only busy, and would be just as slow to accept a new connection.
+   * Handles an ack of the reliable lane. An ack returns on the route that its frames took, so it shows that a
+   * connection that seemed stuck works. That connection is used again, because the other process was only busy, and
+   * would be just as slow to accept a new one.
    */
   acked(now: number, route: Route, seq: number, timing?: AckTiming): void {
     if (this.reliableOut.acked(now, seq, timing) && typeof route === "object") this.#useAgain(now, route);
@@ -168,7 +169,8 @@ export class Session extends RemoteProcess {
   }
 
   /**
-   * Sends what was waiting for a direct route. With no route and no dial, relayed frames are dropped: senders retry.
+   * Sends the frames that were waiting for a direct route. If there is neither a route nor a dial in progress, the
+   * frames that we relay for other peers are dropped, and their senders retransmit them.
    */
   routeChanged(now: number): void {
     const route = this.ownRoute;

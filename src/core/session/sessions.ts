@@ -204,7 +204,7 @@ export class Sessions {
     }
   }
 
-  /** A frame of a reliable lane, from the peer on this route or relayed by it. */
+  /** Handles a frame of the reliable lane, which the peer on this route has either sent itself or relayed. */
   receive(now: number, route: Route, from: PeerId, frame: Direct | Receipt): void {
     const { contact, epoch } = this.context.self;
     // Without a secret, anyone can send a hello with this peer's own ID.
@@ -321,7 +321,10 @@ export class Sessions {
     this.#parked.add(session);
   }
 
-  /** Recomputes the earliest deadline. Most deadlines are met, and a needless wake-up costs more than this loop. */
+  /**
+   * Recomputes the earliest deadline. Most deadlines become obsolete before they are due, and a needless wake-up costs
+   * more than this loop.
+   */
   #setTimer(): void {
     let next = this.#requests.first?.deadline ?? never;
     for (const session of this.#scheduled) {

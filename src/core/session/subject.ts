@@ -1,8 +1,8 @@
 /**
  * The meaning of a `direct` frame's `about` field.
  *
- * Each use has a range of that one field, so that a relay can pass the frame on without knowing it.
- * Only this file knows the ranges.
+ * Each kind of subject is encoded as a range of values of that field, so that a relay can forward a frame without
+ * understanding its subject. Only this file knows the ranges.
  *
  * Specification: docs/internals/protocol/sessions.md#34-direct
  */

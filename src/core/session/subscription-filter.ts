@@ -35,7 +35,10 @@ export class SubscriptionFilter {
     return topics.isFresh && topics.of(process.id, process.epoch) !== undefined && !topics.needsDirectQuery(process.id);
   }
 
-  /** Whether the process may subscribe to one of these topics. With `trustsTable`, a possibly stale table decides. */
+  /**
+   * Whether the process may subscribe to one of these topics. With `trustsTable`, its entry in the topic table is
+   * trusted even if the table may be stale.
+   */
   reads(topics: readonly string[], trustsTable = false): boolean {
     if (topics[0] === this.#lastMatch) return true;
     const process = this.#process;

@@ -79,7 +79,8 @@ export class WorkAdmission {
     const excessMs = this.#delays.standingQueueMs - targetDelayMs;
     if (excessMs <= 0 || this.#peerCount() <= smallNetworkMax || this.#unpaced.take(now, 0)) return 0;
     const leftMs = this.#publishedAt + Math.min(pauseMaxMs, pausePerDelay * excessMs) - now;
-    // After a stall, the first late replies start an overload while the others are about to arrive. So steps begin short.
+    // After a stall, the first late replies signal an overload although the remaining replies are about to arrive. So
+    // the publisher never waits longer than the overload has lasted before it asks again.
     return Math.max(0, Math.min(leftMs, pauseStepMs, this.#load.overloadedForMs(now)));
   }
 }

@@ -7,7 +7,7 @@ export interface Alarm {
   readonly at: number;
   /** The callback. Undefined once it has run or was canceled. */
   ring: (() => void) | undefined;
-  /** Its index in the heap. */
+  /** The alarm's index in the heap. */
   place: number;
 }
 

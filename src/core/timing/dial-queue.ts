@@ -84,7 +84,7 @@ export class DialQueue {
     return this.#byUrgency.some(({ waiting }) => waiting.has(key));
   }
 
-  /** A dial has ended, and its permit is free. */
+  /** Frees the permit of a dial that has ended. */
   release(now: number, key: unknown): void {
     for (const { running } of this.#byUrgency) running.delete(key);
     this.#setTimer(now);

@@ -31,8 +31,8 @@ const recentMs = 200;
  */
 const promptMs = 200;
 /**
- * No limit applies up to this many receivers. At most two of them can be starved of data, and it takes three to declare
- * a silent peer dead.
+ * No limit applies up to this many receivers. At most two of them can then be starved of data, and it takes three
+ * accusers to declare the sender dead for its silence.
  */
 const unlimitedMax = 4;
 
@@ -70,7 +70,10 @@ export class FlowStartLimiter {
     this.#receiverCount = count;
   }
 
-  /** How many unacknowledged bytes a flow may have. At least a slice, and infinite once it has started. */
+  /**
+   * How many unacknowledged bytes a flow may have. The limit is at least one slice, and is infinite once the flow has
+   * passed its start phase.
+   */
   limitBytes(now: number, flow: InFlight): number {
     this.#expire(now);
     if (this.#receiverCount <= unlimitedMax) return Number.POSITIVE_INFINITY;

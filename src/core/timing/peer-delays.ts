@@ -158,7 +158,10 @@ export class PeerDelays {
     return this.#newcomers.get(id) ?? longAgo;
   }
 
-  /** When a newcomer has had time to fetch the history. A peer that has just started itself does not wait. */
+  /**
+   * When a newcomer has had time to fetch the history. If this peer has only just started itself, that time is already
+   * past.
+   */
   caughtUpAt(id: PeerId): number {
     return this.startupEndsAt(id) - startupMs / 2;
   }

@@ -43,7 +43,7 @@ export class TokenBucket {
   }
 }
 
-/** Lets a burst pass at once, and then one step after each pause: a leaky bucket whose pause may change. */
+/** A leaky bucket with a variable rate. It allows a burst of operations at once, and then one operation per pause. */
 export class Throttle {
   readonly #burst: number;
   /** When the bucket will have drained. */

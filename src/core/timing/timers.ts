@@ -88,7 +88,7 @@ const timerNames = [
   // alarms.ts
   "ring-alarms",
 
-  // nat/. Last, because all other components may have dialed
+  // nat/. These run last, because any other component's timer may have started a dial.
   "expire-requested-dials",
   "call-through-relays",
 ] as const;

@@ -1,9 +1,10 @@
 /**
  * Admits bulk data to the uplink.
  *
- * What is written can't be overtaken, and kernels and modems buffer many seconds of a slow link. So the unacknowledged
- * bytes of all flows share one window, which follows the queueing delay as in LEDBAT (RFC 6817). Each active flow gets
- * an equal share, and waits only for its own acks. A frozen receiver therefore blocks no other flow.
+ * A control frame cannot overtake data that was already written, and on a slow link, kernels and modems buffer many
+ * seconds of data. So the unacknowledged bytes of all flows share one window, which follows the queueing delay as in
+ * LEDBAT (RFC 6817). Each active flow gets an equal share, and waits only for its own acks. A frozen receiver therefore
+ * blocks no other flow.
  *
  * If only one flow sees a delay, the queue is on that flow's path, so only its own cap is lowered. Time spent waiting
  * for a busy process does not count as link delay: see `ack-delay.ts`.
@@ -24,7 +25,10 @@ const slicesPerShare = 4;
 const targetDelayMs = 100;
 /** On a slow link even the first slice queues, which inflates the base delay. So cap it at a satellite round trip. */
 const baseDelayMaxMs = 600;
-/** On a saturated link the window shrinks at least this often, so reductions this close count as one lasting queue. */
+/**
+ * On a saturated link the window shrinks at least this often. Reductions within this time of each other are therefore
+ * attributed to the same lasting queue.
+ */
 const lastingMs = 2_000;
 /** A queue is assumed to persist for this long after its last sign. */
 const standingMs = 10_000;
@@ -148,8 +152,8 @@ export class Flow {
   }
 
   /**
-   * Whether a frame may be written unfragmented. Call {@link take} only once such frames
-   * {@link needsAck | need an ack}.
+   * Whether a frame may be written unfragmented. Such frames are passed to {@link take} only once enough have
+   * accumulated to {@link needsAck | need an ack}.
    */
   admitWhole(now: number, bytes: number): boolean {
     const isBurst = this.#mayBurst && bytes <= burstBytes;

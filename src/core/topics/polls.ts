@@ -66,7 +66,7 @@ export interface PollSources {
   pauseMs(): number;
 }
 
-/** One caller. A `read` ends at its deadline, with or without acks. */
+/** A caller that waits for a poll. The wait for a `read` ends at its deadline, even if acks are missing. */
 interface Waiter {
   deadline: number;
   readonly end: (now: number) => void;
@@ -88,7 +88,7 @@ interface DeferredAck {
   isFlushed?: () => boolean;
 }
 
-/** The ack of a `drain` that waits here for the messages of its sender. */
+/** An ack of a `drain` poll that is held here until this peer has fetched the acknowledging peer's messages. */
 interface HeldAck {
   readonly route: Route;
   readonly isFetched: () => boolean;

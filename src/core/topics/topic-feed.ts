@@ -106,13 +106,13 @@ export class TopicFeed {
     if (isAll) this.#due.get(neighbor)?.pushed.delete(head.id);
   }
 
-  /** Asks a neighbor for the pages after this one. */
+  /** Asks a neighbor for the pages that follow `head`. */
   want(now: number, neighbor: Neighbor, head: TopicHead): void {
     this.#due.get(neighbor)?.wants.set(head.id, head);
     this.sendSoon(now);
   }
 
-  /** A neighbor asks for the pages after this one. */
+  /** Handles a neighbor's request for the pages that follow the given log position. */
   onWant(now: number, neighbor: Neighbor, { id, epoch, version }: TopicHead): void {
     const due = this.#due.get(neighbor);
     if (due === undefined || this.#table.get(id)?.epoch !== epoch) return;

@@ -1,9 +1,9 @@
 /** The topics that one process uses, built from its pages. `config/*` matches all topics that start with `config/`. */
 import type { TopicEntry, TopicRole } from "../model/message.js";
 
-/** The value of an entry that may stand for more topics than its process uses: a glob, or a shortened topic. */
+/** The value of an entry that may match more topics than its process uses, such as a glob or a shortened topic. */
 export const approximate = 1;
-/** The value of all other subscriptions and responders. The value of a worker is its concurrency. */
+/** The value of a subscription or responder that uses all matching topics. A worker's value is its concurrency. */
 export const exact = 2;
 
 /** Sets up to this size are searched linearly. Most are this small, and indexing each would cost every peer memory. */

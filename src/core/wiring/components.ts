@@ -53,7 +53,7 @@ import { Timers } from "../timing/timers.js";
 import { createTiming, type Timing } from "../timing/timing.js";
 import { Topics, type TopicsEvent } from "../topics/topics.js";
 
-/** The outside world of a peer. */
+/** The operations through which a peer's core acts on the outside world. The driver implements them. */
 export interface PeerEffects extends Effects<Message | ClassicMessage, PeerEvent> {
   /**
    * Called for each new batch, in order of arrival. Own batches are included.
@@ -99,8 +99,8 @@ export type ComponentEvent =
   | RepairSenderEvent
   | WatermarksEvent
   /**
-   * Publishers have sent the batches that they held back. `end` must not run before those are in the history, so it is
-   * queued as an event behind theirs.
+   * Publishers have sent the batches that they had buffered. `end` must not run before those batches are in the
+   * history, so it is queued as an event behind the events that add them.
    */
   | { readonly type: "held-collected"; readonly end: (now: number) => void };
 

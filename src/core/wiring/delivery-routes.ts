@@ -49,7 +49,7 @@ export class DeliveryRoutes {
     if (!event.isForAll) plumtree.announce(now, event.batch);
   }
 
-  /** No history keeps this batch, so its first reference ends with its delivery. */
+  /** Delivers an unretained batch. The history never stores it, so its initial reference is released here. */
   onUnretainedBatch(event: EventOf<"unretained">): void {
     const { counters, own, effects } = this.#components;
     counters[own.has(event.batch) ? "published" : "delivered"] += event.batch.count;

@@ -4,9 +4,9 @@
  * replaced it, the others would have to report a loss of unknown size. So such a peer says goodbye on all of its
  * connections.
  *
- * News of a process normally clears the suspicion that its messages were missed, because it can then be asked for them.
- * A leaving process cannot be asked, so it lists its watermarks, and a peer accepts the goodbye only if they reveal no
- * missed message.
+ * A peer that has lost contact with a process suspects that it has missed messages. Hearing from that process normally
+ * clears the suspicion, because the messages can then be requested from it. A leaving process can no longer serve such
+ * requests, so it lists its watermarks, and a peer accepts the goodbye only if they reveal no missed message.
  *
  * Specification: docs/internals/protocol/directory.md#leaving-without-a-neighbor
  */
@@ -30,7 +30,7 @@ export function prepareGoodbye(now: number, parts: Parts): (to: Hello) => Goodby
   };
 }
 
-/** Handles a `goodbye`. A neighbor's is ignored, because its record follows on the neighbor's link. */
+/** Handles a `goodbye`. It is ignored if the sender is a neighbor, whose last record also arrives by gossip. */
 export function receiveGoodbye(now: number, parts: Parts, from: PooledConnection, { record, marks }: Goodbye): void {
   const { directory, links, neighbors, watermarks } = parts;
   const isOwn = record.id === from.hello.self.id && record.epoch === from.hello.epoch;
