@@ -3,8 +3,9 @@
  *
  * Writing is exact, because other programs compare these texts and their hashes. Reading is tolerant. The texts have no
  * length and no terminator: the original takes each read as one message, but TCP can split and join them. So a
- * {@link ClassicReader} decides in three steps: at each chunk, what no further byte can change; after a quiet moment,
- * what is complete; at the end of the connection, the rest. `classic/requests.ts` says how messages are told apart.
+ * {@link ClassicReader} parses at three points. When a chunk arrives, it returns the messages that no further byte
+ * could change. After a short silence, it also returns those that look complete. When the connection ends, it parses
+ * all remaining bytes. `classic/requests.ts` says how messages are told apart.
  */
 
 import { type ClassicMessage, ipField } from "../core/classic.js";
@@ -69,7 +70,7 @@ function bracketed(ip: string): string {
 /** What the other side may send: gossip and all kinds of requests, one specific answer, or nothing. */
 export type ClassicExpectation = "requests" | "peer-list" | "connect-accepted" | "liveness-reply" | "nothing";
 
-/** The answer to a message, on the same connection. */
+/** The kind of answer that is expected on the same connection after this message was sent. */
 export function answerTo(message: ClassicMessage): ClassicExpectation {
   switch (message.type) {
     case "registration":
@@ -83,7 +84,7 @@ export function answerTo(message: ClassicMessage): ClassicExpectation {
   }
 }
 
-/** The result of one call. The messages came before the refused bytes, and are valid. */
+/** The result of one call to a reader. If there is a refusal, the messages preceded it and are still valid. */
 export interface ClassicReading {
   readonly messages: ClassicMessage[];
   readonly refusal?: ClassicRefusal;
@@ -119,7 +120,7 @@ export class ClassicReader {
     this.#done = options.expects === "nothing";
   }
 
-  /** True if undecided bytes are held, so that {@link quiet} may decide something. */
+  /** Whether unparsed bytes are buffered, which {@link quiet} may turn into a message. */
   get waiting(): boolean {
     return this.#held.length > 0;
   }
@@ -128,7 +129,10 @@ export class ClassicReader {
     return this.#held.length;
   }
 
-  /** Takes the next bytes, and decides what no further byte can change. Bytes that are kept are copied. */
+  /**
+   * Takes the next bytes, and returns the messages that no further byte could change. The remaining bytes are copied
+   * into a buffer.
+   */
   push(bytes: Uint8Array): ClassicReading {
     const limit = this.#expects === "peer-list" ? maxReadListBytes : maxClassicMessageBytes;
     const messages: ClassicMessage[] = [];

@@ -56,18 +56,21 @@ export function encodeNative(message: Message): Uint8Array {
   return whole;
 }
 
-/** A batch goes to many links in a row, as the same message. So the last such frame is kept, if it is small. */
+/**
+ * The same message with a batch is usually written to many links in a row, so its encoded frame is cached if the batch
+ * is small.
+ */
 let lastMessage: Message | undefined;
 let lastFrame: Uint8Array;
 
 /**
- * Writes the messages for one link into few buffers: {@link add} those of one turn of the event loop, {@link take} them
- * all, and send them together.
+ * Encodes the messages for one link into a few buffers. Call {@link add} for each message during a turn of the event
+ * loop, and then {@link take} the buffers to send them together.
  */
 export class FrameWriter {
   /** Number of bytes that {@link take} will return. Only this class changes it. */
   bytes = 0;
-  /** Whether unsigned direct messages have their notes as fields, as on a connection. See `encodeBatch`. */
+  /** Whether unsigned direct messages encode their notes as fields, not in the topic list. See `encodeBatch`. */
   hasNoteFields = false;
   readonly #to = new ByteWriter();
   /** Another writer's frame, while it is the only one queued here. It is copied only if a second frame follows. */
@@ -141,7 +144,7 @@ export class FrameWriter {
   }
 }
 
-/** The result of one call. The messages came before the refused bytes, and are valid. */
+/** The result of one call to a reader. If there is a refusal, the messages preceded it and are still valid. */
 export interface NativeReading {
   readonly messages: Message[];
   readonly refusal?: NativeRefusal;
@@ -151,7 +154,7 @@ export interface NativeReading {
 export interface NativeReaderOptions {
   /** Largest payload in bytes. Default: {@link defaultMaxPayloadBytes}. */
   readonly maxPayloadBytes?: number | undefined;
-  /** Called for each complete fragment, and for each ack for one. Without it, both are skipped. */
+  /** Callbacks for each complete fragment and each fragment ack. Without them, both kinds of frame are skipped. */
   readonly fragments?: { received(): void; acked(timing: AckTiming | undefined): void };
 }
 

@@ -56,7 +56,7 @@ export interface ClassicRefusal {
    * - `incomplete`: the other side ended in the middle of a message.
    */
   readonly reason: "not-a-message" | "ambiguous" | "too-long" | "not-utf8" | "incomplete";
-  /** Number of bytes thrown away: all that were undecided. */
+  /** The number of discarded bytes, which includes all bytes that had not been parsed. */
   readonly bytes: number;
   /** The first of these bytes in printable ASCII, others as `\xhh`. At most 80 characters, safe in a log. */
   readonly preview: string;

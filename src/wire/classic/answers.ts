@@ -13,16 +13,19 @@ export const replyHead = "Liveness Reply:";
 /** An answer, the reason why the text is not one, or `wait` if more bytes are needed. */
 export type AnswerReading = ClassicMessage | TextRefusal | "wait";
 
-/** Reads `New Connect Accepted`. Decides as soon as the text is complete. */
+/** Reads `New Connect Accepted`. The message is returned as soon as its text is complete. */
 export function readConnectAccepted(text: string, moment: Moment): AnswerReading {
   const answer = text.slice(skipSeparators(text, 0));
   if (answer.startsWith(connectAccepted)) return { type: "connect-accepted" };
   if (!connectAccepted.startsWith(answer)) return "not-a-message";
-  // A close without any text is a refusal: a valid outcome, but not a message.
+  // A classic peer refuses a connect request by closing without a reply. That is valid, but produces no message.
   return moment === "ended" && answer !== "" ? "incomplete" : "wait";
 }
 
-/** Reads `Liveness Reply:ts:ip:own-ip`. Decides at the first character of the last field, which is unused. */
+/**
+ * Reads `Liveness Reply:ts:ip:own-ip`. The last field is unused, so the message is returned as soon as that field's
+ * first character has arrived.
+ */
 export function readLivenessReply(text: string, moment: Moment): AnswerReading {
   const start = skipSeparators(text, 0);
   let end = start;

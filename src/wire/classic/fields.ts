@@ -9,7 +9,7 @@ export const livenessHead = "Liveness Request:";
 export const deathMark = "Dead Node";
 /** Beginning of a death report. */
 export const deathHead = `${deathMark}:`;
-/** Beginnings that are fixed texts. Gossip and registrations begin with a number or a name. */
+/** The fixed prefixes (*heads*) of messages. Gossip and registrations have none, and begin with a number or a name. */
 export const heads: readonly string[] = [connectHead, livenessHead, deathHead];
 /** Beginning of the fourth field of a gossip. */
 export const gossipMark = "GOSSIP";
@@ -46,8 +46,8 @@ export function stripSeparators(text: string): string {
 
 /**
  * Splits a string at its colons, but not inside `[…]`, so that an IPv6 address is one field. The last of at most
- * `limit` fields has the rest of the text, with its colons. A bracket that is not closed reaches to the end of the
- * text: the address may be cut in two, and its rest must not become further fields.
+ * `limit` fields has the rest of the text, with its colons. An unclosed bracket extends to the end of the text, because
+ * the rest of the address may not have arrived yet, and its colons must not start further fields.
  */
 export function splitFields(text: string, limit: number): string[] {
   const fields: string[] = [];
@@ -89,7 +89,7 @@ export function isPlain(text: string): boolean {
   return true;
 }
 
-/** The address in two fields; undefined if it is impossible. IPv6 must be in brackets. */
+/** Parses an address from its IP and port fields. Undefined if it is invalid. IPv6 must be in brackets. */
 export function readAddress(ip: string, port: string): Address | undefined {
   if (!looksLikePort(port) || !isIpOrName(ip)) return undefined;
   return joinAddress(ip, Number(port));

@@ -1,4 +1,7 @@
-/** Undecided bytes of a connection, in one growing buffer: a thousand tiny pieces cost one array. */
+/**
+ * The bytes of a connection that are not parsed yet. They share one growing buffer, so that many tiny chunks don't each
+ * need an array.
+ */
 export class HeldBytes {
   #buffer: Uint8Array = new Uint8Array(0);
   #length = 0;

@@ -25,13 +25,16 @@ import {
   stripSeparators,
 } from "./fields.js";
 
-/** What may still come. `open`: more bytes. `quiet`: probably nothing, after a pause. `ended`: nothing. */
+/**
+ * Whether more bytes may arrive. They may if the connection is `open`, probably won't if it has gone `quiet`, and can't
+ * if it has `ended`.
+ */
 export type Moment = "open" | "quiet" | "ended";
 
 /** The result of reading a string. */
 export interface TextReading {
   readonly messages: ClassicMessage[];
-  /** Number of characters that are decided. */
+  /** The number of characters that were parsed, and can be discarded. */
   readonly consumed: number;
   /** Why reading has stopped. */
   readonly refusal?: TextRefusal;
@@ -52,7 +55,7 @@ export interface RequestsContext {
   readonly first: boolean;
 }
 
-/** Reads all messages that can be decided now. */
+/** Reads all messages whose end is already known. */
 export function readRequests(text: string, context: RequestsContext): TextReading {
   const messages: ClassicMessage[] = [];
   let at = 0;
@@ -111,10 +114,10 @@ function readGossip(text: string, header: GossipHeader, alone: boolean, moment: 
 }
 
 /**
- * A gossip has any text, kept byte for byte. It ends only where another gossip begins: `ts:ip:port:GOSSIP` with ten
- * digits of seconds (the years 2001–2286), so in `GOSSIP11731234567.8:…` the last ten digits are the next timestamp. A
- * numbered gossip (`GOSSIP7`) also ends at a fixed head. Text that a person typed does not: typing `Dead Node:…` must
- * not report a death.
+ * Finds the end of a gossip. Its body can be any text, so it ends only where another gossip begins with
+ * `ts:ip:port:GOSSIP`. A timestamp has ten digits of seconds (the years 2001–2286), so in `GOSSIP11731234567.8:…` the
+ * last ten digits are the next timestamp. A numbered gossip (`GOSSIP7`) also ends at a fixed head. Text that a person
+ * typed does not: typing `Dead Node:…` must not report a death.
  */
 function endOfGossip(text: string, bodyAt: number): number | undefined {
   let afterNumber = bodyAt + gossipMark.length;
@@ -202,7 +205,7 @@ function parseHeaded(text: string): ClassicMessage | TextRefusal {
   const address = readAddress(first, second);
   if (address === undefined) return "not-a-message";
   if (text.startsWith(connectHead)) return { type: "connect-request", from: address };
-  // Only the address counts. A death matters even if the other fields are wrong.
+  // Only the address is required, because the reported death matters even if the other fields are invalid.
   const timestamp = isTimestamp(third) ? third : "";
   return { type: "death-report", dead: address, timestamp, reporterIp: isPlain(fourth) ? fourth : "" };
 }
@@ -223,8 +226,8 @@ function readRegistrations(text: string, moment: Moment, remoteIp: string): Step
 }
 
 /**
- * Whether a message may begin like this text, which has no complete head. A rough check: it refuses a web browser at
- * its first blank, and waits if a registration is followed by half a message.
+ * Whether this text, which has no complete head, could be the beginning of a message. The check is approximate. It
+ * rejects an HTTP request at its first space, but accepts a registration that is followed by part of another message.
  */
 function couldBegin(text: string): boolean {
   if (heads.some((head) => head.startsWith(text))) return true;
@@ -241,9 +244,9 @@ function couldBegin(text: string): boolean {
 
 /**
  * Splits registrations that have no separator, which can be ambiguous: `127.0.0.1:5001127.0.0.1:5002` is 5001 and
- * 127.0.0.1, or 50011 and 27.0.0.1. If there is only one way to split them so that each IP is the connection's source
- * or "any", it wins. Otherwise there must be only one way at all. Pieces between colons are split one by one, not in
- * all combinations.
+ * 127.0.0.1, or 50011 and 27.0.0.1. If exactly one split makes every IP the connection's source or a wildcard, that
+ * split is used. Otherwise the text is accepted only if it has a single valid split. Pieces between colons are split
+ * one by one, not in all combinations.
  */
 function splitRegistrations(text: string, remoteIp: string): Address[] | "ambiguous" | undefined {
   const [firstIp, ...pieces] = splitFields(text, text.length + 1).map((piece) => piece.trimEnd());

@@ -1,8 +1,8 @@
 /**
- * Decodes a piece of a byte stream as far as it is UTF-8.
+ * Decodes the longest prefix of a chunk that is valid UTF-8.
  *
- * A `TextDecoder` says only whether all bytes are valid. A stream needs three answers: whole characters, the beginning
- * of one, or a byte that can't be part of one. So the messages before an invalid byte are still read.
+ * A `TextDecoder` says only whether all bytes are valid. A stream reader must also tell an unfinished character from an
+ * invalid byte, and must still get the messages that precede either.
  */
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });

@@ -1,4 +1,4 @@
-/** An address in few bytes: its kind, the IP or name, and the port. Each address has exactly one form. */
+/** Encodes an address compactly, as its kind, its IP or name, and its port. Each address has exactly one encoding. */
 import { type Address, isIPv4, joinAddress, splitAddress } from "../../core/model/address.js";
 import type { ByteReader } from "./byte-reader.js";
 import { ByteWriter } from "./byte-writer.js";

@@ -1,6 +1,6 @@
 /**
- * A batch as bytes. Its publisher encodes it once, and all others keep these bytes and pass them on. The messages are
- * checked when the batch arrives, and read only when they are needed.
+ * Encodes and decodes batches. The publisher encodes a batch once, and all other peers store and forward those bytes.
+ * The messages are checked when the batch arrives, and read only when they are needed.
  *
  * A note is a field of its message. Broadcasts and signed frames use a second form: see `notes-in-topics.ts`.
  */
@@ -46,7 +46,7 @@ export function batchFrameMaxBytes(maxPayloadBytes: number): number {
 }
 
 /**
- * The bytes of a batch. Neither they nor the batch may change afterwards.
+ * Encodes a batch. The caller must not change the batch or the returned bytes afterwards.
  *
  * @param mayHaveNoteFields - true for an unsigned direct message. Other batches get the same bytes at each call
  * @throws RangeError for a batch that every reader would refuse

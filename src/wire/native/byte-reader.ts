@@ -20,7 +20,7 @@ const recentTexts = new RecentTexts((bytes) => decoder.decode(bytes));
 /** Enough for an address and a few topics. */
 const repeatedMaxBytes = 128;
 
-/** What was last read at one place of a frame. `length` is 0 if its bytes are not remembered. */
+/** The cached bytes and value of a field that `repeated` has read. `length` is 0 if no bytes are cached. */
 interface Repeated {
   readonly bytes: Uint8Array;
   length: number;
@@ -78,7 +78,7 @@ export class ByteReader {
   varint(most = Number.MAX_SAFE_INTEGER): number {
     let value = 0;
     for (let shift = 0; ; shift += 7) {
-      // The ninth byte: the number has more than 53 bits, or a form that is too long.
+      // A ninth byte means that the number has more than 53 bits, or is not in its shortest form.
       if (shift > 49) this.fail("bad-number", "a number of more than eight bytes");
       if (this.at >= this.#end) this.#truncated();
       const byte = this.#bytes[this.at++]!;

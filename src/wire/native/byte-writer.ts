@@ -25,7 +25,7 @@ export const maxTextBytes = 255;
 export class ByteWriter {
   #pieces: Uint8Array[] = [];
   #block: Uint8Array = new Uint8Array(0);
-  /** Index in the current block. The bytes from here on are in no piece yet. */
+  /** The index in the current block of the first byte that has not been added to `#pieces` yet. */
   #pieceStart = 0;
   #frameStart = 0;
   #at = 0;
@@ -89,7 +89,10 @@ export class ByteWriter {
     return pieces;
   }
 
-  /** The bytes that `write` writes. The next call overwrites them. Only for a writer that writes no frames. */
+  /**
+   * Encodes values without a frame, and returns their bytes, which the next call overwrites. Don't use this on a writer
+   * that also writes frames.
+   */
   alone(write: (to: ByteWriter) => void): Uint8Array {
     this.dropFrame();
     write(this);
@@ -160,7 +163,7 @@ export class ByteWriter {
     this.#at += bytes.length;
   }
 
-  /** The frames before the current one become a piece; the current one moves to a larger block. */
+  /** Allocates a new block. Finished frames are added to `#pieces`, and the unfinished frame is copied to the block. */
   #nextBlock(count: number): void {
     const begun = this.#block.subarray(this.#frameStart, this.#at);
     const block = new Uint8Array(Math.max(this.#nextBlockBytes, 2 * begun.length + count));

@@ -38,7 +38,7 @@ export const u8: Field<number> = { write: (to, value) => to.u8(value), read: (fr
 /** 0 to 2^53 − 1, in the shortest form only. */
 export const varint: Field<number> = { write: (to, value) => to.varint(value), read: (from) => from.varint() };
 
-/** Maximum of a number that grows on its way. Honest messages never reach it: in milliseconds, it is 34 years. */
+/** The cap for a number that grows at each hop. Honest peers never reach it: in milliseconds, it is 34 years. */
 export const growingMax = 2 ** 40;
 
 /**
@@ -178,8 +178,8 @@ const sameTree = 2;
 const ownTree = 4;
 
 /**
- * The entries of an `ihave`. Most of them have the origin and tree of the entry before. An entry leaves out what it
- * shares with that one, so it takes 4 bytes in place of 43.
+ * The entries of an `ihave`. Most entries have the same origin and tree as the previous one. Repeated fields are
+ * omitted, so such an entry takes 4 bytes instead of 43.
  */
 export const announcements: Field<readonly Announcement[]> = {
   write(to, entries) {

@@ -1,6 +1,6 @@
 /**
- * A large broadcast crosses a link in fragments, so that other frames can overtake it. The bodies of all fragments are
- * a second sequence of frames.
+ * A large broadcast crosses a link in fragments, so that other frames can overtake it. The concatenated bodies of the
+ * fragments form an inner stream of frames.
  */
 import type { AckTiming } from "../../core/timing/ack-delay.js";
 import { type Field, record, varint } from "./fields.js";
@@ -15,5 +15,8 @@ export const ackTimingFields = { sentAt: varint, delayMs: varint } as const;
 /** The body of a fragment's ack. Releases up to 0.5 leave it empty, and skip it. */
 export const fragmentAckBody: Field<AckTiming> = record<AckTiming>(ackTimingFields);
 
-/** Each fragment costs an ack, so a fast link has large ones. A reader passes them on as they come. */
+/**
+ * The maximum size of a fragment. It is large because each fragment costs an ack. The reader does not buffer a whole
+ * fragment, but passes its bytes to the inner stream as they arrive.
+ */
 export const fragmentMaxBytes = 1_048_576;

@@ -57,7 +57,7 @@ export function recycle(bytes: Uint8Array): void {
   spareBytes += size;
 }
 
-/** Adds up to an eighth, so that batches of similar length fit into each other's buffers. */
+/** Rounds a size up by at most an eighth, so that batches of similar length can reuse each other's buffers. */
 function roundedUp(length: number): number {
   const step = 1 << (28 - Math.clz32(length));
   return Math.ceil(length / step) * step;

@@ -163,8 +163,8 @@ export const codecs: { readonly [Type in Message["type"]]: Codec<MessageOf<Type>
 };
 
 /**
- * The most frequent frame, so its fields are spelled out. The byte of `wantsReceipt` also says whether a `forward`
- * follows.
+ * The codec of `straight`. This is the most frequent frame, so its fields are encoded inline for speed. The byte of
+ * `wantsReceipt` also says whether a `forward` follows.
  */
 function straightCodec(): Codec<Straight> {
   const forward = record<Forward>({ tree: peerId, to: list(u32, listMax) });
@@ -205,7 +205,7 @@ function straightCodec(): Codec<Straight> {
   };
 }
 
-/** A type without a batch. */
+/** Creates the codec for a message type without a batch. */
 function plain<Type extends Message["type"]>(
   type: Type,
   code: number,
@@ -217,7 +217,7 @@ function plain<Type extends Message["type"]>(
   return { code, carriesBatch: false, open, ...record<MessageOf<Type>>(row, type) };
 }
 
-/** A type that ends with a batch, which fills the rest of the frame. */
+/** Creates the codec for a message type that ends with a batch, which fills the rest of the frame. */
 function withBatch<Type extends "gossip" | "repair" | "direct">(
   type: Type,
   code: number,
@@ -226,7 +226,7 @@ function withBatch<Type extends "gossip" | "repair" | "direct">(
   const head = plain(type, code, fields as FieldsOf<MessageOf<Type>>);
   const read = (from: ByteReader) => {
     const message = head.read(from);
-    // A copy of the message with one more field would take 3 % of the CPU time with small batches.
+    // Add the field in place, because copying the message would take 3 % of the CPU time with small batches.
     (message as { batch: unknown }).batch = readBatch(from);
     return message;
   };

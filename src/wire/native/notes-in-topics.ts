@@ -4,7 +4,7 @@
  */
 import { maxTextBytes } from "./byte-writer.js";
 
-/** The topics, then the notes as lines of one string, cut into pieces that fit the list. */
+/** Appends the notes to a topic list. They are joined with line breaks, and cut into entries of at most 255 bytes. */
 export function withNotes(topics: readonly string[], notes: readonly string[]): string[] {
   const text = notes.join("\n");
   const list = [...topics];

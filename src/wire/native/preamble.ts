@@ -6,7 +6,7 @@
  */
 export const preambleMagic: readonly number[] = [0xf6, 0x48, 0x53];
 
-/** Version of the frames. The version in a hello is that of their content. */
+/** The version of the framing. The version in a hello applies to the contents of the frames instead. */
 export const framingVersion = 2;
 
 /**

@@ -12,7 +12,10 @@ const maxBytes = 64;
 /** A table of fixed size. Each string has one possible slot, and replaces the string that was there. */
 export class RecentTexts {
   readonly #spell: (bytes: Uint8Array) => string;
-  /** An array for each slot would take 200 bytes more, and make the heap grow for months as new peers fill the table. */
+  /**
+   * All slots share one array. A separate array per slot would take 200 bytes more, and make the heap grow for months
+   * as new peers fill the table.
+   */
   readonly #bytes = new Uint8Array(slotCount * maxBytes);
   readonly #lengths = new Uint8Array(slotCount);
   readonly #texts: string[] = new Array<string>(slotCount).fill("");

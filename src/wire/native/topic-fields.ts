@@ -32,8 +32,8 @@ export const topicPage: Field<TopicPage> = record<TopicPage>({ ...pageFields, pr
 /** A position in the log of a process. */
 export const topicHead: Field<TopicHead> = record<TopicHead>(headFields);
 
-/** A request to all peers. */
+/** A poll, which asks all peers for an ack. */
 export const poll: Field<Poll> = record<Poll>({ nonce: varint, kind: choice(...pollKinds), ...headFields });
 
-/** The answer of one peer. */
+/** One peer's ack of a poll. */
 export const pollAck: Field<PollAck> = record<PollAck>({ nonce: varint, ...headFields });
