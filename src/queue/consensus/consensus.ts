@@ -3,13 +3,14 @@
  * synchronous state machine without a clock, and knows nothing of the state that is replicated.
  *
  * It is Raft with single-server changes, apart from three things. Membership proposes the candidate, so there are no
- * election timers. The candidate reads the voters' copies and continues the furthest, as in Viewstamped Replication, so
- * it needs neither the longest log nor a seat. And followers get snapshots, so positions start anew in each term.
+ * election timers. The candidate reads the voters' copies and continues from the most advanced one, as in Viewstamped
+ * Replication, so it needs neither the longest log nor a *seat* (a place in the voter list). And followers get
+ * snapshots, so positions start anew in each term.
  *
- * A binding list is safe by six rules:
+ * Six rules make a binding list (see `voter-list.ts`) safe:
  *
  * 1. Elections, confirmations and leases need a majority of the stored voters.
- * 2. A voter is a copy, and one that may have forgotten something has a new ID.
+ * 2. A voter is a stored copy, not a process. A copy that may have lost data gets a new ID.
  * 3. A change adds or removes one voter, so that the majorities before and after it overlap.
  * 4. A change waits until the previous one is confirmed, so that at most two lists are in use.
  * 5. A new leader confirms its list before it changes it, which outranks the unconfirmed changes of earlier leaders.
@@ -31,7 +32,7 @@ import { isBinding, type KnownList, type Membership, overruled, supersedes, type
  */
 export type Phase = "voting" | "waiting" | "elected" | "resigned";
 
-/** What a candidate knows when it stands. */
+/** What a candidate knows at the start of its election. */
 export interface Candidate {
   readonly name: string;
   readonly copyId: string;
@@ -56,16 +57,18 @@ export class Consensus {
   readonly phase: Phase = "voting";
   /** The position up to which the log can't be undone. It never falls. */
   readonly confirmed: number = 0;
-  /** Counts the times that the leader had to ask whether it leads. A follower whose grant is lower must be called. */
+  /** The number of leadership checks so far. A follower whose last grant is from an earlier round must be called. */
   readonly round: number = 0;
   readonly copies: number;
   /** Whether a quorum is a majority of the voters, as opposed to any `copies` replicas. */
   readonly needsMajority: boolean = false;
   /** How many more followers a quorum needs. Negative if there are more than enough. */
   readonly missingFollowers: number = 0;
-  /** Whether the replicas in sight will be a quorum once they have caught up. */
+  /** Whether the reachable replicas will be a quorum once they have caught up. */
   readonly hasQuorumInSight: boolean = false;
-  /** Rises with each change other than a position or a grant, so that callers can keep what they derive. */
+  /**
+   * Rises with each change other than a position or a grant, so that callers can cache values derived from this state.
+   */
   readonly revision: number = 0;
   #known: KnownList;
   /** A binding list stays in force until the change that ends it is confirmed. */
@@ -194,7 +197,7 @@ export class Consensus {
     const replica = this.#other(from);
     Object.assign(replica, { state: nextState(replica.state, "merging"), copyId, isDurable });
     if (this.phase === "voting") this.#leases.set(from, leases);
-    // An open quorum does not depend on the list, so a later list is not a reason to resign.
+    // Unless one of the lists is binding, the quorum does not depend on them, so a later list is no reason to resign.
     const matters = this.phase === "voting" || this.needsMajority || isBinding(known.list);
     const isLater = matters && supersedes(known, this.#known);
     if (isLater) this.#known = known;
@@ -232,7 +235,10 @@ export class Consensus {
     return forMs > 0 ? [{ type: "vote" }, { type: "wait", forMs }] : [{ type: "vote" }];
   }
 
-  /** A candidate that crashed before its vote was on disk could help an earlier leader to confirm something. */
+  /**
+   * Whether the term may begin. Under a binding list, the candidate's own vote must be on disk first. Otherwise it
+   * could crash, forget the vote, and help an earlier leader to confirm a change.
+   */
   get #mayBegin(): boolean {
     if (this.phase !== "waiting" || this.#awaitsLeases) return false;
     return !this.needsMajority || (!this.#awaitsOwnVote && this.isQuorum(isMerged));
@@ -243,7 +249,10 @@ export class Consensus {
     return [{ type: "begin", list: this.#change(this.list) }];
   }
 
-  /** A candidate may note who has left, but that must not make its list outrank those of elected leaders. */
+  /**
+   * Applies a change to the list. Before its election, a candidate may record which voters have left, but the list
+   * keeps its old term, so that it does not outrank the lists of elected leaders.
+   */
   #change({ voters, copies, chosenBy }: Membership): VoterList {
     const { list, term } = this;
     const next = { ...list, voters, copies, chosenBy, index: list.index + 1 };

@@ -1,12 +1,15 @@
 /**
  * How a leader knows that it still leads. It can't tell by itself: it may have been frozen or cut off for a minute.
  *
- * A follower that takes a request has not voted for a later leader, and any later one needs its vote or that of another
- * follower of the same quorum. So the replies of a quorum show that the leader still led when it sent the requests. They
- * also grant it a *lease*, which the next leader waits for. That saves a round trip for each read.
+ * A follower that accepts a request has not voted for a later leader, and a later leader needs the vote of at least one
+ * member of each quorum. So the replies of a quorum show that the leader still led when it sent the requests. They also
+ * grant it a *lease*: the next leader waits until that has expired. The lease saves a round trip for each read.
  */
 
-/** The length of a lease. A failover may have to wait this long. Slower round trips are needed for each read. */
+/**
+ * The length of a lease. A failover may have to wait this long. If a round trip takes longer, a lease expires before it
+ * arrives, and each read needs its own round trip.
+ */
 export const leaseMs = 250;
 
 /** The last request that a follower has taken. */
@@ -17,7 +20,7 @@ export interface Grant {
   readonly round: number;
 }
 
-/** A lease that still lasts. `holder` is empty for one from before a restart. */
+/** A lease that has not expired. `holder` is empty if the lease may have been granted before a restart. */
 export interface OpenLease {
   readonly holder: string;
   readonly leftMs: number;

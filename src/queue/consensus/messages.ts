@@ -13,7 +13,7 @@ interface Answer {
 
 /** Something that has happened to a leader. */
 export type Input =
-  /** The other replicas in sight have changed. */
+  /** The set of reachable replicas has changed. */
   | { readonly type: "replicas"; readonly names: readonly string[] }
   /** Sets how many replicas are a quorum while the list is not binding. */
   | { readonly type: "copies"; readonly copies: number }
@@ -21,7 +21,7 @@ export type Input =
   | ({ readonly type: "vote"; readonly known: KnownList; readonly leases: readonly OpenLease[] } & Answer)
   /** The leader's state now contains the replica's. */
   | { readonly type: "merged"; readonly replica: string }
-  /** A session has moved on. `voting` means that it has ended. */
+  /** A session has entered a new state. `voting` means that the session has ended. */
   | { readonly type: "link"; readonly replica: string; readonly state: LinkState }
   /** No further vote is awaited. `leases`: those that the leader's own replica has granted. */
   | { readonly type: "count"; readonly leases: readonly OpenLease[]; hasLeft(holder: string): boolean }
@@ -53,5 +53,5 @@ export type Effect =
   | { readonly type: "begin"; readonly list: VoterList }
   /** Append this list to the log. */
   | { readonly type: "store"; readonly list: VoterList }
-  /** The votes were counted against an outdated list. Stand again in a higher term. */
+  /** The votes were counted against an outdated list. Start a new election in a higher term. */
   | { readonly type: "resign" };

@@ -2,18 +2,20 @@
 import type { Progress } from "./progress.js";
 import { type Membership, majorityOf } from "./voter-list.js";
 
-/** One rule for a quorum. It reads the replicas' progress live, and is made anew when they or their IDs change. */
+/**
+ * One rule for a quorum. It reads the replicas' progress live, and is made anew when the replicas or their IDs change.
+ */
 export interface Quorum {
   /** How many more replicas would have to pass a test. Negative if there are more than enough. */
   shortfall(passes: (replica: Progress) => boolean): number;
 }
 
 /**
- * A majority of the voters. The leader counts only if it is one.
+ * A majority of the voters. The leader counts only if it is a voter.
  *
- * A copied directory gives two replicas one ID, until the leader has one of them take a new one. Either may be the one
- * that keeps it, so the voter counts once, and only if both pass. A replica without a session is ignored next to one
- * that has a session, because it is usually the last process of the same directory.
+ * A copied directory gives two replicas one ID, until the leader has one of them take a new one. Either replica may end
+ * up keeping the ID, so the voter counts once, and only if both pass the test. If only one of them has a session, the
+ * other is ignored, because it is usually the previous process of the same directory.
  */
 export function majorityQuorum(list: Membership, replicas: readonly Progress[]): Quorum {
   const needed = majorityOf(list);
@@ -31,7 +33,10 @@ export function majorityQuorum(list: Membership, replicas: readonly Progress[]):
   };
 }
 
-/** The leader and any others, `copies` in all. Two such sets overlap only among up to 2 × `copies` − 1 replicas. */
+/**
+ * An *open* quorum: the leader and any other replicas, `copies` in all. Two such quorums are sure to overlap only if
+ * there are at most 2 × `copies` − 1 replicas.
+ */
 export function openQuorum(copies: number, others: readonly Progress[]): Quorum {
   return {
     shortfall(passes) {

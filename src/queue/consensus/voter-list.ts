@@ -1,7 +1,7 @@
 /**
  * The membership of a queue, which is part of its replicated state.
  *
- * If replicas took whoever is in sight for the members, two groups that can't see each other would both continue. So the
+ * If the members were simply the reachable replicas, two groups that can't see each other would both continue. So the
  * log stores the voters, and a list applies as soon as a replica has it.
  *
  * Waiting for a voter makes sense only if its copy comes back. So a list is *binding* only with three or more data
@@ -13,7 +13,10 @@ export type CopyKind = "directory" | "file" | "temporary";
 
 /** One copy in the list. */
 export interface Voter {
-  /** It is stored with the copy. A copy that is new, wiped or damaged has forgotten its votes, and gets a new ID. */
+  /**
+   * The copy's ID, which is stored with the copy. A copy that is new, wiped or damaged has forgotten its votes, and
+   * gets a new ID.
+   */
   readonly id: string;
   readonly kind: CopyKind;
   /** Where the copy was last seen. */
@@ -24,7 +27,7 @@ export interface Voter {
 
 /** What a leader may change. */
 export interface Membership {
-  /** Empty while a replica's release knows no voters. */
+  /** Empty while any replica runs a release without voters. */
   readonly voters: readonly Voter[];
   readonly copies: number;
   /** Who has chosen `copies`, unless it is a default. An operator does so in a recovery. */
@@ -33,11 +36,17 @@ export interface Membership {
 
 /** A membership and its version. Lists are ordered by `since`, then by `term`, and then by `index`. */
 export interface VoterList extends Membership {
-  /** Drawn for a queue's first list, and inherited by all later ones. */
+  /** A unique ID that is chosen for a queue's first list, and inherited by all later lists. */
   readonly lineage: string;
-  /** The last term in which the list was set without needing a majority. So a recovery outranks the voters that it drops. */
+  /**
+   * The last term in which the list was set without needing a majority. Lists are compared by this first, so the list
+   * from a recovery outranks the lists of the voters that it has dropped.
+   */
   readonly since: number;
-  /** Each leader writes the list again as its first change. So the latest list is that of the copy that is furthest on. */
+  /**
+   * The term in which the list was written. Each leader rewrites the list as its first change, so the most advanced
+   * copy has the latest list.
+   */
   readonly term: number;
   readonly index: number;
 }
@@ -50,7 +59,7 @@ export function isBinding({ voters }: Pick<Membership, "voters">): boolean {
   return voters.filter(({ kind }) => kind === "directory").length >= 3;
 }
 
-/** The fewest voters of which any two sets overlap. */
+/** The size of a majority of the voters. */
 export function majorityOf({ voters }: Pick<Membership, "voters">): number {
   return Math.floor(voters.length / 2) + 1;
 }
@@ -65,9 +74,9 @@ export interface KnownList {
 }
 
 /**
- * Whether the first list replaces the second. Two empty replicas may found a queue before they meet the last voter of
- * the real one, and their later term must not end its wait. So a list that is not binding replaces a binding one only
- * if it descends from it.
+ * Whether the first list replaces the second. Two empty replicas may create a new queue before they meet a surviving
+ * voter of the original queue. Their term is later, but that voter must keep waiting for its own majority. So a list
+ * that is not binding replaces a binding one only if it descends from it.
  */
 export function supersedes(one: KnownList, other: KnownList): boolean {
   const [a, b] = [one.list, other.list];
