@@ -2,8 +2,8 @@
  * Chooses the queue's clock after all replicas have restarted.
  *
  * Each then has only its machine's clock, and the first to boot may be hours off. So the leader takes the median of the
- * replicas' readings. Of two that disagree it takes the earlier, which starts no job early, and asks the next replica
- * that returns.
+ * replicas' readings. If there are only two readings and they disagree, it uses the earlier one, so that no job starts
+ * early, and also asks the next replica that returns.
  */
 
 import type { Consensus } from "../consensus/consensus.js";
@@ -11,7 +11,7 @@ import type { Vote } from "../protocol/messages.js";
 import { isStranger } from "../recovery/foundings.js";
 import type { Term } from "./term.js";
 
-/** Machines with correct clocks differ by less. */
+/** Correct clocks of different machines differ by less than this. */
 const toleranceMs = 1_000;
 
 /** With fewer voters, no majority can tell which clock is wrong. */
@@ -21,7 +21,10 @@ const votersMin = 3;
 export class BootClocks {
   readonly #term: Term;
   readonly #consensus: Consensus;
-  /** Relative to this process's monotonic clock. By the ID of the copy, so that one that restarts counts once. */
+  /**
+   * Each replica's clock, as an offset from this process's monotonic clock. The key is the copy's ID, so a replica that
+   * restarts counts once.
+   */
   readonly #offsetsMs = new Map<string | undefined, number>();
 
   constructor(term: Term, consensus: Consensus) {
@@ -34,7 +37,10 @@ export class BootClocks {
     return !this.#term.copy.isClockFinal && this.#consensus.list.voters.length >= votersMin;
   }
 
-  /** Takes the reading of a vote. A replica that has kept running, or has followed such a leader, knows the time. */
+  /**
+   * Records the clock reading in a vote. A reading is final if its replica has kept running, or has followed a leader
+   * that has, and is then preferred to the median.
+   */
   take({ copyId, voters, clock, history, foundings = [] }: Vote): void {
     const { copy } = this.#term;
     if (!this.isOpen || clock === undefined || voters?.lineage !== this.#consensus.list.lineage) return;
@@ -52,7 +58,10 @@ export class BootClocks {
     copy.setClock(stays ? copy.now : now, isFinal);
   }
 
-  /** Makes an elected leader's clock final, unless a voter has yet to return. @param present - the IDs in sight */
+  /**
+   * Makes an elected leader's clock final, unless a voter has yet to return. @param present - the copy IDs of the
+   * reachable replicas
+   */
   finishUnlessAwaiting(present: readonly (string | undefined)[]): void {
     const { copy } = this.#term;
     const { phase, list } = this.#consensus;

@@ -1,4 +1,7 @@
-/** When a change is durable: the leader's file has it or has failed, and so do the followers that its purpose needs. */
+/**
+ * Defines when a change is durable. The leader's own write must have finished or failed, and enough followers must have
+ * the change. How many are enough depends on the durability level.
+ */
 
 /** What a leader knows of one other replica. */
 export interface Follower {

@@ -41,8 +41,8 @@ export function followerSnapshot(
   for (const record of store.values()) replacements.push(record);
   // The horizon comes last, because it is true only for a replica that has all jobs.
   if (!store.isCleared) replacements.push({ type: "horizon", at: store.horizon });
-  // The follower of an emptied leader would pass for a copy, and silence the warning that jobs are missing. So the
-  // follower is emptied too.
+  // If the leader's copy was emptied, the follower is marked as emptied too. Otherwise it would look like a complete
+  // copy, and suppress the warning that jobs are missing.
   const first: QueueRecord[] = store.isCleared ? [store.pause, { type: "clear" }] : [];
   if (!hasCopy && store.history.length > 0 && !merge?.hadHistory)
     first.push({ type: "history", spans: partialHistory });

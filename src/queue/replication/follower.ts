@@ -37,7 +37,7 @@ interface Session {
   state: keyof typeof takes;
   /** What is left of the reply to `open` or `fetch`. */
   listing: RecordSource;
-  /** The jobs that `open` has listed, and how many of the first of them the leader is known to have. */
+  /** The jobs that `open` has listed. The leader is known to have the first `merged` of them. */
   listed: StoredJob[];
   merged: number;
   /** The beginning of a group. It is applied with the rest, or dropped with the session. */
@@ -95,7 +95,7 @@ export class Follower {
     this.#session = undefined;
   }
 
-  /** Answers the replica that this process takes for the leader. */
+  /** Answers a request from the replica that this process considers the leader. */
   respond(request: Request<ReplicaOp>): Reply<ReplicaOp> | Promise<Reply<ReplicaOp>> {
     if (request.op === "vote") return this.#vote(request);
     const session = this.#session;
@@ -212,7 +212,8 @@ export class Follower {
       if (!isPartial) session.position = isOpen && reason === undefined ? position : -1;
       changes.notify();
       if (!isOpen) return refusal;
-      // The last page of a snapshot must still count as loaded.
+      // The allowance is read before `hasSnapshot` is set, so that the jobs in a snapshot's last page count as loaded,
+      // and not as new.
       const heap = this.#allowance();
       if (!isPartial) session.hasSnapshot = position >= 0 && !isStandby;
       return { ok: true, reason, claimedNow: copy.clock.claimed, heap, copyId };
@@ -220,7 +221,10 @@ export class Follower {
     return copy.journal === undefined ? confirm(true) : changes.until(copy.flush()).then(confirm);
   }
 
-  /** A copy that is emptied may still be a voter in an outdated list, and must not help that list to a majority. */
+  /**
+   * Whether this request makes the copy give up its ID, because the ID is a duplicate or the copy is being emptied. An
+   * emptied copy may still be a voter in an outdated list, and must not count toward a majority of that list.
+   */
   #losesId({ isStandby, retiredId }: Request<"append">): boolean {
     const { vote, history } = this.#copy.store;
     return vote.copyId !== undefined && (retiredId === vote.copyId || (isStandby === true && history.length > 0));

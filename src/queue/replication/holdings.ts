@@ -11,7 +11,7 @@ export class Holding {
   member: ReplicaMember;
   /** Whether the other replica has confirmed that its file has these jobs. */
   isOnDisk = false;
-  /** Whether the other replica has said that it can't write its file. Only a leader learns either. */
+  /** Whether the other replica has said that it can't write its file. Only a leader learns this and `isOnDisk`. */
   hasFileError = false;
   /** The other replica has all jobs whose order of arrival is below this. */
   readonly below: number = 0;
@@ -40,7 +40,7 @@ export class Holdings {
   readonly #dispensable: () => ReadonlySet<StoredJob>;
   /** By member name. */
   readonly #holdings = new Map<string, Holding>();
-  /** Replicas that have drained have left the jobs below this order of arrival in their files. */
+  /** All jobs whose order of arrival is below this are in the file of a replica that has drained. */
   #filedBelow = 0;
   #leaderName: string | undefined;
 
@@ -69,8 +69,10 @@ export class Holdings {
   }
 
   /**
-   * @returns whether a replica has drained that has left the changes so far in its file, or that has led, and so has
-   * reported those that it could not save
+   * Updates the holdings after the members have changed.
+   *
+   * @returns whether a replica with a file has just drained, and has accounted for the changes so far: either its file
+   *   has them, or it was the leader, and has itself reported any that it could not save
    */
   membersChanged(replicas: readonly ReplicaMember[]): boolean {
     let hasFiled = false;

@@ -113,7 +113,7 @@ export abstract class Link<Remote extends Member = Member> {
     this.term.merged();
   }
 
-  /** Takes the place of all sessions if the member's release is too old. */
+  /** Called instead of running any session if the member's release is too old. */
   protected refuse(): void {
     this.stopAwaiting();
   }

@@ -92,7 +92,10 @@ export class LocalCopy {
     return this.#clockState === "final";
   }
 
-  /** What this replica contributes to the choice of the clock. One that is behind the stored jobs is known to be wrong. */
+  /**
+   * The clock reading that this replica sends with its vote. A reading that is earlier than the stored jobs must be
+   * wrong, and is omitted.
+   */
   get clockReading(): Vote["clock"] {
     if (this.isClockFinal) return { now: this.now, isFinal: true };
     if (this.#bootSkewMs === undefined) return undefined;
@@ -106,7 +109,7 @@ export class LocalCopy {
     return schedule.runner.monotonicMs?.() ?? schedule.now;
   }
 
-  /** The ID of this copy. One that has none gets it now, and it reaches the file with the next vote. */
+  /** Returns the ID of this copy, and creates one if necessary. A new ID is written to the file with the next vote. */
   ensureId(): string {
     return this.store.vote.copyId || this.renewId();
   }
@@ -130,7 +133,7 @@ export class LocalCopy {
 
   /**
    * The jobs that may end with this replica without counting as lost: the next runs of schedules, unless they are due.
-   * An application that has a file expects its schedules to last, so there they count.
+   * An application that has a file expects its schedules to last, so with a file no run is dispensable.
    */
   get dispensableRuns(): ReadonlySet<StoredJob> {
     if (this.journal !== undefined || this.store.index.pendingRuns.size === 0) return new Set();
@@ -247,8 +250,9 @@ export class LocalCopy {
   }
 
   /**
-   * The vote, the voters and the history after {@link absorb}. The merged copy has all that either has confirmed, so it
-   * keeps the seat of either. A majority may rely on that seat, and then also on the history.
+   * The vote, the voters and the history after {@link absorb}. The merged copy has every change that either store has
+   * confirmed, so it keeps the ID of whichever was a voter. Under a binding list, a majority may depend on that voter,
+   * so the histories are kept too.
    */
   #votesWith(other: Store): QueueRecord[] {
     const own = this.store;
@@ -263,8 +267,8 @@ export class LocalCopy {
   }
 
   /**
-   * Saves the clock's skew. If the file's is too high, jobs would start early after a restart, so a lower one is always
-   * saved.
+   * Saves the clock's skew if it has fallen, or has risen by at least `riseMinMs`. A fall is always saved, because jobs
+   * would start early after a restart if the stored skew were too high.
    */
   #saveSkew(riseMinMs: number): void {
     const { journal } = this;
@@ -275,8 +279,9 @@ export class LocalCopy {
   }
 
   /**
-   * A machine's clock that is set back may be wrong, so the higher skew is usually not saved. But a fast clock that now
-   * agrees with the queue's has been corrected, and the old skew would delay all jobs after a restart.
+   * Saves the skew after a fast clock has been corrected. Setting the machine's clock back raises the skew, which is
+   * usually not saved, because the new time may be wrong. But if the clock was ahead and now agrees with the queue's,
+   * the old skew would delay all jobs after a restart.
    */
   #saveCorrection(): void {
     if (this.journal === undefined || this.journal.skewMs > -agreementMs || !this.isClockFinal) return;

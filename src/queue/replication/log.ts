@@ -78,7 +78,10 @@ export class Log {
     return this.#removals.size > 0;
   }
 
-  /** The history of the leader's copy. The stored one lags behind the log, so a follower's could seem to be ahead of it. */
+  /**
+   * The history of the leader's copy, up to the current position. The stored history lags behind the log, so a follower
+   * could seem to be ahead of it.
+   */
   get history(): History {
     const { history } = this.#term.copy.store;
     if (this.begunAt === undefined) return history;
@@ -86,8 +89,8 @@ export class Log {
   }
 
   /**
-   * Whether a copy with this list can't have diverged from the leader's. A candidate takes a later list before it has
-   * merged that list's copy, so its first list must agree too.
+   * Whether a copy with this list can't have diverged from the leader's. A candidate adopts a later list before it has
+   * merged the copy that the list came from, so until it is elected, its original list is checked too.
    */
   isOneWith(list: VoterList | undefined): boolean {
     const isOwn = this.begunAt !== undefined || shareOneLog(this.#firstList, list);
@@ -140,9 +143,10 @@ export class Log {
   }
 
   /**
-   * The record that tells a follower that it has the log up to this position. Under an open quorum with
-   * 2 × `copies` replicas or more, the others could continue without any replica that has a change. The record then counts the position as confirmed at
-   * once, or a power loss before the confirmation would have the change discarded.
+   * The record that tells a follower that it has the log up to this position. Under an open quorum with 2 × `copies`
+   * replicas or more, the others could continue without any replica that has a change. The record then counts the
+   * position as confirmed at once, because a merge would otherwise discard the change if the power failed before the
+   * follower learned of its confirmation.
    */
   markAt(position: number): QueueRecord {
     const { replicas, stalled } = this.#term.group;

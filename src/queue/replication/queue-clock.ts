@@ -5,7 +5,8 @@
  * also be a correction or a mistake, and following it would start delayed jobs early. So two rules apply:
  *
  * - A step that only catches up with the queue's clock is a correction, which the queue has made already.
- * - The rest counts at once if there is no other replica. Otherwise it counts as far as another replica confirms it.
+ * - Any further part of a step applies at once if there is no other replica. Otherwise it applies only as far as
+ *   another replica confirms it.
  */
 import type { Schedule } from "../../api/scheduling/schedule.js";
 

@@ -20,7 +20,7 @@ const restartMs = 60_000;
 export class ReplicaCount {
   readonly #term: Term;
   readonly #checkLead: () => () => boolean;
-  /** The replicas that this leader has released, and that have yet to go. */
+  /** The replicas that this leader has released, and that have not left yet. */
   readonly #released = new Set<string>();
   /** When the last replica joined, by `schedule.now`. Undefined once all have answered since. */
   #joinedAt: number | undefined;
@@ -86,7 +86,11 @@ export class ReplicaCount {
     this.#lowering = undefined;
   }
 
-  /** If too few replicas are left for a queue, it is being shut down, and the last one has all that was confirmed. */
+  /**
+   * Lowers the stored number. If fewer than `copies` replicas are left, that happens at once, because the queue is
+   * being shut down, and the last replica has every confirmed change. Otherwise the released replica is first given
+   * time to restart.
+   */
   #lower(count: number): void {
     const { group, copies } = this.#term;
     if (count < copies) this.#set(count);

@@ -168,14 +168,17 @@ export class ReplicaLink extends Link<ReplicaMember> {
 
   protected async serve(): Promise<never> {
     for (let merge: Merge | undefined = await this.#merge(await this.#askForVote()); ; merge = undefined) {
-      // A voter of a queue without jobs has only its history, and a standby would lose that.
+      // In a queue without jobs, a voter's copy consists only of its history. Making it a standby would erase that.
       const mayBeVoter = merge?.hadHistory === true && this.#owner.consensus.needsMajority;
       if (this.hasCopy || mayBeVoter || this.copyPlan === "hold") await this.#stream(merge);
       await this.#standBy();
     }
   }
 
-  /** The consensus has forgotten a closed link, and may know another of the same name. */
+  /**
+   * Passes an input to the consensus, unless this link is closed. The consensus has then forgotten the link, and may
+   * have a new one with the same name.
+   */
   #step(input: Input): void {
     if (!this.isClosed) this.#owner.step(input);
   }
@@ -211,9 +214,10 @@ export class ReplicaLink extends Link<ReplicaMember> {
     const merge = new Merge(this.term, owner.log, vote, this.#holding.some);
     this.#writable.hasCopy = await this.#read(merge, "open", [], (record) => merge.take(record));
     await this.#fetch(merge);
-    // The copy that is furthest on goes first, and the others then have nothing to add.
+    // The most advanced copy is merged first, so that the others have nothing to add.
     await this.until(() => compareHistories(history, owner.log.history) <= 0 || !owner.hasEarlierSource(this));
-    // The jobs on which the copies agreed may have been replaced by those of a third one since.
+    // A third copy has been merged meanwhile, and may have changed jobs that were found equal. So the merge starts
+    // again.
     if (merge.relation === "ahead" && owner.adoptions !== adoptions) throw new SessionEnded();
     owner.adopt(merge, this.hasCopy);
     this.term.replica.merged();
@@ -309,7 +313,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
       const head = { position: isComplete ? position : undefined };
       await (isOnePage ? this.#append({ records, ...head }) : this.#appendGroup(records, head));
       this.#holding.setBelow(sentBelow ?? this.#orderAfter(records));
-      // A suspended function keeps its variables, and this one may wait for days after a large group.
+      // The array is emptied to free the records: a suspended function keeps its variables, and this one may now wait
+      // for days.
       records.length = 0;
       if (this.#isDropped(backlog)) return;
       if (isComplete) {
@@ -359,7 +364,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
     this.#enter("standby");
     this.#backlog = backlog;
     backlog.push([{ type: "history", spans: [] }, { type: "resetValues" }, ...store.values().filter(isForStandbys)]);
-    // An empty file must say that it is a standby's, or its replica would not warn if it returned alone.
+    // A standby's empty file is marked with a `clear` record. Without it, the replica would not warn of missing jobs if
+    // it later started alone.
     let isMarked = false;
     const hasHadJobs = (): boolean => !store.isBlank || store.isCleared;
     const needsMark = (): boolean =>
@@ -377,7 +383,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
       if (isNeeded()) return;
       if (this.hasCopy || needsMark()) {
         isMarked = hasHadJobs();
-        // Before the queue's first job that warning would be false, so until then a horizon removes the mark.
+        // The warning of missing jobs would be wrong before the queue's first job, so until then a `horizon` record
+        // cancels the mark.
         if (!isMarked) records.unshift({ type: "horizon", at: -1 });
         records.unshift({ type: "clear" });
         this.#holding.setBelow(0);
@@ -434,8 +441,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
     records: readonly QueueRecord[],
     { position, isStandby }: Pick<Body<"append">, "position" | "isStandby">,
   ): Promise<void> {
-    // A page of a caller's jobs grows by their events. Half of a message is free, so a larger page fits, which saves a
-    // round trip.
+    // Events make a caller's page of jobs larger than one page. A page takes at most half of a message, so a larger one
+    // still fits, and saves a round trip.
     const maxBytes = 1.5 * this.term.group.pageBytes;
     const source = sourceOf(records);
     do {

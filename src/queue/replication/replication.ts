@@ -23,7 +23,7 @@ const holdersAwaitedMs = 10_000;
 
 const always = (): boolean => true;
 
-/** A replica in sight, which may be the leader's own. */
+/** A reachable replica, which may be the leader's own. */
 export interface Seat {
   readonly member: ReplicaMember;
   readonly progress: Progress;
@@ -79,7 +79,7 @@ export class Replication implements Followers, LinkOwner {
     if (store.isCleared) void this.#reportIfStillEmpty();
   }
 
-  /** All replicas in sight, beginning with the leader. */
+  /** All reachable replicas, beginning with the leader. */
   get seats(): Seat[] {
     return [{ member: this.#term.group.leader!, progress: this.consensus.self }, ...this.links];
   }
@@ -94,8 +94,8 @@ export class Replication implements Followers, LinkOwner {
   }
 
   /**
-   * Whether the replicas in sight are too few, so that waiting for them would not help. One that has yet to vote may
-   * turn out to be a voter.
+   * Whether the reachable replicas are too few for a quorum, even once they have caught up. Under a binding list, that
+   * is known only after all have been merged, because a replica that has not voted yet may turn out to be a voter.
    */
   get lacksReplicas(): boolean {
     const { hasQuorumInSight, needsMajority } = this.consensus;
@@ -105,7 +105,7 @@ export class Replication implements Followers, LinkOwner {
 
   /**
    * Whether too few other replicas exist to continue the queue without this leader, and those that it sees have voted
-   * for it. A new directory that expects others can't know how many there are.
+   * for it. It is false for a new data directory that is still alone, which can't know how many other replicas exist.
    */
   get isOnlySide(): boolean {
     const { settings, copy } = this.#term;
@@ -187,10 +187,11 @@ export class Replication implements Followers, LinkOwner {
     const { history } = store;
     const { relation } = merge;
     merge.finish(hasCopy);
-    // The other founding's times are now on this clock, and its absent voters must not restore their own clock.
+    // The times of the other founding have been converted to this clock. The clock becomes final, so that absent voters
+    // can't change it when they return.
     if (merge.isUnion) this.#term.copy.finishClock();
     this.#hasMergedCopy ||= hasCopy;
-    // A copy that is behind may be from before some replicas were released.
+    // The count of a copy that is behind is ignored, because it may include replicas that have been released since.
     if (relation !== "behind") this.replicaCount.raise(merge.replicaCount);
     if (store.history !== history) this.#writable.adoptions++;
   }
@@ -216,7 +217,9 @@ export class Replication implements Followers, LinkOwner {
     this.#twins.separate();
   }
 
-  /** Whether a replica that is further on, or else earlier in the order of succession, has yet to be merged. */
+  /**
+   * Whether a replica whose copy is more advanced, or else earlier in the order of succession, has yet to be merged.
+   */
   hasEarlierSource(link: ReplicaLink): boolean {
     const { replicas } = this.#term.group;
     const rankOf = ({ member }: ReplicaLink): number => replicas.findIndex(({ name }) => name === member.name);
@@ -257,8 +260,8 @@ export class Replication implements Followers, LinkOwner {
   }
 
   /**
-   * A predicate: whether what the leader has read just now is confirmed, and it still leads. That may never be so while
-   * copies are missing.
+   * A predicate: whether what the leader has read just now is confirmed, and it still leads. It may stay false for as
+   * long as copies are missing.
    */
   mayAnswer(): () => boolean {
     return this.#confirmation(this.log.position);

@@ -71,7 +71,10 @@ export interface Term {
   atomically<Value>(change: () => Value): Value;
   /** Soon starts the jobs that can start, and notifies {@link changes}. */
   changed(): void;
-  /** Like {@link changed}, if the log has only been written, sent or confirmed further. That lets no job start. */
+  /**
+   * Like {@link changed}, for when only the writing, sending or confirmation of the log has advanced, which lets no new
+   * job start.
+   */
   progressed(): void;
   /** Like {@link changed}, after a member has reported what it did under other leaders. */
   merged(): void;

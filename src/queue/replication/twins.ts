@@ -2,8 +2,8 @@
  * Gives a copied directory an ID of its own.
  *
  * Two replicas also share an ID briefly when a process takes over the files of a killed one. A new ID would then cost
- * the queue a voter. So they count as copies only if both still answer after the leader has seen them together. By
- * then, both have the leader's log and have voted for it, so either can keep the seat.
+ * the queue a voter. So two replicas are treated as duplicates only if both still answer after the leader has seen them
+ * together. By then, both have the leader's log and have voted for it, so either can keep the seat.
  */
 import type { Progress } from "../consensus/progress.js";
 import type { ReplicaLink } from "./replica-link.js";
