@@ -1,11 +1,11 @@
 /**
- * Decides a queue's `copies`. If each start took it from the environment, a missing variable or a passing script would
- * turn off replication. So it is stored with the voters.
+ * Decides a queue's `copies`. If each start took it from the environment, a missing variable or a short-lived script
+ * would turn off replication. So it is stored with the voters.
  */
 import { isBinding, type Membership } from "../consensus/voter-list.js";
 import type { ReplicaTraits } from "../group/members.js";
 
-/** What one replica in sight wants. */
+/** The `copies` that one reachable replica asks for. */
 export type Wish = Pick<ReplicaTraits, "kind" | "standing" | "asksForCopies"> & {
   readonly copyId: string | undefined;
   readonly wantedCopies: number;
@@ -29,12 +29,13 @@ export function agreedCopies({ voters }: Membership, wishes: readonly Wish[]): n
 
 /**
  * The `copies` in force. Any directory can raise it, and only all voters together can lower it. Under a list that is
- * not binding, a leader that has too few replicas for that number continues with its own.
+ * not binding, a leader that has too few replicas for that number continues with the value from its own options.
  *
- * @param wishes - the leader's first
+ * @param wishes - one for each replica, beginning with the leader
  */
 export function copiesInForce(stored: Membership, wishes: readonly Wish[]): number {
-  // The default of a directory that only lends a copy must not overrule the application while that restarts.
+  // A directory that stores the queue only for another application must not override that application's choice with its
+  // own default while the application restarts.
   const wantedBy = (wish: Wish): number =>
     stored.chosenBy === "application" && isLent(wish) ? stored.copies : wish.wantedCopies;
   const own = wantedBy(wishes[0]!);

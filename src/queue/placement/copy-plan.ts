@@ -32,9 +32,12 @@ export class CopyPlan {
   }
 
   /**
-   * The voters hold copies, and at least `copies` followers do, which with the leader makes one spare. So does the next
-   * leader, for a quick failover, and so do up to `copies` newcomers, because all older replicas may be about to leave
-   * together.
+   * Updates the plan. These replicas hold a copy:
+   *
+   * - The voters.
+   * - At least `copies` followers. Together with the leader, that is one more than needed.
+   * - The next leader, so that a failover is quick.
+   * - Up to `copies` newcomers, because all older replicas may be about to leave together.
    */
   update(): void {
     const { copies, group } = this.#term;
@@ -57,14 +60,20 @@ export class CopyPlan {
     this.#isFixed = links.length <= copies && links.every(({ isStaying }) => isStaying);
   }
 
-  /** Until the leader's list is confirmed, a later leader may count on this replica as a voter. */
+  /**
+   * Plans to drop a replica's copy. The copy is kept until a binding list is confirmed, because a later leader might
+   * still need the replica as a voter.
+   */
   #drop(link: ReplicaLink): void {
     const { needsMajority, isSettled } = this.#replication.consensus;
     const isDropped = link.copyPlan === "drop" && link.state === "standby";
     link.copyPlan = isDropped || isSettled || !needsMajority ? "drop" : "keep";
   }
 
-  /** Whether fewer than `copies` of the replicas ahead of this one may replace it, because the others are only lent. */
+  /**
+   * Whether fewer than `copies` of the preferred replicas can replace this one. Copies that other services lend to the
+   * queue can't: see `mayReplace`.
+   */
   #lacksHeirs(link: ReplicaLink): boolean {
     const { group, copies } = this.#term;
     const { links } = this.#replication;

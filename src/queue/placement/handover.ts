@@ -4,8 +4,8 @@
  * - A leader that is about to drain first fills the replicas that stay: {@link Handover.fillSuccessors}.
  * - A leader that stays lets a replica go once it has merged its jobs, and enough others have them.
  * - The last leader, which drains like all others, lets its followers go and keeps the jobs for a successor.
- * - It leaves when the jobs are finished or in a file, or when no successor can come. The next run of a schedule
- *   does not keep it: see `LocalCopy.dispensableRuns`.
+ * - It leaves when the jobs are finished or in a file, or when no successor can come. The next run of a schedule does
+ *   not make it stay: see `LocalCopy.dispensableRuns`.
  */
 import { type Reply, refusal } from "../protocol/messages.js";
 import type { Durability } from "../replication/durability.js";
@@ -16,7 +16,9 @@ import type { Placement } from "./placement.js";
 
 /** How long the last step of a handover may take, which a slow link or disk must be able to finish. */
 const handoverHoldMs = 20_000;
-/** A new replica counts as ready before its announcement has spread, so the last one waits this long for it. */
+/**
+ * How long the last replica waits for a successor. A new process counts as ready before its announcement has spread.
+ */
 const successorMs = 2_000;
 /**
  * The longest wait of {@link Handover.spread}, whose process is not shutting down, and does not need the other
@@ -30,7 +32,7 @@ const togetherMs = 250;
  * Who keeps the jobs. It follows from the members and their files, so any state can follow any other.
  *
  * - `staying`: the leader does not drain. A draining replica leads only if all replicas drain, as in the other states.
- * - `saving`: a file has the jobs. None starts, because it could finish when no replica is left to take its result.
+ * - `saving`: a file has the jobs. No job starts, because it could finish when no replica is left to take its result.
  * - `awaiting`: no file has them, and a successor may be about to announce itself.
  * - `stranded`: no successor has come. The jobs run without regard to `copies`, since that is their best chance.
  */
@@ -42,7 +44,7 @@ export interface Work {
   readonly isReconciled: boolean;
   /** Whether a worker that shuts down still has jobs. The last replica is the only one that can take their results. */
   readonly awaitsResults: boolean;
-  /** Whether any worker has jobs. One that does not shut down yet may do so before another replica starts. */
+  /** Whether any worker has jobs. A worker that is not shutting down yet may begin to before another replica starts. */
   readonly hasRunningJobs: boolean;
   /** Whether jobs run, or are due and have a worker. */
   readonly hasDueJobs: boolean;
@@ -66,7 +68,7 @@ export class Handover {
 
   get state(): HandoverState {
     if (this.#term.group.leader?.replica.isDraining !== true) return "staying";
-    // Voters that are out of sight may be running the same jobs, so a leader that needs them is never stranded.
+    // Unreachable voters may be running the same jobs, so a leader that needs them is never stranded.
     if (this.#isSaved || this.#replication.consensus.needsMajority) return "saving";
     return this.#isSuccessorOverdue ? "stranded" : "awaiting";
   }
@@ -179,7 +181,10 @@ export class Handover {
     this.#term.changed();
   }
 
-  /** Only a majority can pass its seats on, so it waits briefly for the new machines of a deployment. */
+  /**
+   * Waits briefly for the new machines of a deployment. Voters can be replaced only while a majority of them still
+   * runs.
+   */
   async #awaitHeirs(): Promise<void> {
     const { group, changes, replica } = this.#term;
     const waitMs = Math.min(group.mayGrow ? holdMs : togetherMs, replica.waitLeftMs);

@@ -5,7 +5,7 @@ import { holdMs, type Term } from "../replication/term.js";
 import type { VoterStatus } from "../types.js";
 import type { Voters } from "./voters.js";
 
-/** Gives up the missing voters, once the copies of all replicas in sight are merged. */
+/** Gives up the missing voters, once the copies of all reachable replicas are merged. */
 export class RecoveryRequests {
   readonly #term: Term;
   readonly #replication: Replication;

@@ -1,4 +1,7 @@
-/** Without files, jobs that crash their workers could destroy every copy. So one replica is reserved, and gets none. */
+/**
+ * Without files, jobs that crash their workers could destroy every copy. So one replica is reserved, and is given no
+ * jobs to run.
+ */
 import type { ReplicaLink } from "../replication/replica-link.js";
 import type { Replication } from "../replication/replication.js";
 import type { Term } from "../replication/term.js";
@@ -17,8 +20,8 @@ export class Reserve {
 
   /**
    * The follower whose copy no job can destroy, which lets a leader without a file run jobs. Every commit includes it.
-   * The leader may have jobs from before its election, or from before that follower called `work`. Then a follower with
-   * an idle worker serves too.
+   * It normally has a file or no worker. But the leader may already be running jobs from before its election, or from
+   * before that follower called `work`. A follower with an idle worker is then accepted too.
    */
   get safeFollower(): ReplicaLink | undefined {
     const term = this.#term;

@@ -1,8 +1,8 @@
-/** Chooses the voters, and the next change that leads there. */
+/** Chooses the voters that a queue should have, and the next change toward that list. */
 import { type Address, splitAddress } from "../../core/model/address.js";
 import { isBinding, type Voter } from "../consensus/voter-list.js";
 
-/** A replica in sight. */
+/** A reachable replica, as a candidate for the voter list. */
 export interface Nominee {
   readonly voter: Voter;
   /** Whether it stays, and can store the queue. */
@@ -28,9 +28,9 @@ function rankOf({ voter: { kind }, isAvailable }: Nominee, hasOwnDirectory: bool
 }
 
 /**
- * The voters that a queue should have: up to 2 × `copies` − 1. One that is absent or leaves gives its seat to an
- * available replica, and keeps it if there is none. In a binding list only a directory can take a seat, or a passing
- * replica in memory would end the guarantee.
+ * The voters that a queue should have: up to 2 × `copies` − 1. A voter that is absent or draining gives its seat to an
+ * available replica, and keeps it if there is none. In a binding list only a directory can take a seat, or a
+ * short-lived replica in memory would make the list non-binding.
  *
  * @param nominees - in order of preference, with distinct IDs
  */

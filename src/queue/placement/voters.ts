@@ -84,7 +84,8 @@ export class Voters {
       return;
     }
     this.#setCopies(copiesInForce(this.#stored, this.#wishes));
-    // Each directory deletes the file of an obliterated queue, and one that has crashed meanwhile has nothing to lose.
+    // Each directory deletes the file of an obliterated queue, so its voters may never form a majority again. A
+    // leftover copy has nothing to lose, so it recovers automatically.
     const isLeftOver = copy.store.isErased && group.replicas.some(({ replica }) => replica.followsDeletion);
     if (consensus.needsMajority && replication.lacksReplicas && isLeftOver) this.recover(undefined);
     if (consensus.needsMajority) this.#reviewBinding();
@@ -93,7 +94,8 @@ export class Voters {
 
   /**
    * Makes the proposed change once a majority of its voters has answered. Voters that fail together are declared dead
-   * one by one. Replacing the first would leave a list that can't be confirmed, and that needs one machine more.
+   * one by one. Replacing the first of them without this check would leave a list that can't be confirmed, and whose
+   * majority needs one more machine.
    */
   advance(): void {
     if (this.#proposal === undefined) return;
@@ -105,7 +107,7 @@ export class Voters {
     if (answered.length >= majorityOf(to)) this.#change(to);
   }
 
-  /** Makes the leader the only voter. The replicas in sight then get their seats as usual. */
+  /** Makes the leader the only voter. The other reachable replicas are then added as usual. */
   recover(asked: number | undefined): void {
     const replication = this.#replication;
     // A lone directory without seeds or peers could never get a second copy.
@@ -139,7 +141,8 @@ export class Voters {
       .map((seat) => {
         const { member, progress } = seat;
         const isFilled = progress.state === "following" && progress.isDurable;
-        // Only a directory is filled for the sake of a seat.
+        // A directory can be chosen before it has a copy, and then gets one. Any other replica must have a copy
+        // already.
         const isFit = isFilled || (member.replica.kind === "directory" && progress.state !== "unfit");
         return {
           voter: voterOf(seat),
@@ -151,7 +154,10 @@ export class Voters {
       });
   }
 
-  /** The last process of a directory may still be a member when the next one has taken over its files. */
+  /**
+   * The replica that has a copy ID. One with a session is preferred, because a directory's previous process may still
+   * be a member after the next one has taken over its files.
+   */
   #seatOf(copyId: string): Seat | undefined {
     const claimants = this.#replication.seats.filter(({ progress }) => progress.copyId === copyId);
     return claimants.find(({ progress }) => progress.state !== "voting") ?? claimants[0];
@@ -165,7 +171,10 @@ export class Voters {
     return { id, address: seat.member.address, isPresent: true, ...(error !== undefined && { error }) };
   }
 
-  /** Release 0.7 would continue with any `copies` replicas, whatever the others store. So its rules apply while it runs. */
+  /**
+   * Empties the voter list while a replica runs release 0.7. That release continues with any `copies` replicas
+   * regardless of the list, so all replicas follow its rules.
+   */
   #suspend(): void {
     const replication = this.#replication;
     this.#wanted = undefined;
