@@ -1,9 +1,9 @@
 /**
  * Tells an outdated copy of a queue from a queue of the same name that has started by itself.
  *
- * A copy takes an unknown job from before its horizon for one that it has completed and forgotten. But if new machines
- * have run without the old one, they have never seen its jobs. So each copy lists the foundings whose jobs it has, and
- * its horizon judges only those.
+ * A copy assumes that an unknown job from before its horizon has been completed and forgotten. That is wrong if new
+ * machines have started the queue without the old machine, and have never seen its jobs. So each copy lists the
+ * *foundings* (independent starts of the queue) whose jobs it has, and its horizon applies only to their jobs.
  */
 import type { History } from "../model/history.js";
 import type { Founding } from "../model/records.js";
@@ -31,7 +31,10 @@ export function hasPast({ isBlank, horizon }: Origin): boolean {
   return !isBlank || horizon >= 0;
 }
 
-/** A history rules a founding out only if it reaches back that far, and lacks its term. */
+/**
+ * Whether a history may descend from a founding. That is ruled out only if the history reaches back to the founding's
+ * time, and lacks its term.
+ */
 function mayStemFrom(history: History, founding: Founding): boolean {
   const earlier = history.filter(({ term }) => term > 0 && term <= founding.term);
   return earlier.length === 0 || earlier.some((span) => isSame(span, founding));

@@ -57,8 +57,8 @@ function stands(finished: JobSummary, winner: JobSummary): boolean {
 }
 
 /**
- * Whether a doubt overrules the winner of a merge. Outdated copies may return with any state of a doubtful job, so only
- * a retry that came after the doubt lets the job run.
+ * Whether a job stays doubtful although another state has won the merge. Outdated copies may return with any state of a
+ * doubtful job, so only a retry that came after the job was set aside lets the job run.
  */
 function staysDoubtful({ state }: JobSummary, winner: JobSummary): boolean {
   if (state?.phase !== "doubtful" || winner.state?.phase === "completed" || winner.state?.phase === "doubtful")
@@ -91,7 +91,8 @@ export function mergedJob(own: JobSummary, other: JobSummary, relation: Relation
   const names = new Set(winner.attributes.map(({ name }) => name));
   for (const attribute of loser.attributes) {
     const { name, version } = attribute;
-    // One call has changed this payload and the state that has lost, so they lose together.
+    // If one call has changed both this payload and the losing state, the payload is discarded together with that
+    // state.
     const isTied = name === "payload" && version === loser.state?.payloadVersion;
     if (isTied && (version !== state?.payloadVersion || names.has(name))) continue;
     if (isLine(attribute) ? !names.has(name) : isByVersion || (isSuccess && name === "result"))

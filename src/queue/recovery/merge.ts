@@ -2,7 +2,7 @@
  * Merges another replica's copy into the leader's, as its listing arrives.
  *
  * Jobs, completion records and events only accumulate, so they are written at once. Whatever a call can change is
- * collected, and decided in one group at the end. A merge that breaks off then leaves no half of a call behind.
+ * collected, and decided in one group at the end. An interrupted merge therefore never leaves a call partly applied.
  */
 
 import { Queue } from "../../core/collections/queue.js";
@@ -173,7 +173,7 @@ export class Merge {
       const horizon = horizonFor(this.#origin, store);
       term.write({ type: "foundings", list: unitedFoundings(store, this.#origin) });
       for (const [job, listed] of this.#differing) this.#decide(job, listed, relation);
-      // Only a later copy or a horizon says anything about the jobs that the replica lacks.
+      // The absence of a job from the replica matters only if its copy is ahead, or has a horizon.
       const isTelling = relation === "ahead" || horizon >= 0;
       const unlisted = isTelling ? store.jobsWhere((job) => !this.#held.has(job)) : [];
       if (relation === "ahead") this.#resetLateJobs(unlisted, horizon);
@@ -209,8 +209,8 @@ export class Merge {
   }
 
   /**
-   * Notes the replica's foundings before the first of its jobs. A third copy may be merged
-   * meanwhile, and its horizon must not judge those jobs.
+   * Notes the replica's foundings before the first of its jobs. A third copy may be merged meanwhile, and its horizon
+   * must not be applied to those jobs.
    */
   #begin(): void {
     if (this.#hasBegun) return;

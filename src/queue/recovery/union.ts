@@ -33,8 +33,8 @@ function definitionOf({ schedule: { timing, template }, fields }: Pending): stri
 }
 
 /**
- * Whether a BullMQ run repeats one that has already happened on the other side: the same time of a pattern, or the
- * first run of an interval.
+ * Whether a pending BullMQ run would repeat a run that the other copy has already started. For a cron pattern, that is
+ * a run whose time the other copy has reached. For an interval, it is the first run.
  */
 function repeats({ fields, schedule }: Pending, { fields: { previousAt } }: Pending): boolean {
   if (previousAt === undefined) return false;
@@ -59,8 +59,9 @@ export class Union {
   }
 
   /**
-   * Merges an entry of the other copy. Applications declare their schedules at each start, so the later definition
-   * would restart an interval that has nearly passed.
+   * Merges an entry of the other copy. Applications declare their schedules at each start, so simply keeping the later
+   * definition would restart an interval that has nearly passed. Of two equal definitions, the one with the earlier run
+   * is therefore kept, unless that run would be a repetition.
    *
    * @param own - the leader's entry, if both have a schedule of this name
    */
@@ -79,7 +80,10 @@ export class Union {
     if (isAsPlanned(dropped.run)) term.write(removal(dropped.run.record, term.copy.now));
   }
 
-  /** Windows and intervals are on the queue's clock, and other schedules on the machine's. */
+  /**
+   * Converts an entry's times to the leader's clock. Only windows and interval schedules need that, because other
+   * schedules use the machine's clock.
+   */
   #moved(entry: EntryRecord): EntryRecord {
     const shiftMs = this.#shiftMs;
     const step = entry.step + 1;
