@@ -10,7 +10,7 @@ import type { ReplicaDirectory } from "../options.js";
 
 /** What {@link DirectoryCopies} needs of its directory. */
 export interface DirectoryView {
-  /** Whether no process of another directory is in sight. */
+  /** Whether no process of another directory is reachable. */
   isAlone(): boolean;
   /** The voter lists of the open queues. */
   lists(): readonly VoterList[];

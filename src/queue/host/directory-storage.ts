@@ -15,7 +15,7 @@ import { Holder } from "./holder.js";
 import { mergedOptions, type ProcessTraits, type Published, type ReplicaOptions, Requests } from "./requests.js";
 import { type Interest, needsReplicas, type QueueFacts, type StoragePolicy, StoredQueues } from "./stored-queues.js";
 
-/** A process that has run for this long is not a script. */
+/** A process that has run for this long is assumed to be a service, and not a short-lived script. */
 const settledMs = 5_000;
 /**
  * How long `listQueues` waits for the holder, which may be stalled or have another secret. It then lists the queues
@@ -88,7 +88,8 @@ export class DirectoryStorage implements StoragePolicy {
       directory,
       queues: this.#queues,
       traits: () => this.#traits(),
-      // A process that drains may have results to store, and be the last one.
+      // A draining process with open queues still takes the lock, because it may have results to store, and be the
+      // directory's last process.
       isWilling: () => !this.#hasOptedOut && (!peer.isDraining || requests.hasOpenQueues),
       siblings: () => this.#siblings(),
     });
@@ -129,7 +130,8 @@ export class DirectoryStorage implements StoragePolicy {
     if (!(await holder.changes.until(() => holder.state !== "starting"))) throw closedError();
     if (holder.failure !== undefined) throw new HearsayError("storage", holder.failure);
     if (holder.state !== "holding") return;
-    // A process that has just lost the lock is a client, and its request stands for whoever has the lock next.
+    // The error is ignored if this process has just lost the lock. It is then a client, and the next holder serves its
+    // request.
     await this.#queues.store(name).catch((error) => (holder.hasLock ? Promise.reject(error) : undefined));
   }
 
@@ -226,9 +228,9 @@ export class DirectoryStorage implements StoragePolicy {
   }
 
   /**
-   * Whether a leaving holder must hand its jobs over. The directory stays a copy if another of its processes stays. And
-   * the directory's processes take the files when they need them, so only processes elsewhere have reason to wait for
-   * the last holder.
+   * Whether a leaving holder must hand its jobs over. It need not if another process of the directory stays, because
+   * the directory then remains a replica. Processes of the same directory can also open the files themselves, so the
+   * last holder hands over only if there are processes outside the directory.
    */
   #needsHandover(): boolean {
     const siblings = this.#siblings();

@@ -4,14 +4,16 @@
  * It also *volunteers* for the queues of other processes, which may belong to another service with replicas and limits of
  * its own. A volunteer adds a copy, and must neither weaken such a queue nor take it over:
  *
- * - With more than 2 × `copies` − 1 replicas a partition could split the queue, so it fills only the places up to that.
+ * - With more than 2 × `copies` − 1 replicas a partition could split the queue, so a volunteer joins only up to that
+ *   number.
  * - A queue that has been seen with `copies` files of its own is *foreign*, and its service expects every job in those
  *   files. So it gets fewer volunteers than a quorum, and they serve only while one of its own replicas does.
  * - A deployment may delete the old folders before the new processes have opened every queue. So when the last own
  *   replicas drain, a factory of the same application becomes their *heir*, and serves until the queue has its own again.
- * - Without files it would confirm jobs that are not on disk. So it then stays out of a queue that has had files. Unless
- *   it only stores, it also stays out of one without replicas, whose files may be about to return.
- * - It takes the options of the replicas that are there.
+ * - A volunteer without files would confirm jobs that are not on disk, so it does not join a queue that has had files.
+ *   Nor does it start a queue that has no replicas, whose files may be about to return, unless its process opens no
+ *   queues of its own.
+ * - A volunteer adopts the options of the existing replicas.
  */
 
 import type { ExtensionHooks } from "../../api/extension.js";
@@ -23,9 +25,15 @@ import { isBullmqName, type ReplicaOptions, Requests } from "./requests.js";
 import type { StorageContext } from "./stored-queue.js";
 import { type Interest, needsReplicas, type QueueFacts, type StoragePolicy, StoredQueues } from "./stored-queues.js";
 
-/** A service opens its queues soon after it has created its factory. Until then, it looks like one that only stores. */
+/**
+ * A service opens its queues soon after it has created its factory. Until then, it can't be told from a process whose
+ * only purpose is to store the queues of others.
+ */
 const startupMs = 5_000;
-/** An application is recognized by the queues that it opens first. It may go on to open one for each tenant. */
+/**
+ * The limit for the queue names by which an application is recognized. Only the first ones are kept, because it may go
+ * on to open a queue for each tenant.
+ */
 const firstOpenedMax = 100;
 
 /** What a factory with a folder keeps on disk. */
@@ -66,7 +74,10 @@ class FactoryPolicy implements StoragePolicy {
   readonly #context: StorageContext;
   readonly #options: ReplicaOptions;
   readonly #files: FactoryFiles | undefined;
-  /** The foreign queues that this process has met. Its disk may have refused their marks. */
+  /**
+   * The foreign queues that this process knows of. They are also kept in memory, because writing their marks to disk
+   * may have failed.
+   */
   readonly #foreign = new Set<string>();
   /** The queues of other processes that have had a replica with a file, which may only be restarting. */
   readonly #onDisk = new Set<string>();
@@ -164,8 +175,8 @@ class FactoryPolicy implements StoragePolicy {
   }
 
   /**
-   * Whether a replica belongs to this factory's application: both have opened some queue, or this one has opened none.
-   * A wrong guess loses no job, because a volunteer's copy never empties the owner's file.
+   * Whether a replica belongs to this factory's application: the two processes have opened a queue in common, or this
+   * process has opened none. A wrong guess loses no job, because a volunteer's copy never empties the owner's file.
    */
   #mayInheritFrom({ id }: ReplicaMember, { requests }: QueueFacts): boolean {
     if (id === this.#peer.id || requests.some((one) => one.id === id && one.isVolunteer && !one.isHeir)) return false;
@@ -185,7 +196,7 @@ class FactoryPolicy implements StoragePolicy {
     return this.#onlyStores && !requests.some((one) => one.wasSelfSufficient) && this.#hasStartedUp();
   }
 
-  /** If it returns false, the queues are reviewed when the startup has ended. */
+  /** Whether the startup period is over. If it is not, this schedules a review of all queues for its end. */
   #hasStartedUp(): boolean {
     const { schedule } = this.#context.hooks;
     const leftMs = this.#startedUpAt - schedule.now;
@@ -208,7 +219,8 @@ class FactoryPolicy implements StoragePolicy {
     }
     if (this.#foreign.has(name)) return true;
     if (this.#context.requests.own(name).isHeir) return false;
-    // A process that only stores is not another service, and must not lose its queues to a script with a folder.
+    // A dedicated storage process is not a separate service. Its queues must not become foreign just because a script
+    // opens them with its own folder.
     if (this.#onlyStores && this.#ownerless.has(name)) return false;
     // A file that this process does not have open is that of another process which shares the folder.
     if (!marks.has(name) && (!isEvident || (local === undefined && folder.queues().includes(name)))) return false;

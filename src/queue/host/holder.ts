@@ -13,9 +13,15 @@ import { Condition, repeatDelayMs } from "../group/condition.js";
 import type { ProcessTraits, Published, Requests } from "./requests.js";
 import type { StoredQueues } from "./stored-queues.js";
 
-/** How long a process leaves a free lock to a better one, which may be stalled. */
+/**
+ * How long a process waits for a more suitable process to take a free lock. The wait is short, because that process may
+ * be stalled.
+ */
 const precedenceMs = 250;
-/** A holder that has declared a shorter `maxPauseMs` still gets this long, because a takeover reads all files. */
+/**
+ * The minimum time for which a stalled holder keeps the lock, even if its `maxPauseMs` is shorter. A takeover is
+ * expensive, because it reads all files.
+ */
 const pauseMinMs = 5_000;
 
 /**
@@ -27,8 +33,8 @@ const pauseMinMs = 5_000;
 export type HolderState = "starting" | "waiting" | "holding" | "failing";
 
 /**
- * How well a process suits as the holder. Lower is better: a long-running process without workers, one with workers,
- * what may be a script, and one that leaves.
+ * How suitable a process is as the holder. From best (0) to worst: a long-running process without workers, a
+ * long-running process with workers, a new process that may be a script, and a process that is leaving.
  */
 function rankOf({ hasWorked, isSettled, isLeaving }: ProcessTraits): number {
   if (isLeaving) return 3;
@@ -83,7 +89,8 @@ export class Holder {
     directory.onAsk(() => this.changes.notify());
     hooks.onClose(() => this.#close());
     hooks.schedule.whenEnded(() => this.changes.end());
-    // The code that has awaited `createPeer` may be about to opt out, or to open a queue with options.
+    // The start waits for one turn, because the code that has awaited `createPeer` may be about to opt out, or to open
+    // a queue with options.
     void hooks.schedule.runner.nextTurn().then(() => hooks.schedule.runner.isolated(() => void this.#run()));
   }
 
@@ -163,9 +170,10 @@ export class Holder {
     const { directory, requests, traits, siblings, isWilling } = this.#parts;
     const own = traits();
     const hasBetter = siblings().some((other) => other.process !== lock.holder && rankOf(other) < rankOf(own));
-    // A process that drains has usually finished by then, and need not read the files.
+    // A draining process waits too. It has usually finished after the wait, and then need not read the files at all.
     if (hasBetter || own.isLeaving) await this.#pause(precedenceMs);
-    // In a rolling restart that changes the secret, the old processes have no other way to their queues.
+    // In a rolling restart that changes the secret, the old processes can't connect to this one. They get the first
+    // chance at the lock, because they have no other access to their queues.
     for (let waitedMs = 0; directory.hasUnreachableElders && waitedMs < pauseMinMs; waitedMs += precedenceMs)
       await this.#pause(precedenceMs);
     if (this.changes.isEnded || !isWilling() || !directory.passLock(lock, directory.self)) return;
@@ -270,7 +278,8 @@ export class Holder {
     const { directory } = this.#parts;
     try {
       const lock = directory.readLock();
-      // If only the sockets were deleted with the files, the lock is the old one, and this process was taken for ended.
+      // If the sockets and the queue files were deleted but the lock was not, its generation is unchanged. Another
+      // process may then have taken the lock because this one seemed to have exited.
       const wasListed = directory.isListed && directory.restores === this.#restores;
       this.#restores = directory.restores;
       if (lock.generation === this.#held!.generation && wasListed) return lock.holder === directory.self;
@@ -302,8 +311,8 @@ export class Holder {
   }
 
   /**
-   * Closes the files and frees the lock. The rest of a close may wait for a stalled peer, so the lock does not wait for
-   * it.
+   * Closes the files and frees the lock. That does not wait for the rest of the peer's close, which a stalled peer may
+   * delay.
    */
   async #close(): Promise<void> {
     this.changes.end();

@@ -7,7 +7,7 @@
  */
 import type { NameList } from "../file/queue-folder.js";
 
-/** The bound for the names of past queues. A forgotten one costs at most a file without jobs. */
+/** The limit for the remembered names. Forgetting one leaves at most a file without jobs behind. */
 const namesMax = 1_000;
 
 /** The names of the latest such queues, oldest first. */

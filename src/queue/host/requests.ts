@@ -183,7 +183,10 @@ export class Requests {
     }
   }
 
-  /** This peer's own entries count from the moment when it publishes them. */
+  /**
+   * Applies another process's entry. This peer's own entries are skipped, because they are applied when they are
+   * published.
+   */
   #take({ key, peer }: Present, value: object | undefined): void {
     const process = processName(peer);
     if (process === this.#self.process) return;
@@ -206,7 +209,8 @@ export class Requests {
   }
 
   #refresh(): void {
-    // Only a data directory stores native queues by itself, so a network that has had none is spared their requests.
+    // Only data directories store native queues automatically, so requests for those queues are not published until the
+    // network has one.
     if (!this.#hasDirectories && (this.#traits !== undefined || this.processes.length > 0)) {
       this.#hasDirectories = true;
       for (const queue of this.#own.keys()) this.#unpublished.add(queueKeyPrefix + queue);

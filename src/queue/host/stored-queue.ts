@@ -66,8 +66,8 @@ export class StoredQueue {
   }
 
   /**
-   * Whether the application has used the queue through this factory. The replica is then as binding as one of
-   * `openQueue`. Any other replica gives way to a handle or factory that wants the queue or the file.
+   * Whether the application has used the queue through this factory. Like a replica from `openQueue`, it then can't be
+   * replaced. Any other replica gives way to a handle or factory that wants the queue or the file.
    */
   get isAskedFor(): boolean {
     return this.#isAskedFor;
@@ -250,7 +250,8 @@ export class StoredQueue {
       this.#failure = { message, count, retryAt: hooks.schedule.now + backoffMs(count - 1, retryFirstMs, retryMaxMs) };
     }
     if (isAsked) throw error;
-    // Two processes may give their factories one directory, as long as they use different queues.
+    // A file that another process has open is not reported: two processes may give their factories the same directory,
+    // as long as they use different queues.
     if (message === before?.message || peer.isDraining || message.endsWith(inUseMessage)) return;
     hooks.emit({
       type: "storage",

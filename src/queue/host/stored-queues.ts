@@ -121,8 +121,8 @@ export class StoredQueues {
   }
 
   /**
-   * Says that {@link store} is about to follow. Reading a file takes a while, and a volunteer would create the queue
-   * meanwhile.
+   * Announces that {@link store} is about to follow. Reading a file takes a while, and a volunteer would otherwise
+   * create the queue meanwhile.
    *
    * @returns a function that withdraws the announcement
    */
@@ -231,7 +231,10 @@ export class StoredQueues {
       lruSet(this.#formerlyOpened, name, standing, formerlyOpenedMax);
   }
 
-  /** Answers a replica that still waits for this one to learn of an obliteration, unless the name is in use again. */
+  /**
+   * Publishes that this process has deleted an obliterated queue, if another replica is still waiting to hear that. The
+   * obliteration is forgotten once the queue's name is in use again.
+   */
   #reviewObliteration({ name, requests }: QueueFacts, interest: Interest): void {
     const queue = this.#queues.get(name);
     const isAbsent = queue?.replica === undefined && !this.#kept.has(name) && interest !== "wanted";
