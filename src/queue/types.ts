@@ -13,13 +13,19 @@ export interface QueueOptions {
   readonly store?: boolean | undefined;
   /** Number of replicas that must have a job before `add` resolves. Default: 2, or 1 with `dataDir` and no seeds or peers. */
   readonly copies?: number | undefined;
-  /** Keeps this replica's jobs across restarts. Each replica of each queue needs its own. Default: one in `dataDir`, or none. */
+  /**
+   * The file that keeps this replica's jobs across restarts. Each replica of each queue needs its own file. Default: a
+   * file in `dataDir` if that is set, otherwise none.
+   */
   readonly file?: string | QueueStorage | undefined;
   /** Accepts a file that was written in the network of this name, after a rename. Default: only this network's. */
   readonly adoptFrom?: string | undefined;
   /** Limit for stored jobs, including failed and completed ones. Default: a share of the heap in a `dataDir`, else 100,000. */
   readonly maxJobs?: number | undefined;
-  /** Limit for their payloads, headers, keys and errors, in bytes. Default: a share of the heap in a `dataDir`, else 64 MiB. */
+  /**
+   * Limit for the stored jobs' payloads, headers, keys and errors, in bytes. Default: a share of the heap in a
+   * `dataDir`, else 64 MiB.
+   */
   readonly maxBytes?: number | undefined;
   /** Default options for the jobs that this handle adds or schedules. */
   readonly defaults?: JobDefaults | undefined;
@@ -79,7 +85,10 @@ export interface Job<Value = unknown> extends ReceivedMessage<Value>, JobAdditio
   readonly key?: string | undefined;
   /** The id that `add` has returned. It is the same in every attempt. */
   readonly id: string;
-  /** 1 at first, and again after `retry`. An attempt that a shutdown has interrupted is repeated with its number. */
+  /**
+   * The number of this attempt. It starts at 1, and again after `retry`. An attempt that a shutdown has interrupted is
+   * repeated with the same number.
+   */
   readonly attempt: number;
   /** Fires when the attempt times out, the job is removed, or the peer closes. */
   readonly signal: AbortSignal;
@@ -191,7 +200,7 @@ export type QueueSettingsChanges = { readonly [Name in keyof QueueSettings]?: Qu
 
 /** Options of {@link Queue.schedule}. It needs either `everyMs` or `cron`. */
 export interface ScheduleOptions extends QueueCallOptions, Omit<JobDefaults, "delayMs"> {
-  /** The interval. The first run is due after one. */
+  /** The interval between runs, in milliseconds. The first run is due after one interval. */
   readonly everyMs?: number | undefined;
   /** Five cron fields, optionally with the seconds before them and then the year after them, or a name such as `@daily`. */
   readonly cron?: string | undefined;
@@ -294,7 +303,7 @@ export interface VotingStatus {
 
 /** The options of `recoverQueue`. */
 export interface RecoveryOptions extends QueueCallOptions {
-  /** The number of copies from now on. Pass 1 to continue on one machine. Default: it stays. */
+  /** The number of copies from now on. Pass 1 to continue on one machine. Default: unchanged. */
   readonly copies?: number | undefined;
 }
 
@@ -408,7 +417,10 @@ type QueueAdditions<Value> = Added<{
   runSchedule?(name: string, options?: QueueCallOptions): Promise<string | undefined>;
   /** All schedules, sorted by name. */
   schedules?(options?: QueueCallOptions): Promise<ScheduleInfo[]>;
-  /** Calls the listener for each event of the queue, in any process. Resolves when it listens, with a function that stops. */
+  /**
+   * Calls the listener for each event of the queue, in any process. Resolves once the subscription is active, with a
+   * function that unsubscribes.
+   */
   listen?(listener: (event: QueueEvent) => void, options?: QueueCallOptions): Promise<() => void>;
 }>;
 
