@@ -1,4 +1,4 @@
-/** What one object of BullMQ has instead of a connection to Redis: an open queue, and its calls in progress. */
+/** A BullMQ object's replacement for its Redis connection: an open queue, and its calls in progress. */
 
 import { HearsayError } from "../api/errors.js";
 import { json } from "../api/messages/payload.js";
@@ -32,7 +32,7 @@ export class Connection {
     this.#call(lanes[name] === "read" ? this.#reads : this.#changes, ({ endpoint }, owner) =>
       endpoint.client.command(owner, name, args, { records }),
     );
-  /** For calls of a running job. A timeout would fail the job, or end its schedule. */
+  /** For the calls of a running job. They have no timeout, which would fail the job or end its schedule. */
   readonly sendForJob: Send = (name, args, records) =>
     this.use(({ endpoint }) => endpoint.client.command(this, name, args, { records, waitMs: forever, lane: "work" }));
   /** For calls that BullMQ makes by itself. They wait for a leader, but must not hold up a close or a drain. */
@@ -105,7 +105,8 @@ export class Connection {
   }
 
   /**
-   * Runs a call that {@link close} waits for. It may need further calls, so those are accepted until all have settled.
+   * Runs a call that {@link close} waits for. One call may need further calls, so a closing connection accepts new ones
+   * until all have settled.
    */
   async use<Value>(call: (queue: OpenQueue) => Promise<Value>): Promise<Value> {
     if (this.#isEnded || (this.#closing !== undefined && this.#calls === 0)) throw connectionClosedError();

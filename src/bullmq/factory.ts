@@ -18,7 +18,7 @@ export function factoryOf(entryPoint: string, acquire: () => PeerLease): Backend
     // BullMQ 5 takes a connection class in this argument's place, and so calls the factory with `new`.
     if (new.target !== undefined) throw versionError(entryPoint, applicationCopy()?.version);
     const lease = acquire();
-    // The application may well run on Redis outside of its unit tests.
+    // Unit tests get no warning, because the application may still need its Redis connection outside of them.
     if (lease.testClock === undefined) warnOfConnection(options.connection);
     return createBackend(lease, name, options, withBlockingConnection ? { worker: asWorker(this) } : undefined);
   };

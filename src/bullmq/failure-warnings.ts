@@ -43,7 +43,10 @@ export class FailureWarnings {
     );
   }
 
-  /** Code that fetches its jobs by hand sees what becomes of them, and unit tests fail jobs on purpose. */
+  /**
+   * The queue's group, if a warning about this event is needed. None is needed if the event has a listener, if the
+   * application fetches jobs manually and so sees their outcome, or in unit tests, which fail jobs on purpose.
+   */
   #groupIfUnheard(event: string): Group | undefined {
     const { lease, queue } = this.#connection;
     const isUnheard = this.#worker?.isRunning() && this.#worker.listenerCount(event) === 0;

@@ -21,7 +21,10 @@ export type NextJob = [job: JobJson | null, id: string | undefined, limitedMs: n
 export const anyToken = "0";
 /** A token and a worker's name are stored in the job's state, which must fit together with the largest job. */
 const tokenMaxBytes = 512;
-/** BullMQ asks again at once after an error or an interrupted wait, which would starve the event loop. */
+/**
+ * BullMQ fetches again at once after an error or an interrupted wait. Without these pauses, that would starve the event
+ * loop.
+ */
 const errorPauseMs = 1_000;
 const interruptedPauseMs = 10;
 /** The shortest wait of a running worker. Only code that calls `getNextJob` itself needs a reply after `drainDelay`. */

@@ -85,7 +85,9 @@ function dedupeModeOf({
 
 /** The fields of BullMQ's job that {@link recordOf} needs. */
 export interface NewJob extends Pick<JobJson, "name" | "data" | "opts" | "timestamp" | "parentKey" | "repeatJobKey"> {
-  /** Set for a job from another queue, whose timestamp is not the present although its options have none. */
+  /**
+   * Set for a job that is moved from another queue. Its timestamp is in the past, although `opts.timestamp` is not set.
+   */
   readonly isBackdated?: boolean;
 }
 

@@ -50,9 +50,9 @@ const unlist = {
 const clientsWithUnlist = new WeakSet<object>();
 
 /**
- * To remove a waiting job, BullMQ searches Redis's list from the newest job. A move takes the oldest first, so it would
- * need quadratic time. BullMQ looks among the prioritized jobs before that, and a job that a crash leaves there still
- * runs or moves.
+ * Moves a waiting job to Redis's set of prioritized jobs before it is removed. To remove a waiting job, BullMQ searches
+ * Redis's list from the newest job. A move takes the oldest first, so it would need quadratic time. BullMQ checks the
+ * prioritized set first, which avoids the search. If a crash leaves the job in that set, it can still run or be moved.
  */
 async function makeCheapToRemove(backend: RedisQueueBackend, id: string): Promise<void> {
   const client = await backend.client;
@@ -73,7 +73,7 @@ export async function removeJob(queue: MovableQueue, { id, opts, repeatJobKey }:
       queue.name,
       id,
     ]);
-  // It also answers 0 for a job that is already gone.
+  // `remove` also returns 0 for a job that is already gone.
   return (await backend.remove(id, false)) > 0 || (await backend.getJobData(id)) === undefined;
 }
 

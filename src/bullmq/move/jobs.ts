@@ -32,7 +32,7 @@ export async function readJob(backend: IQueueBackend, id: string): Promise<JobJs
 }
 
 /**
- * A job as a new one, with its current priority and due time, and without deduplication.
+ * Converts a job into a new job for the target, with its current priority and due time, and without deduplication.
  *
  * @param dueAt - undefined for a job that is not delayed
  */
@@ -63,7 +63,8 @@ export async function moveJobs(
     message: "a worker has started it during the move, so it is in both queues",
   };
   const outcomes = transfers.map(async ({ job, skip }) => skip ?? ((await removeJob(source, job)) ? "moved" : started));
-  // No removal may outlast a failed move. A move back would take that job for a copy, and delete the only other one.
+  // All removals must settle before an error is thrown. If one were still pending, a move in the opposite direction
+  // would see that job as already copied, and delete it from the target, so that both copies would be lost.
   await Promise.allSettled(outcomes);
   return Promise.all(outcomes);
 }
@@ -105,7 +106,10 @@ async function prepare(
   return { job, skip: { code: "id-taken", message: "the target has another job with this ID" } };
 }
 
-/** A parent waits like any job once its children have finished, but its processor needs their results. */
+/**
+ * Whether a job has a parent or children. Finished children count too: their parent looks like any waiting job, but its
+ * processor needs their results.
+ */
 async function isInFlow(backend: IQueueBackend, { id, parentKey }: JobJson): Promise<boolean> {
   if (parentKey) return true;
   return (await backend.getDependencyCounts(id, ["processed", "unprocessed", "ignored", "failed"])).some(

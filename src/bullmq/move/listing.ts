@@ -35,7 +35,10 @@ export async function* readBatches(backend: IQueueBackend, ids: readonly string[
   }
 }
 
-/** The target puts each job with `lifo` first, so those at the head of the queue keep their order only in reverse. */
+/**
+ * Reverses the `lifo` jobs at the head of the queue. The target puts each such job first, so they keep their order only
+ * if they are added in reverse.
+ */
 async function withLifoReversed(backend: IQueueBackend, ids: string[]): Promise<string[]> {
   for await (const jobs of readBatches(backend, ids)) {
     const firstOther = jobs.find(({ opts }) => !opts.lifo);

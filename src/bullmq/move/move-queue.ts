@@ -41,7 +41,8 @@ export async function moveQueue(
   await Promise.all([source.waitUntilReady(), target.waitUntilReady()]);
   const [from, to] = [source.getBackend(), target.getBackend()];
   await checkDistinct(from, to);
-  // This throws for the repeatable jobs of BullMQ 5, which should not leave the queue paused.
+  // This call throws if the queue has repeatable jobs of BullMQ 5. It comes first, so that the error does not leave the
+  // queue paused.
   await source.getJobSchedulers();
   await copyLimits(from, to);
   await pause(from);
@@ -135,7 +136,10 @@ async function checkDistinct(from: IQueueBackend, to: IQueueBackend): Promise<vo
     );
 }
 
-/** Without the global limits, the target's workers would start the whole backlog at once. Its own limits stay. */
+/**
+ * Copies the global concurrency and rate limits, unless the target has its own. Without them, the target's workers
+ * would start the whole backlog at once.
+ */
 async function copyLimits(from: IQueueBackend, to: IQueueBackend): Promise<void> {
   const [{ concurrency, max, duration }, own] = await Promise.all([from.getQueueMeta(), to.getQueueMeta()]);
   if (concurrency && !own.concurrency) await to.setQueueMeta({ concurrency });

@@ -40,8 +40,8 @@ async function copyScheduler(target: IQueueBackend, scheduler: JobSchedulerJson,
   const count = (run.opts as RunOptions).repeat?.count ?? 1;
   const lateMs = Date.now() - next;
   if (!exists && (lateMs < 0 || !every)) return create(target, scheduler, run, next, count);
-  // No backend starts an interval in the past, and starting it now would shift all its runs. So an overdue run moves by
-  // itself, as it does if the target has already planned a later one.
+  // No backend starts an interval in the past, and starting it now would shift all its runs. So an overdue run is
+  // copied as a separate job. The same applies if the target has already planned a later one.
   if (lateMs >= 0) await copyRun(target, run);
   if (exists || !every || count >= limit || Date.now() > endDate) return;
   await create(target, scheduler, run, next + (Math.floor(lateMs / every) + 1) * every, count + 1);

@@ -14,12 +14,18 @@ import { isTooOld, overrideAdvice } from "../version.js";
 const firstCheckMs = 1_000;
 const checkIntervalMaxMs = 60_000;
 
-/** An error of BullMQ's base class, which minifiers keep. The brackets keep a bundle of this file from matching. */
+/**
+ * Matches error messages of BullMQ's base class, which survive minification. The brackets keep the pattern from
+ * matching itself in a bundle that contains this file.
+ */
 const signature = /Queue name must be provide[d].{0,200}Queue name cannot contai[n]/s;
-/** Even a minified `Queue` is larger, so an application's ordinary modules are not read. */
+/**
+ * Smaller files are not searched, which skips an application's ordinary modules. Even a minified `Queue` is larger than
+ * this.
+ */
 const bundleMinBytes = 30_000;
 
-/** A global symbol, because the flag and a bundle may each load their own copy of this file. */
+/** A global symbol, because the `--import` flag and a bundle may each load their own copy of this file. */
 const instanceKey = Symbol.for("hearsay.bullmq.missed-copies");
 
 class MissedCopies {
@@ -27,7 +33,10 @@ class MissedCopies {
   readonly #registered = new WeakSet<object>();
   /** The files and packages that need no further look. */
   readonly #settled = new Set<string>();
-  /** A registered function does not reveal its file. So once any bundle has registered, finding one proves nothing. */
+  /**
+   * False once a bundled copy has been registered. There is no way to tell which file that copy is in, so a bundle that
+   * contains BullMQ may then be the registered one.
+   */
   #searchesBundles = true;
 
   constructor() {
@@ -95,7 +104,9 @@ function warnOfPackage({ version, folder }: LoadedCopy): void {
   );
 }
 
-/** `process.emitWarning` waits for the next tick, which an exiting script never reaches. */
+/**
+ * Emits a warning synchronously. `process.emitWarning` waits for the next tick, which an exiting script never reaches.
+ */
 function warn(message: string): void {
   process.emit("warning", Object.assign(new Error(message), { name: "HearsayWarning", code: "HEARSAY_BULLMQ_COPY" }));
 }

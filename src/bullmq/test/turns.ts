@@ -8,7 +8,7 @@ import { isFake } from "../../api/scheduling/is-fake.js";
 const quietRounds = 64;
 /** Ends the wait for an idle peer, which would last forever if a test makes calls in an endless loop. */
 const roundsMax = 100_000;
-/** With real timers, one turn in this many is a real one. */
+/** With real timers, the peer yields to the real event loop once in this many turns. */
 const turnsPerYield = 100;
 
 /** Lets one peer yield to other code, and detects when it is idle, without using a timer. */
