@@ -17,7 +17,7 @@ import { writeWhole } from "./whole-file.js";
  * @throws {@link IdentityError}
  */
 export async function loadIdentity(path: string): Promise<Identity> {
-  // Otherwise the key would become the name of a new file, or a part of an error.
+  // A key that is passed in place of a path must not end up in a file name or an error message.
   if (hasKey(path)) throw new IdentityError("unreadable", "identity must be the name of a file, not the key itself");
   const kept = await read(path);
   if (kept !== undefined) return kept;

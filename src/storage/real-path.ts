@@ -1,11 +1,12 @@
-/** Gives all spellings of a folder's path one form. */
+/** Converts a folder's path to its canonical form. */
 import { realpathSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { mayUsePath } from "../net/platform/permissions.js";
 
 /**
  * The absolute path behind all links, and on Windows behind junctions, substituted drives and short names. The folder
- * need not exist. Runtimes grant permissions for a spelling, so the links stay if the real path is not allowed.
+ * need not exist. Runtimes grant permissions for a path as it is written, so the links are left unresolved if access to
+ * the real path is not allowed.
  */
 export function realPathOf(path: string): string {
   const real = followLinks(resolve(path));

@@ -15,7 +15,10 @@ export interface Columns {
 /** Without a header, a smaller number is more likely an ID or a count than a port. */
 const likelyPortMin = 1_024;
 
-/** The titles of a host's column, in order of preference: next to `IP`, `Host` or `Node` is only a label. */
+/**
+ * The titles of a host's column, in order of preference. If there is an `IP` column, a `Host` or `Node` column is only
+ * a label.
+ */
 const hostTitles: readonly RegExp[] = [
   /^(?:seed|node|peer|server|host)?(?:ip(?:v[46])?(?:addr(?:ess)?|port)?|addr(?:ess)?)$/,
   /^(?:seed|node|peer|server)?host(?:name)?$/,
@@ -28,7 +31,8 @@ export function columnsOf(header: string): Columns | undefined {
   const separator = [";", ",", "\t"].find((one) => header.replace(/"[^"]*"/g, "").includes(one));
   if (separator === undefined) return undefined;
   const titles = cellsOf(header, separator).map((cell) => cell.toLowerCase().replace(/[\s_.:<>-]/g, ""));
-  // A machine may be called `seed`, so a line with a number may be a seed with a typing error.
+  // A line with a cell that starts with a digit is not a header. It may be the mistyped address of a machine called
+  // `seed`.
   if (titles.some((title) => /^\d/.test(title))) return undefined;
   const find = (pattern: RegExp): number[] => titles.flatMap((title, index) => (pattern.test(title) ? [index] : []));
   const ports = find(portTitle);

@@ -11,11 +11,17 @@ import { addressInLine, addressInRow, type Columns, columnsOf } from "./seed-col
 
 const maxFileBytes = 1_048_576;
 
-/** A line may be a seed with a typing error, so a header without clear columns may have only these words. */
+/**
+ * A mistyped seed must not be skipped as a header. So a line without recognizable columns counts as a header only if it
+ * consists of these words.
+ */
 const headerWords =
   /^(?:seeds?|nodes?|peers?|servers?|ip|host|name|addr(?:ess)?|port|number|num|no|id|[\s_,;:"<>-])+$/i;
 
-/** A spreadsheet's sum of the ports looks like a port of the machine "total". A real one can be written `total:5001`. */
+/**
+ * Matches a spreadsheet's total row, which would otherwise be read as a port of the host "total". A real host of that
+ * name can be written as `total:5001`.
+ */
 const totalRow = /^"?(?:total|sum)"?[\s,;]+"?\d+"?(?:[\s,;]|$)/i;
 
 /**

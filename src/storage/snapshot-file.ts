@@ -16,7 +16,7 @@ import { fileTrouble } from "./file-trouble.js";
 import { type Body, frameOf, headOf, newBody, readSnapshot, writerBytes } from "./snapshot-format.js";
 import { damagedPathOf, explainSyncFailure, removeDrafts, targetOf, writeAll, writeWhole } from "./whole-file.js";
 
-/** Pause between two saves that nobody waits for. */
+/** The pause between two background saves. */
 const pauseMs = 1_000;
 /** Pause after a failed save. */
 const troublePauseMs = 10_000;

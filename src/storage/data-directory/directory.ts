@@ -9,7 +9,10 @@ import { passLock, readLock } from "./lock.js";
 import { Newcomers } from "./newcomers.js";
 import type { ProcessList } from "./processes.js";
 
-/** File systems can't be watched reliably, and nothing that a check finds is urgent. */
+/**
+ * The directory is polled at this interval, because file systems can't be watched reliably. Nothing that a check finds
+ * is urgent.
+ */
 const checkIntervalMs = 2_000;
 
 /** What a directory needs of its peer. */
@@ -209,7 +212,8 @@ export class DiskDirectory implements DataDirectory {
   async #stayListed(): Promise<void> {
     if (this.#restoring === undefined && !this.#isClosed && !this.isListed) {
       const before = this.#listing?.socket;
-      // A process whose connection ends connects again, and would take this one for ended while it has no socket.
+      // The old connections are closed only after the new socket exists. Other processes reconnect at once, and would
+      // conclude from a missing socket that this process has exited.
       this.#restoring = this.#restore().finally(() => {
         before?.disconnectAll();
         this.#restoring = undefined;
@@ -220,7 +224,10 @@ export class DiskDirectory implements DataDirectory {
     await this.#restoring;
   }
 
-  /** The jobs are still in the holder's memory, and it needs a directory to write them to. */
+  /**
+   * Creates a deleted directory again. The jobs are still in the holder's memory, and it needs a directory to write
+   * them to.
+   */
   async #restore(): Promise<void> {
     const { network, secret, report } = this.#user;
     this.#listing?.withdraw();

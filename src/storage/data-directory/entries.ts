@@ -48,7 +48,7 @@ export function readEntry(folder: string, name: string): ProcessEntry | undefine
       const hasLists = Array.isArray(entry.credentials) && Array.isArray(entry.ips ?? []);
       if (parsePeerId(entry.id) && parseWireAddress(entry.address) && hasLists) return { ...entry, name };
     } catch {
-      // It may have the other name.
+      // The entry may exist under its other name.
     }
   }
   return undefined;

@@ -1,6 +1,6 @@
 /**
  * Keeps the secret and the jobs out of Git. Build tools that scan a project follow the same file, and Turbopack crashes
- * on a socket that it does not list.
+ * on a socket that is not ignored.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

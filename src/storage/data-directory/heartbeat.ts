@@ -1,5 +1,6 @@
 /**
- * Shows that a process runs where its socket can't: on another machine, every socket refuses connections.
+ * Shows other machines that a process is running. Its Unix socket can't, because it refuses all connections from
+ * another machine.
  *
  * Each process regularly touches an empty file. Its change time comes from the file system, so the clocks of two
  * machines are never compared.
@@ -25,8 +26,9 @@ export async function renewHeartbeat(folder: string, name: string): Promise<void
 }
 
 /**
- * A value that only a heartbeat changes. The change time would not do: it also moves when Kubernetes sets the owner of
- * a volume's files. Undefined if the process has no heartbeat, as in release 0.7.
+ * The modification time of the heartbeat file, which only a heartbeat changes. The change time would not do: it also
+ * moves when Kubernetes sets the owner of a volume's files. Undefined if the process has no heartbeat, as in release
+ * 0.7.
  */
 export function lastHeartbeatOf(folder: string, name: string): number | undefined {
   return statsOf(folder, name)?.mtimeMs;

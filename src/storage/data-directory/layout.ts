@@ -32,7 +32,10 @@ export function directoryError(directory: string, cause: unknown): HearsayError 
   return new HearsayError("storage", `cannot use the data directory ${directory}: ${trouble}`, { cause });
 }
 
-/** Docker creates the missing folder of a bind mount for root, and a service can't create its own in /var/lib. */
+/**
+ * Advice for a permission error that is caused by the directory's owner. That is common: Docker creates the missing
+ * folder of a bind mount as root, and a service can't create its own folder in /var/lib.
+ */
 function ownerAdvice(directory: string, { code }: NodeJS.ErrnoException): string {
   if (code !== "EACCES") return "";
   let nearest = directory;
@@ -74,7 +77,7 @@ export async function prepareDirectory(
   return stored;
 }
 
-/** Writes a file, unless it exists. Processes that try at the same time all get the first one's. */
+/** Writes a file, unless it exists. If several processes try at the same time, the first one's content wins. */
 export async function createOnce(path: string, content: string): Promise<void> {
   if (existsSync(path)) return;
   try {
@@ -95,7 +98,10 @@ export function removeIfPossible(path: string): void {
   }
 }
 
-/** Files are written for their owner only. If root used another user's directory, that user would be locked out. */
+/**
+ * Throws if a path belongs to another user. Files are accessible only to their owner, so if root used another user's
+ * directory, that user would be locked out.
+ */
 export function mustOwn(path: string, subject: string, mayBeRoots: boolean): void {
   const owner = ownerOf(path);
   const user = owner === undefined ? undefined : currentUser();

@@ -1,9 +1,9 @@
 /**
  * The files by which others find this process: its socket, its heartbeat and its entry.
  *
- * Release 0.7 takes the dot of a hidden entry for a part of the process's name. With a second socket for that name, it
- * can join through the entry. But it would never match the entry to a member or to the lock. So the entry gets its plain
- * name once a process of 0.7 is listed, or connects to that socket.
+ * Release 0.7 treats the leading dot of a hidden entry as part of the process's name. A second socket under that name
+ * lets it join through the entry, but it would never match the name to a member or to the lock. So the entry gets its
+ * plain name once a process of 0.7 is listed, or connects to that socket.
  */
 import { existsSync, utimesSync } from "node:fs";
 import { join } from "node:path";
@@ -16,7 +16,10 @@ import { ProcessSocket, type SocketOwner, socketNameOf } from "./sockets.js";
 
 /** The latest time that all file systems can store, in seconds. */
 const farFutureS = 2 ** 31 - 1;
-/** A process that has just found the hidden entry must still be able to read it. */
+/**
+ * How long the hidden entry stays after the plain one is written, so that a process that has just found it can still
+ * read it.
+ */
 const overlapMs = 1_000;
 
 /** One listing of this process. If the directory is deleted, the process needs a new one. */
@@ -39,7 +42,7 @@ export class Listing {
     this.socket = new ProcessSocket(owner);
   }
 
-  /** Creates all but the entry. @throws the errors of Node.js as a rejection */
+  /** Creates the sockets and the heartbeat file, but not the entry. @throws the errors of Node.js as a rejection */
   async listen(): Promise<void> {
     const { folder, socketFolders } = this.#list;
     await this.socket.listen(socketFolders, this.#name);
@@ -48,7 +51,8 @@ export class Listing {
     this.#timer = setInterval(() => void this.#beat(), heartbeatIntervalMs);
     this.#timer.unref?.();
     try {
-      // Release 0.7 deletes a socket without a plain entry once it is a minute old.
+      // Release 0.7 deletes a socket without a plain entry once it is a minute old, so the socket is dated in the
+      // future.
       if (process.platform !== "win32") utimesSync(join(folder, socketNameOf(this.#name)), farFutureS, farFutureS);
     } catch {
       this.reveal();

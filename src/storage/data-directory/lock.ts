@@ -62,7 +62,12 @@ function findLock(directory: string): DirectoryLock | undefined {
   return { generation: generation!, holder: holder === free ? undefined : holder };
 }
 
-/** A folder can't be renamed onto one that has a file, so only one process succeeds. @returns the error of the others */
+/**
+ * Creates the lock by renaming a prepared folder. A folder can't be renamed onto a non-empty one, so only one process
+ * succeeds.
+ *
+ * @returns the error, if this process has not succeeded
+ */
 function createLock(directory: string): unknown {
   const generation = randomBytes(8).toString("hex");
   const folder = folderOf(directory);

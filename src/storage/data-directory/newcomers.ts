@@ -1,9 +1,10 @@
 /**
- * Lets processes join one whose jobs block its event loop.
+ * Lets new processes connect to a process whose jobs block its event loop.
  *
- * Joining takes a dozen round trips, and such a process has one turn between two jobs. With jobs of a few seconds, a new
- * API or a script would never reach it, although it may hold the files. So it starts no job for a moment when it finds
- * an unknown process in the directory, or one whose link its stall has broken. A process that does not stall never pauses.
+ * Joining takes a dozen round trips, and such a process has only one turn of the event loop between two jobs. With jobs
+ * of a few seconds, a new API or a script would never reach it, although it may hold the files. So the busy process
+ * briefly stops starting jobs when it finds an unknown process in the directory, or a process whose connection has
+ * broken during a stall. A process that does not stall never pauses.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ProcessEntry } from "./entries.js";
@@ -13,7 +14,7 @@ import type { ProcessList } from "./processes.js";
 const busyMs = 10_000;
 /** Listing the directory before each of many short jobs would slow them. */
 const lookIntervalMs = 100;
-/** Other peers keep their links through a shorter stall. */
+/** A stall of this length may break connections. Other peers tolerate shorter ones. */
 const unlinkingMs = 1_000;
 const joinMaxMs = 2_000;
 /** The time for a newcomer's first calls, which are all that a script makes. */
@@ -28,7 +29,10 @@ export interface Host {
   knows(process: string): boolean;
   /** Whether a process is this one, or is connected so that its messages need no handshake. */
   isLinkedTo(process: string): boolean;
-  /** Any other process gets no jobs while it has no link to the holder, and so pauses by itself. */
+  /**
+   * Whether this process is the holder. Only the holder must pause for broken links: any other process gets no jobs
+   * while it is disconnected from the holder.
+   */
   isHolder(): boolean;
   connect(process: ProcessEntry): void;
 }
@@ -41,7 +45,7 @@ export class Newcomers {
   #lookedAt = Number.NEGATIVE_INFINITY;
   /** For each listed process, the pauses in a row in which it has not joined. */
   #pauses = new Map<string, number>();
-  /** Set from a stall that may have broken links until the next look. */
+  /** Set after a stall that may have broken links, until the directory is next listed. */
   #mayBeUnlinked = false;
   #pause: Promise<void> | undefined;
 
@@ -86,12 +90,12 @@ export class Newcomers {
   }
 
   async #admit(): Promise<void> {
-    // The peer has yet to notice the last job's stall, and to read which links have ended meanwhile.
+    // These waits let the peer notice the stall that the last job has caused, and the links that have closed meanwhile.
     await sleep(0);
     await sleep(0);
     const running = await this.#list.running(this.#newcomers());
     if (running.length === 0) return;
-    // Their own dials may have timed out, and be backing off.
+    // This process dials the newcomers, because their own dials may have timed out and be backing off.
     for (const entry of running) this.#host.connect(entry);
     const hasJoined = ({ name }: ProcessEntry): boolean => this.#host.knows(name) && this.#host.isLinkedTo(name);
     const endsAt = performance.now() + joinMaxMs;

@@ -84,8 +84,9 @@ export class ProcessList {
   }
 
   /**
-   * After a reboot, or on a volume that has moved, the entries look like those of another machine. Only a further
-   * heartbeat tells the two apart, so this waits for one if the last is recent. Entries without one are removed.
+   * Checks that no other machine uses the directory. After a reboot, or on a volume that has moved, stale entries also
+   * look like those of another machine. Only a new heartbeat tells the two cases apart, so this waits for one if the
+   * last heartbeat is recent. If none comes, the entry is removed.
    *
    * @throws Error as a rejection, if another machine uses the directory; the errors of Node.js
    */
@@ -109,7 +110,8 @@ export class ProcessList {
     const used = new Set(this.names().flatMap(filesOf));
     for (const file of readdirSync(this.folder)) {
       if (!/\.(?:sock|draft|alive)$/.test(file) || used.has(file)) continue;
-      // A result in bigints has its own buffer in Node.js, so it can't break imports: see `removeIfPossible`.
+      // With `bigint`, Node.js stores the result in a separate buffer, which avoids the bug described in
+      // `removeIfPossible`.
       const stats = statSync(join(this.folder, file), { bigint: true, throwIfNoEntry: false });
       const changedAt = stats === undefined ? Date.now() : Math.min(Number(stats.mtimeMs), Number(stats.ctimeMs));
       if (Date.now() - changedAt > orphanedMs) removeIfPossible(join(this.folder, file));
@@ -152,7 +154,8 @@ export class ProcessList {
         disconnect();
         resolve(verdict);
       };
-      // If this process has stalled itself, the refusal is waiting to be read, so it gets one more turn.
+      // If this process was stalled itself, a refusal may be waiting to be read. So it waits a little longer before it
+      // decides.
       let timer = setTimeout(() => {
         timer = setTimeout(() => finish("stalled"), watchStepMs);
       }, refusalMaxMs);

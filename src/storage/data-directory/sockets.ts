@@ -28,7 +28,7 @@ function pathOf(folder: string, name: string): { readonly path: string; release(
   const file = socketNameOf(name);
   if (isWindows) return { path: `\\\\.\\pipe\\hearsay-${hashOf(folder.toLowerCase())}-${file}`, release() {} };
   if (Buffer.byteLength(join(folder, file)) <= pathMaxBytes) return { path: join(folder, file), release() {} };
-  // A container may have no temporary directory that it can write.
+  // /proc is preferred to a link in /tmp, because a container may have no writable temporary directory.
   if (!("deno" in process.versions) && existsSync("/proc/self/fd")) {
     const descriptor = openSync(folder, "r");
     return { path: `/proc/self/fd/${descriptor}/${file}`, release: () => closeSync(descriptor) };
@@ -61,7 +61,8 @@ export class ProcessSocket {
     for (const folder of folders) {
       const server = createServer((socket) => this.#accept(socket));
       const { path, release } = pathOf(folder, name);
-      // In a cluster, as under pm2, the primary would otherwise own the socket, and keep it after this process has ended.
+      // Without `exclusive`, the primary process of a cluster, as under pm2, would own the socket, and keep it open
+      // after this process has ended.
       await new Promise<void>((resolve, reject) =>
         server.on("error", reject).listen({ path, exclusive: true }, resolve),
       ).finally(release);
