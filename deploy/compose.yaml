@@ -34,6 +34,8 @@ services:
     command: [peer, --port=7946, --subscribe=news, --http=8080]
     environment:
       <<: *environment
+      # Empty, so that a program with a default directory stores no jobs in its container.
+      HEARSAY_DATA_DIR: ""
       HEARSAY_SEEDS: seed1:5001,seed2:5001,seed3:5001
     deploy:
       replicas: 5

@@ -47,6 +47,8 @@ spec:
               value: example-$(NAMESPACE)
             - name: HEARSAY_SEEDS
               value: hearsay-seed-0.hearsay-seed:5001,hearsay-seed-1.hearsay-seed:5001,hearsay-seed-2.hearsay-seed:5001
+            # Empty, so that a program with a default directory stores no jobs in its pod. They belong to queue.yaml.
+            - { name: HEARSAY_DATA_DIR, value: "" }
             # Variables instead of flags, so that `kubectl exec` can run `hearsay doctor` and the other commands.
             - { name: HEARSAY_LISTEN, value: "7946" }
             - { name: HEARSAY_SECRET_FILE, value: /run/secrets/hearsay/secret }

@@ -63,6 +63,7 @@ spec:
           args:
             - queue
             - replica
+            # List every queue of your application. BullMQ's have a prefix, as in bull:mail.
             - mail
             - --copies=2
             - --data-dir=/var/lib/hearsay

@@ -104,7 +104,7 @@ test("the README's example stores its jobs in a deployment's volume, and no exam
   const pages = readdirSync("docs", { recursive: true, encoding: "utf8" }).filter((page) => page.endsWith(".md"));
   expect(
     pages.filter((page) =>
-      /(?:createPeer|configurePeer|register\w*)\(\{[^}]*dataDir: "/.test(blocksOf(join("docs", page)).join()),
+      /(?:createPeer|configurePeer|register\w*)\(\{[^}]*dataDir: /.test(blocksOf(join("docs", page)).join()),
     ),
   ).toEqual([]);
 });
