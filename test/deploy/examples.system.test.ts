@@ -27,7 +27,11 @@ function programsOf(page: string) {
 }
 
 const shop = programsOf("docs/start.md")[0]!;
+const registered = { path: resolve(image, "registered.mjs"), output: "sent to ann\n" };
+const [, plainBullmq] = /^```js\n(.*?)^```$/ms.exec(readFileSync("docs/guides/bullmq.md", "utf8"))!;
+writeFileSync(registered.path, `import "hearsay/bullmq/register";\n${plainBullmq}`);
 const examples = [
+  registered,
   { ...programsOf("README.md")[0]!, output: "new order: tea\nreceipt: tea costs 3\n" },
   ...readdirSync("docs/guides")
     .filter((name) => !name.startsWith("testing"))
@@ -112,7 +116,7 @@ describe.each([
   });
 
   test("the examples print what their pages say, and store nothing in their working directory", async () => {
-    expect(examples.length).toBeGreaterThanOrEqual(7);
+    expect(examples.length).toBeGreaterThanOrEqual(8);
     const [own, ...others] = await deploy(variables);
     if (variables.HEARSAY_PEERS) for (const other of others) new Workshop().run(["peer"], undefined, other);
     for (const { path, output } of examples) {
