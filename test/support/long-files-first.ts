@@ -8,6 +8,7 @@ const longFiles = [
   "system/smoke/queues-page.",
   "bullmq/register.",
   "deploy/containers.",
+  "deploy/examples.",
   "deploy/image.",
   "environments/package.",
   "interop/",

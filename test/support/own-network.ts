@@ -9,6 +9,8 @@ import { afterAll } from "vitest";
 import { endFile } from "./cleanup.js";
 
 process.env.HEARSAY_NETWORK = `t${randomBytes(3).toString("hex")}`;
+// Vitest's configuration can only empty a variable, but the manual's programs use their default only if it is unset.
+delete process.env.HEARSAY_DATA_DIR;
 
 // Only a setup file can add a hook to every test file.
 afterAll(endFile);
