@@ -10,7 +10,10 @@ export type Added<Members> = {
   readonly [Name in keyof Members]: NonNullable<Members[Name]> | NoValue;
 };
 
-/** Mentions `void`, and has no values. Unlike `number & void`, it is reduced to `never` only where it is used. */
+/**
+ * A type that mentions `void` and has no values. Unlike `number & void`, it is reduced to `never` only where it is
+ * used.
+ */
 // biome-ignore lint/suspicious/noConfusingVoidType: see above.
 type NoValue = { readonly is: true } & { readonly is: false } & void;
 

@@ -15,7 +15,10 @@ import type { SubscriptionIndex } from "./subscribe/subscription-index.js";
 
 const memberEvents: ReadonlySet<string> = new Set(["joined", "join", "update", "alive", "dead", "leave"]);
 
-/** An incomplete multipart message is dropped after one or two idle intervals. Until then, repair may complete it. */
+/**
+ * An incomplete multipart message is dropped after one or two of these intervals without a new part. Until then, repair
+ * may still deliver the missing parts.
+ */
 const multipartIdleMs = 600_000;
 
 /** The services that consume the core's events. */

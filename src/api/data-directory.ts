@@ -27,7 +27,7 @@ export interface DataDirectory {
   readonly self: string;
   /** False while this process's entry or socket is missing from the directory. */
   readonly isListed: boolean;
-  /** How often this process has restored its listing in the directory. */
+  /** How many times this process has restored its listing in the directory. */
   readonly restores: number;
   readLock(): DirectoryLock;
   /** Changes the holder atomically. @returns false if the lock has changed since it was read */
@@ -41,7 +41,7 @@ export interface DataDirectory {
    */
   connect(process: string, listener: ProcessListener): () => void;
   /**
-   * Requests the lock from its holder, which needs only one event loop turn to notice.
+   * Requests the lock from its holder. The holder needs only one turn of its event loop to notice the request.
    *
    * @returns a function that withdraws the request
    */
@@ -51,7 +51,7 @@ export interface DataDirectory {
   onAsk(listener: () => void): void;
   /** Ends the connections of the other processes, so that they read the lock again. */
   disconnectAll(): void;
-  /** Lists this process again if the directory was deleted, without waiting for the next check. It never rejects. */
+  /** Lists this process again if the directory was deleted, without waiting for the next check. Never rejects. */
   restore(): Promise<void>;
   /** Whether older processes are still running, but are unreachable because they have another secret. */
   readonly hasUnreachableElders?: boolean;

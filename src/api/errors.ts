@@ -28,7 +28,10 @@ export type HearsayErrorCode =
   | "overflow"
   /** The file of a shared map or queue can't be used, or a queue's jobs could not be saved. */
   | "storage"
-  /** No peer has confirmed or answered the message in time, and it may still arrive. Or `drain` had too little time. */
+  /**
+   * No peer has acknowledged or answered the message in time, although it may still arrive. Also used when `drain`
+   * times out.
+   */
   | "timeout"
   /** The payload has more bytes than allowed. */
   | "too-large"
@@ -77,8 +80,8 @@ export class AnswerError extends Error {
 
   /**
    * @param data - any JSON value
-   * @throws HearsayError `bad-option` if the code is not a string; `bad-payload` if the data can't be JSON; `too-large` if
-   *   both have more than 8 KiB as JSON, where a character outside ASCII takes six bytes
+   * @throws HearsayError `bad-option` if the code is not a string; `bad-payload` if the data can't be JSON; `too-large`
+   *   if the code and data together have more than 8 KiB as JSON, where a character outside ASCII takes six bytes
    */
   constructor(code: string, message: string = code, data?: unknown) {
     super(message);

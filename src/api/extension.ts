@@ -100,7 +100,11 @@ export class ExtensionHooks {
     this.#services.warn(message);
   }
 
-  /** Makes `close` await the hook first. Its error fails a `drain`. @returns a function that removes the hook */
+  /**
+   * Makes `close` await the hook before the peer leaves. If the hook rejects during a drain, `drain` rejects too.
+   *
+   * @returns a function that removes the hook
+   */
   onClose(hook: () => Promise<void>): () => void {
     return this.#services.drainHooks.addCloseHook(hook);
   }

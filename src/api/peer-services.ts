@@ -108,7 +108,7 @@ export class PeerServices {
     return [...this.inOrder.all, ...this.inAnyOrder.all];
   }
 
-  /** What this peer does with each topic. */
+  /** This peer's handlers, subscriptions and counters for each topic. */
   topics(): TopicState[] {
     const { answers, works } = this.server.list();
     return this.counts.list(

@@ -95,7 +95,7 @@ export interface PeerTraits {
   readonly isObserver?: boolean;
   /** Whether the peer was given seeds or peers to join through. Default: false. */
   readonly hasContacts?: boolean;
-  /** How long its process may stall without being declared dead. Default: 0. */
+  /** How long the peer's process may stall without being declared dead. Default: 0. */
   readonly maxPauseMs?: number;
   /** The peer's data directory. Default: none. */
   readonly dataDirectory?: DataDirectory | undefined;
@@ -148,8 +148,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
-   * An own property, so that `JSON.stringify` and spreads include it. A shared getter keeps one hidden class for all
-   * peers.
+   * `address` is an own property, so that `JSON.stringify` and spreads include it. All peers share this getter, so that
+   * they keep the same hidden class in V8.
    */
   static readonly #addressProperty: PropertyDescriptor = {
     enumerable: true,
@@ -411,12 +411,12 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
-   * Asks all live peers, this one included, what they do with each topic. `missing` has those without an answer.
+   * Asks all live peers, this one included, how they use each topic. `missing` lists the peers that did not answer.
    *
    * @throws HearsayError as a rejection: `bad-option`, `aborted`, `closed`
    */
   topics<Result extends TopicsResult>(options?: TopicsOptions): Promise<NoInfer<Result>>;
-  // For test doubles and mocks of release 0.4, which may leave `missing` undefined. See `owner`.
+  // This overload is for test doubles written for release 0.4, which may leave `missing` undefined. See `owner`.
   topics(options?: TopicsOptions): Promise<TopicsSurvey>;
   topics(options: TopicsOptions = {}): Promise<TopicsSurvey> {
     return this.#paced(async () => {
@@ -426,7 +426,10 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     });
   }
 
-  /** What this peer does with each topic: at most 1,000, the most used first. It needs no network. */
+  /**
+   * How this peer uses each topic. It lists at most 1,000 topics: first those with waiting or lost messages or jobs,
+   * then the most used. It needs no network.
+   */
   ownTopics(): TopicState[] {
     return this.#services.topics();
   }
@@ -437,7 +440,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @returns a function that removes the interceptor
    */
   intercept(interceptor: Interceptor): () => void {
-    // An interceptor may keep its state in fields. Only a function can be a misspelled hook.
+    // An interceptor may keep its state in fields, so only its functions are checked for misspelled hook names.
     const hooks = Object.entries(interceptor ?? {}).filter(([, value]) => typeof value === "function");
     warnOfUnknown("intercept", Object.fromEntries(hooks), { sending: true, handling: true }, this.#runner.warn);
     return this.#services.interceptors.add(interceptor);
@@ -637,8 +640,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * memory, so reading it needs no network. Dead and left peers stay in it for ten minutes. Empty if this peer is
    * closed.
    *
-   * @param options - `where`: only peers that match a filter, such as `{ status: "alive", tags: { role: "worker" } }`, or
-   *   those for which a function returns true
+   * @param options - `where`: only peers that match a filter, such as `{ status: "alive", tags: { role: "worker" } }`,
+   *   or those for which a function returns true
    * @throws HearsayError `bad-option` for an unknown filter, an impossible value, or a filter outside `where`
    */
   peers(options: { readonly where?: PeersWhere | undefined } = {}): PeerState[] {
@@ -727,7 +730,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     return this.#services.schedule.now;
   }
 
-  /** Counts since the start. All are 0 if this peer is closed. */
+  /** The peer's counters since its start. All are 0 if this peer is closed. */
   counters<Values extends PeerCounterValues>(): NoInfer<Values>;
   // A test double written for release 0.4 may return undefined counters. Repeating the overload lets it compile,
   // because the compiler ignores type parameters when it compares overloaded methods.
@@ -738,10 +741,11 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
-   * Leaves the network. Before that, it waits until running responders have finished, and until answers and messages are
-   * acknowledged. The peer stays usable while responders run, but starts none for other peers: these get `left`.
-   * Subscriptions end after the messages in their buffers, and pending `publish` calls reject with `closed`. Further
-   * calls return the same promise. Shared maps are flushed, and the event `storage` names the writes that are lost.
+   * Leaves the network. Before that, it waits until running responders have finished, and until answers and messages
+   * are acknowledged. The peer stays usable while responders run, but starts no more responders for other peers, whose
+   * `ask` reports `left`. Subscriptions end after the messages in their buffers, and pending `publish` calls reject
+   * with `closed`. Further calls return the same promise. Shared maps are flushed, and the event `storage` names the
+   * writes that are lost.
    *
    * @throws HearsayError `bad-option` as a rejection. The peer then stays open
    */
@@ -759,8 +763,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
-   * Stops accepting requests and jobs, finishes those that it has, and closes. Other peers send their calls elsewhere,
-   * so none of them fails. It also waits for this peer's own requests and jobs, and for the handlers of `listen`. Until
+   * Stops accepting requests and jobs, finishes the accepted ones, and closes. Other peers send new calls elsewhere, so
+   * no call fails. The drain also waits for this peer's own requests and jobs, and for the handlers of `listen`. Until
    * then the peer stays usable. Further calls return the same promise.
    *
    * @throws HearsayError as a rejection: `timeout` if work was still unfinished, in which case the peer is closed
@@ -787,11 +791,11 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * added during a drain is called too. If it throws, `drain` finishes and then rejects with that error.
    * {@link close} calls no hooks.
    *
-   * For tasks that may never end, pass `{ backlog }`, which counts them. `drain` waits while that number falls, for up
-   * to 3 s per task, and does not fail because of the rest.
+   * For tasks that may never end, pass `{ backlog }`, a function that counts them. `drain` waits while that number
+   * falls, for up to 3 s per task, and does not fail if tasks remain.
    *
    * For work that may be long, or may itself wait for the drain, pass {@link DrainTasks}. `drain` waits for these up to
-   * its timeout, and then names the rest in a warning instead of failing.
+   * its timeout, and then names the unfinished tasks in a warning instead of failing.
    *
    * @returns a function that removes the hook, unless it has been called
    * @throws HearsayError `bad-option`
@@ -859,7 +863,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     return this.#isDirectoryKnown ? this.#present() : [];
   }
 
-  /** Whether this peer may well be alone: it has a data directory, and no seeds or peers to look for. */
+  /** Whether it is normal for this peer to be alone: it has a data directory, and no seeds or peers to look for. */
   get #isWholeDeployment(): boolean {
     return this.#traits.dataDirectory !== undefined && !this.#traits.hasContacts;
   }

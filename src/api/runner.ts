@@ -66,7 +66,10 @@ export interface PeerRunner {
   readonly isolated: (code: () => void) => void;
   /** Yields to the event loop, and resolves in its next turn. */
   nextTurn(): Promise<void>;
-  /** Resolves when the sockets have caught up, after handlers have blocked them for this long. Default: after a turn. */
+  /**
+   * Resolves when the input that piled up in the sockets has been read, after handlers have blocked the event loop for
+   * `blockedMs`. Without this function, handlers pause for one turn of the event loop.
+   */
   readonly readBreak?: (blockedMs: number) => Promise<void>;
   /** Keeps the simulator from advancing virtual time while handlers still have pending microtasks. */
   readonly markActive?: () => void;

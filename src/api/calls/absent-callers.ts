@@ -7,7 +7,10 @@ import type { InboundCall } from "./inbound-call.js";
 
 /** How long jobs keep running after their dispatcher was declared dead for being silent. It may only be paused. */
 export const pausedDispatcherMs = 60_000;
-/** A caller can return and die again. Checking this often notices the return, which restarts its grace period. */
+/**
+ * A caller can return and die again. This interval is short enough to notice the return, which restarts the caller's
+ * grace period.
+ */
 const checkIntervalMs = 5_000;
 
 /** The part of `Runs` that lists and aborts unfinished inbound calls. */

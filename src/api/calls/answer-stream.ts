@@ -16,9 +16,12 @@ import { contentOf, streamEnded } from "./control.js";
 
 /** The initial window, as a multiple of the first chunk's size. It doubles whenever the reader has to wait. */
 const initialWindowChunks = 16;
-/** Fits two chunks of the maximum size, so that one can be in flight while the other is read. */
+/** The largest window. It fits two chunks of the maximum size, so that one can be in flight while the other is read. */
 const windowMaxBytes = 2_097_152;
-/** One credit is in flight while the other is being used. Each may overshoot the window by one chunk. */
+/**
+ * Two credits may be pending, so that one is in flight while the responder uses the other. Each credit may overshoot
+ * the window by one chunk.
+ */
 const creditsMax = 2;
 
 /** A pending `next` control request, which the responder answers with chunks. */

@@ -133,7 +133,8 @@ export abstract class Call<Result> implements ReplyHandler {
   protected begin(): void {
     const { timeoutMs, signal } = this.request;
     this.sources.open.set(this.request.note.call, this);
-    // Most jobs have no timeout, and a backlog would hold the closures of 100,000 timers that never fire.
+    // Most jobs have no timeout. Skip the timer for them, or a full backlog would hold the closures of 100,000 timers
+    // that never fire.
     if (timeoutMs !== Number.POSITIVE_INFINITY) this.#startTimer();
     if (signal) this.#stopWatching = onAbort(signal, () => this.fail(abortError(signal)));
   }

@@ -11,8 +11,8 @@ export const streamEnded = "its stream has ended";
 /** The payload of a request on {@link controlTopic}. */
 export type Control =
   /**
-   * A long poll, used only in a mixed network. Answered with an {@link OfferList} once the list's version is not
-   * `version`. `isFirst` is reserved.
+   * A long poll, used only while some peers don't replicate the topic table. It is answered with an {@link OfferList}
+   * once the list's version differs from `version`. `isFirst` is reserved.
    */
   | { readonly type: "offers"; readonly version: number; readonly isFirst: false }
   /** A dispatcher reports how many jobs are waiting. Answered only if the worker drops that demand. */
@@ -21,7 +21,10 @@ export type Control =
   | ({ readonly type: "credit" } & Credit)
   /** Asks for the result of an earlier attempt. Answered as the job itself would be. */
   | { readonly type: "result"; readonly call: number }
-  /** Credit for a stream. Answered with at least one chunk, and with more until one reaches the offset `upTo`. */
+  /**
+   * Grants credit for a stream. The responder sends at least one chunk, and continues until a chunk reaches the offset
+   * `upTo`.
+   */
   | { readonly type: "next"; readonly call: number; readonly upTo?: number }
   /** Cancels one request or job of the sender. Without `call`, cancels all but those in `except`. */
   | { readonly type: "cancel"; readonly call?: number; readonly except?: readonly number[] }
@@ -51,7 +54,7 @@ export interface Abilities {
 export interface OfferList {
   /** Increases with each change, starting at 1. */
   readonly version: number;
-  /** The topics of its responders, including prefixes such as `cache/*`. */
+  /** The topics of the peer's responders, including prefixes such as `cache/*`. */
   readonly answers: readonly string[];
   readonly works: readonly (readonly [topic: string, concurrency: number])[];
 }

@@ -14,7 +14,7 @@ const forgivenBySuccess = 0.25;
 /** Bounds for the duration of an ejection. It can be short, because probing too early fails only one request. */
 const ejectionMinMs = 1_000;
 const ejectionMaxMs = 8_000;
-/** Limit for the responders of one peer whose failures are remembered. */
+/** Failures are remembered for at most this many responders of each peer. */
 const respondersMax = 64;
 
 interface Failures {
@@ -60,7 +60,8 @@ export class FailureAccrual {
     const failures = this.#failures.get(responder);
     if (failures === undefined) return;
     failures.count -= forgivenBySuccess;
-    // A success ends an ejection only after a probe. Before that, it belongs to a request from before the ejection.
+    // A success ends an ejection only once a probe has been sent. An earlier success answers a request that was sent
+    // before the ejection, and does not show that the responder has recovered.
     if (failures.count <= 0 || failures.probes > 0) this.#failures.delete(responder);
   }
 

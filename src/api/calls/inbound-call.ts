@@ -131,7 +131,7 @@ export class InboundCall extends ReceivedMessage implements Job {
     return this.#reason !== undefined;
   }
 
-  /** Whether its handler may have seen the signal fire, and so may have returned early. */
+  /** Whether the call's handler may have seen the signal fire, and so may have returned early. */
   get isCutShort(): boolean {
     return this.#controller !== undefined && this.#reason !== undefined;
   }

@@ -6,7 +6,10 @@ import type { Provider } from "./providers.js";
 const sameRegionMs = 20;
 const ownRtt = { minMs: 0, maxMs: 0 };
 
-/** The responders to choose from. One whose distance is unknown counts as near, so that it gets measured. */
+/**
+ * Narrows the responders down to the nearby ones. A responder whose round-trip time is unknown counts as nearby, so
+ * that it gets requests and is measured.
+ */
 export function nearest(
   core: PeerRequests,
   now: number,

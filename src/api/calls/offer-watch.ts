@@ -13,7 +13,7 @@ import { contentOf, isOfferList, type OfferList, readControl } from "./control.j
 
 /** The delay before a failed request is retried. */
 const againMs = 1_000;
-/** `no-responder` waits this long for a peer to confirm its offers. */
+/** How long a request waits for a peer to confirm its offers, before the request fails with `no-responder`. */
 const checkMaxMs = 250;
 
 /** What a watch needs of its peer. */

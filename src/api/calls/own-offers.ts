@@ -21,7 +21,8 @@ export class OwnOffers {
   }
 
   /**
-   * Whether all watchers know the last change. Messages keep their order, so their earlier requests have come too.
+   * Whether all watchers have confirmed the last change by polling again. Messages keep their order, so the requests
+   * that the watchers sent earlier have arrived too.
    *
    * @param isWatching - false for a caller that has switched back to the topic table, and no longer polls
    */
@@ -41,8 +42,8 @@ export class OwnOffers {
   }
 
   /**
-   * Forgets a watcher that has died or left. One that was wrongly declared dead gets its reply when it returns, and
-   * then polls again.
+   * Forgets a watcher that has died or left. A watcher that was wrongly declared dead gets its reply when it returns,
+   * and then polls again.
    */
   forget(id: PeerId, epoch: number, mayReturn: boolean): void {
     const question = this.#watchers.get(id);

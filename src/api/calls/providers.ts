@@ -29,7 +29,9 @@ export class Provider {
   readonly failures = new FailureAccrual();
   /** The process's advertised responders and workers. Undefined until this peer has learned them. */
   handlers: AdvertisedHandlers | undefined;
-  /** Polls for its responders and workers while the network has peers that don't replicate the topic table. */
+  /**
+   * Polls for the process's responders and workers while the network has peers that don't replicate the topic table.
+   */
   watch: OfferWatch | undefined;
   #turn = 0;
 
@@ -69,7 +71,7 @@ interface ProviderSources extends CallContext {
   isWaiting(): boolean;
   /** The providers have changed, so waiting calls should try again. */
   changed(): void;
-  /** A process that was out of reach is back. @returns the numbers of the calls that wait for its replies */
+  /** Called when an unreachable process has returned. @returns the numbers of the calls that wait for its replies */
   returned(provider: Provider): number[];
 }
 
@@ -124,7 +126,8 @@ export class Providers {
   /** Refreshes the cache if it is stale. @returns whether enough is known to route calls */
   prepare(): boolean {
     if (this.#phase === "unused") this.#phase = "joining";
-    // Call the runner even if the cache seems current. After a long stall, that runs the timers that invalidate it.
+    // Call the runner even if the cache seems current. After a long stall, this call runs the overdue timers that
+    // invalidate the cache.
     const peers = this.#sources.schedule.runner.call((core) => {
       return this.#stale === "peers" && core.isDirectoryKnown ? (core.peers() as NativePeerState[]) : undefined;
     });
@@ -159,9 +162,9 @@ export class Providers {
   }
 
   /**
-   * A call or cancellation has ended without a reply. After an outage, the process may still be running calls that have
-   * failed here. So once it is back, all but pending calls are canceled, repeatedly until it confirms. Safe to call
-   * during a core input.
+   * Records that a call or cancellation has ended without a reply. After an outage, the remote process may still be
+   * running calls that have already failed here. So once it is back, it is told to cancel every call that this peer no
+   * longer waits for. That is repeated until it confirms. Safe to call during a core input.
    */
   unanswered({ id, epoch }: NativePeerState, reason: NoReplyReason): void {
     const { schedule } = this.#sources;
@@ -186,8 +189,8 @@ export class Providers {
   }
 
   /**
-   * Polls the network for new responders and workers, and then calls `end`. If some have yet to be received by then,
-   * {@link isAwaiting} stays true until they arrive.
+   * Polls the network for new responders and workers, and then calls `end`. If some advertisements are still missing by
+   * then, {@link isAwaiting} stays true until they arrive.
    */
   check(end: () => void): void {
     const { schedule } = this.#sources;
@@ -261,7 +264,10 @@ export class Providers {
     });
   }
 
-  /** Cancels stale calls at a process that has returned. This must precede new calls, which `except` would lack. */
+  /**
+   * Cancels stale calls at a process that has returned. This must happen before new calls are sent there, because they
+   * would be missing from `except` and be canceled too.
+   */
   #cancelAbandoned(provider: Provider): void {
     const { id, epoch } = provider.peer;
     const isBack = this.#abandoned.get(id) === epoch;

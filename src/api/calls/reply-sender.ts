@@ -15,7 +15,7 @@ import { type ReturnedStream, streamOf } from "./returned-stream.js";
 import { keyOf, type Run } from "./run.js";
 import { HandlerCost, RunQueue } from "./run-queue.js";
 
-/** The transitions of a run that sending its replies can cause. */
+/** The changes to a run's state that sending its replies can cause. */
 export interface RunLifecycle {
   /** Frees a run's slot and closes its stream, unless it has ended already. */
   end(run: Run, hasFailed: boolean): void;
@@ -46,7 +46,7 @@ export class ReplySender {
   /** The unfinished runs, by {@link keyOf}. */
   readonly #byCall: ReadonlyMap<string, Run>;
   readonly #copies: PayloadCopies;
-  /** Chunks are produced in a separate queue, or each would wait for the whole backlog of requests. */
+  /** Chunks are produced in a separate queue. Otherwise each chunk would wait for the whole backlog of requests. */
   readonly #chunks: RunQueue;
   readonly #chunkCost = new HandlerCost();
   readonly #windows: ChunkWindows;
@@ -62,7 +62,10 @@ export class ReplySender {
     this.#results = new RecentResults(sources.schedule);
   }
 
-  /** Answers a stream credit with chunks, until one reaches the offset `upTo`. Fails it if there is no such stream. */
+  /**
+   * Answers a stream credit with chunks, until a chunk reaches the offset `upTo`. Replies with a failure if there is no
+   * such stream.
+   */
   onCredit(credit: InboundCall, call: number, upTo: number): void {
     const run = this.#byCall.get(keyOf(credit, call));
     if (run?.turn === undefined) this.#reply(credit, this.#failure(streamEnded, undefined));

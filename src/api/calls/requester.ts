@@ -1,6 +1,6 @@
 /**
- * Sends each request to one responder: the less busy of two at random (Mitzenmacher, *The power of two choices*, 2001),
- * near ones first, or the owner of its key.
+ * Sends each request to one responder. A request with a key goes to the key's owner. Any other request goes to the less
+ * busy of two random responders (Mitzenmacher, *The power of two choices*, 2001), and nearby responders are preferred.
  */
 
 import type { PeerState } from "../../core/model/record.js";
@@ -155,7 +155,10 @@ export class Request extends Call<Answer | AnswerStream> {
     else this.sources.parked.delete(this);
   }
 
-  /** Reroutes a request that is stuck behind a handshake to a connected responder, like gRPC's transparent retry. */
+  /**
+   * If a request is stuck behind a handshake, reroutes it to a responder that is already connected, like gRPC's
+   * transparent retry.
+   */
   #watchHandshake(provider: Provider, waits = 1): void {
     const { schedule, providers } = this.sources;
     if (providers.responders(this.request.topic).length < 2 || this.#isLinked(provider)) return;
@@ -239,7 +242,7 @@ export class Request extends Call<Answer | AnswerStream> {
 function linked(core: PeerRequests, now: number, all: readonly Provider[], random: Random): readonly Provider[] {
   const ready = all.filter(({ peer }) => core.isLinkedTo(peer.id));
   if (ready.length === 0) return preferred(all, ({ load }) => load.inFlight > 0);
-  // Avoid backlogged links: one to a neighbor also carries broadcast traffic, which can take seconds to read.
+  // Avoid backlogged links. A link to a neighbor also carries broadcast traffic, which can take seconds to read.
   const free = ready.filter(({ peer }) => !core.hasBacklogWith(peer.id));
   if (ready.length < all.length && ready.every(({ load }) => load.inFlight > 0)) {
     const others = all.filter((provider) => !ready.includes(provider));

@@ -10,7 +10,8 @@ const negligibleWaitMs = 10;
 /** Microtasks to wait after starting an async handler, so that work after its first `await`s is measured too. */
 const microtasksBetween = 4;
 /**
- * Waiting between handlers costs one socket write per reply, so handlers that average less than this start in groups.
+ * Waiting between handlers costs one socket write per reply. So handlers that take less than this on average are
+ * started in groups, without a wait.
  */
 const cheapMs = 0.25;
 const cheapCallsMin = 32;
@@ -18,16 +19,18 @@ const cheapCallsMin = 32;
 const timeoutShare = 0.9;
 /**
  * A queue that has not emptied for this long is a standing queue, which adds delay but no throughput (Nichols and
- * Jacobson, *Controlling queue delay*, 2012). It is below the default timeout, so it drains before callers give up.
+ * Jacobson, *Controlling queue delay*, 2012). This limit is below the default timeout, so that the queue drains before
+ * callers give up.
  */
 const burstMaxMs = 25_000;
 /** The longest wait in such a standing queue. */
 const standingWaitMaxMs = 1_000;
-/** Limits for memory, the same as for the jobs of a dispatcher. */
+/** These limits bound the queue's memory. They equal the limits for a dispatcher's unfinished jobs. */
 const tasksMax = 100_000;
 const tasksMaxBytes = 268_435_456;
 /**
- * The moving average spans about this many calls, or `meanSpanMs`, so that one slow call does not get a burst rejected.
+ * The moving average of a handler's cost spans about this many calls, or `meanSpanMs` of running time. With a shorter
+ * span, one slow call could cause a whole burst to be rejected.
  */
 const meanCalls = 256;
 const meanSpanMs = 500;
@@ -104,7 +107,10 @@ export class RunQueue {
     this.#reserved.set(request, this.#push({ request, sender, onTurn }));
   }
 
-  /** Adds a task, or refuses it at once. It takes its request's reserved position, unless the queue is past that. */
+  /**
+   * Adds a task, or refuses it at once. The task takes the position that was reserved for its request, unless the queue
+   * has already passed that position.
+   */
   add(task: Task, request?: object): QueuedTask | undefined {
     const now = this.#now();
     if (this.#size > 0 && this.#schedule.slices.isPaused) this.#backlogSince ??= now;
@@ -143,7 +149,7 @@ export class RunQueue {
     this.#waitMs = this.#size === 0 ? 0 : this.#waitMs + step * cost.meanMs;
   }
 
-  /** In virtual time, handlers take no time and no call waits. */
+  /** The monotonic time. It is always 0 in virtual time, where handlers take no time and no call waits. */
   #now(): number {
     return this.#schedule.runner.monotonicMs?.() ?? 0;
   }

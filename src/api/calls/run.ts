@@ -5,15 +5,15 @@ import type { HandlerCost, QueuedTask } from "./run-queue.js";
 
 /** A responder or worker. */
 export interface Handler {
-  /** The topic or pattern that it was registered for. */
+  /** The topic or pattern that the handler was registered for. */
   readonly topic: string;
   /** `internal` is for Hearsay's own responders. They are not counted, traced or advertised, and skip the queue. */
   readonly kind: "answer" | "work" | "internal";
   readonly handle: QuestionHandler | Worker;
   readonly cost: HandlerCost;
-  /** Whether a drain waits for its runs. Default: true. */
+  /** Whether a drain waits for this handler's runs. Default: true. */
   readonly awaitOnDrain?: boolean;
-  /** Calls `start` when there is a slot for the job, or `refuse` if it should look for another worker. */
+  /** Calls `start` when there is a slot for the job, or `refuse` if the dispatcher should look for another worker. */
   admit?(job: InboundCall, start: () => void, refuse: () => void): void;
   /** Called when a run has ended, whether or not its handler was called. */
   ended?(job: InboundCall): void;

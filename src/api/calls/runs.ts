@@ -81,7 +81,7 @@ export class Runs implements RunLifecycle {
     this.#queue.reserve(request, request.origin, onTurn);
   }
 
-  /** Queues a request for its handler, and replies when that has finished. */
+  /** Queues a request for its handler, and replies when the handler has finished. */
   accept(request: InboundCall, handler: Handler): void {
     const run = new Run(request, handler);
     const { key } = run;
@@ -119,7 +119,11 @@ export class Runs implements RunLifecycle {
     }
   }
 
-  /** Aborts the runs of one caller's process, or of all. @returns whether `sparesJobs` has left a job running */
+  /**
+   * Aborts the runs of one caller's process, or of all callers if `process` is undefined.
+   *
+   * @returns whether `sparesJobs` has left a job running
+   */
   abortAll(reason: HearsayError, process?: string, sparesJobs = false): boolean {
     let hasSpared = false;
     for (const run of this.#runs.values()) {
@@ -130,7 +134,7 @@ export class Runs implements RunLifecycle {
     return hasSpared;
   }
 
-  /** Fires `drainSignal` of all runs, also of later ones. */
+  /** Fires the `drainSignal` of all current runs, and of those that are accepted later. */
   drain(): void {
     this.#isDraining = true;
     this.#sources.schedule.runner.isolated(() => {

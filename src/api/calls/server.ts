@@ -61,11 +61,11 @@ export class Server {
   readonly #responders = new Map<string, Handler>();
   readonly #runningJobs = new Map<string, number>();
   readonly #workers = new Map<string, WorkerSlots>();
-  /** Requests from other peers that have not been routed yet. `#own` has this peer's own. */
+  /** Requests from other peers that have not been routed yet. This peer's requests to itself wait in `#own`. */
   readonly #arrived: Arrival[] = [];
   readonly #own: Arrival[] = [];
   readonly #routeOwnAfterTurn: () => void;
-  /** Cancels the grace period for the jobs of a dispatcher that may only be paused, by process. */
+  /** For each silent dispatcher that may only be paused, the function that cancels the grace period of its jobs. */
   readonly #silent = new Map<string, () => void>();
   /** `draining` refuses other peers' requests and jobs. `closing` also ignores their `ask` calls. */
   #phase: "open" | "draining" | "closing" = "open";

@@ -48,7 +48,7 @@ export class Emitter<Events extends object> {
   readonly #waiting = new Set<() => void>();
   readonly #calls: Pick<HandlerQueue, "push">;
   readonly #events = new Queue<Queued>();
-  /** Calls in the handler queue that have not begun. Each takes the oldest event. */
+  /** The number of deliveries in the handler queue that have not started. Each will deliver the oldest event. */
   #scheduled = 0;
   #isHeld = false;
   #isEnded = false;

@@ -60,7 +60,7 @@ export function checkEvent(type: string): void {
   throw new HearsayError("bad-option", `there is no event ${type}; ${hint}`);
 }
 
-/** The peer whose later calls and replies must not overtake this event. */
+/** The peer that an event is about. Later calls and replies from that peer must not overtake the event. */
 export function senderOf(event: ApplicationEvent): string | undefined {
   if (event.type === "gap") return event.origin;
   return "peer" in event ? event.peer.id : undefined;

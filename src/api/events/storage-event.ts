@@ -75,7 +75,7 @@ export interface StorageEvent extends WithCode {
 /** A {@link StorageEvent} as Hearsay emits it. Only test doubles may leave out the code. */
 export type CodedStorageEvent = StorageEvent & { readonly code: StorageCode };
 
-/** Emits `storage` for a path that the receiver knows. */
+/** Emits a `storage` event. The function already knows which path the event is about. */
 export type StorageReport = (code: StorageCode, message: string) => void;
 
 /** The event as a line of a plain log. It includes the code, by which the manual lists causes and fixes. */

@@ -15,7 +15,10 @@ import type { WaitingJob } from "./waiting-jobs.js";
 
 /** The pauses before a job is tried again after an error of its handler. */
 export const defaultBackoff: Backoff = { initialMs: 100, maxMs: 5_000 };
-/** A job is suspected of crashing its workers after this many deaths. One death is common, and isolation is slow. */
+/**
+ * A job is suspected of crashing its workers, and is isolated, after this many of them have died. A single death is too
+ * common to justify that, because isolation is slow.
+ */
 const deathsBeforeIsolation = 2;
 const noWorkers: readonly Provider[] = [];
 
@@ -50,7 +53,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
   readonly #queues: JobQueues;
   /** The queue in which the job is waiting, or from which it was last sent. */
   #queue: JobQueue;
-  /** The attempts that a worker may have begun. */
+  /** The number of attempts that a worker may have started. */
   #attempts = 0;
   /** Attempts that don't count toward the limit, because another job may have crashed the worker. */
   #excused = 0;

@@ -44,7 +44,7 @@ export class Isolation {
     if (this.#occupied === 0) this.#next?.wake();
   }
 
-  /** Whether a worker must give no credit now. If so, it is woken later. */
+  /** Whether an isolated job currently keeps a worker from granting credits. If so, the worker is woken later. */
   holdsBack(wake: Wake): boolean {
     const since = (this.#current ?? this.#next)?.since;
     return since !== undefined && this.#waits(wake, since);
@@ -60,7 +60,7 @@ export class Isolation {
    * Reserves the peer for this dispatcher's isolated job. Returns false if it must first wait for other jobs to finish.
    * No new credits are then granted, until {@link withdraw} or a timeout.
    *
-   * @param since - when slots began to stay empty for this job
+   * @param since - when the peer began to hold back other jobs for this one
    */
   reserve(dispatcher: string, since: number, wake: Wake): boolean {
     if (this.#occupied > 0 && this.#waits(wake, since)) this.#next = { wake, since };

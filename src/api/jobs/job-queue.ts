@@ -10,7 +10,7 @@ import { type WaitingJob, WaitingJobs } from "./waiting-jobs.js";
 
 /** Delay before renewing a demand that has ended. Some failures are immediate, and would cause a busy loop. */
 const renewDelayMs = 100;
-/** A worker that has not reacted to a demand after this time may be blocked, so others are asked too. */
+/** If a worker has not reacted to a demand after this time, it may be blocked, so other workers are asked too. */
 const reactionMs = 100;
 /** Delay of the `no-worker` event. It is longer than most restarts of a worker. */
 const noWorkerMs = 5_000;
@@ -116,13 +116,13 @@ export class JobQueue {
     return state.demand;
   }
 
-  /** A job is no longer at a worker. */
+  /** Records that a job is no longer in flight at this worker. */
   released(worker: Provider): void {
     this.#stateOf(worker).open--;
     this.#advanceSoon();
   }
 
-  /** A worker's handler has returned a result, or has thrown. */
+  /** Records that a worker's handler has returned a result, or has thrown. */
   handled(worker: Provider, outcome: "succeeded" | "failed"): void {
     this.#jobs.breakerOf(worker)[outcome]();
   }

@@ -7,9 +7,15 @@
  */
 import { backoffMs } from "../../core/timing/backoff.js";
 
-/** How long a retry waits for an untried worker. That is many round trips, so a free one always gets it. */
+/**
+ * How long a retry waits for an untried worker. This covers many round trips, so an untried worker with a free slot
+ * always gets the job.
+ */
 const preferenceMs = 1_000;
-/** A failed last attempt is final, so it goes back to the same worker only if untried workers take no job this long. */
+/**
+ * If the last attempt fails, the job has failed for good. So that attempt goes to a worker where the job has already
+ * failed only if the untried workers have taken no job for this long.
+ */
 const lastPreferenceMs = 30_000;
 /**
  * Caps the backoff between probes. As long as jobs take less time than this, a broken worker wastes at most about one

@@ -3,7 +3,7 @@ import { Heap } from "../../core/collections/heap.js";
 import type { Provider } from "../calls/providers.js";
 import { RetryBreaker } from "./retry-breaker.js";
 
-/** What the queue needs of a job. Only `place` changes while it waits. */
+/** What the queue needs of a job. Only `place` changes while the job waits. */
 export interface WaitingJob {
   /** Earlier jobs have lower numbers. */
   readonly number: number;

@@ -10,11 +10,15 @@ import type { Schedule } from "../scheduling/schedule.js";
 import type { Isolation } from "./isolation.js";
 
 /**
- * A paused dispatcher must not block slots, so an unused credit releases them after this time and becomes *overdue*. It
- * stays valid, and its jobs get the next free slots. This exceeds an intercontinental round trip.
+ * A paused dispatcher must not block slots, so an unused credit releases its slots after this time and becomes
+ * *overdue*. The credit stays valid, and its jobs get the next free slots. The time exceeds an intercontinental round
+ * trip.
  */
 const creditHoldMs = 500;
-/** A job from an overdue credit that finds no slot for this long is returned, if there are other workers. */
+/**
+ * If a job arrives on an overdue credit and finds no slot for this long, it is returned to its dispatcher, provided
+ * that there are other workers.
+ */
 const lateJobMaxMs = 5_000;
 
 /** What all workers of one peer share. */
@@ -22,7 +26,10 @@ export interface SharedByWorkers {
   readonly isolation: Isolation;
   /** The current worker of each topic. */
   readonly workers: ReadonlyMap<string, WorkerSlots>;
-  /** The number of running jobs by topic. It includes those of an ended worker, which fill the slots of its successor. */
+  /**
+   * The number of running jobs by topic. Jobs of a worker that was removed still count, so they occupy slots of the
+   * topic's next worker.
+   */
   readonly running: Map<string, number>;
 }
 
@@ -36,8 +43,8 @@ export interface Demand {
   /**
    * Lets the dispatcher send `count` jobs. 0 tells it that this worker is full.
    *
-   * @param settle - to be called once, after these jobs have come, with the number of those that still wait; undefined
-   *   if the dispatcher can't be reached
+   * @param settle - must be called once, after these jobs have arrived, with the number of jobs that still wait at the
+   *   dispatcher, or with undefined if the dispatcher can't be reached
    */
   credit(count: number, settle: (jobs: number | undefined) => void): void;
   /** Tells the dispatcher that it gets no further credit for this demand. */
@@ -54,7 +61,7 @@ interface QueuedDemand {
   overdue: number;
   /** The round of this demand's next turn. A credit for n slots costs it n rounds, as in fair queuing. */
   round: number;
-  /** Whether its dispatcher has yet to hear from this worker. */
+  /** Whether the dispatcher has yet to hear from this worker. */
   isNew: boolean;
   /** When the peer began to hold back other jobs, so that this demand's isolated job can run alone. */
   emptyingSince: number | undefined;
@@ -83,7 +90,8 @@ export class WorkerSlots implements Handler {
   /** Jobs that have come on overdue credits, with the functions that start them. */
   readonly #waiting = new Map<InboundCall, () => void>();
   /**
-   * Dispatchers whose late job was returned. Their next credit never becomes overdue, or the job could bounce forever.
+   * Dispatchers that had a job returned because it arrived too late for its slot. Their next credit never becomes
+   * overdue. Otherwise the job could travel back and forth forever.
    */
   readonly #slow = new Set<string>();
   /** Number of slots reserved by outstanding credits. */
@@ -136,7 +144,10 @@ export class WorkerSlots implements Handler {
     else this.#grantSlots();
   }
 
-  /** Ends an isolation once the job's reply is settled. Any earlier, the next job could crash and lose that reply. */
+  /**
+   * Ends an isolation once the job's reply is acknowledged or lost. If it ended earlier, the next job could crash the
+   * process before that reply is delivered.
+   */
   settled(job: InboundCall): void {
     this.#isolation.end(job);
   }

@@ -16,10 +16,13 @@ export interface Change<Value> {
 
 type Next<Value> = IteratorResult<Change<Value>, undefined>;
 
-/** Changes as an async iterator. A slow reader gets only the latest change of each key, which limits their number. */
+/** Changes as an async iterator. A slow reader gets only the latest change of each key, which bounds the backlog. */
 export class Changes<Value> implements AsyncIterableIterator<Change<Value>, undefined, void> {
   readonly #pending = new Map<object, Change<Value>>();
-  /** One iterator serves all reads. A new one for each would rescan the `Map`'s deleted slots, in quadratic time. */
+  /**
+   * All reads share one iterator. A new iterator for each read would rescan the `Map`'s deleted slots, which takes
+   * quadratic time.
+   */
   readonly #cursor = this.#pending.entries();
   readonly #end: () => void;
   readonly #schedule: Schedule;

@@ -45,7 +45,10 @@ const refusals = {
   keys: `the shared maps have ${keysMax} keys, which is the limit: delete some`,
   bytes: `the values of the shared maps would exceed the limit of ${valuesMaxBytes / 2 ** 20} MiB: delete some`,
 };
-/** How long a closing peer keeps replicating other peers' entries to a neighbor. New ones may never stop arriving. */
+/**
+ * How long a closing peer keeps replicating other peers' entries to a neighbor. The limit is needed because new entries
+ * may never stop arriving.
+ */
 const replicationMaxMs = 10_000;
 const noBytes = new Uint8Array(0);
 
@@ -207,8 +210,8 @@ export class SharedMaps implements MapSource, MapsWatcher {
     };
     if (this.#unconfirmedKeys(1).size === 0) end("confirmed");
     else runner.call(({ maps }, now) => maps.flushes.begin(now, end));
-    // A process that closes slowly is often killed, so save the files before waiting too. The second flush reports
-    // errors.
+    // A process that closes slowly is often killed, so the files are saved both before and after the wait for other
+    // peers. Only errors of the second save are reported.
     const firstSaves = Promise.allSettled(Array.from(this.#persisted.values(), ({ snapshot }) => snapshot.flush()));
     const replicatesUntil = this.#schedule.now + replicationMaxMs;
     const isFeeding = (): boolean => runner.call(({ maps }, now) => now < replicatesUntil && maps.isFeeding(now));

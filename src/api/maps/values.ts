@@ -4,7 +4,8 @@ import type { PeerState } from "../../core/model/record.js";
 import { type Bytes, copyOf, isTransferred, readJson, readText, WithPayload } from "../messages/payload.js";
 
 /**
- * The key of a value's bytes. Reactive stores wrap values in proxies, through which a `#private` field is unreadable.
+ * A value keeps its bytes under this symbol. Reactive stores wrap values in proxies, through which a `#private` field
+ * is unreadable.
  */
 const held: unique symbol = Symbol("bytes");
 

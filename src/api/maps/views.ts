@@ -19,7 +19,7 @@ type Kind = Entry["kind"];
 
 /** The storage behind a map. Map objects are stateless views, so unused ones can be garbage-collected. */
 export interface MapSource {
-  /** Where warnings go. Default: the process. */
+  /** Where warnings go. Default: a process warning. */
   readonly warn?: ((message: string) => void) | undefined;
   get(map: string, key: string): SharedValue | undefined;
   values(kind: Kind, name: string): SharedValue[];
@@ -43,7 +43,8 @@ abstract class SharedMap<Value extends SharedValue> {
   }
 
   /**
-   * Resolves when all values from before this peer's start are here. Without other peers, there is nothing to wait for.
+   * Resolves when all values from before this peer's start have arrived. Without other peers, there is nothing to wait
+   * for.
    *
    * @throws HearsayError as a rejection: `aborted`; `closed` if the peer is closed first
    */
@@ -135,7 +136,9 @@ export class Presence extends SharedMap<Present> {
     super(maps, "presence", name);
   }
 
-  /** All entries, in no particular order. Several peers may have one with the same key. Empty when the peer is closed. */
+  /**
+   * All entries, in no particular order. Several peers may have one with the same key. Empty when the peer is closed.
+   */
   list(): Present[] {
     return this.maps.values("presence", this.name) as Present[];
   }

@@ -28,10 +28,13 @@ interface Follower {
 export class Followers {
   readonly #sources: FollowerSources;
   readonly #all = new Set<Follower>();
-  /** The rest of the current pass. A new change does not restart it, or the last followers could starve. */
+  /**
+   * The followers that the current pass has yet to visit. A new change does not restart the pass, because the last
+   * followers could then starve.
+   */
   #pass: Iterator<Follower> | undefined;
   #needsPass = false;
-  /** Cached until the end of the slice, or the next membership change. */
+  /** The possible owners, cached until the end of the time slice or the next membership change. */
   #candidates: readonly NativePeerState[] | undefined;
   readonly #workLater: () => void;
 

@@ -36,7 +36,9 @@ export interface Note {
    * - `done`: the job has finished without a result, and must not be retried.
    */
   readonly state?: string | undefined;
-  /** In a chunk: the stream offset of its end, in the bytes that credits count. */
+  /**
+   * In a chunk: the stream offset at which the chunk ends. It includes the overhead per chunk, as stream credits do.
+   */
   readonly position?: number | undefined;
   /** In a request: the caller's remaining timeout. */
   readonly timeoutMs?: number | undefined;
@@ -49,12 +51,12 @@ export interface Note {
 /** The headers of a message that has none. */
 export const noHeaders: MessageHeaders = Object.freeze({});
 
-/** Half of the space that a batch has for notes. */
+/** Headers may use half of the space that a batch has for notes. */
 const headersMaxBytes = 8_192;
 const beyondAscii = /[\x7f-\uffff]/g;
 
 /**
- * The note for what an application sends. Undefined if it needs none.
+ * Builds the note of an outgoing message from the application's options. Undefined if the message needs no note.
  *
  * @throws HearsayError `bad-option`; `too-large` for too many headers
  */
@@ -68,7 +70,7 @@ export function noteOf({ headers, expiresInMs }: NoteOptions, clockMs: () => num
   return checked === undefined && expiresAt === undefined ? undefined : { headers: checked, expiresAt };
 }
 
-/** A copy without undefined values. Undefined if it would be empty. */
+/** Validates the headers, and copies them without undefined values. Returns undefined if no header is left. */
 function checkedHeaders(headers: NonNullable<NoteOptions["headers"]>): MessageHeaders | undefined {
   // Reject iterables: a `Map` or the `Headers` of `fetch` has no own properties, and would silently arrive empty.
   if (typeof headers !== "object" || headers === null || Symbol.iterator in headers) {

@@ -27,7 +27,7 @@ export function viewOf(memory: ArrayBuffer, offset: number, length: number): Byt
   return RuntimeBuffer?.from(memory, offset, length) ?? (new Uint8Array(memory, offset, length) as Bytes);
 }
 
-/** A payload for an application, in memory of its own. */
+/** Copies bytes into a buffer of their own, for use as an application's payload. */
 export function copyOf(bytes: Uint8Array): Bytes {
   return viewOf(new Uint8Array(bytes).buffer, 0, bytes.length);
 }
@@ -123,7 +123,10 @@ export class PayloadCopies {
     return typeof payload === "string" ? this.#encode(payload) : this.#copyBytes(payload);
   }
 
-  /** Like {@link copy}, but returns bytes as they are. They are valid only until the application's code runs again. */
+  /**
+   * Like {@link copy}, but does not copy a payload that is already bytes. The result is valid only until the
+   * application's code runs again.
+   */
   borrow(payload: Uint8Array | string): Uint8Array {
     if (!isBytes(payload)) return this.copy(payload);
     this.#mustFit(payload.length);

@@ -65,8 +65,8 @@ export class ReceivedMessage<Value = unknown> extends WithPayload<Value> {
    */
   declare readonly isDirect: boolean;
   /**
-   * The payload: a copy for this subscriber. Payloads under 4 KiB that arrive together share one buffer of up to 64 KiB,
-   * which can't be transferred to a worker thread. To transfer one, or to keep a few for long, use {@link copy}.
+   * The payload: a copy for this subscriber. Payloads under 4 KiB that arrive together share one buffer of up to 64
+   * KiB, which can't be transferred to a worker thread. To transfer one, or to keep a few for long, use {@link copy}.
    */
   declare readonly payload: Bytes;
   /** Empty if the sender has set none. */

@@ -4,9 +4,14 @@ import { isTransferred } from "./payload.js";
 const placeholder = "[payload]";
 /** Searching a larger payload would stall the event loop, so the whole message is withheld. */
 const searchedMaxBytes = 1_048_576;
-/** Shorter words, such as "is" or "0", would match by chance. */
+/**
+ * Matches words of at least three characters. Shorter ones, such as "is" or "0", would occur in a payload by chance.
+ */
 const words = /[\p{L}\p{N}]{3,}/gu;
-/** What `JSON.parse` quotes in Node.js and Deno, and in Bun. The excerpt may begin or end inside a word. */
+/**
+ * Matches the excerpt of the input in an error of `JSON.parse`, in the formats of Node.js, Deno and Bun. The excerpt
+ * may begin or end inside a word.
+ */
 const parserExcerpt = /(?:Unexpected token |").{0,200}(?= is not valid JSON)|(?<=JSON Parse error: ).*/s;
 /** Matches JSON keys, which are not redacted: they belong to the schema, and errors are of little use without them. */
 const fieldNames = /"[a-z_]+"\s*:/gi;

@@ -31,7 +31,10 @@ export interface EnqueueOptions extends SendOptions, Pick<PublishOptions, "retai
 
 /** Options of `Peer.request` and `Peer.requestStream`. */
 export interface RequestOptions extends NoteOptions {
-  /** Requests with the same key go to the same responder, from all peers. Default: the less busy of two. */
+  /**
+   * Requests with the same key go to the same responder, from all peers. Default: the less busy of two random
+   * responders.
+   */
   readonly key?: string | undefined;
   /**
    * Whether the request goes to another responder if the first dies or leaves. It may then run twice. Default: false.
@@ -92,9 +95,9 @@ export interface DrainOptions {
 /** Options of `Peer.publish`. */
 export interface PublishOptions extends SendOptions {
   /**
-   * Publish also if there is no neighbor, or if none acknowledges the message within 5 s. The message is kept for peers
-   * that join later, within the limits of history. With false, `publish` rejects with `alone` or `timeout`.
-   * Default: true for a peer with `dataDir` and without seeds or peers, otherwise false.
+   * Publish even if there is no neighbor, or if none acknowledges the message within 5 s. The message is kept for peers
+   * that join later, within the limits of history. With false, `publish` rejects with `alone` or `timeout`. Default:
+   * true for a peer with `dataDir` and without seeds or peers, otherwise false.
    */
   readonly allowAlone?: boolean | undefined;
   /**
@@ -175,11 +178,11 @@ export const optionsOf = {
 type Known<Options> = { readonly [Name in keyof Required<Options>]: true };
 
 /**
- * When a missing message arrives or is given up, up to `reorderMax` later ones are released at once. The buffer holds
- * twice that, so that such a burst does not overflow it.
+ * When a missing message arrives or is reported lost, up to `reorderMax` later messages are released at once. A
+ * subscription's buffer holds twice as many, so that such a burst does not overflow it.
  */
 const bufferMaxDefault = 2 * peerDefaults.history.reorderMax;
-/** Twice `reorderMaxBytes`, so that a burst from the reorder buffer does not overflow the subscription's. */
+/** Twice `reorderMaxBytes`, so that a burst from the reorder buffer does not overflow the subscription's buffer. */
 const bufferMaxBytesDefault = 2 * peerDefaults.history.reorderMaxBytes;
 
 /** Fills in the defaults of a subscription. @throws HearsayError `bad-option` */

@@ -16,7 +16,7 @@ export type SeedConfig = SeedNow & Partial<typeof retiredOfSeed>;
 /** How a classic peer behaves. The optional settings are deprecated. */
 export type ClassicPeerConfig = ClassicNow & Partial<typeof retiredOfClassicPeer>;
 
-/** For machines near each other. `docs/performance.md` lists the tested network sizes. */
+/** The default settings, which suit machines near each other. `docs/performance.md` lists the tested network sizes. */
 export const peerDefaults: PeerNow & typeof retiredOfPeer = withHidden(peerNow, retiredOfPeer);
 
 /** The settings of a seed without `config`. */

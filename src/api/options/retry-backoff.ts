@@ -6,7 +6,7 @@ import { checkNames } from "./option-names.js";
 
 /** Exponential backoff between the attempts of a job. Jitter shortens each delay by up to a quarter. */
 export interface BackoffOptions {
-  /** The delay before the first retry, in milliseconds. It doubles with each further one. */
+  /** The delay before the first retry, in milliseconds. It doubles with each further retry. */
   readonly initialMs?: number | undefined;
   /** The longest delay, in milliseconds. Set it to `initialMs` for a delay that does not grow. */
   readonly maxMs?: number | undefined;
@@ -43,7 +43,8 @@ export function checkedBackoff(options: BackoffOptions | undefined, defaults: Ba
 export function retryDelayMs({ initialMs, maxMs }: Backoff, failures: number, random: Random): number {
   // After 1,024 failures the factor is Infinity, and 0 times that is NaN.
   if (initialMs === 0) return 0;
-  // Jitter only shortens, so that jobs also spread out at `maxMs` without exceeding it.
+  // Jitter only shortens the delay. That way, retries still spread out once the delay has reached `maxMs`, and never
+  // exceed it.
   const share = 1 - random.below(jitterSteps) / jitterSteps / 4;
   return Math.ceil(share * backoffMs(failures - 1, initialMs, maxMs));
 }

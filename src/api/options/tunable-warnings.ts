@@ -17,7 +17,7 @@ export function userConfig(tuning: PeerTuning = {}): PeerConfig {
   return config;
 }
 
-/** Warns of settings that have no effect. Unknown names go to `onWarning`, or else to the process. */
+/** Warns of settings that have no effect. Unknown names go to `onWarning`, or else become a process warning. */
 export function warnOfTunables(
   program: "seed" | "classic peer",
   options: { readonly config?: object; readonly onWarning?: ((line: string) => void) | undefined },

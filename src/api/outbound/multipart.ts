@@ -19,9 +19,12 @@ const partMaxBytes = 900_000;
 const headBytes = 2;
 const isFirst = 1;
 const isLast = 2;
-/** Limit for all incomplete messages at one reader. Beyond it, the oldest is given up. */
+/** Limit for the total size of incomplete messages at one receiver. Beyond it, the oldest message is abandoned. */
 const partialMaxBytes = 8 * multipartMaxBytes;
-/** Maximum number of senders for which an abandoned message is remembered. Most have died, and never clear theirs. */
+/**
+ * Maximum number of senders for which an abandoned message is remembered. An entry is cleared by its sender's next
+ * part, but most of these senders have died.
+ */
 const abandonedMax = 10_000;
 
 /** The largest payload that `inParts` does not split. */
@@ -100,7 +103,7 @@ export class MultipartAssembler {
     }));
   }
 
-  /** Takes the next part. @returns the message after its last part */
+  /** Adds the next part. @returns the whole message, if this was its last part */
   take(batch: Batch, arrivedAt: number, isDirect = false): AssembledMessage | undefined {
     // A sender's direct, retained and unretained messages are three independent sequences, whose parts can interleave.
     const sequenceKey = `${batch.origin} ${batch.epoch} ${isDirect} ${batch.seq >= unretainedSeqMin}`;

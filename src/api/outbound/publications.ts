@@ -55,8 +55,9 @@ interface PendingBatch {
 }
 
 /**
- * The pending `publish` calls of one peer. A batch is open, then possibly paced, then with the core until it is
- * acknowledged or fails. At most one is open and one paced, and retained batches reach the core in call order.
+ * The pending `publish` calls of one peer. A batch is first open for more messages. During overload it may then be
+ * paced (held back). Finally the core has it, until it is acknowledged or fails. At most one batch is open and one is
+ * paced, and retained batches reach the core in call order.
  *
  * Specification: docs/internals/protocol/timing.md, "Publisher pacing".
  */
@@ -111,7 +112,10 @@ export class Publications {
     }
   }
 
-  /** Closes the batches, and gives them to the core, which may answer before this returns. */
+  /**
+   * Closes the paced and the open batch, and passes them to the core, which may report their outcome before this
+   * returns.
+   */
   flush(): void {
     if (this.#paced !== undefined) this.#send(this.#paced);
     if (this.#open !== undefined) this.#send(this.#open);

@@ -12,7 +12,10 @@ import { isWantedTopic } from "../topics/topic.js";
 /** The prefix of a queue's internal presence list and topic. */
 export const queuePrefix = "\u0001hearsay/queue/";
 
-/** Gives queues and subscriptions that start at the same time as the first message time to become known. */
+/**
+ * A queue or subscription may start at the same time as the first message. The check waits this long, so that this peer
+ * has learned of them.
+ */
 const checkDelayMs = 5_000;
 /** Bounds memory, because an application may use a topic per user. */
 const topicsMax = 1_000;

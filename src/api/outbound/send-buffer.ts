@@ -26,7 +26,7 @@ const messageCost = 1_000;
 const inFlightCostMax = 4_000_000;
 /** The backpressure threshold: `enqueue` resolves once less than this is ahead of its message. */
 const backpressureCost = 16_777_216;
-/** Beyond this a message is refused. It is enough for four of the largest messages. */
+/** Once a buffer holds this much, new messages are rejected as `busy`. It fits four messages of the maximum size. */
 const costMax = 268_435_456;
 /** The messages of a {@link Burst} share one promise, so their producer feels backpressure in steps of this size. */
 const burstCostMax = 1_048_576;
@@ -35,7 +35,7 @@ function costOf({ payload, note }: Content): number {
   return payload.length + (note?.length ?? 0) + messageCost;
 }
 
-/** Gives the core one message or part. `isPart`: it needs a batch of its own. */
+/** Passes one message, or one part of a multipart message, to the core. A part (`isPart`) needs a batch of its own. */
 export type Transmit = (content: Content, isPart: boolean, wait: Wait<Published | undefined>) => void;
 
 /** A message, with one or more parts. */

@@ -70,7 +70,8 @@ type Payload = Uint8Array | string;
 export const inBursts: unique symbol = Symbol.for("hearsay.inBursts");
 
 /**
- * Sends the messages of one peer. A message bypasses its send buffer only if that is empty, which preserves call order.
+ * Sends the messages of one peer. A message bypasses its send buffer only if the buffer is empty, which preserves call
+ * order.
  */
 export class Sender {
   readonly #sources: SenderSources;
@@ -90,7 +91,7 @@ export class Sender {
     this.#toAll = new SendBuffer(sources.schedule);
   }
 
-  /** Messages that the core does not have yet. */
+  /** The number of buffered messages that have not been passed to the core yet. */
   get waiting(): number {
     return this.#buffers.reduce((sum, { waiting }) => sum + waiting, 0);
   }

@@ -83,7 +83,7 @@ export type NoReplyReason = Exclude<UnansweredReason, "recalled"> | "no-handler"
 
 /** Receives the outcome of one request. It may be called during a core input, so it must not call the core. */
 export interface ReplyHandler {
-  /** Whether it accepts several replies, as a stream does, until `Unicast.forget` is called. */
+  /** Whether the handler accepts several replies, as a stream does, until `Unicast.forget` is called. */
   readonly staysOpen?: boolean;
   /**
    * Whether the request can be rerouted. It then gets `no-handler` if the peer drains or leaves before receiving it.
@@ -135,8 +135,8 @@ const ignored = new AnswerWait(() => {});
 
 /**
  * Matches the core's acknowledgements and replies to the calls that await them, by a token that is never reused. Each
- * gets an outcome unless it is forgotten or withdrawn. A reply to the application never overtakes its sender's earlier
- * messages.
+ * call gets an outcome unless it is forgotten or withdrawn. A reply to the application never overtakes its sender's
+ * earlier messages.
  *
  * Specification: docs/internals/protocol/sessions.md, "Direct messages".
  */

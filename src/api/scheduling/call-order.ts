@@ -16,7 +16,8 @@ import { sliceMs } from "./handler-slices.js";
 /** What determines the order of a call. */
 export interface OrderedCall {
   /**
-   * The id of the peer that has caused the call. A call without one waits for all earlier calls, unless it may pass.
+   * The id of the peer that has caused the call. A call without a sender waits for all earlier calls, unless it may
+   * pass.
    */
   readonly sender?: string | undefined;
   /**
@@ -24,7 +25,7 @@ export interface OrderedCall {
    * that queues it must enforce its own limit.
    */
   readonly mayPass?: boolean;
-  /** Whether it becomes a passing call once the queue has a backlog. Requires a sender. */
+  /** Whether the call becomes a passing call once the queue has a backlog. Requires a sender. */
   readonly mayPassBacklog?: boolean;
   /**
    * The queue normally waits some microtasks after a call, so that the next one can't reach the application first.
@@ -39,7 +40,7 @@ export interface QueueEntry<Call> {
   call: Call | undefined;
   /** The next entry from the same sender. */
   next: QueueEntry<Call> | undefined;
-  /** Whether it may overtake other senders' calls. */
+  /** Whether the call may overtake other senders' calls. */
   mayPass: boolean;
 }
 
@@ -63,7 +64,10 @@ export class CallOrder<Call extends OrderedCall> {
   #finished = 0;
   /** Which kind the running call's time is charged to. Undefined if no other call competed with it. */
   #share: "ordered" | "passing" | undefined;
-  /** How much longer the passing calls have run than the ordered ones. At most one group's time, either way. */
+  /**
+   * How much longer the passing calls have run than the ordered ones; negative if the ordered calls are ahead. Neither
+   * kind leads by more than the duration of one group of calls.
+   */
   #passingLeadMs = 0;
   /** Which kind runs next. It alternates when both have had equal time, which is always so in virtual time. */
   #isPassingNext = false;
@@ -189,7 +193,8 @@ export class CallOrder<Call extends OrderedCall> {
   }
 
   /**
-   * The oldest ordered call, or the first call that it waits for. If there is no ordered call, the oldest call of all.
+   * The oldest ordered call or, if that call must wait for earlier ones, the first of them. If there is no ordered
+   * call, the oldest call of all.
    */
   #nextOrdered(): QueueEntry<Call> | undefined {
     const entry = this.#ordered.first;

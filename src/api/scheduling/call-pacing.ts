@@ -21,7 +21,7 @@ export class CallPacing {
   #calls = 0;
   /** Set from the end of a slice until the event loop has turned. */
   #turn: Promise<void> | undefined;
-  /** Open promises that {@link paceMessage} has wrapped. */
+  /** The number of unsettled promises that {@link paceMessage} has wrapped. */
   #wrappedMessages = 0;
 
   constructor(slices: HandlerSlices) {
@@ -34,14 +34,15 @@ export class CallPacing {
   }
 
   /**
-   * An extra promise per message is too costly, so this wraps only if a yield is due or an earlier wrapper is pending.
+   * Paces the promise of a message. An extra promise for every message is too costly, so it is wrapped only if the
+   * caller must yield to the event loop, or if it could overtake an earlier promise that was wrapped.
    */
   paceMessage<Result>(promise: Promise<Result>): Promise<Result> {
     const turn = this.#dueTurn();
     return turn === undefined && this.#wrappedMessages === 0 ? promise : this.#wrap(promise, turn, 1);
   }
 
-  /** For a promise whose order does not matter. It is wrapped only if a yield is due. */
+  /** Paces a promise whose order does not matter. It is wrapped only if the caller must yield to the event loop. */
   paceUnordered<Result>(promise: Promise<Result>): Promise<Result> {
     const turn = this.#dueTurn();
     return turn === undefined ? promise : this.#wrap(promise, turn, 0);

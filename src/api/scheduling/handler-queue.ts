@@ -13,7 +13,7 @@ export interface QueuedCall extends OrderedCall {
   readonly hasMore?: boolean;
   /** Calls a handler or settles a promise, and never throws. @returns the microtasks that the next call must wait */
   run(): number | undefined;
-  /** Called after the microtasks that {@link run} asked for. @returns how many more to wait */
+  /** Called after the microtasks that {@link run} asked for. @returns how many more microtasks to wait */
   settle?(): number | undefined;
   /** Receives the duration of this call, after it has been added to {@link HandlerQueue.usedMs}. */
   charge?(tookMs: number): void;
@@ -43,7 +43,8 @@ const catchUpMaxMs = 100;
  * Runs one peer's calls into the application, one at a time and within time slices. It is idle when empty, and
  * otherwise has exactly one task in {@link HandlerSlices}. No call is dropped, and none runs during a core input.
  *
- * The public counters are read for each message, so they have no getters. Others hold a `Readonly<HandlerQueue>`.
+ * The public counters are read for each message, so they have no getters. Other modules can't change them, because they
+ * hold a `Readonly<HandlerQueue>`.
  *
  * Specification: docs/internals/scheduling.md, "Handler order".
  */
@@ -72,7 +73,7 @@ export class HandlerQueue {
     return this.#order.barrier();
   }
 
-  /** Resolves when all calls that wait now have been made. */
+  /** Resolves when all currently queued calls have run. */
   flush(): Promise<void> {
     return new Promise((resolve) => this.push({ bytes: 0, run: () => void resolve() }));
   }
@@ -81,7 +82,7 @@ export class HandlerQueue {
     return this.#order.size === 0;
   }
 
-  /** Whether calls wait, besides the one that runs. */
+  /** Whether any call is queued, apart from the running one. */
   get isBehind(): boolean {
     return this.#order.size > (this.#isCalling ? 1 : 0);
   }

@@ -8,7 +8,10 @@
 import { Queue } from "../../core/collections/queue.js";
 import type { PeerRunner } from "../runner.js";
 
-/** Far below a probe's timeout, and long enough that the turns between slices cost less than 1 % of the time. */
+/**
+ * The length of a slice. It is far below a probe's timeout, and long enough that the event loop turns between slices
+ * cost less than 1 % of the time.
+ */
 export const sliceMs = 10;
 /** Handlers may take this long in total before a slice begins. */
 const untimedMs = 2;
@@ -94,7 +97,9 @@ export class HandlerSlices {
     return this.#state === "paused";
   }
 
-  /** Whether the slice is used up. Call it between two handlers: the time since the last call counts as theirs. */
+  /**
+   * Whether the slice is used up. Call it between two handlers: the time since the last call counts as handler time.
+   */
   isOver(): boolean {
     return this.#check(true);
   }
@@ -115,7 +120,11 @@ export class HandlerSlices {
     if (this.#state === "idle") this.#stepSoon(false);
   }
 
-  /** Resolves a promise at once, if no task is before it. @returns false if the caller must use {@link run} instead */
+  /**
+   * Resolves a promise at once, if no task is queued and the slice has time left.
+   *
+   * @returns false if the caller must use {@link run} instead
+   */
   tryResume<Value>(resolve: (value: Value) => void, value: Value): boolean {
     const { hasClock } = this;
     if (hasClock && (this.#state !== "idle" || this.#check(false))) return false;

@@ -73,8 +73,8 @@ export class ReaderGate {
    * Whether other handlers are the reason why items pile up, so that these should not count as overflow.
    *
    * @param isWaiting - whether the loop has called `next`
-   * @returns `idle` if the loop was ready while other handlers ran; `slowed` if it awaits I/O, and other handlers make each turn
-   *   of the event loop long; undefined if the loop is slow by itself
+   * @returns `idle` if the loop was ready while other handlers ran; `slowed` if it awaits I/O, and other handlers make
+   *   each turn of the event loop long; undefined if the loop is slow by itself
    */
   delayCause(isWaiting: boolean): "idle" | "slowed" | undefined {
     const { queue } = this.#schedule;
@@ -96,7 +96,7 @@ export class ReaderGate {
     return this.#schedule.slices.checkedAt - this.#schedule.queue.usedMs;
   }
 
-  /** The number of the burst that the next item will join, if it is from this sender. */
+  /** The number of the burst that the next item will join, if that item comes from this sender. */
   burstOf(sender: string): number {
     return this.#joinable(sender)?.number ?? this.#nextNumber;
   }

@@ -1,4 +1,6 @@
-/** Runs code of the API later: after the core's current input, or after a time. Nothing runs once the core has ended. */
+/**
+ * Runs code of the API later: after the core's current input, or after a time. Nothing runs once the core has ended.
+ */
 
 import { closedError } from "../errors.js";
 import type { PeerRunner } from "../runner.js";
@@ -17,7 +19,7 @@ export class Schedule {
   runner!: PeerRunner;
   /** Reads the clock of the machine, in milliseconds since 1970. */
   clockMs!: () => number;
-  /** Set by {@link end}. Every call reads it, so it is a field rather than a getter. */
+  /** Set by {@link end}. Every API call reads it, so it is a field rather than a getter. */
   readonly isEnded: boolean = false;
   /** The time slices that all of the application's handlers share. */
   readonly slices: HandlerSlices = new HandlerSlices(this);
@@ -77,7 +79,9 @@ export class Schedule {
     return () => this.#endListeners.delete(listener);
   }
 
-  /** Like {@link abortable}, but the end of the core rejects it with `closed`. `begin` returns its clean-ups. */
+  /**
+   * Like {@link abortable}, but also rejects with `closed` when the core ends. `begin` returns the cleanup functions.
+   */
   async wait(signal: AbortSignal | undefined, begin: (wait: Wait<void>) => (() => void)[]): Promise<void> {
     await abortable(signal, (wait) => {
       if (this.isEnded) throw closedError();

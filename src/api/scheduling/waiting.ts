@@ -53,7 +53,10 @@ export function abortable<Value = void>(
   });
 }
 
-/** Adding a listener to a signal takes linear time, and Node.js warns from the eleventh on. So all waits share one. */
+/**
+ * Adding a listener to a signal takes linear time, and Node.js warns of more than ten listeners. So all waits on a
+ * signal share one listener, which calls these callbacks.
+ */
 const waiting = new WeakMap<AbortSignal, Set<() => void>>();
 
 /** Calls back when the signal fires, or at once if it has fired. @returns a function that ends the wait */

@@ -17,7 +17,9 @@ type WithBacklog = Added<{
   backlog?: () => number;
 }>;
 
-/** See `Peer.onDrain`. Work that a drain waits for up to its timeout, but that never fails it. */
+/**
+ * See `Peer.onDrain`. A drain waits for these tasks up to its timeout, but does not fail if they are still unfinished.
+ */
 export interface DrainTasks extends WithBacklog {
   /** The tasks that have not finished yet. */
   tasks(): Iterable<DrainTask>;
@@ -130,7 +132,7 @@ export class DrainHooks {
     return () => void this.#waiting.delete(entry);
   }
 
-  /** Calls all hooks, also those that are added later. */
+  /** Starts the drain, and calls all hooks. Hooks that are added later are called too. */
   begin(timeoutMs: number): void {
     const controller = new AbortController();
     this.#state = { phase: "draining", deadline: this.#schedule.now + timeoutMs, signal: controller.signal };
@@ -164,7 +166,7 @@ export class DrainHooks {
     return results;
   }
 
-  /** Hooks run in a microtask, because one may call `drain` again before the first call has stored its promise. */
+  /** Hooks run in a microtask, because a hook may call `drain` again before the first call has stored its promise. */
   #callSoon(signal: AbortSignal): void {
     this.#schedule.soon(() => {
       for (const entry of this.#waiting) {

@@ -10,8 +10,8 @@ import { describeOpenWork, describeTasks } from "./drain-report.js";
 const stepTimeoutMs = 500;
 
 /**
- * Timeout for callers to acknowledge the drain. A frozen caller is declared dead sooner. It restarts while data is
- * arriving, because a caller's acknowledgement is queued behind its earlier messages.
+ * Timeout for callers to acknowledge the drain. A frozen caller is declared dead sooner. The timeout restarts while
+ * data is arriving, because a caller's acknowledgement is queued behind its earlier messages.
  */
 const callersTimeoutMs = 5_000;
 
@@ -51,7 +51,7 @@ export class GracefulShutdown {
   /**
    * Lets requests, jobs and handlers end, while the peer takes no new ones. Then it closes the peer.
    *
-   * @throws HearsayError `timeout` if some are unfinished at the timeout
+   * @throws HearsayError `timeout` if any of them is unfinished at the timeout
    */
   async drain(peer: { close(options: CloseOptions): Promise<void> }): Promise<void> {
     const limitMs = this.#remainingMs;
@@ -147,8 +147,9 @@ export class GracefulShutdown {
   }
 
   /**
-   * Waits for the work of one step, and then for tasks. A task may never end. If it used up the timeout, the work of
-   * the later steps would fail the drain, so it gets only half of the time that is left.
+   * Waits for the work of one step, and then for the application's `DrainTasks`. Such a task may never end. If it used
+   * up the timeout, later steps would have no time for their work, and the drain would fail. So the tasks get only half
+   * of the remaining time.
    */
   async #finishStep(isDone: () => boolean, hasTasks: () => boolean): Promise<void> {
     await this.#waitUntil(isDone, Number.POSITIVE_INFINITY);
@@ -157,7 +158,7 @@ export class GracefulShutdown {
   }
 
   /**
-   * Waits until callers know of the drain, and the messages that were published before it are here.
+   * Waits until callers know of the drain, and the messages that were published before the drain have arrived.
    *
    * @returns how much longer to wait for callers, once the handlers have had their time
    */
@@ -191,8 +192,9 @@ export class GracefulShutdown {
   }
 
   /**
-   * Waits for data that was sent before the drain was known, as long as it keeps arriving. @returns whether it timed
-   * out
+   * Waits for data that other peers sent before they learned of the drain, as long as the data keeps arriving.
+   *
+   * @returns whether the wait timed out
    */
   async #finishDownloads(): Promise<boolean> {
     const { server, parts, schedule } = this.#services;
@@ -243,8 +245,9 @@ export class GracefulShutdown {
   }
 
   /**
-   * In a data directory, `publish` resolves while all other processes are busy, so that an API does not fail with its
-   * worker. The messages then exist only here, and would be lost when this process ends.
+   * Whether published messages exist only in this process, and would be lost when it ends. With a data directory,
+   * `publish` resolves even while all other processes are too busy to acknowledge, so that a stalled worker does not
+   * make an API server fail.
    */
   get #hasStrandedMessages(): boolean {
     return (

@@ -12,8 +12,8 @@ export function watchedPromise<Value>(source: Promise<Value>, onAwait: () => voi
       return super.then(undefined, onRejected);
     }
   }
-  // `await` bypasses the `then` of a plain promise, but uses that of a subclass. It calls it only in a later microtask.
-  // The property is read at once, while the waiting code is still on the stack.
+  // `await` bypasses the `then` of a plain promise, but uses the `then` of a subclass. The call comes only in a later
+  // microtask, but the property is read at once. So a getter runs while the awaiting code is still on the stack.
   // biome-ignore lint/suspicious/noThenProperty: it overrides the method of a real promise.
   Object.defineProperty(Watched.prototype, "then", {
     get() {

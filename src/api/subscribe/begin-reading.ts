@@ -23,7 +23,9 @@ export interface ReadingStart extends Pick<SubscriptionRequest, "interest" | "si
   readonly replay: readonly Batch[];
 }
 
-/** Subscribes and reads the retained messages in one input, so that no message is missed or repeated in between. */
+/**
+ * Subscribes and reads the retained messages in one core input, so that no message is missed or repeated in between.
+ */
 export function beginReading(
   { runner, services, until }: ReadingSources,
   reader: "subscription" | "listener",

@@ -5,7 +5,7 @@ const mismatch = -1;
 const encoder = new TextEncoder();
 
 /**
- * Makes a function that says whether a name matches a pattern. Text counts as its bytes of UTF-8.
+ * Makes a function that says whether a name matches a pattern. Strings are compared as UTF-8 bytes.
  *
  * `*` stands for any bytes, `?` for one byte, and `[ab]`, `[^a]` and `[a-z]` for one byte of a set. `\` takes the next
  * byte as it is. Every pattern is valid: a set without `]` ends with the pattern. The empty name matches only the empty
@@ -103,7 +103,7 @@ function matchSet(pattern: Uint8Array, start: number, byte: number): number {
   return isMember === isNegated ? mismatch : Math.min(at + 1, pattern.length);
 }
 
-/** A range may run in either direction. Redis on x86 compares signed bytes, so those from 128 on come first. */
+/** A range may run in either direction. Redis on x86 compares signed bytes, so bytes of 128 and above sort first. */
 function isBetween(byte: number, one: number, other: number): boolean {
   const signed = byte ^ 0x80;
   return (signed - (one ^ 0x80)) * (signed - (other ^ 0x80)) <= 0;

@@ -81,7 +81,10 @@ export interface ListenerSources {
 interface LiveListener extends Reader {
   /** Number of promises returned by the handler that have not settled. */
   pending: number;
-  /** Which messages it accepts. A drain narrows this to `direct`, and possibly to `none`: see `Listeners.admits`. */
+  /**
+   * Which messages the listener accepts. A drain narrows this to `direct`, and possibly to `none`: see
+   * `Listeners.admits`.
+   */
   takes: "all" | "direct" | "none";
   readonly awaitOnDrain: boolean;
   /** Takes no further published messages. */
@@ -190,8 +193,8 @@ export class Listeners {
 
   /**
    * Whether a draining peer may still acknowledge a direct message on this topic. It normally does, because a running
-   * handler may be waiting for that message. But a listener whose calls overlap might never become idle, so its
-   * messages are refused from the first overlap on.
+   * handler may be waiting for that message. But a listener that gets new messages while its handler is still running
+   * might never become idle. Once that happens, all further messages for that listener are refused.
    */
   admits(topic: string): boolean {
     for (const listener of this.#all) {

@@ -54,7 +54,7 @@ export class MessageBuffer {
   readonly #readable = new Queue<ReceivedMessage>();
   /** Messages that are not readable yet, by burst number, oldest first. No queue is empty. */
   readonly #gated = new Map<number, Queue<ReceivedMessage>>();
-  /** Readable and gated messages. */
+  /** The number of readable and gated messages. */
   #count = 0;
   #gatedDirects = 0;
   /** The number of messages that have become readable after the last direct one. */
@@ -90,7 +90,7 @@ export class MessageBuffer {
     return this.#replayCount > 0 || this.#readable.size > 0;
   }
 
-  /** True after a loss with the overflow `error`. The buffer then accepts no more messages. */
+  /** Whether a message was dropped under `overflow: "error"`. The buffer then accepts no more messages. */
   get isBroken(): boolean {
     return this.#lost > 0 && this.#limits.overflow === "error";
   }
@@ -142,8 +142,8 @@ export class MessageBuffer {
   }
 
   /**
-   * Trims a `drop-oldest` buffer to twice its limits once its subscriber turns out to be slow. It wants the newest
-   * messages, and must not work through everything that was exempted while it seemed idle.
+   * Trims a `drop-oldest` buffer to twice its limits once its subscriber turns out to be slow. Such a subscriber wants
+   * the newest messages, and must not work through everything that was exempted while it seemed idle.
    *
    * @returns number of messages lost
    */

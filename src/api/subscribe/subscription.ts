@@ -181,7 +181,10 @@ export class LiveSubscription implements Subscription, TopicReader {
     return this.#buffer.lost;
   }
 
-  /** Unfinished messages up to the last direct one. A drain waits for these, because their senders got an ack. */
+  /**
+   * The number of unfinished messages up to the last direct message. A drain waits for them, because the direct
+   * messages have been acknowledged to their senders.
+   */
   get directBacklog(): number {
     const inBody = this.#readers.length === 0 ? 1 : 0;
     return this.#isIterated ? this.#buffer.directBacklog(inBody) : 0;
@@ -304,7 +307,7 @@ export class LiveSubscription implements Subscription, TopicReader {
     this.#finishIfEmpty();
   }
 
-  /** Rejects the first waiting call of `next`, or else the next one. */
+  /** Rejects the oldest pending call of `next`. If there is none, the next call of `next` gets the error. */
   #fail(error: HearsayError): void {
     this.#isDiscarded = true;
     this.#buffer.clear();

@@ -66,7 +66,10 @@ export class TopicCounts {
     counts.publishedBytes += bytes;
   }
 
-  /** The totals, with the present state. Topics with a backlog come first, then the most used. */
+  /**
+   * Combines the totals with the current state of handlers and subscriptions. Topics with a backlog come first, then
+   * the most used.
+   */
   list(readers: Iterable<Reader>, present: Iterable<Pick<TopicState, "topic"> & Partial<TopicState>>): TopicState[] {
     const all = new Map(Array.from(this.#counts, ([topic, counts]) => [topic, { ...counts }]));
     const rowOf = (topic: string): Counts => all.get(topic) ?? all.set(topic, noCounts(topic)).get(topic)!;
