@@ -6,7 +6,10 @@ import type { DialectOptions } from "../driver/dialect-options.js";
 import { ListenError } from "../errors.js";
 import { checkListenPermission } from "../platform/permissions.js";
 
-/** Resolves when the server listens, on the first free port of the range. Rejects with a {@link ListenError} if it can't. */
+/**
+ * Resolves when the server listens, on the first free port of the range. Rejects with a {@link ListenError} if it
+ * can't.
+ */
 export async function listen(
   server: Server,
   options: Pick<DialectOptions, "host" | "port" | "lastPort">,
@@ -33,7 +36,7 @@ async function listenOn(server: Server, host: string | undefined, port: number):
     server.listen({ port, ...(host === undefined ? {} : { host }), backlog: 1_024, exclusive: true });
     await once(server, "listening");
   } catch (error) {
-    // These mean invalid arguments, not a failure to listen, so they are passed on unchanged.
+    // These errors mean invalid arguments, not a failure to listen, so they are passed on unchanged.
     if (error instanceof RangeError || error instanceof TypeError) throw error;
     throw ListenError.from(error as Error, host, port);
   }

@@ -1,5 +1,5 @@
 /**
- * Resolves a name to other processes than this one.
+ * Resolves a name to the addresses of other processes, leaving out this process's own address.
  *
  * All peers of a service may be started with the same name, such as that of a headless service in Kubernetes. The
  * system's resolver sorts the nearest address first, which is the caller's own. Without this file, each peer would dial
@@ -10,7 +10,8 @@ import { type Random, sample } from "../../core/random.js";
 import { sharedLookup } from "./shared-lookup.js";
 
 /**
- * A `lookup` for `socket.connect`. Its order is random: peers that start together must not all ask the same one.
+ * A `lookup` for `socket.connect`. It shuffles the addresses, so that peers that start together don't all dial the same
+ * one.
  *
  * @param isOwn - whether a dial to this IP leads back to this process
  * @param found - called with all IPs, if there are several

@@ -107,8 +107,8 @@ export class OwnIp {
 }
 
 /**
- * The local IP of the route to another one. Connecting a UDP socket sends nothing. Undefined without a route, and where
- * the runtime or a sandbox allows no such socket.
+ * The local IP of the route to a remote IP. It is found by connecting a UDP socket, which sends nothing. Undefined if
+ * there is no route, or if the runtime or a sandbox forbids such a socket.
  */
 async function routeTo(ip: string): Promise<string | undefined> {
   let socket: Socket | undefined;

@@ -1,8 +1,8 @@
 /**
- * Resolves names, with one lookup for a name under way at a time.
+ * Resolves names, with at most one pending lookup for each name.
  *
- * A lookup can't be cancelled, and takes one of the few threads that the whole process has for them. While DNS is
- * silent, each repeated dial would queue another one in front of the application's own.
+ * A lookup can't be canceled, and occupies one of the process's few resolver threads. While DNS does not answer, each
+ * repeated dial would queue another lookup ahead of the application's own lookups.
  */
 import { type LookupAddress, type LookupOptions, lookup } from "node:dns";
 import type { LookupFunction } from "node:net";
@@ -28,7 +28,7 @@ export function lookupAll(
 }
 
 /**
- * A `lookup` for `socket.connect`, by {@link lookupAll}.
+ * A `lookup` for `socket.connect` that uses {@link lookupAll}.
  *
  * @param port - the port that the socket dials
  * @param choose - picks the addresses to dial, in their order. It returns at least one, or throws

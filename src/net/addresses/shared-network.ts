@@ -1,6 +1,6 @@
 /**
- * Finds the network that two containers share. A container may be on several, in any order, and advertises only one of
- * its IPs. No single choice suits all others, so each of them picks an IP when it dials.
+ * Finds the network that two containers share. A container may be on several networks, in any order, but advertises
+ * only one IP. No single IP may be reachable from all other containers, so each dialer picks an IP that it can reach.
  */
 import { BlockList, isIP } from "node:net";
 import type { NetworkInterfaceInfo } from "node:os";
@@ -8,7 +8,7 @@ import { type Address, canonicalIp, isLoopback, joinAddress, splitAddress } from
 import { knownInterfaces } from "./interfaces.js";
 import { isLocalIp, isOuter } from "./socket-address.js";
 
-/** A process on this machine that listens at the port of its address on each of its `ips`. */
+/** A process on this machine that listens on all of `ips`, at the port of `address`. */
 export interface MultihomedProcess {
   readonly address: Address;
   readonly ips?: readonly string[];
@@ -26,7 +26,7 @@ export function listeningIps(isIPv4Only: boolean): string[] {
 }
 
 /**
- * The address to dial. If the given one belongs to one of these processes but is not on a shared network, that
+ * The address to dial. If the given address belongs to one of these processes but is not on a shared network, that
  * process's address on a shared network replaces it.
  */
 export function onSharedNetwork(address: Address, processes: () => readonly MultihomedProcess[]): Address {

@@ -37,7 +37,9 @@ export function isOuter({ internal, address }: NetworkInterfaceInfo): boolean {
   return !internal && !/^(169\.254\.|fe[89ab])/i.test(address);
 }
 
-/** The interfaces that Docker, Podman, libvirt, LXC and Kubernetes make. They lead only to this machine's own guests. */
+/**
+ * The interfaces that Docker, Podman, libvirt, LXC and Kubernetes make. They lead only to this machine's own guests.
+ */
 const bridgeName = /^(docker|br-[0-9a-f]{12}$|podman|cni|virbr|lx[cd]br|kube-)/;
 
 /** Whether an IP of this machine is on a bridge to its own guests. Many machines have the same IP there. */
@@ -68,7 +70,10 @@ export function leadsBack(bound: ReturnType<Server["address"]>, ip: string, port
   return isWildcard(own) ? isLocalIp(ip) : own === joinAddress(ip, port);
 }
 
-/** The core's reason for an error of the system. `local`: the problem is on this machine, not on the other side. */
+/**
+ * Translates a system error into the core's reason for a failed link. `local` means that the problem is on this
+ * machine.
+ */
 export function downReasonOf(error: NodeJS.ErrnoException): DownReason {
   if (isDenial(error)) return "local";
   switch (error.code) {

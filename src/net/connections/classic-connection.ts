@@ -1,6 +1,6 @@
 /**
- * A connection of the classic protocol, whose messages have no framing. Input that could be a complete message is taken
- * as one after a short silence, or at once if the sender half-closes, as Hearsay does.
+ * A connection of the classic protocol, whose messages have no framing. Input that could be a complete message is
+ * treated as complete after a short silence, or at once if the sender half-closes, as Hearsay does.
  */
 import type { Socket } from "node:net";
 import type { ClassicMessage } from "../../core/classic.js";
@@ -23,7 +23,8 @@ export interface ClassicOwner extends ConnectionOwner {
 }
 
 /**
- * A short-lived classic connection. An inbound one reads requests, and an outbound one the reply to what it has sent.
+ * A short-lived classic connection. An inbound connection reads requests, and an outbound connection reads the reply to
+ * its own request.
  *
  * See docs/internals/classic.md.
  */

@@ -52,7 +52,8 @@ export abstract class Connection {
   #proof: Proof | undefined;
   #isAttached = true;
   /**
-   * This side destroyed the socket during an input. Inputs can't nest, so the core is notified when the socket closes.
+   * Whether this side destroyed the socket during a core input. Inputs can't nest, so the core is notified only when
+   * the socket emits `close`.
    */
   #isAborted = false;
   #failure: DownReason | undefined;

@@ -12,7 +12,10 @@ import { FrameWriter } from "../../wire/native.js";
 export class Fragmenter {
   readonly #writer: FrameWriter;
   readonly #encoder = new FrameWriter();
-  /** The rest of the current frame. It points into the batch, which the core holds until it has sent the last part. */
+  /**
+   * The unsent rest of the current frame. These pieces point into the batch's memory, which the core holds until it has
+   * sent the last part.
+   */
   #pieces: Uint8Array[] = [];
   #frameBytes = 0;
   /** For each unacknowledged fragment, whether the core awaits its ack. A part can take several fragments. */

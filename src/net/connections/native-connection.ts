@@ -1,8 +1,8 @@
 /**
  * A connection of the native protocol. It stays open, and carries many messages.
  *
- * A write to a socket costs some 10 µs, for one message as for a thousand. So this collects messages, and the driver
- * writes them once after each input.
+ * A write to a socket costs about 10 µs, whether it carries one message or a thousand. So the connection collects
+ * messages, and the driver writes them together after each input.
  */
 
 import type { Socket } from "node:net";
@@ -33,7 +33,8 @@ const bulkBytes = 4_096;
 const progressPauseMs = 10;
 
 /**
- * After this many writes less than `streamPauseMaxMs` apart, with no batch received, batches are coalesced as a stream.
+ * Traffic counts as a stream, whose batches are coalesced, after this many writes that are less than `streamPauseMaxMs`
+ * apart. Receiving a batch resets the count.
  */
 const streamWritesMin = 8;
 const streamPauseMaxMs = 2;
@@ -118,7 +119,8 @@ export class NativeConnection extends Connection {
   /** Whether a message waits to be written that must not be delayed. */
   hasUrgent = false;
   /**
-   * Whether the last write came from a publish loop: one was detected, or it had more than one batch per millisecond.
+   * Whether the last write came from a loop that publishes: either `PublishLoop` detected such a loop, or the write
+   * carried more than one batch per millisecond.
    */
   isInLoop = false;
   /** Time of the last write, by `performance.now()`. */
@@ -205,7 +207,12 @@ export class NativeConnection extends Connection {
     this.#endSoon();
   }
 
-  /** TLS hands over only whole records, which take seconds on a slow link. @returns whether one is arriving */
+  /**
+   * Detects progress within a TLS record. TLS delivers only whole records, and one record can take seconds on a slow
+   * link.
+   *
+   * @returns whether a record is arriving
+   */
   pollPartialRecord(): boolean {
     // Node.js has no public count of encrypted bytes. Without this internal one, progress is seen record by record.
     const bytes = (this.socket as TlsInternals)._handle?._parent?.bytesRead ?? 0;
@@ -292,7 +299,7 @@ export class NativeConnection extends Connection {
     if (writer.bytes >= flushAtBytes) this.#write();
   }
 
-  /** After `unref`, the process may end before an ack comes. */
+  /** False after `unref`, because the process may then end before an ack arrives. */
   get canAwaitAcks(): boolean {
     return !this.isUnref;
   }
@@ -413,7 +420,7 @@ export class NativeConnection extends Connection {
       socket.cork();
       for (let i = 0; i < last; i++) socket.write(pieces[i]!);
     }
-    // A callback costs a further task, and most writes need none.
+    // A write callback costs an extra task, so pass one only if it must release batches or check for congestion.
     if (this.#held.length === 0 && !mayCongest) socket.write(pieces[last]!);
     else {
       const held = this.#held.splice(0);

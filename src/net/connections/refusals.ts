@@ -1,8 +1,9 @@
 /**
- * Every reason to refuse a connection, with the text that logs show. `wire/refusals.ts` has the reasons to refuse bytes.
+ * Every reason to refuse a connection, with the text that logs show. `wire/refusals.ts` has the reasons to refuse
+ * bytes.
  *
- * A core adds two, when it has read a valid message. `mismatched`: the hello names another network. `misbehaved`: the
- * other side has sent a message that it must not send on this link. A peer also closes a link without a report: if it has
+ * A core has two more reasons, which apply to valid messages. `mismatched` means that the hello names another network,
+ * and `misbehaved` that the message is not allowed on this link. A peer closes a link without any report if it has
  * dialed itself or a seed by mistake, or if too many handshakes are open.
  */
 

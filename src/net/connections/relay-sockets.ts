@@ -46,7 +46,7 @@ export class RelaySockets {
     return this.#sockets.size;
   }
 
-  /** A member has asked this relay for a meeting. Its socket may have come before. */
+  /** Records that a member has asked this relay for a meeting. The meeting's sockets may already be waiting. */
   host(name: string): void {
     this.#announced.add(name);
     if (this.#announced.size > waitingMax) this.#announced.delete(this.#announced.values().next().value!);

@@ -1,6 +1,6 @@
 /**
- * Recognizes peers of releases 0.2 and 0.3, whose wire protocol is no longer spoken. Their hellos name the same protocol
- * version as today's, so only the capability bits tell them apart.
+ * Recognizes peers of releases 0.2 and 0.3, whose wire protocol is no longer spoken. Their hellos name the same
+ * protocol version as today's, so only the capability bits tell them apart.
  *
  * Specification: docs/internals/protocol/connections.md#retired-releases
  */
@@ -25,7 +25,10 @@ export const dialTestCapabilities: number = straightCapability | relayCapability
 /** What to do about a peer of a retired release. */
 export const upgradePath = "upgrade through 0.6 (see docs/internals/older-releases.md#from-03-and-earlier)";
 
-/** What the answer to a retired peer needs from a core. A seed has no members, and a classic peer says no hello. */
+/**
+ * What the answer to a retired peer needs from a core. Both fields are optional, because a seed has no members and a
+ * classic peer sends no hello.
+ */
 export interface Greeter {
   readonly self?: HelloSelf;
   isMember?(id: PeerId): boolean;
@@ -41,8 +44,8 @@ export function isRetiredPeer({ capabilities, self }: Hello): boolean {
  * The answer to a retired peer. If its connection were only closed, it would redial forever without saying why. Those
  * releases have no frame for a reason, but they give up on a hello of another network, and report that network's name.
  *
- * @param isMember - whether it has joined through a peer of 0.4 to 0.6. Its health checks then get the true hello,
- *   because another network's would make it accuse this peer without end
+ * @param isMember - whether the retired peer has joined through a peer of 0.4 to 0.6. Its health checks then get this
+ *   peer's real hello, because a hello of another network would make it accuse this peer again and again
  */
 export function answerToRetired(self: HelloSelf, isMember: boolean): Hello {
   if (isMember) return helloOf(self);

@@ -43,7 +43,9 @@ export type Probed =
   | { readonly type: "plain" }
   /** The other side does not accept this side's secret or certificate, or the lack of one. */
   | { readonly type: "refuses-us" }
-  /** This side does not accept its certificate. `fingerprint` identifies its secret, if it uses one. */
+  /**
+   * This side does not accept the other side's certificate. `fingerprint` identifies the other side's secret, if any.
+   */
   | {
       readonly type: "untrusted";
       readonly fingerprint: string | undefined;
@@ -58,9 +60,12 @@ type Attempt =
   | { readonly type: "tls-failed"; readonly reason: string }
   | { readonly type: "report"; readonly outcome: DialOutcome };
 
-/** How long to stay silent to detect a proxy without a backend, which closes by itself. Peers and seeds wait longer. */
+/**
+ * How long the probe stays silent to detect a proxy without a backend. Such a proxy closes the connection by itself,
+ * while peers and seeds wait longer than this for the first bytes.
+ */
 const listenMs = 1_500;
-/** Time that a peer may take for a dial on request. */
+/** How long a peer may take to dial an address at the probe's request. */
 const reportMs = 3_000;
 const sampleBytes = 40;
 

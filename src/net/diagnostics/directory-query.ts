@@ -171,7 +171,9 @@ function failureText(address: Address, { code, message }: NodeJS.ErrnoException)
   return `${address} cannot be reached: ${message}`;
 }
 
-/** Whether a page continues the earlier ones. A page that does not would be asked for again without end. */
+/**
+ * Whether a page continues where the earlier pages ended. Accepting any other page could make the query loop forever.
+ */
 function isNext(entries: readonly DirectoryEntry[], { entries: more, isLast }: DirectoryPage): boolean {
   const last = more.at(-1);
   if (last === undefined) return isLast;

@@ -10,8 +10,9 @@ import type { DialectOptions } from "./dialect-options.js";
 /**
  * The deadlines of one driver's connections. After starting one, call `CoreLoop.onDeadlineStarted`.
  *
- * - A native dial has a deadline for TCP, then one for TLS, which can be extended once. An established link has none,
- *   because the core probes it. After the core closes it, it lingers until the other side closes too.
+ * - A native dial has a deadline for TCP, then one for TLS, which can be extended once. An established link has no
+ *   deadline, because the core probes it. After the core closes a link, its socket lingers until the other side closes
+ *   too.
  * - A classic connection keeps its first deadline for life. No classic exchange takes longer, so this also removes
  *   silent and half-open connections.
  *
@@ -87,7 +88,10 @@ export class ConnectionDeadlines {
     if (connection instanceof ClassicConnection) this.#silence.stop(connection);
   }
 
-  /** Delivers the classic messages that a silence has completed. Call it first, or a timeout would discard them. */
+  /**
+   * Delivers the classic messages that a silence has completed. Call it before `expireConnections`, or a timeout would
+   * discard them.
+   */
   expireSilences(at: number): void {
     for (const connection of this.#silence.takeDue(at)) connection.onSilence();
   }

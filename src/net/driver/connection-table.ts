@@ -45,7 +45,9 @@ export class ConnectionTable {
     connection.reattach(link);
   }
 
-  /** After a fallback from TLS to plaintext the link has a newer connection, which must stay. */
+  /**
+   * Removes a connection, unless its link already has a newer one, as it does after a fallback from TLS to plaintext.
+   */
   remove(connection: Connection): void {
     if (this.#connections.get(connection.link) === connection) this.#connections.delete(connection.link);
   }

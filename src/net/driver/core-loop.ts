@@ -140,8 +140,8 @@ export class CoreLoop<C extends Core<AnyMessage> = Core<AnyMessage>> {
   }
 
   /**
-   * Sets the timer after all microtasks. A prompt reply acknowledges its request, and saves the timer for a delayed
-   * ack.
+   * Postpones setting the timer until all microtasks have run. If a responder replies by then, its reply also
+   * acknowledges the request, and no timer is needed for a delayed ack.
    */
   deferTimer(): void {
     if (this.#isTimerDeferred) return;
@@ -187,7 +187,10 @@ export class CoreLoop<C extends Core<AnyMessage> = Core<AnyMessage>> {
     }
   }
 
-  /** Only moves the timer to an earlier time. Node.js wakes up for its earliest timer even after that was cleared. */
+  /**
+   * Moves the timer to the next deadline, if that is earlier. Postponing it would save nothing, because Node.js wakes
+   * up for its earliest timer even after that timer was cleared.
+   */
   #setTimer(): void {
     const next = Math.min(this.core.nextWake, this.#deadlineAt);
     if (next >= this.timerAt || this.#isTimerDeferred || this.isStopped || this.#sources.faults.isFrozen) return;

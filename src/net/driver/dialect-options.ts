@@ -7,9 +7,14 @@ import type { DriverOptions } from "./driver-options.js";
 
 /** Options of a driver that speaks more than the classic dialect. */
 export interface DialectOptions extends DriverOptions {
-  /** The IP that the core has been given, if that is a guess. The driver then finds the right one, and follows it. */
+  /**
+   * The IP that the core was given, if it is only a guess. The driver then finds the real IP, and tracks its changes.
+   */
   readonly guessedIp?: string | undefined;
-  /** Where to dial for an address, if its peer is known to listen at a better one too. It must not throw. */
+  /**
+   * Returns the address to dial in place of the given one, for peers that also listen at a more reachable address. It
+   * must not throw.
+   */
   readonly reroute?: ((address: Address) => Address) | undefined;
   /** With this, the first free port from `port` to `lastPort` is taken. */
   readonly lastPort?: number | undefined;

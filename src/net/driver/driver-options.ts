@@ -15,6 +15,6 @@ export interface DriverOptions {
   readonly connectionsMax?: number;
   /** The maximum lifetime of a classic connection, and the timeout for a dial. */
   readonly connectionLifeMs?: number;
-  /** Classic input that could be a complete message is taken as one after this much silence. */
+  /** Classic input that could be a complete message is treated as complete after this much silence. */
   readonly settleMs?: number;
 }

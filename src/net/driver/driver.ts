@@ -74,7 +74,8 @@ export class Driver<C extends Core<AnyMessage>, Event> {
     this.#options = { ...options, dialects };
     this.#owner = owner;
     this.#server = server;
-    // The core's own estimate misses any stall during which none of its timers was due, so the driver keeps another.
+    // The core's estimate of the local load misses any stall during which none of the core's timers was due. So the
+    // driver keeps its own estimate.
     const load = new LocalLoad();
     this.faults = new FaultInjection(this.#faultTarget(), options.wires);
     this.#deadlines = new ConnectionDeadlines(options, load);

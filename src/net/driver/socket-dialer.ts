@@ -98,7 +98,10 @@ export class SocketDialer {
     return this.#handshakes.isUnderWay(connection);
   }
 
-  /** A handshake has ended. The first dial that still waits makes a connection, and the others wait for that one. */
+  /**
+   * Called when a handshake has ended. The first dial that was queued behind it now connects, and the other dials queue
+   * behind that dial.
+   */
   dialQueued(connection: Connection): void {
     this.#context.faults.run(() => {
       if (this.#loop.isStopped) return;
@@ -121,8 +124,8 @@ export class SocketDialer {
     );
     const to = { host: ip, port, lookup, ...localAddressFor(ip, this.#context.options.localIp) };
     const isCut = relayed === undefined && this.#context.faults.isCut(port);
-    // `tls.connect` normally creates the socket and dials at once. On a cut path, give it one that dials after the
-    // repair.
+    // `tls.connect` normally creates its own socket and dials at once. If fault injection has cut the path, give it a
+    // socket that dials only after the path is repaired.
     const isOwnSocket = security === undefined || isCut;
     const plain = relayed ?? (isOwnSocket ? new Socket({ allowHalfOpen: true }).setNoDelay(true) : undefined);
     const socket = security?.dial(plain === undefined ? to : { socket: plain }) ?? plain!;
@@ -137,8 +140,8 @@ export class SocketDialer {
     }
     if (isCut) connection.block(() => (connection.isAttached ? plain!.connect(to) : socket.destroy()));
     else if (relayed === undefined) plain?.connect(to);
-    // This must follow `connect`. Before it the socket has no handle, and `unref` would take effect only once
-    // connected.
+    // `unref` must follow `connect`. Until then the socket has no handle, so `unref` would take effect only once the
+    // connection is established.
     if (this.#context.table.isUnref) connection.unref();
     this.#context.deadlines.startLifetime(connection, now());
     this.#loop.onDeadlineStarted();

@@ -1,9 +1,15 @@
-/** Which IPs get no further TLS handshake in this second, because too many of theirs have failed. */
+/** Refuses TLS handshakes from an IP for the rest of a second, once too many of its handshakes have failed. */
 
-/** Limit of failed handshakes per second and IP. Each costs this process some milliseconds, and an attacker less. */
+/**
+ * Limit of failed handshakes per second and IP. A handshake costs this process a few milliseconds, which is more than
+ * it costs an attacker.
+ */
 const failuresMax = 20;
 const windowMs = 1_000;
-/** Matches the default connection limit. Beyond it, the IP that authenticated least recently is forgotten. */
+/**
+ * The most member IPs that are remembered, which matches the default connection limit. Beyond it, the IP that
+ * authenticated least recently is forgotten.
+ */
 const memberIpsMax = 4_096;
 
 /**

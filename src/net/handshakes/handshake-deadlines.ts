@@ -1,8 +1,8 @@
 /**
  * Deadlines for a step of a handshake, which {@link LocalLoad} extends while this process stalls or is overloaded.
  *
- * A process that runs late can't tell a silent remote from one whose bytes are still unread, or that waits for the same
- * cores. If it closed the connection, the remote would dial again, and add to the load.
+ * An overloaded process can't tell whether the other side is silent, has sent bytes that are still unread, or is
+ * competing for the same CPU cores. If it closed the connection, the other side would dial again, and add to the load.
  */
 import type { LocalLoad } from "../../core/timing/local-load.js";
 
@@ -21,7 +21,7 @@ export class HandshakeDeadlines<Item> {
   /** When each item's timeout started, oldest first. */
   readonly #startedAt = new Map<Item, number>();
 
-  /** @param maxMs - the longest timeout under overload. Time in which this process was stalled counts toward neither */
+  /** @param maxMs - the longest timeout under overload. Stalls of this process count toward neither timeout */
   constructor(timeoutMs: number, load: LocalLoad, maxMs: number = handshakeMaxMs) {
     this.#timeoutMs = timeoutMs;
     this.#maxMs = Math.max(timeoutMs, maxMs);

@@ -2,8 +2,9 @@
  * Accepted connections that have not shown their dialect yet. The first bytes of an honest dialer follow right after
  * its connection, so honest ones stay here only for a moment.
  *
- * There is a limit. Beyond it, the connection that has been silent for the longest time is closed, not the newest. So a
- * flood of silent connections keeps honest ones out only if it is faster than their first packets.
+ * The number of waiting connections is limited. Beyond the limit, the connection that has been silent for the longest
+ * time is closed, not the newest. So a flood of silent connections keeps honest ones out only if it is faster than
+ * their first packets.
  */
 import type { Socket } from "node:net";
 import type { Dialect } from "../../core/effects.js";

@@ -130,7 +130,7 @@ export class TlsAcceptor {
     }
   }
 
-  /** Closes all connections, proven or not. */
+  /** Closes all connections, authenticated or not. */
   destroy(): void {
     for (const socket of this.#sockets) socket.destroy();
   }

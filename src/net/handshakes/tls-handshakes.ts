@@ -1,10 +1,11 @@
 /**
- * Allows one TLS handshake at a time with each address, and never discards one.
+ * Allows one TLS handshake at a time with each address, and lets it finish even if the core has given up on its dial.
  *
- * The core dials again if a link does not come up soon, because a SYN may be lost. But once TCP is connected, the other
- * side is slow or frozen. More handshakes would make a slow peer slower, until none ends in time and the whole network
- * does nothing else. So further dials wait, and take the connection over if the core has given up on the first one.
- * Otherwise they follow one by one.
+ * The core dials again if a link does not come up soon, because a SYN may have been lost. But once TCP is connected, a
+ * delay means that the other side is slow or frozen. More handshakes would make a slow peer slower, until none finishes
+ * in time and the whole network does nothing else. So further dials wait for the running handshake. If the core has
+ * given up on the first dial by then, a waiting dial takes its connection over. The remaining dials connect one at a
+ * time.
  */
 import { isIP } from "node:net";
 import type { LinkId } from "../../core/effects.js";
@@ -59,7 +60,11 @@ export class TlsHandshakes {
     for (const { queued } of this.#byAddress.values()) queued.delete(link);
   }
 
-  /** A handshake is complete. @returns the waiting dial that takes it over, if the core has given up on it */
+  /**
+   * Records that a handshake is complete.
+   *
+   * @returns the waiting dial that takes over the connection, if the core has given up on the original dial
+   */
   complete(connection: Connection): LinkId | undefined {
     const handshake = this.#of(connection);
     if (handshake === undefined) return undefined;

@@ -1,6 +1,6 @@
 /**
- * Decides when the open batch of a publisher closes. Without load that is at once. A batch of one message costs nearly
- * as much as one of hundreds, so batches grow when a publisher outruns its rate limit or its receivers.
+ * Decides when the open batch of a publisher closes. Without load, it closes at once. A batch of one message costs
+ * nearly as much as one of hundreds, so batches grow when a publisher outruns its rate limit or its receivers.
  */
 import type { PeerRunner } from "../../api/runner.js";
 import { TokenBucket } from "../../core/timing/rate-limits.js";

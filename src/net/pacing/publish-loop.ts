@@ -8,7 +8,10 @@ import { afterMicrotasks } from "../platform/next-turn.js";
 
 /** A few awaited calls in a row are not a loop. */
 const roundsMin = 8;
-/** A loop yields to the event loop now and then, so a miss only halves the count. Two in a row end the loop. */
+/**
+ * A loop yields to the event loop now and then, so a batch that does not follow an ack only halves the count. With this
+ * cap, two such batches in a row end the loop.
+ */
 const roundsMax = 2 * roundsMin;
 
 /** Watches the batches and acks of one publisher. */

@@ -1,14 +1,18 @@
 /**
- * Gives the sockets a break between two long handlers.
+ * Pauses between two long-running handlers, so that the sockets can be read.
  *
- * One turn of the event loop reads only what the kernel has buffered, often about 100 kB. The rest follows within a
- * round trip, and would wait out the next handler. So that handler waits while bulk data keeps arriving. The break is
- * a share of the last handlers' time, so a stream that never ends can't hold the handlers up.
+ * One turn of the event loop reads only what the kernel has buffered, often about 100 kB. The rest arrives within a
+ * round trip, but would stay unread until the next handler has finished. So that handler waits while bulk data keeps
+ * arriving. The break is limited to a fraction of the time that the previous handlers took, so an endless stream can't
+ * starve the handlers.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { nextTurn } from "../platform/next-turn.js";
 
-/** The longest break, and the silence that ends it, as shares of the time for which handlers have blocked. */
+/**
+ * The longest break, and the silence that ends a break early, as fractions of the time for which handlers have blocked
+ * the event loop.
+ */
 const breakShare = 0.1;
 const silenceShare = 0.01;
 

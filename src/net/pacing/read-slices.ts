@@ -14,7 +14,10 @@ import type { StallWatch } from "./stall-watch.js";
 const sliceMs = 10;
 /** Bulk reads may take this long in total before a slice begins. */
 const untimedMs = 2;
-/** A process with long turns would fall behind with one slice in each, so reads may lengthen a turn by this share. */
+/**
+ * If turns of the event loop are long, one slice per turn is too little to keep up with the input. So reads may
+ * lengthen a turn by this fraction.
+ */
 const longTurnShare = 0.1;
 
 /** A connection whose reading can wait. */

@@ -4,9 +4,10 @@
  * Sockets don't say when their bytes arrived, and the core's timers are too far apart to show each stall. So a timer
  * ticks while bulk data moves. A socket is read between any two ticks, so its bytes are at most two ticks old.
  *
- * An idle process pays for each tick, so the timer normally stops with the data. But a window that follows the timing
- * of acks needs it through the pauses of a transfer too. On a slow link, slices arrive seconds apart. If each restarted
- * the timer, its ack would report an unmeasured stall, and the sender would never notice the queue on the link.
+ * Each tick costs an idle process CPU time, so the timer normally stops when the data does. But a send window that
+ * adapts to the timing of acks needs the timer during the pauses of a transfer too. On a slow link, fragments arrive
+ * seconds apart. If each fragment restarted the timer, its ack would report an assumed stall instead of a measured one,
+ * and the sender would never notice the queue on the link.
  */
 import { stallResolutionMs as tickMs } from "../../core/timing/ack-delay.js";
 import { isolatedTimeout } from "../platform/async-context.js";
@@ -16,9 +17,9 @@ const slackMs = 10;
 /** The longest pause in bulk data through which the timer runs. */
 const pauseMaxMs = 10_000;
 /**
- * The stall assumed for a timed ack before the first tick, when nothing is measured yet. A longer one would get the peer
- * declared dead. Other data assumes none, because each of its messages may restart the timer, and their sender would take
- * a slow link for a busy process.
+ * The stall that a timed ack reports before the first tick, when nothing has been measured yet. A longer stall would
+ * have got this peer declared dead. For other data no stall is assumed: each message may restart the timer, so the
+ * sender would mistake a slow link for a busy process.
  */
 const unwatchedMs = 3_000;
 

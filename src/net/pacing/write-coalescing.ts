@@ -1,6 +1,7 @@
 /**
- * Decides when native connections write what the core has sent: right after the input, but a busy one at most once a
- * millisecond. A write costs some 10 µs here, and as much at the reader, for one message as for hundreds.
+ * Decides when native connections write what the core has sent. A connection normally writes right after the input, but
+ * a busy connection writes at most once per millisecond. A write costs the sender and the receiver about 10 µs each,
+ * whether it carries one message or hundreds.
  */
 import type { NativeConnection } from "../connections/native-connection.js";
 
@@ -8,15 +9,15 @@ import type { NativeConnection } from "../connections/native-connection.js";
 const pauseMs = 1;
 /**
  * The pause while a loop awaits each `publish`. The loop waits for only one receiver's ack, so writes to the others can
- * wait longer. With seven receivers, they would otherwise take more than half of all CPU time.
+ * wait longer. With seven receivers, these writes would otherwise take more than half of all CPU time.
  */
 const loopPauseMs = 3;
 /** With this many bytes, a connection writes at once. */
 const worthwhileBytes = 65_536;
 
 /**
- * The connections of one driver that have unwritten messages. Each is new since the last flush, or waits for the shared
- * timer. Urgent messages never wait.
+ * The connections of one driver that have unwritten messages. Each connection was either added since the last flush, or
+ * waits for the shared timer. Urgent messages never wait.
  */
 export class WriteCoalescing {
   /** Whether connections were added since the last flush. Other classes hold a `Readonly<WriteCoalescing>`. */
@@ -37,7 +38,7 @@ export class WriteCoalescing {
     this.hasNew = true;
   }
 
-  /** Writes on all added connections. Those that have just written follow after their pause. */
+  /** Writes on all added connections. A connection that has written very recently waits for the timer instead. */
   flush(): void {
     if (!this.hasNew) return;
     const unflushed = this.#unflushed;

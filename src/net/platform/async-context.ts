@@ -14,8 +14,9 @@ interface DenoCore {
 }
 
 /**
- * Makes a resource that belongs to no request. A lazy `import()` loads this module inside of one, and no runtime has a
- * public call that leaves the contexts of all storages, so the inherited stores are removed.
+ * Creates an async resource that belongs to no request. A lazy `import()` may load this module inside a request's
+ * context, and no runtime has a public call that exits the contexts of all storages. So the inherited stores are
+ * removed by hand.
  */
 function resourceWithoutStores(): AsyncResource {
   const { Deno } = globalThis as { Deno?: { readonly internal: symbol; readonly [key: symbol]: { core?: DenoCore } } };

@@ -8,9 +8,15 @@
 
 /** Smaller differences between the two clocks are rounding, or time that passed between reading one and the other. */
 const stepMinMs = 50;
-/** The error of a comparison. Two of them must not add up to a step. */
+/**
+ * The largest measurement error that a comparison of the clocks may have. The errors of two comparisons must not add up
+ * to what looks like a clock step.
+ */
 const comparisonMaxMs = 10;
-/** An application's tests may replace `performance.now()` with a clock that jumps at every reading. */
+/**
+ * Limits the attempts at a comparison, because an application's tests may replace `performance.now()` with a clock that
+ * jumps at every reading.
+ */
 const triesMax = 10;
 
 /**
@@ -37,7 +43,9 @@ function followStep(): void {
   aheadMs += Math.max(0, stepMs);
 }
 
-/** Integer milliseconds since 1970. Never goes back, so it is ahead of the system's clock after that was set back. */
+/**
+ * The time in whole milliseconds since 1970. It never goes back, so it stays ahead of a system clock that was set back.
+ */
 export function now(): number {
   const elapsedMs = performance.now();
   if (Math.abs(Date.now() - elapsedMs - wallAheadMs) >= stepMinMs) followStep();

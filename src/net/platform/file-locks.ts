@@ -1,4 +1,7 @@
-/** Windows refuses to replace a file, and sometimes to read it, while a virus scanner, an indexer or a backup has it open. */
+/**
+ * Windows refuses to replace a file, and sometimes to read it, while a virus scanner, an indexer or a backup has it
+ * open.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 
 const lockCodes: readonly (string | undefined)[] = ["EPERM", "EACCES", "EBUSY"];
@@ -8,7 +11,9 @@ const lockCodes: readonly (string | undefined)[] = ["EPERM", "EACCES", "EBUSY"];
 const waitMaxMs = 3_000;
 const retryMs = 50;
 
-/** Runs a file operation. On Windows, retries it for up to 3 s while the file seems locked, and then throws its error. */
+/**
+ * Runs a file operation. On Windows, retries it for up to 3 s while the file seems locked, and then throws its error.
+ */
 export async function whenUnlocked<Result>(operation: () => Promise<Result>): Promise<Result> {
   for (let waitedMs = 0; ; waitedMs += retryMs) {
     try {

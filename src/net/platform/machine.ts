@@ -11,8 +11,8 @@ export function hostName(): string {
 }
 
 /**
- * Identifies the kernel, within which sockets work. Containers have host names of their own, so on Linux this is the
- * boot ID, which changes at each reboot. Empty if it is hidden.
+ * Identifies the running kernel, because local sockets only connect processes that share a kernel. Containers have host
+ * names of their own, so on Linux this is the boot ID, which changes at each reboot. Empty if it is hidden.
  */
 export function machineId(): string {
   id ??=
@@ -29,7 +29,7 @@ export function networkNamespace(): string {
 
 function fromProc(read: () => string): string {
   try {
-    // Deno would ask for all permissions.
+    // Deno would prompt for all permissions before it reads /proc.
     return "deno" in process.versions ? "" : read();
   } catch {
     return "";

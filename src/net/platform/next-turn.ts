@@ -1,8 +1,9 @@
 /**
  * Yields to the event loop, so that sockets and timers run.
  *
- * On Node.js and Bun, `setImmediate` does that. Deno polls its sockets only once in 61 immediates, or when it has to wait
- * for a timer. The timer is set after an immediate: otherwise it could be due by the time the caller's work has ended.
+ * On Node.js and Bun, `setImmediate` does that. Deno polls its sockets only once in 61 immediates, or when it has to
+ * wait for a timer. The timer is set after an immediate: otherwise it could be due by the time the caller's work has
+ * ended.
  */
 import { setImmediate as immediate, setTimeout as sleep } from "node:timers/promises";
 

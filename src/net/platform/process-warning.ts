@@ -16,8 +16,8 @@ export function warnOnce(message: string): void {
 }
 
 /**
- * Wraps a logging callback of the application. It runs within timers and socket events, and may fail on a full disk. Its
- * first error becomes a process warning, and later ones are ignored.
+ * Wraps a logging callback of the application. The callback runs within timers and socket events, where an error, such
+ * as from a full disk, would be uncaught. Its first error becomes a process warning, and later ones are ignored.
  */
 export function guarded<Args extends unknown[]>(
   name: string,

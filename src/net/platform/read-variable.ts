@@ -1,7 +1,7 @@
 /** Reads environment variables. The command line's help loads this file, so it imports nothing of Node.js. */
 import { warnOnce } from "./process-warning.js";
 
-/** An environment variable. One that Deno does not let this process read counts as unset, with a warning. */
+/** Reads an environment variable. If Deno denies access, it counts as unset, and a warning is emitted. */
 export function readVariable(name: string): string | undefined {
   try {
     return process.env[name];

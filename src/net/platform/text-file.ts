@@ -84,7 +84,7 @@ export function decodeText(bytes: Uint8Array): string {
   return normalizeText(decode(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)));
 }
 
-/** Makes all lines end in `\n`, and removes byte order marks. Files that were joined have several. */
+/** Makes all lines end in `\n`, and removes byte order marks. Concatenated files can have several such marks. */
 export function normalizeText(text: string): string {
   return text.replace(/\r\n?/g, "\n").replace(/(^|\n)\uFEFF+/g, "$1");
 }

@@ -170,7 +170,10 @@ function intermediateEnd(certificate: X509Certificate, authorities: readonly X50
 /** The identifiers of extended key usage (RFC 5280, section 4.2.1.12), in DER. */
 const usageIds = { extension: "0603551d25", server: "06082b06010505070301", client: "06082b06010505070302" };
 
-/** Searches the bytes, because `keyUsage` is always undefined on Deno. Without the extension, all roles are allowed. */
+/**
+ * The roles that a certificate's extended key usage allows, or all roles if it lacks that extension. This searches the
+ * raw bytes, because `keyUsage` is always undefined on Deno.
+ */
 function rolesOf({ raw }: X509Certificate): TlsRole[] {
   const has = (id: string) => raw.includes(Buffer.from(id, "hex"));
   return (["server", "client"] as const).filter((role) => !has(usageIds.extension) || has(usageIds[role]));

@@ -51,7 +51,8 @@ function verify(
  * The keying material that each end of the connection signs: this end's, then the other's. The two differ, so that a
  * proof can't be reflected back.
  *
- * Deno has no `exportKeyingMaterial`. Its `getFinished` returns what these two labels export, so all runtimes use them.
+ * Deno has no `exportKeyingMaterial`, but its `getFinished` returns the material for the two labels below. So the other
+ * runtimes use the same labels.
  */
 function keyingMaterial(socket: TLSSocket, isInbound: boolean): readonly [own: Uint8Array, theirs: Uint8Array] {
   if (socket.exportKeyingMaterial === undefined) return [socket.getFinished()!, socket.getPeerFinished()!];

@@ -16,7 +16,8 @@ export function checkCredential(text: string, place: string, remedies: Remedies,
 }
 
 /**
- * Detects lossy encoding. It replaces all unknown characters with the same one, so different passphrases become equal.
+ * Detects text that was damaged by a lossy encoding. Such an encoding replaces all unknown characters with the same
+ * character, so different passphrases become equal.
  */
 function encodingFault(text: string): string | undefined {
   // Control characters other than white space indicate binary data, or UTF-16 without a byte order mark.

@@ -1,4 +1,4 @@
-/** Finds the two tokens of an admin endpoint in the environment, and keeps those from files current. */
+/** Finds the two tokens of an admin endpoint in the environment, and reloads tokens whose files change. */
 import { HearsayError } from "../../api/errors.js";
 import { warnOfQuotes } from "./quotes.js";
 import { type FollowedToken, followTokenFile, readTokenFileSync, tokenIn } from "./token.js";
@@ -34,7 +34,8 @@ export interface FollowedTokens {
  * The token in a variable, or in the file that `<variable>_FILE` names. Both may be set if they agree, because a
  * container's entry point often copies the file into the variable.
  *
- * @param read - by default, Deno's denial throws, because an ignored admin token would leave the endpoint open
+ * @param read - reads a variable. The default throws if Deno denies access, because ignoring the admin token would
+ *   leave the endpoint open
  * @throws HearsayError `bad-option`
  */
 export function tokenOfEnvironment(

@@ -1,6 +1,6 @@
 /**
- * Safe by default: without a secret, anyone who reaches a peer or seed can join, read and publish. So without one, it
- * stays on its own machine, unless `insecure` allows links without encryption.
+ * Safe by default: without a secret, anyone who reaches a peer or seed can join, read and publish. So a program without
+ * a secret connects only within its own machine, unless `insecure` allows links without encryption.
  */
 import { HearsayError } from "../../api/errors.js";
 import { type Address, isLoopback, splitAddress } from "../../core/model/address.js";

@@ -8,8 +8,8 @@ const keys: readonly RegExp[] = [generatedSecret, pemBlock, encodedPem];
 /** The lines of a PEM key without the first and the last one. */
 const bareKey = /^M[A-Za-z\d+/\s]{63,}=*$/;
 /**
- * The user and password of a URL or of `user:password@host`, and credentials in a query or fragment. A duration is not a
- * host: `20ms:2@10s` is a fault of `hearsay sim`.
+ * The user and password of a URL or of `user:password@host`, and credentials in a query or fragment. A duration after
+ * the `@` does not count as a host, because `hearsay sim` has fault arguments like `20ms:2@10s`.
  */
 const urlCredential =
   /(?<=:\/\/)[^\s/]\S*(?=@)|(?<=(?:^|[\s"',])[\w.-]*:)[^\s/\\]+(?=@(?!\d[\d.]*(?:ms|[smh])(?![\w:-]|\.\w)))|(?<=[?&#](?:\w*token|password|secret)=)[^\s&"']+/gi;

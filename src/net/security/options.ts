@@ -149,7 +149,10 @@ function follow(
   });
 }
 
-/** Both variables may be set if they agree, because a container's entry point often copies the file into the other. */
+/**
+ * Reads the secrets from `HEARSAY_SECRET` or `HEARSAY_SECRET_FILE`. Both may be set if they agree, because a
+ * container's entry point often copies the file into `HEARSAY_SECRET`.
+ */
 async function secretsOfVariables(options: SecurityOptions, warn?: Warn): Promise<readonly string[] | undefined> {
   const { secret } = options;
   if (typeof secret !== "object" || !("file" in secret)) return secretsOf(options, "HEARSAY_SECRET", warn);

@@ -4,7 +4,7 @@
 export interface PemBlock {
   /** Such as `CERTIFICATE`. */
   readonly label: string;
-  /** The block in strict form. Without content if its end is missing, so that parsing it fails. */
+  /** The block in strict form. It has no content if its END line is missing, so that parsing it fails. */
   readonly text: string;
   /** Whether it needs a passphrase. */
   readonly isEncrypted: boolean;

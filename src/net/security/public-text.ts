@@ -1,6 +1,7 @@
 /**
- * Recognizes public text in the place of a secret. Everything would work with it, but anybody could get in. The patterns
- * are narrow, because a random secret must never match: one of 64 secrets in base64 begins with a slash.
+ * Recognizes public text, such as a file name or a placeholder, that was passed as a secret by mistake. The network
+ * would work, but anybody could join it. The patterns are narrow, because a random secret must never match. For
+ * example, one in 64 base64 secrets begins with a slash, like a path.
  */
 
 import { isVisibleFile } from "../platform/permissions.js";

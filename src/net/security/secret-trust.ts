@@ -32,7 +32,8 @@ function verify(socket: TLSSocket, authorities: readonly Authority[]): Proof | A
     const key = certifiedKeyOf(raw, { name: authorityName(fingerprint), publicKey }, idOfKeyBytes);
     if (key !== undefined) return proofOf(fingerprint, idOfKeyBytes(key));
   }
-  // Another implementation may write its certificates in another way.
+  // The fast check above recognizes only certificates that Hearsay wrote. Another implementation may encode them
+  // differently, so fall back to a full parse.
   const certificate = new X509Certificate(raw);
   const authority = authorities.find(({ publicKey }) => certificate.verify(publicKey));
   if (authority === undefined) return { why: "wrong-secret" };

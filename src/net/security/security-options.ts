@@ -13,10 +13,10 @@ export interface TlsOptions {
 /** Which peers and seeds may link to each other. */
 export interface SecurityOptions {
   /**
-   * The network's secret. Links are encrypted, and only peers with the secret get in. Use a value from `hearsay secret`,
-   * or any string of at least 16 characters. To change the secret, give several: the first is this peer's own, and all
-   * are accepted. Or name a file with one secret on each line, which is read again when it changes. Default:
-   * `HEARSAY_SECRET` or the file in `HEARSAY_SECRET_FILE`, else none.
+   * The network's secret. Links are encrypted, and only peers with the secret get in. Use a value from
+   * `hearsay secret`, or any string of at least 16 characters. To change the secret, give several: the first is this
+   * peer's own, and all are accepted. Or name a file with one secret on each line, which is read again when it changes.
+   * Default: `HEARSAY_SECRET` or the file in `HEARSAY_SECRET_FILE`, else none.
    */
   readonly secret?: string | readonly string[] | { readonly file: string };
   /**

@@ -2,8 +2,8 @@
  * Mutual TLS 1.3 between peers. A {@link Trust} decides whom to trust: peers with the same secret, or with a
  * certificate of an authority.
  *
- * TLS accepts every certificate. {@link Security.verify} then checks it, and untrusted connections are closed. So both
- * sides can name the cause. Host names are not checked.
+ * The TLS layer accepts every certificate. {@link Security.verify} checks it after the handshake, and untrusted
+ * connections are closed only then, so that both sides can report the cause. Host names are not checked.
  */
 
 import { constants } from "node:crypto";
@@ -132,7 +132,7 @@ export class Security {
     return this.#trust.fingerprints;
   }
 
-  /** The {@link fingerprints} for a peer's record: fewer, and shorter. */
+  /** The first few {@link fingerprints}, shortened for the peer's membership record. */
   get secrets(): string[] {
     return this.fingerprints.slice(0, secretsMax).map((fingerprint) => fingerprint.slice(0, secretDigits));
   }
@@ -166,8 +166,8 @@ export class Security {
     const server = createServer({
       ...optionsOf(this.#trust),
       allowHalfOpen: true,
-      // Disable Node's timeout, which would outlive the handshake and be refreshed at each read and write. 0 means 2
-      // minutes.
+      // Disable Node's timeout, which would outlive the handshake and be refreshed at each read and write. A value of 0
+      // would select the default of 2 minutes.
       handshakeTimeout: -1,
       requestCert: true,
       rejectUnauthorized: false,
@@ -196,8 +196,8 @@ export class Security {
    * What a complete handshake proves.
    *
    * @param isInbound - whether the other side has dialed
-   * @param fingerprints - the {@link fingerprints} when the handshake began, by which TLS has checked the certificate. They may have
-   *   changed since: the other side decides how long a handshake takes
+   * @param fingerprints - the {@link fingerprints} at the start of the handshake, against which TLS has checked the
+   *   certificate. They may have changed since, because the other side can prolong a handshake
    */
   verify(socket: TLSSocket, isInbound: boolean, fingerprints: readonly string[]): Proof | AuthFailure {
     const verdict = this.#trust.verify(socket, isInbound, fingerprints);

@@ -21,7 +21,7 @@ const trustedForTls = Buffer.from("3016301406082b0601050507030106082b06010505070
  * - Deno can't read them either, and needs nothing.
  */
 export function anchorsOf(authorities: readonly ListedAuthority[]): Pick<Credentials, "ca" | "allowPartialTrustChain"> {
-  // If its issuer is listed too, the chain goes on, so that the issuer's constraints hold.
+  // If an authority's issuer is listed too, let the chain continue to that issuer, so that its constraints apply.
   const lacksIssuer = ({ certificate }: ListedAuthority) =>
     certificate.ca && !authorities.some((other) => isIssuedBy(certificate, other.certificate));
   if (process.versions.bun !== undefined || process.versions.deno !== undefined) {
