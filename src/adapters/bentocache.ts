@@ -11,7 +11,8 @@ const prefix = "bus/";
 /**
  * Creates the bus of a store: `bentostore().useL1Layer(…).useBus(hearsayBusDriver({ peer }))`.
  *
- * @param options - `peer`: a running peer, which stays open when the cache disconnects. The others are bentocache's own
+ * @param options - `peer`: a running peer, which stays open when the cache disconnects. The other options are
+ *   bentocache's own
  */
 export function hearsayBusDriver({ peer, ...options }: { readonly peer: Peer } & BusOptions): CreateBusDriverResult {
   warnOfUnknown("hearsayBusDriver", options, { peer: true, retryQueue: true });
@@ -29,7 +30,8 @@ export class HearsayTransport implements BusDriver {
   readonly #messenger: Messenger;
   readonly #isForCache: boolean;
   /**
-   * Candidates for the store's prefix, which bentocache hides from a bus. Clearing that prefix clears all namespaces.
+   * Candidates for the store's key prefix, which bentocache does not tell a bus. After lost messages, clearing that
+   * prefix clears all namespaces.
    */
   readonly #prefixes = new Set<string>();
   readonly #channels = new Map<string, AbortController>();
@@ -67,11 +69,11 @@ export class HearsayTransport implements BusDriver {
       this.#note(payload);
       if (busId === this.#id) return undefined;
       const call = () => callback(payload);
-      // The cache's own callback only deletes entries in memory.
+      // The cache's own callback only deletes entries in memory, so a drain need not wait for it.
       return this.#isForCache ? call : () => whileHolding(this.#peer, `a bus handler of ${channel}`, call);
     };
     signal.addEventListener("abort", this.#messenger.listen(prefix + channel, read));
-    // The lost messages may have named any key.
+    // Lost messages may have invalidated any key, so clear the whole cache.
     const clear = () => {
       for (const namespace of this.#prefixes.size > 0 ? this.#prefixes : ["bentocache"]) {
         void callback({ type: "clear", keys: [], namespace } as never);
@@ -92,7 +94,7 @@ export class HearsayTransport implements BusDriver {
     for (const channel of channels) channel.abort();
   }
 
-  /** Each namespace begins with the store's prefix. */
+  /** Collects candidates for the store's prefix from a message's namespace, which always begins with that prefix. */
   #note(payload: { readonly namespace?: string }): void {
     const words = (this.#isForCache && payload.namespace?.split(":")) || [];
     if (this.#prefixes.has(words[0]!)) return;

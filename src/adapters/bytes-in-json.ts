@@ -1,6 +1,6 @@
 /**
- * JSON that may contain bytes. They become Base64 text, which begins with a mark. Other text that begins with the mark
- * gets a second one, so that it is read back unchanged.
+ * JSON that may contain bytes. Bytes become a Base64 string that begins with a marker character. An ordinary string
+ * that begins with the marker is escaped with a second marker, so that it is read back unchanged.
  */
 const mark = "\0";
 const writtenMark = "\\u0000";
@@ -15,8 +15,9 @@ export function writeJson(value: object): string {
 }
 
 /**
- * Encodes bytes and marks. Returns the same object if it has none, otherwise a copy. `JSON.stringify` alone first turns
- * a Buffer into a list of numbers, which takes a second for some megabytes.
+ * Encodes the bytes in a value, and escapes strings that begin with the marker. An object is copied only if it needs a
+ * change. This runs before `JSON.stringify`, which would first turn each Buffer into an array of numbers, and take a
+ * second for a few megabytes.
  */
 function marked(given: unknown, around: unknown[]): unknown {
   const bytes = bytesOf(given);

@@ -38,7 +38,7 @@ export function hearsay(options: HearsaySyncOptions): SyncAdapter {
         messenger.listen(channel, (json) => {
           const { id: from, message } = readJson(json.toString()) as { id?: unknown; message: SyncMessage };
           if (typeof from !== "string" || !isSound(message)) throw new TypeError("not a message of crossws");
-          // Servers may share a peer, so it must also pass on its own messages.
+          // Several servers may share a peer, so skip only this server's messages, and not all messages of the peer.
           return from === id ? undefined : () => toClients(message);
         });
       },

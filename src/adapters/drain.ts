@@ -1,16 +1,20 @@
 /**
  * Makes `Peer.drain` wait for the handlers of a library.
  *
- * A handler may be halfway through work that nothing would repeat, so its hold lasts until it has finished, also if its
- * caller is gone. These handlers know nothing of the peer, though. One may be waiting for the drain itself, and its
- * hold ends if that can be seen. A hold that remains delays the drain, but never fails it.
+ * Each running handler has a *hold*, which the drain waits for. The handler may be halfway through work that nothing
+ * would repeat, so its hold lasts until it has finished, even if its caller is gone. But a handler may itself be
+ * awaiting the drain. If that can be detected, its hold ends. Any other unfinished hold delays the drain, but never
+ * makes it fail.
  */
 import type { DrainTask, Peer } from "../index.js";
 import { HandlerContext } from "./handler-context.js";
 
 /** Options of a hold. */
 export interface HoldOptions {
-  /** Marks work that is not a running handler, and often never ends. A drain waits only while its amount falls. */
+  /**
+   * Marks work that is not a running handler, and often never ends. A drain waits only while such holds keep getting
+   * fewer.
+   */
   readonly isBacklog?: boolean;
 }
 
@@ -70,7 +74,8 @@ function holdsOf(peer: Peer): Holds {
   peer.onDrain?.({
     tasks: () => holds.tasks,
     backlog: () => holds.backlog.size,
-    // Only this peer's holds count. A handler may also drain another peer, and its own peer can wait for that.
+    // Release only the holds on the peer that is being drained. If a handler awaits the drain of another peer, its own
+    // peer can safely keep waiting for it.
     onAwait: () => {
       for (const hold of HandlerContext.current([...holds.tasks])) hold.release();
     },

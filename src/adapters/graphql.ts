@@ -50,8 +50,8 @@ const optionNames: OptionNames<HearsayPubSubOptions> = {
 };
 
 /**
- * Subscribers that only put an event into an iterator. There may be thousands for one event, and a drain need not hold
- * them.
+ * Subscribers that only put an event into an iterator. There may be thousands for one event, and a drain need not wait
+ * for them.
  */
 const iteratorSubscribers = new WeakSet<Subscriber>();
 
@@ -198,7 +198,10 @@ export class HearsayPubSub extends PubSubEngine {
     return this.asyncIterableIterator<Payload>(triggers, options);
   }
 
-  /** Ends all subscriptions after the events that have arrived, and waits until queued events are sent. The peer stays open. */
+  /**
+   * Ends all subscriptions after the events that have arrived, and waits until queued events are sent. The peer stays
+   * open.
+   */
   close(): Promise<void> {
     this.#sources.clear();
     return this.#messenger.close();

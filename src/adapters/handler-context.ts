@@ -1,21 +1,25 @@
 /**
  * Tells which handler the current code belongs to, without slowing down the application.
  *
- * `AsyncLocalStorage` knows that best. But before version 24, Node.js implements it with promise hooks, which make each
- * `await` of the process several times as expensive from the storage's first use on. There, the handler is looked up
- * in the async stack trace instead. V8 builds that on demand, from the chain of promises that wait for the current
- * code. It ends at a callback or an Observable, and the handler then stays unknown.
+ * `AsyncLocalStorage` is the most reliable way. But before version 24, Node.js implements it with promise hooks. From
+ * the first use of a storage, they make every `await` in the process several times as expensive. On those versions, the
+ * handler is looked up in the async stack trace instead. V8 builds that trace on demand, from the chain of promises
+ * that wait for the current code. The chain ends at a callback or an Observable, and the handler then stays unknown.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 
 /**
- * `_enable` is the method that turns on the hooks. Bun has it too, but no hooks. A storage can't be made and tried,
- * because with `--no-async-context-frame` even its constructor turns them on.
+ * Whether `AsyncLocalStorage` uses promise hooks, judged by `_enable`, the method that turns them on. Bun has that
+ * method but no hooks. Creating a storage to find out is not safe, because with `--no-async-context-frame` even its
+ * constructor turns the hooks on.
  */
 const usesPromiseHooks = "_enable" in AsyncLocalStorage.prototype && process.versions.bun === undefined;
 const storage = usesPromiseHooks ? undefined : new AsyncLocalStorage<HandlerContext>();
 
-/** Handlers that keep starting each other would otherwise remember ever more callers. */
+/**
+ * The most enclosing contexts that a context remembers. Without a limit, the list would grow forever when handlers keep
+ * starting each other.
+ */
 const lineageMax = 16;
 
 let lastNumber = 0;
@@ -23,9 +27,12 @@ let lastNumber = 0;
 /** The context of one call of a handler. */
 export class HandlerContext {
   readonly #number = ++lastNumber;
-  /** The functions that are on the stack while the handler runs and while it waits, until they are named. */
+  /**
+   * The wrapper functions that appear in the handler's stack traces. They are kept here until a lookup gives them names
+   * that identify this context.
+   */
   #frames: object[] = [];
-  /** The numbers of this context and of those that its handler was called in. Only for a storage. */
+  /** The numbers of this context and of its enclosing contexts. Used only with `AsyncLocalStorage`. */
   #lineage: readonly number[] = [];
 
   /** Calls a handler in this context. Its result is awaited there too. A synchronous error is thrown, not rejected. */
@@ -53,7 +60,7 @@ export class HandlerContext {
   }
 
   static #numbersOnStack(candidates: readonly HandlerContext[]): number[] {
-    // A stack trace shows only the names of functions. Naming them is slow, so it waits until here.
+    // A stack trace shows only the names of functions. Renaming a function is slow, so it is done only for a lookup.
     for (const context of candidates) {
       for (const frame of context.#frames.splice(0)) {
         Object.defineProperty(frame, "name", { value: `hearsayHandler${context.#number}` });
@@ -63,7 +70,10 @@ export class HandlerContext {
   }
 }
 
-/** `Reflect.set` does not throw if `Error` is frozen. */
+/**
+ * The current stack trace, with no limit on its depth. Unlike an assignment, `Reflect.set` does not throw if `Error` is
+ * frozen.
+ */
 function wholeStack(): string {
   const limit = Error.stackTraceLimit;
   Reflect.set(Error, "stackTraceLimit", Number.POSITIVE_INFINITY);

@@ -10,7 +10,7 @@ const partBytesMax = 900_000;
  * the flags of a part. To them, this head means "the first and last part, number 0".
  */
 const escapeHead = Uint8Array.of(3, 0);
-/** Longest wait of `publish` for a confirmation. */
+/** The longest time that `publish` waits for an acknowledgement. */
 const confirmMs = 100;
 /** Nobody publishes or answers on this topic. */
 const barrierTopic = "$adapters/barrier";
@@ -22,11 +22,14 @@ export class Messenger {
   readonly #peer: Peer;
   readonly #unconfirmed = new Set<Promise<unknown>>();
   readonly #listeners = new Set<Listening>();
-  /** A listener that has ended. It is kept because its `drain` still waits for the peer's queue. */
+  /** A listener that has ended. It is kept because its `drain` is a way to wait for the peer's handler queue. */
   #barrier: Listening | undefined;
   #stop = new AbortController();
   #lastError: unknown;
-  /** Resolves when no message was confirmed for a while. */
+  /**
+   * Resolves when no message has been acknowledged for `confirmMs`. Until the next message settles, `publish` then does
+   * not wait at all.
+   */
   #stall: Promise<void> | undefined;
 
   constructor(peer: Peer) {
@@ -62,8 +65,8 @@ export class Messenger {
   }
 
   /**
-   * Like {@link send}, and usually resolves when another peer has the message, as a call to Redis does. While the other
-   * peers are frozen it resolves without that, and the message stays in the queue.
+   * Like {@link send}, but normally resolves only when another peer has the message, as a call to Redis would. While
+   * the other peers are frozen, it resolves without an acknowledgement, and the message stays queued.
    */
   async publish(topic: string, content: string | Uint8Array, options?: EnqueueOptions): Promise<void> {
     const { sent } = await this.send(topic, content, options);
@@ -81,9 +84,9 @@ export class Messenger {
   };
 
   /**
-   * Like `Peer.listen`, until {@link close}. `read` turns each message into a function, whose errors are the
-   * application's. If `read` itself throws, the message is ignored, with a warning. A drain waits for the
-   * function's promise only if the adapter holds it: see `drain.ts`.
+   * Like `Peer.listen`, until {@link close}. `read` parses each message, and returns a function that delivers it. If
+   * `read` throws, the message is ignored with a warning, while an error of the returned function counts as an error of
+   * the application. A drain waits for that function's promise only if the adapter takes a hold: see `drain.ts`.
    *
    * @param topic - matches exactly by default, because a client may have chosen the name
    */
@@ -119,8 +122,8 @@ export class Messenger {
   }
 
   /**
-   * Like {@link delivered}, but includes messages in flight, because each peer refuses this request only after it has
-   * sent its own earlier ones.
+   * Like {@link delivered}, but also waits for messages in flight. It asks all peers on a topic without a responder,
+   * and each peer's refusal arrives after that peer's earlier messages.
    */
   async roundTrip(): Promise<void> {
     await Promise.allSettled([this.#peer.ask(barrierTopic, "", { timeoutMs: roundTripMaxMs })]);
@@ -133,8 +136,8 @@ export class Messenger {
   }
 
   /**
-   * Ends all listeners after the messages that the peer has received, and then flushes. It can be used again.
-   * Only `Peer.drain` waits for the promises of handlers, because a handler may await this call.
+   * Ends all listeners after the messages that the peer has received, and then flushes. The messenger can be used again
+   * afterwards. Only `Peer.drain` waits for the promises of handlers, because a handler may await this call.
    */
   async close(): Promise<void> {
     this.#stop.abort();

@@ -131,7 +131,8 @@ export class HearsayTransporter extends Transporters.Base {
     // Moleculer listens to a stream only when its first packet is sent. Any wait would lose the stream's start.
     if (payload.stream && payload.seq === 0) queued.catch(this.#messenger.warn);
     else await queued;
-    // With this packet a broker begins to stop. Soon after it is sent, the broker drops all events and requests.
+    // A broker that begins to stop sends this packet, and soon afterwards drops all events and requests. So wait here
+    // until those in flight have been delivered.
     if (type === "INFO" && target == null && payload.services?.length === 0) await this.#messenger.roundTrip();
   }
 }

@@ -39,8 +39,9 @@ const levelsMax = 100;
 /**
  * Makes an emitter whose messages reach the listeners of all processes.
  *
- * The callback of `emit` is called when the listeners here are done, and the message is queued. Unless `qos` is 0, it
- * waits up to 100 ms until another peer has it. It gets the error of a message that only the listeners here heard.
+ * The callback of `emit` is called when the local listeners have finished and the message is queued. Unless `qos` is 0,
+ * it also waits up to 100 ms for another peer to acknowledge the message. If sending fails by then, the callback gets
+ * the error, although the local listeners have received the message.
  */
 export function mqemitter({ peer, topic = "mqemitter", ...options }: MQEmitterOptions): MQEmitter {
   warnOfUnknown("mqemitter", options, optionNames);

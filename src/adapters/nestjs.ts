@@ -76,7 +76,7 @@ interface Packet extends ReadPacket {
 
 /** The reply that ends a call. */
 interface LastReply extends WritePacket {
-  /** The number of replies before it, by which the client notices a loss. Releases up to 0.4 don't send it. */
+  /** The number of earlier replies, which lets the client detect a lost one. Releases up to 0.4 don't send it. */
   readonly earlier?: number;
 }
 
@@ -420,7 +420,8 @@ export class ClientHearsay extends ClientProxy<HearsayEvents> {
       const how = { to: peer.id!, timeoutMs: Number.POSITIVE_INFINITY, signal };
       const number = Number.parseInt(key, 10);
       const { answers, missing } = await this.#peer.ask(requestTopic + number, request, how).catch((error) => {
-        // `ask` does not tell the server, whose drain would go on waiting for an idle stream.
+        // Aborting `ask` does not notify the server, whose drain would keep waiting for an idle stream. So send a
+        // cancellation.
         if (signal.aborted) this.#peer.ask(cancelTopic + number, packet.id, { to: how.to }).catch(() => {});
         throw error;
       });
@@ -442,7 +443,7 @@ function nameOf({ pattern }: Packet): string {
   return `a NestJS handler of ${pattern}`;
 }
 
-/** NestJS 10 has no status. */
+/** Reports the peer's connection status to NestJS. `status` is undefined in NestJS 10, which has no such stream. */
 function followStatus(peer: Peer, signal: AbortSignal, status: { next(status: HearsayStatus): void } | undefined) {
   status?.next("connected");
   peer.on("alone", () => status?.next("disconnected"), { signal });

@@ -10,13 +10,16 @@ import { Messenger } from "./messenger.js";
 import { plannedAt, RunHold, timeLength } from "./node-cron/run-hold.js";
 
 const topic = "node-cron";
-/** On this topic, a late owner lets the next peer decide. Others may have stopped waiting, and asked that peer. */
+/**
+ * If an owner answers late, other processes may have stopped waiting and asked the next peer in line. So a late owner
+ * asks that peer on this topic, and adopts its decision.
+ */
 const lateTopic = "node-cron/late";
-/** An owner is late after this time. It is half of the shortest wait for an owner. */
+/** An owner counts as late this long after a run's planned time. That is half of the shortest timeout for an owner. */
 const lateMs = 250;
 /**
- * Time after its start in which a peer only receives decisions. Peers that do not know it yet still ask the previous
- * owner of a run, and the new owner must learn of that decision before it answers.
+ * For this long after its start, a coordinator receives decisions but makes none. Peers that do not know it yet still
+ * ask the previous owner of a run, and the new owner must learn of that decision before it answers.
  */
 const listenMs = 1_000;
 /** Number of runs that a peer remembers. It forgets the oldest first. */
@@ -25,7 +28,7 @@ const runsMax = 10_000;
 const answerMaxMs = 60_000;
 /** A task with at most this many seconds between its runs can't wait until a frozen owner counts as dead. */
 const frequentS = 15;
-/** As node-cron's `distributedLease`. */
+/** The same default as node-cron's `distributedLease`. */
 const defaultLeaseMs = 30_000;
 
 /**
@@ -51,7 +54,7 @@ export class HearsayRunCoordinator implements cron.RunCoordinator {
 
   /** @throws HearsayError `bad-option` if the peer already has a coordinator; `closed` */
   constructor(peer: Peer) {
-    // Older versions ignore the options for it, and run each task everywhere.
+    // Older versions of node-cron ignore the `distributed` option, and would run each task in every process.
     if (!("setRunCoordinator" in cron)) throw new Error("hearsay/node-cron needs node-cron 4.4.1 or newer");
     this.#peer = peer;
     this.#messenger = new Messenger(peer);
@@ -68,11 +71,11 @@ export class HearsayRunCoordinator implements cron.RunCoordinator {
   }
 
   /**
-   * Whether this process may run the task. False if its peer drains before it has asked. Otherwise the drain waits for
-   * the decision, and for the run until it ends: no other process would repeat it.
+   * Whether this process may run the task. False if the peer begins to drain before the owner has been asked. A later
+   * drain waits for the decision and then for the run, because no other process would repeat that run.
    *
    * @param key - names one run: the task and its planned time
-   * @param leaseMs - how long a drain waits for a run whose end nobody seems to report
+   * @param leaseMs - how long a drain waits for a run, if neither the task nor `onComplete` seems to report its end
    * @throws HearsayError `closed`; Error if the deciding peer does not answer. `node-cron` then skips the run
    */
   async shouldRun(key: string, leaseMs: number = defaultLeaseMs): Promise<boolean> {
@@ -127,7 +130,7 @@ export class HearsayRunCoordinator implements cron.RunCoordinator {
     }
   }
 
-  /** Returns the id of the peer that may run: the first that has asked, and still waits. */
+  /** Returns the id of the peer that may run the task: the first peer that has asked and is still waiting. */
   async #decide(question: Question): Promise<string> {
     const [key, asker] = [question.text(), question.origin];
     await this.#ready;
@@ -156,7 +159,10 @@ export class HearsayRunCoordinator implements cron.RunCoordinator {
     return this.#peer.owner(key, { where: ({ id }) => deciders.has(id) && !passedOver?.has(id!) })?.id ?? this.#peer.id;
   }
 
-  /** Half the period of a frequent task. With `noOverlap`, node-cron skips the next run if this one still waits. */
+  /**
+   * The timeout for the owner of a frequent task, which is half of the task's period. Undefined for other tasks. With
+   * `noOverlap`, node-cron would skip the next run if this run were still waiting.
+   */
   #shortWaitMs(key: string): number | undefined {
     const at = plannedAt(key);
     for (let agoS = 1; agoS <= frequentS && !Number.isNaN(at); agoS++) {

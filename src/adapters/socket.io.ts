@@ -26,9 +26,15 @@ const lateMs = 1_000;
 export interface HearsayAdapterOptions {
   /** Servers with the same key act as one. Default: `socket.io`. */
   readonly key?: string;
-  /** How long `fetchSockets()` and `serverSideEmit()` wait for answers, in milliseconds. Default: 5,000. A `timeout()` overrides it. */
+  /**
+   * How long `fetchSockets()` and `serverSideEmit()` wait for answers, in milliseconds. Default: 5,000. A `timeout()`
+   * overrides it.
+   */
   readonly requestsTimeout?: number;
-  /** False is quicker, but a server that is away for five seconds loses events. Recovery needs true, the default. */
+  /**
+   * Whether the network retains events. With false, delivery is faster, but a server that is unreachable for five
+   * seconds loses events. Always true with connection state recovery. Default: true.
+   */
   readonly retain?: boolean;
 }
 
@@ -137,7 +143,7 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
     const offset = isForAll
       ? this.#tell({ type: MessageType.BROADCAST, data: { packet, opts: written(opts) } })
       : undefined;
-    // The packet stays as it is: a parent namespace gives the same one to all its children.
+    // Don't modify the packet, because a parent namespace passes the same object to all of its children.
     const sent = offset === undefined ? packet : { ...packet, data: [...packet.data, offset] };
     Adapter.prototype.broadcast.call(this, sent, opts);
     return Promise.resolve();
@@ -149,7 +155,8 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
     clientCountCallback: (clientCount: number) => void,
     ack: (...args: unknown[]) => void,
   ): void {
-    // The caller of `remoteSocket.emitWithAck()` needs that one acknowledgement, whatever becomes of its server.
+    // The caller of `remoteSocket.emitWithAck()` expects exactly one acknowledgement. So report a total of one client,
+    // even if that client's server dies.
     let wanted = 1;
     const isForOne = "expectSingleResponse" in (opts.flags ?? {});
     const count = (clients: number) => clientCountCallback(isForOne ? Math.max(wanted--, 0) : clients);

@@ -3,7 +3,7 @@
  *
  * At the timeout, Moleculer answers with an error and forgets the action, which keeps running. Only code inside of its
  * timeout middleware sees the action end, and a transporter can't register a middleware there. So the action itself is
- * wrapped, before the middlewares are.
+ * wrapped, before Moleculer applies its middlewares.
  */
 import type { ActionHandler, ServiceBroker } from "moleculer";
 import type { Peer } from "../../index.js";

@@ -8,9 +8,9 @@ type Listener = Parameters<MQEmitter["on"]>[1];
 /**
  * The holds of one emitter.
  *
- * The callback of `emit` can't tell when the listeners have finished: it never comes if one of them takes no callback,
- * which works without `concurrency`. So each call of a listener that takes one has a hold of its own. Until the first
- * such call, a message only counts as backlog, because the emitter's queue may be stuck.
+ * The callback of `emit` can't tell when the listeners have finished. Without `concurrency`, a listener need not take a
+ * callback, and the callback of `emit` is then never called. So each call of a listener that does take a callback gets
+ * its own hold. Until the first such call, a message counts only as backlog, because the emitter's queue may be stuck.
  */
 export class ListenerHolds {
   readonly #peer: Peer;
@@ -31,7 +31,9 @@ export class ListenerHolds {
     return queued.release;
   }
 
-  /** The function to register for a listener. It is always the same one, so that it can be removed again. */
+  /**
+   * The wrapper to register in place of a listener. A listener always gets the same wrapper, so that it can be removed.
+   */
   wrap(listener: Listener): Listener {
     if (typeof listener !== "function" || listener.length < 2) return listener;
     this.#usesCallbacks = true;

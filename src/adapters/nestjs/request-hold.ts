@@ -5,8 +5,9 @@ import { DrainHold } from "../drain.js";
 /**
  * The hold of one request. It ends early only if the request is a stream and its client is gone, in either order.
  *
- * An Observable alone does not make a stream: `from(promise)` is one, and so is every handler behind an interceptor.
- * A request therefore counts as a running handler until it has sent a value that is not its last.
+ * Returning an Observable does not prove that a handler streams: `from(promise)` is an Observable, and so is the result
+ * of every handler behind an interceptor. A request therefore counts as a running handler until it has sent a value
+ * that is not its last.
  */
 export class RequestHold extends DrainHold {
   /** Resolves when the request has become a stream without a reader. */
@@ -25,7 +26,7 @@ export class RequestHold extends DrainHold {
     });
   }
 
-  /** Whether the request came from this process, or from an earlier one with its id. */
+  /** Whether the request came from the given process, or from an earlier process with the same peer id. */
   isFrom({ id, epoch }: PeerState): boolean {
     return this.#client.origin === id && this.#client.epoch <= epoch;
   }

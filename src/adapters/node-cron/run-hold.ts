@@ -20,7 +20,7 @@ export function plannedAt(key: string): number {
   return Date.parse(/\d{4}-.{18}Z$/.exec(key)?.[0] ?? "");
 }
 
-/** The hold of one run, from the request for it. */
+/** The hold of one run. It begins when node-cron asks whether this process may run the task. */
 export class RunHold extends DrainHold {
   /** False if no task of node-cron has this key, so that only `onComplete` can tell the run's end. */
   readonly isFollowed: boolean;
@@ -47,7 +47,7 @@ export class RunHold extends DrainHold {
       if (isThisRun(context)) this.release();
     };
     const listeners = Object.entries({
-      // This comes before the random delay.
+      // This event comes before the random delay.
       "execution:started": (context: cron.TaskContext): void => {
         if (!isThisRun(context)) return;
         execution = context.execution;
@@ -60,7 +60,7 @@ export class RunHold extends DrainHold {
       },
       "execution:finished": ended,
       "execution:failed": ended,
-      // A wrapper may overrule the decision.
+      // A wrapper of the coordinator may skip a run that this process was elected for.
       "execution:skipped": (context: cron.TaskContext): void => {
         if (isOnlyTask) ended(context);
       },
@@ -77,7 +77,7 @@ export class RunHold extends DrainHold {
   }
 }
 
-/** What calls the function of a task in this process. node-cron leaves it out of its public types. */
+/** The object that calls a task's function in this process. node-cron leaves it out of its public types. */
 interface Runner {
   onMatch?(date: Date, execution: object): unknown;
 }
@@ -102,7 +102,7 @@ function runWithin(hold: DrainHold, task: cron.ScheduledTask, execution: object)
   };
 }
 
-/** The tasks with the longest name that fits. A wrapper may have put a prefix in front of it. */
+/** The tasks with the longest name that matches a run's key. A wrapper of the coordinator may have prefixed the key. */
 function tasksOf(key: string): cron.ScheduledTask[] {
   if (Number.isNaN(plannedAt(key))) return [];
   const start = key.slice(0, -timeLength);

@@ -3,12 +3,12 @@ import type { MessageHeaders, ReceivedMessage } from "../../index.js";
 
 /** Number of keys that are remembered. The one that was written longest ago is forgotten first. */
 const keysMax = 100_000;
-/** The topics of `cacheable`. The group is the cache's namespace. */
+/** The topics of `cacheable`. The capture group is the cache's namespace. */
 const cacheTopic = /^(.*)cache:(?:set|delete)$/s;
 
-/** Orders writes by their time, and then by their writer. So all caches keep the same one. */
+/** Orders writes by their time, and then by their writer, so that all caches keep the same value. */
 export class CacheWrites {
-  /** By the JSON of namespace and key. */
+  /** The last write of each key, indexed by `[namespace, key]` as JSON. */
   readonly #last = new Map<string, { readonly at: number; readonly by: string }>();
 
   /** Records a local write, and returns its headers. It is ordered after all known writes, even with clock skew. */

@@ -12,7 +12,8 @@ type Rooms = Room | readonly Room[];
 const reserved = ["connect", "connect_error", "disconnect", "disconnecting", "newListener", "removeListener"];
 
 /**
- * Has the methods of `@socket.io/redis-emitter`. Servers neither count it nor wait for it. Make one for each process.
+ * Has the methods of `@socket.io/redis-emitter`. An emitter does not count as a server, so requests don't wait for it.
+ * Create one per process.
  *
  * ```ts
  * new Emitter(peer).to("room").emit("news", 1);
@@ -23,7 +24,7 @@ export class Emitter<Events extends Record<keyof Events, (...args: never[]) => u
   private readonly nsp: string = "/";
   private readonly opts: WrittenOptions = { rooms: [], except: [], flags: {} };
 
-  /** @param options - `key`: that of the servers. Default: `socket.io` */
+  /** @param options - `key`: must match the servers' `key`. Default: `socket.io` */
   constructor(peer: Peer, options: { readonly key?: string } = {}) {
     warnOfUnknown("Emitter", options, { key: true });
     const { key = "socket.io" } = options;
@@ -84,7 +85,7 @@ export class Emitter<Events extends Record<keyof Events, (...args: never[]) => u
     this.tell(MessageType.SERVER_SIDE_EMIT, { packet: withoutAck([name, ...args]) });
   }
 
-  /** Makes a copy. That is why the fields are not `#private`. */
+  /** Returns a modified copy of this emitter. The fields are not `#private`, because `Object.assign` must copy them. */
   private with(changes: Partial<WrittenOptions>, nsp = this.nsp): this {
     return Object.assign(Object.create(Object.getPrototypeOf(this)), this, { nsp, opts: { ...this.opts, ...changes } });
   }

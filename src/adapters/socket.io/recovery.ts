@@ -2,7 +2,7 @@
  * What clients may have missed, for Socket.IO's "connection state recovery".
  *
  * Each server keeps the packets of the last minutes, and the sessions of clients that went away. So a client can come
- * back to any server, also when its own one has ended.
+ * back to any server, even if its previous server has ended.
  *
  * Servers hear packets of different senders in different orders. So the offset that goes to the client with each packet
  * holds each sender's sequence number: `k3_Zx9` + `1f` is the 51st packet of the server whose short name is `k3_Zx9`.

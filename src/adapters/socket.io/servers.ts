@@ -10,18 +10,21 @@ import { canBeMissed, Recovery } from "./recovery.js";
 
 /** One namespace of this server. */
 export interface NamespaceListener {
-  /** Another server sent this at least `delayMs` ago. `offset`: what clients get with it, if they may miss it. */
+  /**
+   * Receives a message that another server sent at least `delayMs` ago. If the message is recoverable, `offset` is the
+   * recovery offset to send to clients with it.
+   */
   receive(message: ServerMessage, offset: string | undefined, delayMs: number): void;
   /** Nothing more will come from this server. */
   lost(server: ServerId): void;
 }
 
-/** Digits of a peer's id, with which the id of each of its servers begins. */
+/** The length of a peer's id. A server's id begins with the id of its peer. */
 const peerIdLength = 32;
 
-/** One server and its view of the others. They see it as long as it has a namespace. */
+/** One server and its view of the other servers. It is visible to them for as long as it has a namespace. */
 export class Servers {
-  /** This server's id: its peer's, and a short name of its own. */
+  /** This server's id: the id of its peer, followed by a random short name. */
   readonly id: ServerId;
   /** What clients may have missed; undefined without `connectionStateRecovery`. */
   readonly recovery: Recovery | undefined;
@@ -60,7 +63,8 @@ export class Servers {
    */
   async leave(namespace: string, listener: NamespaceListener): Promise<void> {
     await this.#messenger.delivered();
-    // The goodbye is published, and would overtake direct responses. Their requests would then end without them.
+    // The close notice is published, so it could overtake direct responses, and the requests of other servers would end
+    // without those responses.
     await this.#messenger.flush();
     if (this.#namespaces.get(namespace) !== listener) return;
     this.#namespaces.delete(namespace);
@@ -84,9 +88,9 @@ export class Servers {
   }
 
   /**
-   * Tells all others.
+   * Publishes a message to all other servers.
    *
-   * @returns the offset that this server's clients get with it, if they may miss it
+   * @returns the recovery offset to send to this server's clients, if the message is recoverable
    * @throws TypeError if JSON can't encode the message
    */
   tell(message: ServerMessage): string | undefined {
