@@ -26,17 +26,18 @@ import { fromClassic, gossipOf, type Sha256, toClassic } from "./texts.js";
  * Pauses after refusals are longer than a classic peer's, because a Hearsay peer does not depend on classic neighbors.
  */
 const config: ClassicPeerConfig = { ...classicPeerDefaults, retryMinMs: 1_000, retryMaxMs: 600_000 };
-/** Limit for remembered classic peers. The one that no seed has named for longest is forgotten first. */
+/** Limit for remembered classic peers. The peer that a seed listed least recently is forgotten first. */
 const knownMax = 256;
 /** Time after which a classic peer is forgotten, if no seed names it again. */
 const knownForMs = 600_000;
 /**
- * How many Hearsay peers look for a link to the same classic peer. With two, it stays connected when one of them dies.
+ * How many Hearsay peers look for a link to the same classic peer. With two, the classic peer stays connected when one
+ * of them dies.
  */
 const callersMax = 2;
 /**
- * Clocks and path delays differ, so messages from up to this long before this peer's start still go to classic
- * neighbors.
+ * Messages from before this peer's start are not relayed to classic neighbors. This much tolerance is allowed, because
+ * clocks and network delays differ.
  */
 const slackMs = 10_000;
 
@@ -55,7 +56,7 @@ class ClassicBridge extends ClassicMember implements ClassicSide {
   readonly #linked = new Map<Address, NeighborState>();
   #startedAt = Number.NEGATIVE_INFINITY;
   /**
-   * Whether this peer has ever heard of a classic program. Most never do, and their inputs should not pay for the
+   * Whether this peer has ever heard of a classic program. Most peers never do, and their inputs should not pay for the
    * bridge.
    */
   #isUsed = false;
@@ -138,9 +139,10 @@ class ClassicBridge extends ClassicMember implements ClassicSide {
   /**
    * The classic peers that this peer tries to link to: all of them, if it knows no other Hearsay peer.
    *
-   * Original peers that started first wait to be asked, so `callersMax` Hearsay peers ask each of them. If all did, a
-   * thousand Hearsay peers would flood three classic ones with requests. A peer that knows 35 others asks one classic
-   * peer in 18, so some fifty of the thousand ask. The pause after a refusal doubles, up to ten minutes.
+   * Original peers that started first wait for connect requests, so `callersMax` Hearsay peers ask each of them. If
+   * every peer asked, a thousand Hearsay peers would flood three classic peers with requests. With partial knowledge, a
+   * few more ask: a peer that knows 35 others asks one classic peer in 18, so about fifty of the thousand ask each
+   * classic peer. The pause after a refusal doubles, up to ten minutes.
    */
   override candidates(): Address[] {
     const natives = this.#natives();
@@ -150,9 +152,10 @@ class ClassicBridge extends ClassicMember implements ClassicSide {
   /**
    * The classic peers of which at least one must be a neighbor of this peer.
    *
-   * Classic peers of this project keep a link to a peer with a lower address, of either kind (`neighbors.ts`). From
-   * each of them, such links lead to a Hearsay peer, or to the classic peer with the lowest address of all. To connect
-   * that one, the Hearsay peer with the lowest address keeps a link to a lower classic peer. The others need none.
+   * This project's classic peers each keep a link to a classic or Hearsay peer with a lower address (`neighbors.ts`).
+   * Following these links leads either to a Hearsay peer, or to the classic peer with the lowest address of all. To
+   * connect that classic peer too, the Hearsay peer with the lowest address keeps a link to a classic peer below it.
+   * Other Hearsay peers need no such link.
    */
   override rungs(): Address[] {
     const own = this.own!;

@@ -35,8 +35,8 @@ export class ClassicPeerCore extends ClassicMember {
   #sequence = 0;
 
   /**
-   * @param self - the port that it listens on, and the IP where others reach it. Without an IP, the peer learns it from
-   * the first seed
+   * @param self - the port that the peer listens on, and the IP where others reach it. Without an IP, the peer learns
+   *   it from the first seed
    */
   constructor(
     { port, advertiseIp }: { readonly port: number; readonly advertiseIp?: string },

@@ -1,13 +1,13 @@
 /**
- * Exchanges of the classic network: one connection carries one message. Classic peers use them. Seeds use them to test
- * peers.
+ * An *exchange* of the classic protocol is one connection that carries one message, and its answer if there is one.
+ * Classic peers use exchanges for everything that they send, and seeds for their liveness tests.
  *
  * A request opens a connection, sends one message, and waits for one answer. The original waits forever; here each
  * exchange has a deadline. If a deadline is noticed late, this process was stopped, and the answer may wait unread.
  * Then the exchange gets a little more time (local health: Lifeguard, Dadgar et al. 2018).
  *
- * Messages without an answer wait in a queue for each address. A few connections at a time carry them, and failures are
- * retried. So a burst does not open hundreds of connections, and a short lack of sockets loses no message.
+ * Messages that need no answer wait in a queue for each address. A few connections at a time carry them, and failures
+ * are retried. So a burst does not open hundreds of connections, and a short lack of sockets loses no message.
  */
 
 import type { ClassicMessage } from "../core/classic.js";

@@ -19,10 +19,11 @@ export type MemberEvent =
   | NeighborsEvent
   | RegistrationsEvent
   /**
-   * A message seen for the first time. `own`: this peer made it. `seen`: texts so far. The neighbors already have it.
+   * A message was seen for the first time, and has already been queued for the neighbors. `own` is true if this peer
+   * created it, and `seen` counts the distinct messages so far.
    */
   | { readonly type: "gossip"; readonly gossip: Gossip; readonly own: boolean; readonly seen: number }
-  /** Messages for a peer or a seed were dropped: too many waited, or it failed too often. */
+  /** Messages for a peer or seed were dropped, because too many were waiting or delivery failed too often. */
   | { readonly type: "dropped"; readonly to: Address; readonly count: number }
   /** A message has arrived of a type that peers don't answer. */
   | { readonly type: "refused"; readonly remote: Address; readonly what: ClassicMessage["type"] }
@@ -32,8 +33,8 @@ export type MemberEvent =
   | { readonly type: "was-away"; readonly lateMs: number };
 
 /**
- * One side of a new link counts it before the other, so a message published in between would be lost. A new neighbor
- * therefore also gets the messages of this last interval. Older ones are never replayed.
+ * The two sides of a new link don't register it at the same moment, so a message published in between would be lost. A
+ * new neighbor therefore also gets the messages that are at most this old. Older messages are never replayed.
  */
 const overlapMs = 2_000;
 
@@ -53,7 +54,10 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
   /** All addresses that this peer is known by. It uses the first one. */
   readonly #own = new Set<Address>();
   readonly #exchanges: Exchanges;
-  /** The Message List: texts seen, oldest first. A forgotten text would be relayed again, so `seenMax` exceeds any flood. */
+  /**
+   * The original's "Message List": the texts that this peer has seen, oldest first. A forgotten text would be relayed
+   * again, so `seenMax` must exceed the number of texts that are in circulation at once.
+   */
   readonly #seen = new Map<string, { readonly at: number; readonly gossip: Gossip }>();
   #seenTotal = 0;
   /** Connections that others have opened, with their addresses. */
@@ -119,7 +123,7 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
   wake(now: number): void {
     if (this.hasLeft) return;
     const lateMs = now - this.nextWake;
-    // After two test intervals, others may have given up this process, which was stopped, blocked or asleep.
+    // If this process has stalled for two test intervals, other peers may have given up on it.
     if (lateMs >= 2 * this.#config.probeIntervalMs) this.on(now, { type: "was-away", lateMs });
     this.#exchanges.wake(now, lateMs);
     this.links.wake(now);
@@ -183,7 +187,8 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
   }
 
   /**
-   * Sends a new text to every neighbor, even to the one that it came from: connections don't show which one that is.
+   * Sends a new text to every neighbor. That includes the sender, because an inbound connection does not reveal which
+   * neighbor opened it.
    */
   protected relay(now: number, gossip: Gossip, own: boolean): void {
     if (this.#seen.has(gossip.text)) return;

@@ -4,8 +4,9 @@
  * In the original, a refused peer believes that it is linked. So in nearly every network of 20 peers, some can't hear
  * all others. Here a link exists when both sides say so, and four rules connect all peers, with classic messages only:
  * 1. Ladder: every peer has a link to one with a lower address, and the lowest has one to the second lowest.
- * 2. Capacity for new peers: a peer looks for {@link neighborsWanted} neighbors, and accepts {@link neighborsMax}.
- * 3. Need: a peer that asks again after a refusal found all others full, and is accepted, up to {@link inNeedMax}.
+ * 2. Capacity for new peers: a peer looks for {@link neighborsWanted} neighbors, but accepts {@link neighborsMax}.
+ * 3. Need: a peer that asks again after a refusal has found all other peers full. So it is accepted, up to a limit of
+ * {@link inNeedMax} neighbors.
  * 4. Renewal: the other side may have restarted or dropped the link, so Hearsay programs keep asking their neighbors.
  */
 
@@ -27,19 +28,22 @@ import type { Exchanges, Outcome } from "./exchange.js";
 const silencesMax = 3;
 /** The number of neighbors that a peer looks for. Each peer asks for two, which makes four on average. */
 const neighborsWanted = 2;
-/** Maximum number of neighbors when a peer asks for the first time: the original's 4. */
+/** A peer's first connect request is refused if this peer already has this many neighbors, as in the original. */
 const neighborsMax = 4;
-/** Maximum number of neighbors when a peer asks again after a refusal. */
+/** A connect request that follows a refusal is accepted until this peer has this many neighbors. */
 const inNeedMax = 8;
 /** Maximum number of neighbors, including those that may be dead. It is needed because addresses can be forged. */
 const allMax = 16;
 /** Time for which both sides remember a refusal. */
 const refusalMemoryMs = 30_000;
-/** Pause before a peer that could not be reached is asked again. Seeds list an original before it listens. */
+/**
+ * Pause before a peer that could not be reached is asked again. A retry is needed because the original program
+ * registers with seeds before it listens.
+ */
 const absenceMemoryMs = 8_000;
 /** Maximum number of connect requests to a peer that may have a half-open link, until it gives a clear answer. */
 const questionsMax = 9;
-/** Limit for the refused peers that are remembered. One that is forgotten has to ask once more. */
+/** Limit for the refused peers that are remembered. A forgotten peer has to ask once more. */
 const refusedMax = 1_000;
 
 /** A peer that this one is linked to. */
@@ -48,7 +52,7 @@ export interface Neighbor {
   readonly linkedAt: number;
   /**
    * True for a Hearsay program, which ends its side of a connection before the answer comes. It can be asked again
-   * whether the link exists. An original would count one more neighbor each time.
+   * whether the link exists. The original program would count each such request as another neighbor.
    */
   isHearsay: boolean;
   /**
@@ -191,8 +195,9 @@ export class Neighbors {
       return false;
     }
     this.#add(now, from, false, isHearsay);
-    // A request in return shows that this is a Hearsay program too. But a bridge drops the link to a native peer at
-    // once, and two bridges would exchange requests forever. So send one only if the link still exists.
+    // Send a connect request in return, which shows the neighbor that this peer is a Hearsay program too. Do so only if
+    // the link still exists: a bridge drops a link to a native peer at once, so two bridges would otherwise exchange
+    // requests forever.
     if (isHearsay && this.#all.has(from)) this.#ask(now, from);
     return true;
   }
@@ -227,8 +232,8 @@ export class Neighbors {
   }
 
   /**
-   * The peers of which one must become a neighbor. Empty if the ladder is complete. The lowest peer needs a link, too:
-   * it may be new, and unknown to the second lowest.
+   * The peers of which one must become a neighbor to satisfy the ladder rule. Empty if the rule is satisfied. The peer
+   * with the lowest address must ask for a link too, because it may be new, and unknown to the second lowest.
    */
   #missingRungs(): Address[] {
     const { own } = this.#known;
@@ -241,7 +246,10 @@ export class Neighbors {
     return next === undefined || this.#isReachable(next) ? [] : [next];
   }
 
-  /** Asks one of these peers. If all have refused, it asks one again, which accepts the second request. */
+  /**
+   * Sends a connect request to one of these peers. If all have refused, one is asked again, because a second request is
+   * accepted up to a higher limit (rule 3).
+   */
   #askRung(now: number, rungs: readonly Address[]): void {
     const untried = this.#untried(rungs);
     const refused = rungs.filter((address) => !this.#all.has(address) && this.#marks.get(address)?.refusals === 1);
@@ -290,7 +298,7 @@ export class Neighbors {
 
   /**
    * Adds a neighbor. If this peer requested the link, the neighbor is tested at once, as in the original. Otherwise the
-   * test waits, because it may be an original that is not listening yet.
+   * test waits, because the neighbor may be an original program that is not listening yet.
    */
   #add(now: number, peer: Address, asked: boolean, isHearsay: boolean): void {
     const testAt = asked ? now : now + this.#config.probeIntervalMs;
@@ -303,7 +311,7 @@ export class Neighbors {
   #test(now: number, neighbor: Neighbor): void {
     const { probeIntervalMs } = this.#config;
     neighbor.testAt = now + probeIntervalMs;
-    // Two tests at the same time count as one.
+    // Take the count now, so that two overlapping tests that both fail count as one failure.
     const silences = neighbor.silences + 1;
     const request: LivenessRequest = {
       type: "liveness-request",

@@ -30,8 +30,9 @@ export type RegistrationsEvent =
     };
 
 /**
- * The first of several peers that start together gets an empty list, and the others may all choose other neighbors. So
- * it renews its registration this early, while a new neighbor would still send it their first messages.
+ * The first of several peers that start together gets an empty list, and the later peers may all choose each other as
+ * neighbors. So the first peer renews its registration this soon. It then finds the others while they still replay
+ * their first messages to a new neighbor.
  */
 const firstRenewalMs = 1_000;
 
@@ -148,7 +149,8 @@ export class Registrations {
       message: { type: "registration", address: this.#ownAddress() },
       onOutcome: (at, outcome) => this.#answered(at, seed, outcome),
       onHangUp: (at, byRemote) => {
-        // A busy Hearsay seed can close too late. Only a second miss in a row shows that an original has replaced it.
+        // Only Hearsay seeds close the connection, but a busy one can close it too late. So renewals stop only if the
+        // seed leaves it open twice in a row, which shows that the original program has replaced it.
         const { renewIntervalMs } = this.#config;
         const pauseMs = seed.wasFirst ? Math.min(firstRenewalMs, renewIntervalMs) : renewIntervalMs;
         if (byRemote || seed.hasHungUp) seed.askAt = at + this.#pause(pauseMs);

@@ -110,8 +110,9 @@ export function nativeIdOf({ body }: Gossip): MessageId | undefined {
 }
 
 /**
- * A text of classic origin as native message, the same at every bridge. Its origin is not a peer, but the hash of the
- * text, with epoch 0 and this one message. Its time is that of the text, or 0 if that is not a valid time since 1970.
+ * Converts a text of classic origin to a native message, which is the same at every bridge. The message's origin is the
+ * hash of the text instead of a peer id, with epoch 0 and sequence number 1. Its time is the text's timestamp, or 0 if
+ * the timestamp is invalid.
  */
 export function envelopeOf({ text, timestamp, origin: address }: Gossip, sha256: Sha256): Envelope {
   const payload = encoder.encode(text);
