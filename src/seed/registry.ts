@@ -1,8 +1,8 @@
 /**
  * The peers that are registered with a seed, each for the length of a lease.
  *
- * All that a registration needs takes constant time, however many peers there are. So the same records are kept in
- * several orders: by arrival, by the end of their leases, and in two lists for random samples.
+ * Handling a registration must not get slower as the number of peers grows. So the same records are kept in several
+ * orders: by arrival, by the end of their leases, and in two lists for random samples.
  */
 import type { Address } from "../core/model/address.js";
 import type { Contact, PeerId } from "../core/model/identity.js";
@@ -152,7 +152,11 @@ export class Registry {
     return true;
   }
 
-  /** Removes a peer that leaves. @returns its address; undefined if it, or this process of it, is not registered */
+  /**
+   * Removes a peer that leaves.
+   *
+   * @returns its address; undefined if the peer is not registered, or if the registration belongs to a later process
+   */
   removeNative(id: PeerId, epoch: number): Address | undefined {
     const registered = this.#byId.get(id);
     if (registered === undefined || epoch < registered.epoch) return undefined;
@@ -191,8 +195,8 @@ export class Registry {
   }
 
   /**
-   * A random sample of the native peers, without the asker, in random order. Those that can't be dialed are named only
-   * if there are no others: a newcomer would wait for them in vain.
+   * A random sample of the native peers, without the asker, in random order. Peers that can't be dialed are listed only
+   * if there are no others, because a newcomer would wait for them in vain.
    *
    * @param isDoubted - whether a peer was reported dead: such peers are named only if there are too few others
    */

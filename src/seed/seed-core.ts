@@ -54,12 +54,12 @@ export const seedDefaults: SeedConfig = {
 const leaseCheckIntervalMs = 250;
 /**
  * How many leases a dead classic peer stays registered, so that its neighbors' report removes it, as in the original.
- * They need up to 42 s: three tests, 13 s apart.
+ * The neighbors need up to 42 s: three tests, 13 s apart.
  */
 const reportLeases = 2;
 /**
  * Limit for the removed peers that are remembered. Each neighbor of a dead peer reports it, so reports keep coming
- * after the first has removed it.
+ * after the first report has removed the peer.
  */
 const removedMax = 1_000;
 /** The longest list sent. Original peers read no more than this. */
@@ -69,8 +69,8 @@ const contactsMax = 64;
 /** Classic addresses in an answer to a native peer. A few are enough to reach all classic peers. */
 const classicMax = 32;
 /**
- * Limit for the contacts, and for the classic addresses, in the reply to a regular renewal, whose peer already knows
- * others. A peer that renews early or has restarted needs contacts, and gets the full number.
+ * The reply to a regular renewal lists at most this many contacts and this many classic addresses, because the peer
+ * already knows others. A peer that renews early or has restarted needs contacts, and gets the full number.
  */
 const renewalMax = 8;
 
@@ -139,7 +139,10 @@ export class SeedCore implements Core<Message | ClassicMessage> {
   /** The connected peers in order of arrival, which is also the order of their deadlines. */
   readonly #visitors = new Map<LinkId, Visitor>();
   readonly #removed = new Map<Address, true>();
-  /** For ids that two processes have registered: the address of the one that lost, until it is sent to the other. */
+  /**
+   * If two processes have registered the same id, the address of the older process, which was refused. It is kept until
+   * the newer process has been told about it.
+   */
   readonly #displaced = new Map<PeerId, Address>();
   readonly #canTest: boolean;
   /** When leases are checked next. Infinity after this seed has left. */
@@ -281,7 +284,8 @@ export class SeedCore implements Core<Message | ClassicMessage> {
     }
     this.#tellRegistered(outcome, peer.address, "native");
     const isDoubted = (other: Address) => this.#checks.has(other);
-    // The peer checks whether the process that it replaces still runs. Older peers ignore a contact with their own id.
+    // Include the address of any other process with this id, so that the peer can check whether that process still
+    // runs. Older releases ignore a contact with their own id.
     const address = outcome.type === "moved" ? outcome.from : this.#displaced.get(peer.id);
     this.#displaced.delete(peer.id);
     const replaced = address === undefined ? [] : [{ id: peer.id, address }];
