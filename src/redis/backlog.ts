@@ -1,6 +1,7 @@
 /**
- * Bytes that wait for a slow client, in memory of their own. A string may be a slice of a publisher's whole read, and a
- * small buffer a slice of Node's pool: kept as they are, they would hold the traffic of other channels.
+ * Output that waits for a slow client, copied into dedicated memory. A string may be a slice of a publisher's whole
+ * read, and a small buffer a slice of Node's pool. Without the copy, such slices would keep the traffic of other
+ * channels in memory.
  */
 import type { Binary } from "./resp/binary.js";
 
@@ -14,7 +15,7 @@ const noBlock: Buffer = Buffer.alloc(0);
 
 /** A queue of bytes. */
 export class Backlog {
-  /** Number of bytes in it. */
+  /** The number of queued bytes. */
   length = 0;
   readonly #buffers: Buffer[] = [];
   #block = noBlock;

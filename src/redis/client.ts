@@ -129,7 +129,8 @@ export class Client implements Session {
     if (this.#isPaused) return;
     if (this.#hasPublished && this.host.hub.bridge.outbox.isBehind) this.#slowDown();
     else this.#work();
-    // Node.js would read up to 2 MiB in a row. Meanwhile the peer's links would fill, because their writes can't end.
+    // Yield after a full chunk. Node.js would otherwise read up to 2 MiB in a row, and the peer's links would fill up
+    // meanwhile, because their writes complete only when the event loop turns.
     if (chunk.length < fullChunkBytes || !this.#hasPublished || this.#isPaused || this.#isEnding) return;
     this.#pause();
     inNextTurn(() => this.#resume());

@@ -59,7 +59,7 @@ export class Hub {
     this.#end.abort();
   }
 
-  /** How many other peers this one has a link to, and how many it takes for alive. */
+  /** The number of this peer's neighbors, and the number of other peers that it considers alive. */
   get reach(): { readonly neighbors: number; readonly others: number } {
     const others = this.#peer.peers({ where: { status: "alive", isSelf: false } }).length;
     return { neighbors: this.#peer.neighbors().length, others };
@@ -72,14 +72,14 @@ export class Hub {
       await this.census.announce();
       this.isReady = true;
     } catch {
-      // The peer or the last server has ended, and so will the waiting clients.
+      // The peer or its last server has closed. The waiting clients will be disconnected, so never resume them.
       await new Promise(() => {});
     }
   }
 
-  /** Closes the servers with the peer, so that clients don't stay connected to one that receives nothing. */
+  /** Closes the servers with the peer, so that clients don't stay connected to a server that receives nothing. */
   async #closeWithPeer(): Promise<void> {
-    // Nothing is published there, and a subscription ends with its peer.
+    // Nothing is published on this topic. The subscription only detects the peer's close, which ends it.
     const nothing = this.#peer.subscribe(`${reservedPrefix}end`, { history: "none" });
     this.#end.signal.addEventListener("abort", () => void nothing.return());
     while (!(await nothing.next()).done);

@@ -1,4 +1,4 @@
-// The types use `Symbol.asyncDispose`, which not every compiler of a user loads by itself.
+// The types use `Symbol.asyncDispose`, which a user's `lib` setting may not include.
 /// <reference lib="esnext.disposable" preserve="true" />
 /** `hearsay/redis`: lets a peer speak Redis' pub/sub protocol, for clients in any language. */
 import { resolve } from "node:path";
@@ -16,8 +16,8 @@ export interface RedisServer extends AsyncDisposable {
   /** The port that it listens on. 0 for a Unix socket. */
   readonly port: number;
   /**
-   * Gives the clients what the peer has received, disconnects them, and frees the port. Waits until another peer has
-   * their messages, or warns. The peer stays open.
+   * Delivers the messages that the peer has already received, disconnects the clients, and frees the port. Waits until
+   * another peer has the messages that clients have published, and warns if none confirms them. The peer stays open.
    */
   close(): Promise<void>;
 }

@@ -103,7 +103,7 @@ function renewCertificate(server: TlsServer, tls: RedisTlsOptions, first: RedisT
   server.once("close", () => clearInterval(timer));
 }
 
-/** A killed process leaves the file of its socket behind. Any other file stays, and `listen` then fails. */
+/** Removes a socket file that a killed process has left behind. Any other file stays, and `listen` then fails. */
 async function removeAbandoned(path: string): Promise<void> {
   const file = await lstat(path).catch(() => undefined);
   if (!file?.isSocket()) return;

@@ -17,7 +17,7 @@ export interface RedisOptions {
   readonly tls?: RedisTlsOptions | undefined;
   /** Allows other machines to connect without a password, or without TLS. Default: false. */
   readonly insecure?: boolean | undefined;
-  /** Further clients get an error, and are disconnected. Default: 10,000. */
+  /** The maximum number of clients. Further clients get an error, and are disconnected. Default: 10,000. */
   readonly maxClients?: number | undefined;
   /**
    * Whose subscribers the reply to `PUBLISH` counts. `network` asks the other peers that serve Redis clients, so the

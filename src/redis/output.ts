@@ -37,7 +37,10 @@ export class Output {
   /** The pending late replies, each with the output that follows it. */
   readonly #late: { readonly reply: LateReply; readonly behind: Backlog }[] = [];
   #behindBytes = 0;
-  /** The largest piece since the client had read everything. One message may be larger than the limits. */
+  /**
+   * The size of the largest piece since the client last caught up. It is exempt from the hard limit, because a single
+   * message may exceed that limit.
+   */
   #largestBytes = 0;
   #softTimer: NodeJS.Timeout | undefined;
 

@@ -1,4 +1,7 @@
-/** Counts refused commands, and logs each kind once. Frameworks swallow the error, and then fail in silence. */
+/**
+ * Counts refused commands, and logs each kind once. The log matters because frameworks often swallow the error reply,
+ * and then fail silently.
+ */
 
 /** Limit for the kinds that are logged. Redis has some 250 commands, and a client can invent any number. */
 const loggedMax = 1_000;
@@ -10,7 +13,8 @@ export class Refusals {
 
   /**
    * @param what - the command and the reason, without the client's data
-   * @param warn - returns false if the line was left out of a full log. It is then tried again at the next refusal
+   * @param warn - returns false if the line was dropped by the log's rate limit. It is then tried again at the next
+   *   refusal
    */
   add(what: string, client: string, warn: (line: string) => boolean): void {
     this.count++;

@@ -28,7 +28,7 @@ export class Server implements Host {
   readonly #opening: Promise<Listener>;
   port = 0;
   #lastId = 0;
-  /** Warnings in the second that began with the first of them. */
+  /** The number of warnings in the current one-second window, which begins with its first warning. */
   #warnings = 0;
   #closing: Promise<void> | undefined;
 
@@ -42,7 +42,7 @@ export class Server implements Host {
     this.#opening = openListener(settings, this);
   }
 
-  /** Resolves when it listens. Throws like `serveRedis`. */
+  /** Resolves when the server listens. Throws like `serveRedis`. */
   static async start(peer: Peer, settings: Settings): Promise<Server> {
     const server = new Server(peer, settings);
     try {

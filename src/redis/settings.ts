@@ -35,7 +35,7 @@ const passwordVariable = "HEARSAY_REDIS_PASSWORD";
 /** A longer password would exceed the argument limit of an unauthenticated client. */
 const passwordMaxBytes = 16_384;
 const fileMaxBytes = 1_048_576;
-/** The shortest limit among the systems. A longer path is cut without an error. */
+/** The operating system's limit for the path of a Unix socket. A longer path would be truncated without an error. */
 const socketPathMaxBytes = process.platform === "linux" ? 107 : 103;
 
 /** @throws HearsayError `bad-option` */
@@ -113,7 +113,10 @@ async function passwordOf(given: RedisOptions["password"], warn: Settings["onWar
   return password;
 }
 
-/** Both variables may be set if they agree, because a container's entry point often copies the file into the other. */
+/**
+ * Reads the password from its variable, or from the file that the `_FILE` variable names. Both may be set if they
+ * agree, because a container's entry point often copies the file into the variable.
+ */
 async function passwordOfEnvironment(): Promise<string | undefined> {
   const fileVariable = `${passwordVariable}_FILE`;
   const [text, file] = [passwordVariable, fileVariable].map((name) => process.env[name]?.trim() || undefined);
@@ -137,7 +140,7 @@ export async function readCertificate(tls: RedisTlsOptions): Promise<RedisTlsOpt
   return texts;
 }
 
-/** Errors leave out the path, which may be a secret in the wrong place. */
+/** Reads a credential file. Errors omit the path, because the user may have passed the secret itself as the path. */
 async function readText(what: string, path: string): Promise<string> {
   if (typeof path !== "string") throw badOption(`the file of the Redis ${what} must be given as a string`);
   try {

@@ -3,7 +3,7 @@
 /** The totals of one command. */
 export interface CommandTotals {
   calls: number;
-  /** Time in its calls, without waits for other peers. */
+  /** The time spent running the command, excluding waits for other peers. */
   ms: number;
   /** Calls that were refused before they ran, and those that ran and gave an error. */
   rejected: number;
@@ -20,7 +20,7 @@ export class Statistics {
   /** By the name of the command. Only known commands have an entry. */
   readonly commands = new Map<string, CommandTotals>();
 
-  /** The totals of a known command, to be changed. */
+  /** Returns the mutable totals of a known command. */
   of(name: string): CommandTotals {
     if (!this.commands.has(name)) this.commands.set(name, { calls: 0, ms: 0, rejected: 0, failed: 0 });
     return this.commands.get(name)!;

@@ -14,7 +14,7 @@ export type ChannelKind = Exclude<Kind, "pattern">;
 /** The part of a client that message delivery uses. */
 export interface Subscriber {
   readonly protocol: Protocol;
-  /** Its subscriptions, oldest first. {@link Subscriptions} keeps them up to date. */
+  /** The client's subscriptions, oldest first. {@link Subscriptions} keeps them up to date. */
   readonly names: Readonly<Record<Kind, Set<Binary>>>;
   push(piece: Piece): void;
   disconnect(): void;
@@ -24,7 +24,7 @@ export interface Subscriber {
 interface Audience {
   readonly name: Binary;
   readonly since: Map<Subscriber, number>;
-  /** The beginning of its messages in each protocol. */
+  /** The encoded beginning of each message to these subscribers, by protocol version. */
   readonly heads: Readonly<Record<Protocol, Binary>>;
 }
 
@@ -74,7 +74,7 @@ export class Subscriptions {
     return this.#audiences[kind].get(name)?.since.size ?? 0;
   }
 
-  /** Number of deliveries that a message on a channel would cause, with those to patterns. */
+  /** Number of deliveries that a message on a channel would cause, including those to pattern subscribers. */
   receivers(kind: Kind, name: Binary): number {
     const matching = kind === "channel" ? this.#patterns.find(name) : [];
     return matching.reduce((sum, { since }) => sum + since.size, this.count(kind, name));
@@ -102,7 +102,7 @@ export class Subscriptions {
   /**
    * Gives a message to the subscribers of its channel, and then to those of matching patterns.
    *
-   * @param publishedBy - it was published no later than this. Later subscriptions don't get it
+   * @param publishedBy - the latest time at which the message can have been published. Later subscriptions don't get it
    * @returns the number of deliveries
    */
   deliver(kind: ChannelKind, name: Binary, payload: Piece, publishedBy: number): number {

@@ -1,4 +1,4 @@
-/** `CLIENT`: what a connection says of itself, and what operators see of the others. */
+/** The `CLIENT` subcommands, which set a connection's name and options, and let operators list and kill connections. */
 import { type Binary, copyOf, integerOf } from "../resp/binary.js";
 import { bulk, error, integer, nil, ok, verbatim } from "../resp/replies.js";
 import { type Command, type Commands, isSubscribed, keywordOf, quoted, type Session } from "./session.js";
@@ -70,7 +70,7 @@ function lineOf(session: Session): Binary {
 
 type Filter = (client: Session) => boolean;
 
-/** A filter of `CLIENT LIST` or `CLIENT KILL`, or the error about it. */
+/** Parses a filter of `CLIENT LIST` or `CLIENT KILL`. Returns an error reply if the filter is invalid. */
 function filterOf(asker: Session, name: Binary, value: Binary): Filter | Binary {
   const word = keywordOf(value);
   switch (keywordOf(name)) {
@@ -110,7 +110,7 @@ function kill(session: Session, words: readonly Binary[]): Binary | undefined {
   const isOldForm = words.length === 3;
   const pairs = isOldForm ? ["addr", words[2]!, "skipme", "no"] : ["skipme", "yes", ...words.slice(2)];
   if (pairs.length % 2 !== 0) return syntaxError;
-  // A later filter replaces an earlier one of its name.
+  // A later filter replaces an earlier one with the same name.
   const filters = new Map<string, Filter>();
   for (let at = 0; at < pairs.length; at += 2) {
     const filter = filterOf(session, pairs[at]!, pairs[at + 1]!);
@@ -124,7 +124,7 @@ function kill(session: Session, words: readonly Binary[]): Binary | undefined {
   return undefined;
 }
 
-/** For switches that only concern keys. */
+/** Accepts `ON` or `OFF`, and does nothing. It serves the switches that only affect keys. */
 const idleSwitch: Command = {
   arity: 3,
   usage: "ON|OFF",

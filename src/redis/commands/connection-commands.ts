@@ -7,7 +7,11 @@ import { type Commands, isSubscribed, keywordOf, quoted, redisVersion, type Sess
 const databases = 16;
 const always = { worksBeforeAuth: true, worksSubscribed: true, isNeverQueued: true };
 
-/** @returns the error, if it fails. A client that has authenticated stays so */
+/**
+ * Checks a user and password. A failure does not undo an earlier login.
+ *
+ * @returns the error reply, if the check fails
+ */
 function authenticate(session: Session, user: Binary, password: Binary): Binary | undefined {
   if (user !== "default" || !session.host.isPassword(password)) {
     session.host.warn(`the Redis client ${session.address} gave a wrong user or password`);

@@ -1,4 +1,7 @@
-/** Finds the command of a request, checks whether it may run, and runs or queues it. The checks have Redis' order. */
+/**
+ * Finds the command of a request, checks whether it may run, and runs or queues it. The checks run in the same order as
+ * in Redis.
+ */
 import type { Binary } from "../resp/binary.js";
 import { error } from "../resp/replies.js";
 import { commands, containers } from "./command-table.js";
@@ -6,10 +9,13 @@ import { keyCommands } from "./key-commands.js";
 import { type Command, isSubscribed, keywordOf, quoted, runCommand, type Session, wrongArity } from "./session.js";
 import { queue } from "./transaction-commands.js";
 
-/** A web page can make a browser send a request to this port, with commands in its body. These lines come first. */
+/**
+ * A web page can make a browser send an HTTP request to this port, with Redis commands in its body. Lines that begin
+ * with these words precede the body, so the client is disconnected before any of those commands runs.
+ */
 const httpWords: ReadonlySet<string> = new Set(["post", "host:"]);
 
-/** Clients send these to find out whether the server has them, and work without. */
+/** Clients send these commands to detect optional features, and work without them. So their refusal is not logged. */
 const probes: ReadonlySet<string> = new Set(["client|maint_notifications"]);
 const noKeys = "Hearsay is not a key-value store. It has pub/sub, but no keys or scripts";
 
@@ -21,7 +27,8 @@ export function dispatch(session: Session, words: readonly Binary[]): void {
   if (command === undefined) {
     if (httpWords.has(first)) session.disconnect("it sent an HTTP request, perhaps for a web page");
     else {
-      // A line like `GET / HTTP/1.1` is logged at its `Host:`, and must not use up the one line for `GET`.
+      // Each refused command is logged only once, so `GET / HTTP/1.1` must not count as Redis' `GET`. An HTTP request
+      // is logged at its `Host:` line instead.
       const isQuiet = probes.has(name) || (words.length === 3 && words[2]!.startsWith("HTTP/"));
       if (!isQuiet) report(session, name, keyCommands.has(first) ? noKeys : "Hearsay has no such command");
       refuse(session, name, whyUnknown(first, words));
@@ -37,7 +44,7 @@ export function dispatch(session: Session, words: readonly Binary[]): void {
   else session.reply(queue(session.transaction, name, command, words));
 }
 
-/** Arguments stay out of the log, and so does all that a client without the password has sent. */
+/** Logs a refused command without its arguments. For an unauthenticated client, the command's name is omitted too. */
 function report({ host, title, isAuthenticated }: Session, name: string, why: string): void {
   const shown = name
     .replace("|", " ")

@@ -76,7 +76,10 @@ const sections: Readonly<Record<string, (host: Host) => Fields>> = {
   Keyspace: () => ({}),
 };
 
-/** 0 if unknown: Linux reads it from /proc, which fails at the limit of open files. */
+/**
+ * The resident memory of this process, or 0 if unknown. On Linux it is read from /proc, which fails when the process
+ * has too many open files.
+ */
 function residentBytes(): number {
   try {
     return process.memoryUsage.rss();

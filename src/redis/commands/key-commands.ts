@@ -1,4 +1,7 @@
-/** Redis' commands for keys, and for the scripts that work on them. Their error says why they are missing. */
+/**
+ * Redis' commands for keys, and for the scripts that work on them. They get an error that explains why Hearsay lacks
+ * them.
+ */
 export const keyCommands: ReadonlySet<string> = new Set(
   `append bitcount bitfield bitfield_ro bitop bitpos blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin
   copy dbsize decr decrby del delex digest dump eval eval_ro evalsha evalsha_ro exists expire expireat expiretime

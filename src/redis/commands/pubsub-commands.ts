@@ -21,7 +21,7 @@ function subscribe(word: string, kind: Kind): Command {
         return error("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
       }
       for (const name of words.slice(1)) {
-        // A client that was dropped for its unread confirmations must not come back.
+        // Stop if the client was just disconnected for too much unread output, or it would be subscribed again.
         if (!session.host.clients.has(session)) break;
         session.host.hub.subscriptions.add(session, kind, name);
         confirm(session, word, kind, name);
@@ -47,7 +47,10 @@ function unsubscribe(word: string, kind: Kind): Command {
   };
 }
 
-/** A reply that needs the census. RESP can't mark a count or list as partial, so that becomes an error. */
+/**
+ * Wraps a reply that needs answers from other peers. RESP can't mark a count or list as partial, so an incomplete
+ * result becomes an error.
+ */
 function completeOrError({ host }: Session, reply: () => Promise<Binary>, problem = "incomplete result"): LateReply {
   return () =>
     reply().catch((cause: Error) => {

@@ -31,7 +31,7 @@ const publishLoop = new RegExp(
 );
 /** The loop has some 70 bytes, and the rest is room for indentation. */
 const scriptMaxBytes = 1_024;
-/** Limit for the spellings of the loop that are remembered. A client loads a forgotten one again. */
+/** Maximum number of variants of the script whose digests are remembered. A client reloads a forgotten script. */
 const digestsMax = 1_000;
 const digestLength = 40;
 

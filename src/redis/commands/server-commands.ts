@@ -17,7 +17,10 @@ function time(): Binary {
   return array([bulk(`${Math.floor(nowMs / 1000)}`), bulk(`${(nowMs % 1000) * 1000}`)]);
 }
 
-/** Test suites empty their server first. This one has no keys or functions, so it is empty. */
+/**
+ * A flush command that does nothing. Test suites flush their server first, and this server has no keys or functions to
+ * delete.
+ */
 function flush(ownWords: number): Command {
   return {
     arity: -ownWords,
@@ -35,7 +38,8 @@ export const serverCommands: Commands = {
   role: { arity: 1, run: () => array([bulk("master"), integer(0), array([])]) },
   cluster: { arity: -2, run: () => error("ERR This instance has cluster support disabled") },
   "config|get": { arity: -3, usage: "pattern [pattern ...]", run: getConfig },
-  // redis_exporter asks at each scrape. These are Redis' answers with its slow log and latency tracking turned off.
+  // redis_exporter sends these commands at each scrape. The replies are those of Redis with its slow log and latency
+  // tracking turned off.
   "slowlog|get": { arity: -2, run: () => array([]) },
   "slowlog|len": { arity: 2, run: () => integer(0) },
   "latency|latest": { arity: 2, run: () => array([]) },

@@ -17,7 +17,7 @@ export interface Host {
   /** 0 on a Unix socket. */
   readonly port: number;
   readonly maxClients: number;
-  /** By `performance.now()`. */
+  /** When the server started, by `performance.now()`. */
   readonly startedAt: number;
   readonly hasPassword: boolean;
   /** Whether `PUBLISH` counts the subscribers of all peers. */
@@ -26,7 +26,7 @@ export interface Host {
   /** The SHA-1 of each script that `EVALSHA` may name. */
   readonly scriptDigests: Set<string>;
   isPassword(guess: Binary): boolean;
-  /** @returns false if the line is left out, because there are too many */
+  /** Logs a warning. @returns false if the line was dropped by the rate limit */
   warn(line: string): boolean;
 }
 
@@ -43,18 +43,18 @@ export interface Session extends Subscriber, Publisher {
   readonly host: Host;
   readonly id: number;
   readonly address: string;
-  /** Its address and name, for the log. */
+  /** The client's address and name, for the log. */
   readonly title: string;
-  /** When it connected, and when it last sent anything, by `performance.now()`. */
+  /** When the client connected, and when it last sent anything, by `performance.now()`. */
   readonly connectedAt: number;
   readonly activeAt: number;
   readonly unreadBytes: number;
-  /** What the client says of itself. */
+  /** The names that the client has set with `CLIENT SETNAME`, `CLIENT SETINFO` or `HELLO`. */
   readonly labels: Record<"name" | "lib-name" | "lib-ver", Binary>;
   /** Set by `CLIENT REPLY`. */
   readonly silence: { isOff: boolean; skipsThis: boolean; skipsNext: boolean };
   protocol: Protocol;
-  /** Only shown: databases don't separate channels. */
+  /** The selected database. It is only displayed, because all databases share the same channels. */
   database: number;
   isAuthenticated: boolean;
   transaction: Transaction | undefined;
@@ -71,18 +71,18 @@ export interface Session extends Subscriber, Publisher {
 export interface Command {
   /** Number of words including the command's name, as in Redis. A negative value gives the minimum. */
   readonly arity: number;
-  /** Its arguments, for `HELP`. Only subcommands have it. */
+  /** The arguments that `HELP` shows. Only subcommands have this field. */
   readonly usage?: string;
   readonly worksBeforeAuth?: boolean;
-  /** Whether a subscribed connection may use it in RESP2. */
+  /** Whether a subscribed connection may use the command in RESP2. */
   readonly worksSubscribed?: boolean;
-  /** Whether it runs at once after `MULTI`. */
+  /** Whether the command runs at once inside `MULTI`, instead of being queued. */
   readonly isNeverQueued?: boolean;
-  /** False refuses a request like a command for keys. Default: true. */
+  /** If this returns false, the request gets the same error as an unsupported key command. Default: true. */
   accepts?(words: readonly Binary[]): boolean;
   /** The memory that a request needs beyond its words. Default: 0. */
   copiedBytes?(words: readonly Binary[]): number;
-  /** @returns its reply, unless it has written that itself */
+  /** @returns the reply, or undefined if the command has already written it or has none */
   run(session: Session, words: readonly Binary[]): Binary | LateReply | undefined;
 }
 
@@ -115,7 +115,7 @@ export function quoted(word: Binary, maxBytes = 128): Binary {
   return `'${word.slice(0, maxBytes).split("\0", 1)[0]}'`;
 }
 
-/** A word in lower case, to compare it with a keyword. Those are short, so a long word is cut. */
+/** Lowercases a word for comparison with a keyword. Keywords are short, so a long word is truncated first. */
 export function keywordOf(word: Binary): string {
   return word.slice(0, 32).toLowerCase();
 }

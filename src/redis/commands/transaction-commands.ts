@@ -47,6 +47,6 @@ export const transactionCommands: Commands = {
   multi: { arity: 1, isNeverQueued: true, run: multi },
   exec: { arity: 1, isNeverQueued: true, run: exec },
   discard: { arity: 1, isNeverQueued: true, run: discard },
-  // Pools send it before they reuse a connection.
+  // Connection pools send `UNWATCH` before they reuse a connection.
   unwatch: { arity: 1, run: () => ok },
 };

@@ -12,12 +12,12 @@ export class Bridge {
   readonly outbox: Outbox;
   readonly #peer: Peer;
   readonly #subscriptions: Subscriptions;
-  /** Nothing is published on its topic. Its `drain` waits for the peer's queue, also when the peer is closed. */
+  /** A listener on an unused topic. Its `drain` waits for the peer's handler queue, even after the peer has closed. */
   readonly #barrier: Listening;
   readonly #unwrapper = new Unwrapper();
-  /** The publishers of new messages, while the peer fetches the earlier ones. Undefined after that. */
+  /** The publishers whose new messages have arrived while the peer is catching up. Undefined once it has caught up. */
   #heardEarly: Set<PeerId> | undefined = new Set();
-  /** Publishers mostly stay on one channel. */
+  /** Caches the topic of the last channel, because publishers mostly stay on one channel. */
   #lastName: Binary = "";
   #lastTopic: string | undefined;
 

@@ -25,20 +25,24 @@ type Question =
 interface Page {
   readonly names: readonly Binary[];
   readonly isLast: boolean;
-  /** Whether a name is left out for its length. Releases up to 0.4 don't say. */
+  /** Whether a name was omitted because it is too long. Releases up to 0.4 don't send this field. */
   readonly isPartial?: boolean;
 }
 
 /**
- * The census of one peer. A count or list waits until each peer has answered, left or been declared dead. If a live
- * peer fails or times out, it rejects. Waiting comes first, because Socket.IO does not catch an error of `NUMSUB`.
+ * The census of one peer. A count or list waits until each peer has answered, left or been declared dead, and rejects
+ * if a live peer fails or times out. Waiting is better than failing early, because Socket.IO does not catch an error of
+ * `NUMSUB`.
  */
 export class Census {
   readonly #peer: Peer;
   readonly #signal: AbortSignal;
   /** The channels whose receivers the next request asks for. */
   readonly #wanted = new Map<Kind, { readonly names: Binary[]; readonly counts: Promise<Map<Binary, number>> }>();
-  /** Lists the servers too: a draining peer withdraws its responders from the table, but still has its clients. */
+  /**
+   * A second list of the peers that serve Redis clients. The topic table is not enough, because a draining peer
+   * withdraws its responders from it while it still has clients.
+   */
   readonly #presence: Presence | undefined;
 
   /** @param signal - stops the census */
@@ -57,7 +61,8 @@ export class Census {
 
   /** Resolves when the other peers know that they must ask this one, or at a timeout. Rejects if the census stops. */
   async announce(): Promise<void> {
-    // A peer that knows of a subscription also knows of the earlier responders.
+    // Responders have no `ready()`, so wait for a temporary subscription instead. A peer that knows of this
+    // subscription also knows of the responder, which was registered earlier.
     const marker = this.#peer.listen(topic, () => {}, { signal: this.#signal });
     await within(announceMaxMs, marker.ready()).finally(marker);
   }
@@ -79,7 +84,7 @@ export class Census {
     return (await counts).get(name) ?? 0;
   }
 
-  /** The number of subscribers of each name at other peers. A name without any may be missing. */
+  /** The number of subscribers of each name at other peers. A name without subscribers may be missing. */
   async counts(kind: Kind, names: readonly Binary[], withPatterns = false): Promise<Map<Binary, number>> {
     const pages = pagesOf([...new Set(names)]);
     const sums = new Map<Binary, number>();
@@ -143,10 +148,10 @@ function tooLongError(): Error {
   return new Error("a channel name or pattern is longer than 64 KiB");
 }
 
-/** The result of a promise. Undefined if it takes longer. */
+/** The result of a promise, or undefined if it takes longer than `limitMs`. */
 function within<Result>(limitMs: number, promise: Promise<Result>): Promise<Result | undefined> {
   return new Promise((resolve, reject) => {
-    // If this process was the slow one, the answer waits in its socket. That is read before the next turn.
+    // If this process has stalled, the answer may be waiting in a socket. Wait one turn, so that it is read first.
     const timer = setTimeout(() => inNextTurn(() => resolve(undefined)), limitMs);
     promise.then(resolve, reject).finally(() => clearTimeout(timer));
   });

@@ -9,7 +9,7 @@ import { reservedPrefix } from "./wrapping.js";
 
 /** The part of a client that the outbox uses. */
 export interface Publisher {
-  /** The peer has not taken one of its messages. */
+  /** Called when the peer has rejected one of this client's messages. */
   refused(error: Error): void;
 }
 
@@ -33,7 +33,10 @@ const overheadBytes = 1_024;
 /** No client waits for an acknowledgement, and asking for one costs a packet and keeps the message in memory. */
 const howToPublish = { inParts: true, ack: false, [inBursts]: true } as const;
 
-/** An empty message whose acknowledgement stands for all earlier ones: a peer gets a publisher's messages in order. */
+/**
+ * The topic for an empty message whose acknowledgement confirms all earlier messages, because a peer receives a
+ * publisher's messages in order.
+ */
 const barrierTopic = `${reservedPrefix}barrier`;
 /** Longest wait for that acknowledgement. Docker kills a container ten seconds after SIGTERM. */
 const barrierLimitMs = 2_000;
@@ -68,7 +71,11 @@ export class Outbox {
     return this.#allEnded;
   }
 
-  /** Waits until another peer has all that was added so far. @returns the reason if that is not sure */
+  /**
+   * Waits until another peer has all messages that were added so far.
+   *
+   * @returns the reason, if that could not be confirmed
+   */
   async confirm(): Promise<string | undefined> {
     const last = this.#last;
     if (last === this.#confirmed) return undefined;
@@ -80,7 +87,7 @@ export class Outbox {
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
       const others = this.#peer.peers({ where: { isSelf: false } });
-      // A closed peer has done its own flush. And peers that have left miss nothing.
+      // No warning is needed if the peer is closed, because it has flushed its messages, or if all others have left.
       if (code === "closed" || (others.length > 0 && others.every(({ status }) => status === "left"))) return undefined;
       return code === "aborted" ? `no other peer has confirmed them within ${barrierLimitMs} ms` : message;
     }

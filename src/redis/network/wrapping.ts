@@ -8,7 +8,7 @@ import type { ChannelKind } from "../subscriptions.js";
 /** The prefix of the server's internal topics. */
 export const reservedPrefix = "$redis/";
 
-/** Four bytes with the length of the name, the name, and the payload. */
+/** A message on these topics holds the length of the channel's name in four bytes, then the name, then the payload. */
 const wrappedTopics = { channel: `${reservedPrefix}channel`, shard: `${reservedPrefix}shard` };
 /** If name and payload don't fit in one message, these topics carry the name, and the next message the payload. */
 const nameTopics = { channel: `${reservedPrefix}channel-name`, shard: `${reservedPrefix}shard-name` };
@@ -59,7 +59,10 @@ export class Unwrapper {
   /** Names whose payloads are still to come, by publisher. */
   readonly #names = new Map<PeerId, Omit<ChannelMessage, "payload">>();
 
-  /** Undefined for the first of two messages, and for anything else on a reserved topic that {@link wrap} did not make. */
+  /**
+   * Returns a message's channel and payload. Undefined for a name whose payload follows in the next message, and for
+   * messages on reserved topics that {@link wrap} did not create.
+   */
   unwrap({ origin, topic, payload }: ReceivedMessage): ChannelMessage | undefined {
     if (!topic.startsWith(reservedPrefix)) {
       return { kind: "channel", name: ascii.test(topic) ? topic : Buffer.from(topic).toString("latin1"), payload };
