@@ -4,7 +4,7 @@ import type { MessageHeaders } from "../index.js";
 
 /** The limit for the headers of a message, as JSON in ASCII. */
 const headersMaxBytes = 8_192;
-/** Left out in this order, if the headers are too large. Baggage alone may have 8 KiB. */
+/** The trace headers to drop, in this order, if a message's headers are too large. Baggage alone may have 8 KiB. */
 const dispensable = ["baggage", "tracestate"];
 
 /** The span that created a message. Undefined if its headers name none. */

@@ -3,10 +3,10 @@ import { type Context, context, type Span, SpanStatusCode } from "@opentelemetry
 import { redactedMessage, stackWith } from "../observe/error-details.js";
 
 /**
- * Runs code in a context, and ends the span with it.
+ * Runs code in a context, and ends the span when the code has finished.
  *
  * @param subject - the received message or outgoing call. Its payload is kept out of the span
- * @param mayStream - whether a result that is an async iterable is more work of this span
+ * @param mayStream - if true and the result is an async iterable, the span lasts until the iteration ends
  */
 export function runIn<Result>(
   active: Context,

@@ -27,8 +27,8 @@ export interface TraceOptions {
 /** The tracing of one peer. Its functions need no `this`. */
 export interface PeerTracing {
   /**
-   * Runs a handler in a span that continues the trace of a message, and returns its result. For readers of
-   * `subscribe`: the handlers of `listen`, `answer` and `work` get such a span without it.
+   * Runs a handler in a span that continues the trace of a message, and returns its result. Use it for messages from
+   * `subscribe`. The handlers of `listen`, `answer` and `work` get such a span automatically.
    */
   readonly process: <Message extends ReceivedMessage, Result>(
     message: Message,
@@ -78,7 +78,7 @@ export function tracePeer(peer: Pick<Peer, "id" | "intercept">, options: TraceOp
     const { kind, topic, headers } = call;
     if (typeof topic !== "string" || topic.startsWith(internal)) return next(headers);
     const [name, attributes] = describe(kind, "send", topic);
-    // The conventions keep a context that the application has put into the headers.
+    // If the application has put a trace context into the headers, OpenTelemetry's conventions say to keep it.
     const given = creationContextOf(headers);
     const role =
       given === undefined ? { kind: SpanKind.PRODUCER } : { kind: SpanKind.CLIENT, links: [{ context: given }] };
@@ -103,7 +103,7 @@ export function tracePeer(peer: Pick<Peer, "id" | "intercept">, options: TraceOp
     const creation = creationContextOf(message.headers);
     const links = creation === undefined ? [] : [{ context: creation }];
     const carried = propagation.extract(ambient, message.headers);
-    // Inside another span, the conventions want that one as the parent, and the message as a link only.
+    // If another span is active, the conventions make that span the parent, and only link to the message's span.
     const outer = trace.getSpan(ambient);
     const parent = outer === undefined ? carried : trace.setSpan(carried, outer);
     const span = tracer.startSpan(name, { attributes, kind: SpanKind.CONSUMER, links }, parent);
