@@ -1,6 +1,9 @@
 /** The warning about a bug that the core has recovered from. */
 
-/** @returns the effect `brokenInvariant`. It warns once for each invariant, because the bug may recur with every timer */
+/**
+ * Creates the core's `brokenInvariant` effect. It warns once for each invariant, because the bug may recur with every
+ * timer.
+ */
 export function bugWarning(warn: (message: string) => void): (invariant: string) => void {
   const reported = new Set<string>();
   return (invariant: string): void => {

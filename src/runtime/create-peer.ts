@@ -59,8 +59,8 @@ const partingStepMs = 10;
  *
  * @typeParam Topics - the type of the payload for each topic. Default: any topic, with any payload
  * @throws HearsayError `bad-option` for an invalid option; `wrong-network` or `wrong-secret` if all given seeds and
- *   peers refuse this peer, or the data directory does; `storage` if that can't be used; `aborted`. {@link IdentityError} if the identity file can't be used. {@link ListenError} if
- *   it can't listen there
+ *   peers refuse this peer, or the data directory does; `storage` if the data directory can't be used; `aborted`.
+ *   {@link IdentityError} if the identity file can't be used. {@link ListenError} if it can't listen there
  */
 export async function createPeer<Topics extends Record<string, AnyTopics> = AnyTopics>(
   options: PeerOptions = {},
@@ -70,7 +70,7 @@ export async function createPeer<Topics extends Record<string, AnyTopics> = AnyT
   const { peer, join, events } = await startPeer(withEnvironment(options));
   events.hold();
   await join();
-  // By then, the code that awaited this peer has run.
+  // Release the held events in the next turn, when the code that awaits this peer has added its listeners.
   setImmediate(() => events.release());
   return peer;
 }
@@ -265,7 +265,8 @@ export async function startPeer(given: PeerOptions = {}, watching: WatchOptions 
       const hasBusyElders =
         directoryPeers !== undefined && others.length === 0 && (await directoryPeers.hasBusyElders());
       if (hasBusyElders && options.joinTimeoutMs === undefined) {
-        // The wait counts towards the time after which a stalled holder is replaced.
+        // Start the queue storage first, so that the following wait counts toward the timeout after which a stalled
+        // holder of the directory's lock is replaced.
         if (holdsQueues) queueStorage.start?.(peer);
         await directoryPeers.awaitBusyElders();
       }

@@ -1,4 +1,4 @@
-// Users' compilers need this too: none loads `Symbol.asyncDispose` by itself.
+// The types use `Symbol.asyncDispose`, which a user's `lib` setting may not include.
 /// <reference lib="esnext.disposable" preserve="true" />
 /** A seed on a real port, with its log. */
 
@@ -43,7 +43,9 @@ const maxPayloadBytes = 1;
 export interface SeedOptions extends DriverOptions, JournalOptions<SeedEvent>, SecurityOptions {
   /** Name of the log file in `logDir`. Default: `seedlog_<port>.txt`. In `seedlog.txt`, each line names its seed. */
   readonly logName?: string | undefined;
-  /** Name of the network, at most 255 bytes of UTF-8. Native peers of other ones are refused. Default: `hearsay`. */
+  /**
+   * Name of the network, at most 255 bytes of UTF-8. Native peers of other networks are refused. Default: `hearsay`.
+   */
   readonly network?: string;
   /** Accepted dialects. Default: both, or `native` alone with a secret or certificate. */
   readonly dialects?: readonly Dialect[];
@@ -210,12 +212,12 @@ export class Seed {
     return this.#driver.core.size;
   }
 
-  /** The accepted secrets, its own first: the first eight digits of each fingerprint. Empty without a secret. */
+  /** The first eight digits of each accepted secret's fingerprint, the seed's own first. Empty without a secret. */
   get secrets(): readonly string[] {
     return this.#security?.secrets ?? [];
   }
 
-  /** When its certificate expires, in milliseconds since 1970; undefined without `tls`. */
+  /** When the seed's certificate expires, in milliseconds since 1970; undefined without `tls`. */
   get certificateExpiresAt(): number | undefined {
     return this.#security?.expiresAt;
   }
@@ -225,7 +227,7 @@ export class Seed {
     return this.#driver.connections;
   }
 
-  /** Whether other machines can connect to it without encryption. */
+  /** Whether other machines can connect to this seed without encryption. */
   get isExposed(): boolean {
     return this.#driver.isExposed;
   }

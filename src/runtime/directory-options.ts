@@ -17,7 +17,10 @@ import { environment } from "./environment.js";
 import { listenOf, type PeerOptions, settingsOf } from "./peer-options.js";
 import { warn, warnOfNewDirectory } from "./setup-warnings.js";
 
-/** On one machine nothing is gained by giving up early: a killed process is detected at once anyway. */
+/**
+ * The default `maxPauseMs` with a data directory. It can be long, because on one machine a killed process is detected
+ * at once anyway.
+ */
 const defaultMaxPauseMs = 30_000;
 
 /** A data directory that is ready for a peer. */
@@ -50,7 +53,8 @@ export async function openDirectory(dataDir: string, given: PeerOptions): Promis
   try {
     const isNew = !isDataDirectory(path);
     const network = await prepareDirectory(path, wanted, (message) => warn(message, given.logger));
-    // A path on a tool's command line is expected to be relative to the shell's directory.
+    // Don't warn of a relative path on a tool's command line, where users expect it to be relative to the shell's
+    // directory.
     if (isNew && (!given.observer || dataDir === environment.dataDir)) warnOfNewDirectory(path, given);
     mustBelong(path, network, given);
     await processes.refuseOtherMachines(given.signal);
@@ -68,7 +72,9 @@ export async function openDirectory(dataDir: string, given: PeerOptions): Promis
   }
 }
 
-/** A peer that names no network takes the directory's. */
+/**
+ * Throws if the peer names another network than the directory's. A peer that names none uses the directory's network.
+ */
 function mustBelong(path: string, network: string, options: PeerOptions): void {
   const named = options.network ?? (readVariable("HEARSAY_NETWORK")?.trim() ? environment.network : network);
   if (named === network) return;
@@ -78,7 +84,10 @@ function mustBelong(path: string, network: string, options: PeerOptions): void {
   );
 }
 
-/** With a secret of its own, a peer would listen on all interfaces. */
+/**
+ * Where a peer with the directory's generated secret listens. Having a secret would normally make it listen on all
+ * interfaces, so loopback is set as the default here.
+ */
 function localPlace(options: PeerOptions): NonNullable<PeerOptions["listen"]> {
   const place = listenOf(options) as NonNullable<PeerOptions["listen"]>;
   return place.host === undefined && options.advertise === undefined ? { ...place, host: "127.0.0.1" } : place;

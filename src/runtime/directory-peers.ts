@@ -1,4 +1,4 @@
-/** Joins the peers of one data directory, and says why if two of them can't reach each other. */
+/** Connects the peers of one data directory to each other, and reports the cause if two of them can't connect. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { processName } from "../api/data-directory.js";
 import { abortError, HearsayError } from "../api/errors.js";
@@ -14,12 +14,15 @@ import type { ProcessEntry } from "../storage/data-directory/entries.js";
 import { directoryError } from "../storage/data-directory/layout.js";
 import type { OpenDirectory } from "./directory-options.js";
 
-/** A process that has stayed unknown through this many checks is not merely starting. */
+/**
+ * A process is reported as unreachable once it has been missing from the member list in this many checks. Before that,
+ * it may just be starting.
+ */
 const reportAtCheck = 4;
 const pollMs = 20;
 const redialMs = 1_000;
 
-/** What the peers of a directory need of this one. */
+/** What {@link DirectoryPeers} needs from the local peer. */
 export interface DirectoryPeer {
   readonly core: PeerCore;
   readonly security: Security | undefined;
@@ -37,7 +40,7 @@ export class DirectoryPeers {
   readonly #peer: DirectoryPeer;
   /** For each process that is not a member of this peer's network, how many checks in a row have found it missing. */
   #strangers = new Map<string, number>();
-  /** The running processes that started before this one, until it has joined them. */
+  /** The running processes that started before this one, called its *elders*. Empty once this peer has joined them. */
   #unmet: readonly ProcessEntry[] = [];
 
   constructor(open: OpenDirectory, peer: DirectoryPeer) {
@@ -71,7 +74,8 @@ export class DirectoryPeers {
     for (const other of others) {
       const obstacle = this.#obstacleTo(other);
       if (obstacle === undefined) continue;
-      // A rolling restart that adds a secret or peers has old and new processes side by side for a while.
+      // A rolling restart that adds a secret or peers runs old and new processes side by side for a while. So a
+      // different secret is only reported, unless this peer depends on those processes.
       if (obstacle.code === "bad-option" || mustReachThem) throw obstacle;
       this.#peer.report("process-unreachable", obstacle.message);
       this.#strangers.set(other.name, reportAtCheck);
@@ -100,8 +104,8 @@ export class DirectoryPeers {
   }
 
   /**
-   * A script that took busy processes for absent would send its messages to nobody, and end. So this waits until one
-   * of them answers, or each has ended or exceeded its `maxPauseMs`.
+   * Waits until one of the older processes answers, or each has ended or exceeded its `maxPauseMs`. Otherwise a short
+   * script would mistake busy processes for absent ones, publish its messages to no peer, and exit.
    *
    * @throws HearsayError `aborted` as a rejection
    */
@@ -123,12 +127,14 @@ export class DirectoryPeers {
 
   #hasJoined(): boolean {
     const { core } = this.#peer;
-    // A peer that has once found itself alone does not wait for the members and their subscriptions by itself.
+    // Once the core has found itself alone, it no longer waits for members and their subscriptions. So check here that
+    // both are known.
     const isKnown = (id: Contact["id"] | undefined): boolean =>
       id !== undefined && core.isMember(id) && !core.topics.isBehind(id);
     if (!core.neighbors().some(({ id }) => isKnown(id))) return false;
     try {
-      // Two scripts may have found only each other. Any process that has really joined knows the holder.
+      // Two new processes may have found only each other. So if an older process holds the directory's lock, this peer
+      // has joined only when it knows that process.
       const { holder } = this.directory.readLock();
       return this.#unmet.every(({ name, id }) => name !== holder || isKnown(id));
     } catch {
@@ -158,7 +164,10 @@ export class DirectoryPeers {
     return (peer?.status === "alive" || peer?.status === "suspect") && processName(peer) === name;
   }
 
-  /** Groups that have formed at the same moment may not know of each other. */
+  /**
+   * Dials the directory's processes that are missing from the member list, and reports those that stay missing.
+   * Processes that start at the same moment can form separate groups that don't know of each other.
+   */
   #meet(strangers: readonly ProcessEntry[]): void {
     this.#strangers = new Map(strangers.map(({ name }) => [name, (this.#strangers.get(name) ?? 0) + 1]));
     this.#unmet = this.#unmet.filter(({ name }) => this.#strangers.has(name));
@@ -207,7 +216,9 @@ function idOf(process: string): Contact["id"] {
   return process.split("-")[0] as Contact["id"];
 }
 
-/** Where to dial for an address, which may be that of another container of the directory. */
+/**
+ * The address to dial. For a container that shares this directory, it is that container's address on a common network.
+ */
 export function routeTo(address: Address, { processes }: OpenDirectory): Address {
   try {
     return onSharedNetwork(address, () => processes.entries());

@@ -46,7 +46,7 @@ export class Joining {
       this.#hasMetRetired = true;
       this.#refused(remote, "wrong-network", `is refused, because ${causeOf(refused)}`);
     }
-    // Other connections don't count: anybody may try a wrong secret here.
+    // Only the given addresses count, because any stranger may connect to this peer with a wrong secret.
     if (!this.#dialed.has(remote)) return;
     const isDistrust = why !== undefined && distrusts.has(why);
     if (isDistrust || nativeRefusal?.reason === "untrusted") {

@@ -1,10 +1,14 @@
-/** Loads the queues for a peer with a data directory, whose files must be served although the application has not opened them. */
+/**
+ * Loads the queue code for a peer with a data directory. The peer must serve the directory's queue files even if its
+ * application opens no queue.
+ */
 import { queueStorage } from "../api/data-directory.js";
 import { warnOnce } from "../net/platform/process-warning.js";
 
 /**
- * A bundler that saw this import would add the queues to every program, or refuse to write a single file. So a bundle
- * has them only if it imports them itself, and a process without them leaves the directory to the others.
+ * Imports the queue code by a computed path, which hides the import from bundlers. They would otherwise add the queues
+ * to every program, or refuse to write a single file. So a bundle has the queue code only if the application imports
+ * it, and a process without that code leaves the queue files to the directory's other processes.
  */
 export async function loadQueues(): Promise<void> {
   if (queueStorage.start !== undefined) return;
@@ -12,7 +16,10 @@ export async function loadQueues(): Promise<void> {
   await import(/* webpackIgnore: true */ /* @vite-ignore */ path).catch(warnOfDependency);
 }
 
-/** A bundle lacks the queues on purpose, but a package that can't load their dependency is broken. */
+/**
+ * Warns only if the import has failed because of `croner`, which means a broken installation. Other failures are
+ * expected, because a bundle lacks the queue code on purpose.
+ */
 function warnOfDependency({ message, resource }: Error & { readonly resource?: string }): void {
   if (!/\bcroner\b/.test(`${message} ${resource}`)) return;
   warnOnce(

@@ -41,7 +41,8 @@ export interface PeerOptions extends SecurityOptions {
   };
   /**
    * Where others reach this peer: an IP or a name, with or without a port. Default: the IP that it listens on. If it
-   * listens on all interfaces: the local IP of the route to the other peers, also after that has changed.
+   * listens on all interfaces, the default is the local IP of the route to the other peers, and follows changes of that
+   * IP.
    */
   readonly advertise?: string;
   /** Name of the network, at most 255 bytes of UTF-8. Different networks exchange nothing. Default: `hearsay`. */
@@ -84,8 +85,9 @@ export interface PeerOptions extends SecurityOptions {
   /** Changes to the tunables. They override the preset. */
   readonly config?: PeerTuning;
   /**
-   * Longest wait for a neighbor and its member list. Then the peer is returned, and keeps trying. Default: 5,000, or up
-   * to their `maxPauseMs` if the only contacts are busy processes of the `dataDir`.
+   * The longest wait for a neighbor and its member list. After that, the peer is returned anyway, and keeps trying.
+   * Default: 5,000. If the only contacts are busy processes of the `dataDir`, the default wait extends to their
+   * `maxPauseMs`.
    */
   readonly joinTimeoutMs?: number;
   /** Gets the peer's events and warnings: a logger of pino, or `console`. Default: no log. */

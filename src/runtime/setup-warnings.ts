@@ -16,7 +16,9 @@ interface GivenOptions {
   readonly logger?: Logger | undefined;
 }
 
-/** A process may start many peers with one logger. */
+/**
+ * The warnings that each logger has received. They are not repeated when a process starts many peers with one logger.
+ */
 const logged = new WeakMap<Logger, Set<string>>();
 
 /** Gives a message once to the logger, or prints it as a process warning if there is none. */
@@ -28,7 +30,9 @@ export function warn(message: string, logger: Logger | undefined): void {
   }
 }
 
-/** Says where a new directory is, if that depends on the working directory, and whether Git can see its secret. */
+/**
+ * Warns if a new data directory was given as a relative path, or has a `.gitignore` that may not exclude its secret.
+ */
 export function warnOfNewDirectory(path: string, { dataDir = path, logger }: GivenOptions): void {
   if (!isAbsolute(dataDir)) {
     warn(
@@ -45,8 +49,8 @@ export function warnOfNewDirectory(path: string, { dataDir = path, logger }: Giv
 }
 
 /**
- * Warns if the option overrides the variable. A deployment names its volume there, and jobs that are stored elsewhere
- * are lost with the container.
+ * Warns if `dataDir` overrides `HEARSAY_DATA_DIR`. A deployment names its volume in that variable, and jobs that are
+ * stored elsewhere are lost with the container.
  */
 export function warnOfOverriddenDirectory({ dataDir, logger }: GivenOptions): void {
   if (typeof dataDir !== "string" || dataDir === "") return;
@@ -70,7 +74,10 @@ export function warnOfMisspelledVariables(options: object, logger?: Logger): voi
   }
 }
 
-/** An application may have variables with our prefix, such as `HEARSAY_SECRET_ARN`, and make the setting from them. */
+/**
+ * Whether a variable seems to belong to the application. An application may have its own variables with our prefix,
+ * such as `HEARSAY_SECRET_ARN`, and derive a setting from them.
+ */
 function isOfApplication(name: string, meant: string, options: object): boolean {
   const setting = meant.slice(variablePrefix.length).replace(/_FILE$|(?<=^TLS)_.*/, "");
   const option: unknown = Reflect.get(
@@ -79,7 +86,7 @@ function isOfApplication(name: string, meant: string, options: object): boolean 
   );
   if ((Array.isArray(option) ? option.join() : option) === process.env[name]) return true;
   if (isMistyped(name, meant)) return false;
-  // Programs often pass a directory as the fallback for its variable.
+  // Programs often pass `dataDir` only as a fallback for the variable, so that option does not suppress the warning.
   return (
     Boolean(process.env[meant] || process.env[`${meant}_FILE`]) || (option !== undefined && setting !== "DATA_DIR")
   );

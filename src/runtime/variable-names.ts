@@ -15,7 +15,10 @@ export const knownVariables: readonly string[] = [...settingVariables, "HEARSAY_
 /** Maximum edit distance for a suggestion. At three, the short names would match each other. */
 const distanceMax = 2;
 
-/** The other variables of this process, except those that Kubernetes sets for services, which may have our prefix. */
+/**
+ * The environment variables that Hearsay does not read. Those that Kubernetes sets for services are left out, because
+ * they may have our prefix.
+ */
 export function unknownVariables(): string[] {
   return Object.entries(process.env).flatMap(([name, value = ""]) => {
     const isOfKubernetes = /^(?:tcp|udp):\/\//.test(value) || /_SERVICE_(?:HOST|PORT)|_PORT_\d+_/.test(name);
