@@ -86,7 +86,7 @@ export interface Job<Value = unknown> extends ReceivedMessage<Value>, JobAdditio
   /** The id that `add` has returned. It is the same in every attempt. */
   readonly id: string;
   /**
-   * The number of this attempt. It starts at 1, and again after `retry`. An attempt that a shutdown has interrupted is
+   * The number of this attempt. It starts at 1, and is reset by `retry`. An attempt that a shutdown has interrupted is
    * repeated with the same number.
    */
   readonly attempt: number;

@@ -25,8 +25,9 @@ export interface LockedStorage extends OwnStorage {
   /** The file's real path, with all symbolic links resolved. */
   readonly target?: string;
   /**
-   * Reads the file without taking its lock. @returns undefined if `open` would not take the file away from another
-   * process
+   * Reads the file without taking its lock.
+   *
+   * @returns undefined if `open` would not take the file away from another process
    */
   peek(): Promise<Uint8Array | FileBytes | undefined>;
   /** Whether this process has the lock. */

@@ -54,7 +54,7 @@ export async function readHead(file: FileBytes): Promise<FileHead> {
 }
 
 /**
- * Infers the format of a file without stamps, which release 0.7 does not write. Unlike older releases, 0.7 ends its
+ * Infers a file's format from its records. Release 0.7 writes no stamps, but unlike older releases, it ends its
  * snapshots with a `vote` record, and its commits with a `mark`.
  */
 async function formatByRecords(file: FileBytes, marker: Uint8Array | undefined): Promise<number | undefined> {

@@ -20,8 +20,8 @@ export class Reserve {
 
   /**
    * The follower whose copy no job can destroy, which lets a leader without a file run jobs. Every commit includes it.
-   * It normally has a file or no worker. But the leader may already be running jobs from before its election, or from
-   * before that follower called `work`. A follower with an idle worker is then accepted too.
+   * That follower normally has a file or no worker. But the leader may already be running jobs from before its
+   * election, or from before that follower called `work`. A follower with an idle worker is then accepted too.
    */
   get safeFollower(): ReplicaLink | undefined {
     const term = this.#term;

@@ -155,8 +155,8 @@ export class Voters {
   }
 
   /**
-   * The replica that has a copy ID. One with a session is preferred, because a directory's previous process may still
-   * be a member after the next one has taken over its files.
+   * The replica that has this copy ID. One with a session is preferred, because a directory's previous process may
+   * still be a member after the next one has taken over its files.
    */
   #seatOf(copyId: string): Seat | undefined {
     const claimants = this.#replication.seats.filter(({ progress }) => progress.copyId === copyId);

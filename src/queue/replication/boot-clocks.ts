@@ -59,8 +59,9 @@ export class BootClocks {
   }
 
   /**
-   * Makes an elected leader's clock final, unless a voter has yet to return. @param present - the copy IDs of the
-   * reachable replicas
+   * Makes an elected leader's clock final, unless a voter has yet to return.
+   *
+   * @param present - the copy IDs of the reachable replicas
    */
   finishUnlessAwaiting(present: readonly (string | undefined)[]): void {
     const { copy } = this.#term;

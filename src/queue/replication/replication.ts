@@ -218,7 +218,8 @@ export class Replication implements Followers, LinkOwner {
   }
 
   /**
-   * Whether a replica whose copy is more advanced, or else earlier in the order of succession, has yet to be merged.
+   * Whether another replica must be merged first, because its copy is more advanced, or is equally advanced and the
+   * replica is earlier in the order of succession.
    */
   hasEarlierSource(link: ReplicaLink): boolean {
     const { replicas } = this.#term.group;
