@@ -32,7 +32,9 @@ export class Connection {
     this.#call(lanes[name] === "read" ? this.#reads : this.#changes, ({ endpoint }, owner) =>
       endpoint.client.command(owner, name, args, { records }),
     );
-  /** For the calls of a running job. They have no timeout, which would fail the job or end its schedule. */
+  /**
+   * For the calls of a running job. They wait indefinitely, because a timeout would fail the job or end its schedule.
+   */
   readonly sendForJob: Send = (name, args, records) =>
     this.use(({ endpoint }) => endpoint.client.command(this, name, args, { records, waitMs: forever, lane: "work" }));
   /** For calls that BullMQ makes by itself. They wait for a leader, but must not hold up a close or a drain. */
