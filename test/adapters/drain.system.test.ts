@@ -354,7 +354,7 @@ describe("NestJS", () => {
     await network.until(drained);
   });
 
-  test("a stream whose client is gone ends the wait with its first value", async () => {
+  test("a drain stops waiting for a stream whose client is gone once it emits its first value", async () => {
     const [own, other] = await pair();
     const stream = new Subject<number>();
     const { client } = await nest(own, other, () => stream);

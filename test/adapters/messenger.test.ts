@@ -15,7 +15,7 @@ beforeEach(async () => {
   new Messenger(network.peers[1]!).listen("topic", (content) => () => heard.push(content));
 });
 
-test.each([0, 1, 899_999, 900_000, 900_001])("%i bytes that look like a part arrive unchanged", async (bytes) => {
+test.each([0, 1, 899_999, 900_000, 900_001])("%i bytes that resemble a chunk arrive intact", async (bytes) => {
   const contents = [Buffer.alloc(bytes, 0), Buffer.alloc(bytes, 3), "\x01".repeat(bytes)];
   for (const content of contents) void new Messenger(sender).send("topic", content);
   await network.advance(2_000);

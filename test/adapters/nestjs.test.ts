@@ -137,7 +137,7 @@ describe("a request", () => {
     await neighbor.close();
   });
 
-  test("goes to no handler of another transport", async () => {
+  test("is not routed to the handlers of another transport", async () => {
     expect(await ask("bound")).toBe("ours");
   });
 

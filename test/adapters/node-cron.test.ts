@@ -73,7 +73,7 @@ describe("exactly one process may run a task", () => {
     expect((await winners(left)).map(({ length }) => length)).toEqual(runs.map(() => 1));
   });
 
-  test("in a rolling restart, though the first that asked has left before the decision", async () => {
+  test("in a rolling restart, even if the first process to ask leaves before the decision", async () => {
     const [leaving, ...staying] = coordinators;
     staying.push(new HearsayRunCoordinator(network.addPeer()));
     await pass(500);
@@ -87,7 +87,7 @@ describe("exactly one process may run a task", () => {
     expect(await network.until(Promise.all(counts))).toEqual(runs.map(() => 1));
   });
 
-  test("but not one that drains", async () => {
+  test("and a draining process is never chosen", async () => {
     const draining = network.peers[2]!.drain();
     expect(await coordinators[0]!.shouldRun("backup")).toBe(false);
     expect((await winners(coordinators.slice(1))).map(({ length }) => length)).toEqual(runs.map(() => 1));
@@ -95,7 +95,7 @@ describe("exactly one process may run a task", () => {
   });
 
   test.each(["lives", "dies"])(
-    "and a drain waits for the runs that it has asked for, if another peer %s",
+    "and a draining process finishes the runs that it has already requested, if another peer %s",
     async (fate) => {
       const [leaving, staying] = coordinators as [HearsayRunCoordinator, HearsayRunCoordinator];
       if (fate === "dies") network.freeze(network.peers[5]!);
@@ -144,7 +144,7 @@ describe("exactly one process may run a task", () => {
     },
   );
 
-  test("though the owner is late, and the answer of the next one is slow too", async () => {
+  test("even if the key's owner asks late, and the next peer in line answers slowly", async () => {
     const [owner, next] = [network.peers[2]!, network.peers[3]!];
     for (const peer of network.peers.slice(4)) await network.until(peer.close());
     const keysAt = (atMs: number) => runs.map((task) => `${task}:${new Date(atMs).toISOString()}`);

@@ -88,7 +88,7 @@ test("no event is lost or duplicated while a client moves between servers that a
   }
 });
 
-test("a client recovers at a server that started after its own one had ended", async () => {
+test("a client recovers at a server that started after its previous server had stopped", async () => {
   await start(2);
   const visitor = await servers.visit(servers.places[1]!);
   await greet(visitor);

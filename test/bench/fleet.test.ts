@@ -37,7 +37,7 @@ test("a message is missing only at a process that was reading, and only if its c
   ]);
 });
 
-test("a fleet is calm from the first of five calm seconds in a row", () => {
+test("a fleet's recovery time ends at the first of five consecutive calm seconds", () => {
   const after = (latenciesMs: number[]) => {
     const calls = latenciesMs.map((ms, at) => call(at, "request", 1_000 * at, { settledAt: 1_000 * at + ms }));
     return calmAfterMs(outcomesOf([life(0, { calls })]), { from: 0, to: 1_000 * calls.length });
@@ -47,7 +47,7 @@ test("a fleet is calm from the first of five calm seconds in a row", () => {
   expect(after([900, 5, 5, 5, 5, 900])).toBe(Infinity);
 });
 
-test("a death before the kill signal is a false positive, and a real one is detected once all who listed the victim see it", () => {
+test("a death before the kill is false, and a real one is detected once all who knew the victim see it", () => {
   const victim = life(0, { endedAt: 100, ending: "signal" });
   const drained = life(1, { present: ["id0"], endedAt: 130, ending: "drain" });
   const early = { id: "id0", at: 90 };

@@ -82,7 +82,7 @@ test("ratios compare turns of the same round, and skip rounds without a value", 
   expect(ratioOf([0], [0])).toBeNull();
 });
 
-test("the rival has the same guarantee and encryption, and no other broker stands in for it", () => {
+test("the compared broker has the same guarantee and encryption, and is never substituted by another", () => {
   expect(rivalOf(hearsay, false, catalog)).toBe("jetstream");
   expect(rivalOf(hearsay, true, catalog)).toBe("nats");
   expect(rivalOf(unretained, false, catalog)).toBe("nats");

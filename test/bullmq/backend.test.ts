@@ -103,7 +103,7 @@ test("a sandboxed processor reports progress and its result to another process",
   expect((await queue.getMetrics("completed")).meta.count).toBe(1);
 });
 
-test("a huge result is dropped and a huge error is cut, and a full queue evicts completed jobs before failed ones", async () => {
+test("huge results are dropped, huge errors truncated, and completed jobs evicted before failed ones", async () => {
   const [store, client] = await bullPeers({ ...alone, maxJobs: 3 }, {});
   const [queue, events] = [store.queue(), client.events()];
   const huge = "é".repeat(2_000_000);

@@ -20,7 +20,7 @@ async function startPeer(options?: PeerOptions) {
   return peer;
 }
 
-test("a factory opens its files at the start, and gives one up to a process that uses its queue", async () => {
+test("a factory opens its files at startup, and releases a file to a process that uses its queue", async () => {
   const options = { dataDir: tempFolder(), copies: 1 };
   const before = await startPeer();
   await bullOf(before, options).queue().add("job", 1);
@@ -36,7 +36,7 @@ test("a factory opens its files at the start, and gives one up to a process that
   expect(await queue().getWaitingCount()).toBe(2);
 });
 
-test("a queue that one factory of a peer has stored moves, with its file, to the factory that uses it", async () => {
+test("a stored queue and its file move to another factory of the same peer that uses the queue", async () => {
   const [first, second] = [tempFolder(), tempFolder()];
   const peer = await startPeer();
   bullOf(peer, { dataDir: first, copies: 1 });

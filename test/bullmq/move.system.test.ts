@@ -250,7 +250,7 @@ describe.runIf(hasServers)("moveQueue", () => {
     expect(remove.mock.settledResults.map(({ type }) => type)).toEqual(["rejected", "fulfilled", "fulfilled"]);
   });
 
-  test("spares Redis a search of its whole list for each job", async () => {
+  test("does not make Redis scan its whole list for each job", async () => {
     const [source, target] = [await open("Redis"), await open("Redis")];
     await addNumbers(source, 3);
     const backend = source.getBackend();
@@ -294,7 +294,7 @@ describe.runIf(hasServers)("moveQueue", () => {
     expect((await source.count()) + (await target.count())).toBe(200);
   });
 
-  test.each(Object.keys(factories))("leaves the flows of %s whole", async (kind) => {
+  test.each(Object.keys(factories))("leaves the flows of %s intact", async (kind) => {
     const [source, target] = [await open(kind), await open("Hearsay")];
     const flows = closedAtEnd(new FlowProducer({ connection: connections[kind] }, factories[kind]));
     const job = { name: "job", queueName: source.name };

@@ -57,7 +57,7 @@ describe("copies of BullMQ", () => {
     expect(runProgram(body).stdout).toBe("bad-option\n");
   });
 
-  test("a bundle that the flag misses is named once, by a script that exits and by a server that loads it later", () => {
+  test("a warning names a bundle that the flag misses, both in a short script and if a server loads it late", () => {
     const cwd = bundled("globalThis.Queue = Queue; if (require.main === module) process.exit();");
     writeFileSync(
       join(cwd, "server.cjs"),
@@ -71,7 +71,7 @@ describe("copies of BullMQ", () => {
       });
   });
 
-  test("a plugin's copy is named if it is loaded, unless it is registered", () => {
+  test("a warning names a plugin's own copy of BullMQ if it is loaded but not registered", () => {
     const cwd = bullProject({});
     const nested = join(cwd, "node_modules/plugin/node_modules/bullmq");
     for (const part of ["package.json", "dist/cjs"])
@@ -160,7 +160,7 @@ describe("failing jobs", () => {
       `${native("")} await queue.add("", { key: "poison", backoff: { initialMs: 1 } }); queue.work(() => process.exit(7));`,
       "has lost 2 workers",
     ],
-  ])("a job of %s that keeps ending its process is named before it does so again", (_, code, text) => {
+  ])("a job of %s that keeps crashing its process is reported before its next attempt", (_, code, text) => {
     const cwd = bullProject({ "app.mjs": code });
     for (const warnings of [[], [], [expect.stringContaining(text)]])
       expect(run(cwd, ...flag, "app.mjs")).toMatchObject({ status: 7, warnings });

@@ -25,7 +25,7 @@ test("usage counts all queues of a heap, and each process warns once that they f
   expect(messages).toEqual(Array(2).fill(expect.stringMatching(/at least 80% .* raise the container's memory limit/)));
 });
 
-test("a full queue advises the limit of its smallest replica", async () => {
+test("the advice for a full queue names the limit of its smallest replica", async () => {
   const { network, until, cluster } = await virtualWorld();
   const { replicas, client, queue } = await cluster();
   replicas[1].heap.setLimit(container);

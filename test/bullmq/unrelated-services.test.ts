@@ -67,13 +67,13 @@ test("a service without files is not the first replica of another queue, even wh
   await expect(until(adding)).rejects.toThrow("Start the service that stores it");
 });
 
-test.each([1, 2])("%i factories that only store, in memory, create the queues of their clients", async (copies) => {
+test.each([1, 2])("%i storage-only factories without files create their clients' queues", async (copies) => {
   const { start, until } = await serviceWorld();
   for (let index = 0; index < copies; index++) await start({ store: true, copies });
   expect(await until(outcomeOf((await start()).queue().add("job", 0)))).toBe("stored");
 });
 
-test("a factory that only stores, in memory, stays out of a queue whose files a client has seen", async () => {
+test("a storage-only factory without files does not replicate a queue that a client knows has files", async () => {
   const { service, start, until } = await serviceWorld();
   const billing = await service("billing", "billing", one);
   const queue = (await start()).queue("billing");
@@ -108,7 +108,7 @@ test.each([
   },
 );
 
-test.each([false, true])("an owner that returns has its jobs (its heir still runs: %s)", async (heirRuns) => {
+test.each([false, true])("a returning owner has its jobs (its stand-in still runs: %s)", async (heirRuns) => {
   const { service, start, until, network } = await serviceWorld();
   const [billing, heir] = [await service("billing", "billing", one), await service("heir", undefined, one)];
   const queue = (await start()).queue("billing");
@@ -147,7 +147,7 @@ test.each([false, true])(
   },
 );
 
-test("equal processes continue a queue after the only one that had opened it has crashed", async () => {
+test("identical processes continue a queue after the only one that had opened it has crashed", async () => {
   const { service, start, until, network } = await serviceWorld();
   const [owner] = [await service("a", "tenant"), await service("b", undefined), await service("c", undefined)];
   const queue = (await start()).queue("tenant");
@@ -157,7 +157,7 @@ test("equal processes continue a queue after the only one that had opened it has
   expect(await until(queue.count())).toBe(2);
 });
 
-test("a lent copy serves again when an own replica returns, even one with an empty disk", async () => {
+test("another service's copy restores the queue when its owner returns, even with an empty disk", async () => {
   const { service, start, until, network } = await serviceWorld();
   const own = [await service("a", "billing"), await service("b", "billing")];
   const mail = await service("mail", "mail");

@@ -45,7 +45,7 @@ test("storing factories keep a queue through a deployment, although no process h
   expect(await status()).toMatchObject({ missingCopies: 0, counts: { waiting: 1 } });
 });
 
-test("a factory without files does not replicate a queue that a replica keeps in a file, even while that replica restarts", async () => {
+test("a factory without files never replicates a file-backed queue, even while its replica restarts", async () => {
   const { network, start } = await world();
   const replica = network.addPeer();
   await network.until(openQueue(replica, "bull:mail", { file: "mail.queue", copies: 1 }));

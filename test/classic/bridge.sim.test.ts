@@ -14,7 +14,7 @@ const secondMs = 1_000;
 test.each([
   ["an unknown Hearsay program", false],
   ["a native peer, which would ask in return again", true],
-])("a bridge answers a connect request with its own only if it keeps the link: %s", (_who, isNative) => {
+])("a bridge sends a connect request back only if it keeps the link: %s", (_who, isNative) => {
   const [own, from] = ["10.0.0.1:5000", "10.0.0.2:5000"] as [Address, Address];
   const dialed: Address[] = [];
   const nothing = () => {};
@@ -153,7 +153,7 @@ describe("the links", () => {
     expect(world.components(), world.describe()).toBe(1);
   });
 
-  seededRuns("the lowest Hearsay peer has a link to a lower classic one, if there is any", 17, (randomSeed) => {
+  seededRuns("the native peer with the lowest address links to a classic peer below it", 17, (randomSeed) => {
     const world = new MixedWorld(randomSeed);
     const originals = Array.from({ length: 12 }, (_, i) => parseAddress(`10.${i < 2 ? 0 : 9}.0.${i}:7000`)!);
     for (const address of originals) world.startListed(address);

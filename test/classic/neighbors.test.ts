@@ -41,7 +41,7 @@ test.each([
   [["is refused", "tests", "is answered"], []],
   [["is refused", "tests", "is asked", "is answered"], [other]],
   [["is asked", "is refused", "tests", "is answered"], [other]],
-])("a refusal ends a link only if the other side has not asked for it since: %j", (names, expected) => {
+])("a refusal ends a link unless the other side has requested the link since: %j", (names, expected) => {
   const { neighbors, steps } = linked();
   for (const [index, name] of names.entries()) steps[name](10 + index);
   expect(neighbors.all.map(({ address }) => address)).toEqual(expected);

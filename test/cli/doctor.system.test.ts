@@ -276,7 +276,7 @@ describe("certificates", () => {
     expect(found.text).toMatch(found.exitCode === 0 ? /ok reach/ : /problem security .*root/);
   });
 
-  test("of another authority, a refusal of the service's own, and another TLS server are told apart", async () => {
+  test("are diagnosed separately for an unknown CA, a rejected service, and a non-Hearsay server", async () => {
     const foreign = new TestAuthority(workshop.folder, "foreign");
     const stranger = await startPeer({ tls: foreign.issue("stranger") });
     const strict = await startPeer({ tls: { ...root.issue("strict"), ca: foreign.ca } });

@@ -183,7 +183,7 @@ describe("hearsay publish and hearsay subscribe", () => {
     expect(publisher.stderr()).toMatch(/error: no other peer was found in time: no link to 127\.0\.0\.1:1\n$/);
   });
 
-  test("Ctrl-C exits with 130 before the acknowledgement, and with 0 once all lines that were read have one", async () => {
+  test("Ctrl-C exits with 130 while an acknowledgement is pending, and with 0 once none is", async () => {
     const alone = workshop.run(["publish", "news", "x", "--peer", "127.0.0.1:1"]);
     await until(() => alone.stderr().includes("joining through"), "it looks for others", alone);
     alone.child.kill("SIGINT");

@@ -204,7 +204,7 @@ describe("a data directory", () => {
 });
 
 describe("a data directory that is deleted while in use", () => {
-  test("keeps its jobs if only the lock is left, and a new process takes that", async () => {
+  test("keeps its jobs if only the lock is left, and a new process takes that lock", async () => {
     const dataDir = await stored();
     const first = await start(dataDir);
     await listQueues(first.peer);
@@ -249,7 +249,7 @@ describe("a data directory that is deleted while in use", () => {
 });
 
 describe("a peer is refused", () => {
-  test("a directory of another network, unless it names none", async () => {
+  test("a directory of another network, unless the peer names no network", async () => {
     const dataDir = newPath();
     await start(dataDir, { network: "shop" });
     await expect(createPeer({ dataDir, network: "blog" })).rejects.toMatchObject({
@@ -258,7 +258,7 @@ describe("a peer is refused", () => {
     });
   });
 
-  test("a directory whose processes have a secret that it lacks", async () => {
+  test("a directory whose processes use a secret that the peer lacks", async () => {
     const dataDir = newPath();
     await start(dataDir, { secret: createSecret(), listen: { host: "127.0.0.1" } });
     await expect(createPeer({ dataDir })).rejects.toMatchObject({ code: "wrong-secret" });
@@ -281,7 +281,7 @@ describe("a peer is refused", () => {
     expect(await waitingIn(dataDir)).toEqual(["kept"]);
   });
 
-  test("a file in the place of the directory, and an invalid option before anything is created", async () => {
+  test("a path that is a file, and an invalid option, before anything is created", async () => {
     const dataDir = newPath();
     await expect(createPeer({ dataDir, maxPauseMs: -1 })).rejects.toMatchObject({ code: "bad-option" });
     await expect(createPeer({ dataDir: "" })).rejects.toMatchObject({ code: "bad-option" });

@@ -153,7 +153,7 @@ describe("the holder of another machine", () => {
 });
 
 test.runIf(Machine.obstacle() === undefined)(
-  "three containers meet although each pair shares another network",
+  "three containers find each other although each pair shares a different network",
   async () => {
     const containers = [new Machine(), new Machine(), new Machine()];
     for (const [index, container] of containers.entries()) Machine.switch().attach(container, `10.79.${index}.1`);

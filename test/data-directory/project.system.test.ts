@@ -109,7 +109,7 @@ test("the README's example stores its jobs in a deployment's volume, and no exam
   ).toEqual([]);
 });
 
-test("Git sees only the application's files, and nodemon no JSON file that comes and goes", async () => {
+test("Git sees only the application's files, and no temporary JSON file can trigger nodemon", async () => {
   const cwd = tempFolder();
   const dataDir = join(cwd, "data");
   await (await openQueue(closedAtEnd(await createPeer({ dataDir })), "mail")).add("ann");

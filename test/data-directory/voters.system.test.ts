@@ -71,7 +71,7 @@ test.each(["running", "stopped"])("a %s directory without a majority is inspecte
   await (await openQueue(peer, "new")).add("accepted");
 });
 
-test("a stopped directory whose peers are gone keeps its copies in a recovery, and says what it still needs", async () => {
+test("recovering a stopped directory without peers keeps its copies setting, and says what is missing", async () => {
   const { machines, stop, run } = await operated();
   await stop(2);
   await stop(1);

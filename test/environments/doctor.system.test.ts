@@ -62,7 +62,7 @@ describe.skipIf(hasNoMachines)("hearsay doctor on other machines (needs Linux, r
     }
   });
 
-  test.concurrent("a stranger that answers at the same bridge address on the other machine does not pass for the service", async () => {
+  test.concurrent("does not mistake a peer at the same bridge address elsewhere for the service", async () => {
     await network("stranger", 7005);
     const env = { ...(await network("twins", 7006)), HEARSAY_LISTEN: "7005", HEARSAY_ADVERTISE: "172.17.0.1" };
     const service = await startService(2, env);
@@ -80,7 +80,7 @@ describe.skipIf(hasNoMachines)("hearsay doctor on other machines (needs Linux, r
     expect(found.text).toContain("ok way-back");
   });
 
-  test.concurrent("a port that is not published is named on both sides", async ({ expect }) => {
+  test.concurrent("an unpublished port is reported on both sides", async ({ expect }) => {
     const env = { ...(await network("unpublished", 7004)), HEARSAY_LISTEN: "7947" };
     expect((await doctor(3, { ...env, HEARSAY_LISTEN: "" })).causes).toEqual(["warning way-back undialable"]);
     expect((await doctor(3, env)).causes).toEqual(["problem way-back undialable"]);

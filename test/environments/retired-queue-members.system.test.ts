@@ -61,7 +61,7 @@ for (const release of [releases["0.5"], releases["0.6"]]) {
       expect(await queue.status()).toMatchObject({ missingCopies: 1, counts: { waiting: 0 } });
     });
 
-    test("a failed handover leaves the jobs in the older file, which only this release opens from then on", async () => {
+    test("a failed handover leaves the jobs in the old file, which then opens only in this release", async () => {
       const { open, openOld, peer, oldPeer, warnings } = await start(library);
       const options = { file: join(tempFolder(), "mail.queue"), copies: 1 };
       const old = await openOld(options);

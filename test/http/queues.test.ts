@@ -181,7 +181,7 @@ test("jobs in any state are counted, listed in pages and purged, apart from the 
   expect(await act("purge", { state })).toMatchObject({ removed: 2 });
 });
 
-test("a completed job is counted, shown with its options and headers and with large values cut, and removed by its key", async () => {
+test("a completed job is counted, shown with options, headers and truncated values, and removed by key", async () => {
   const { queue, second, list, read, act } = await queueScene();
   const [key, large] = ["k".repeat(1_024), "€".repeat(1_000)];
   const id = await addCompletedJob(queue, key, large, [...Array(100).fill("line"), large]);
@@ -226,7 +226,7 @@ test("a job that retries has its error, stack and worker, and is edited and run 
   ]);
 });
 
-test("a page of jobs can begin at the end, and a key that is another job's ID confuses nothing", async () => {
+test("jobs can be listed in reverse, and a key that equals another job's ID causes no mix-up", async () => {
   const { queue, read } = await queueScene();
   await queue.add("b", { key: await queue.add("a") });
   await queue.add("c");
@@ -273,7 +273,7 @@ test("the history includes the time before its first read, and survives a failov
   expect(await read("history", { queue: "typo" })).toMatchObject({ status: 404 });
 });
 
-test("a step has the backlog at its end and the jobs that finished in it, and the time without a leader is unknown", () => {
+test("a history step has its final backlog and its finished jobs, and time without a leader is left out", () => {
   const history = new QueueHistory();
   const peer = { id: "a", name: null, address: "" };
   history.add({ peer, epoch: 1 }, [

@@ -98,7 +98,7 @@ describe("a listener that does not read", () => {
   });
 });
 
-test("200 of them do not slow gossip down: all messages arrive, and none is written or queued for them", async () => {
+test("200 stuck listeners delay no message, and nothing more is written or queued for them", async () => {
   const { first, second, endpoint, get } = await peerScene({ stream: { stuckMs: 3_600_000 } });
   const opened = vi.spyOn(EventStream.prototype, "open");
   atEnd(() => opened.mockRestore());

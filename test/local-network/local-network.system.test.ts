@@ -48,7 +48,7 @@ describe("a killed peer of a local network", () => {
     expect(stateOf("p2").liveness).toEqual({ type: "dead", by: 4, of: 4 });
   });
 
-  test("is dead to all even when a newcomer had not joined by then", async () => {
+  test("is reported as dead to all peers even if a newcomer had not joined before the kill", async () => {
     const deaths: string[] = [];
     const onEvent = (event: NetworkEvent) => void (event.type === "dead" && deaths.push(event.peer));
     const local = await LocalNetwork.start({ seeds: 1, peers: 4, dialect: "native", onEvent });

@@ -41,7 +41,7 @@ function viewsOf(id: string): (PeerState | undefined)[] {
 test.each([
   ["the highest numbers that can be written", () => 2 ** 52],
   ["the highest numbers that are believed", () => Date.now() + 2 ** 45],
-])("the victim of a made-up goodbye with %s is soon alive for all, also after a restart", async (_name, highest) => {
+])("the victim of a forged goodbye with %s is soon alive everywhere, even after a restart", async (_name, highest) => {
   await startFive();
   const [first, victim] = peers as [Peer, Peer];
   const { id, address } = victim;
@@ -69,7 +69,7 @@ test.each([
   ["at one address", () => "127.0.0.1", 10],
   // On Linux all of 127.0.0.0/8 leads to the same place. Each of five peers looks at some of them every second.
   ["each at another address", (index: number) => `127.1.${index >> 8}.${index & 255}`, 100],
-])("of 20,000 made-up peers, %s, few are believed and few are dialed", async (_where, ipOf, dialsPerSecond) => {
+])("of 20,000 forged peers, %s, only a few are accepted or dialed", async (_where, ipOf, dialsPerSecond) => {
   await startFive();
   let dials = 0;
   const target = createServer((socket) => {
@@ -105,7 +105,7 @@ test.each([
 
 // Elsewhere a machine has but one loopback address.
 test.skipIf(process.platform !== "linux")(
-  "12 requests from one machine: three of five places stay with others",
+  "12 neighbor requests from one machine leave three of five slots to other machines",
   async () => {
     // Six peers: each has a place for all others.
     for (let i = 0; i < 6; i++) await start(i, `127.0.0.${11 + i}`);

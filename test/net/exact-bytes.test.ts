@@ -98,7 +98,7 @@ describe("a seed, byte for byte", () => {
 });
 
 describe("a peer, byte for byte", () => {
-  test("registers by the IP that its connection comes from, though it listens on all", async () => {
+  test("registers with its connection's source IP, although it listens on all interfaces", async () => {
     const seed = await listenAsSeed([]);
     const { port, peer, lines } = await startClassicPeer([seed.address], { host: undefined });
     expect(await seed.hears(/./)).toBe(`127.0.0.1:${port}`);
@@ -203,7 +203,7 @@ describe("a peer, byte for byte", () => {
       expect(stage.warnings).toEqual([]);
     });
 
-    test("a sender that keeps its side open is understood after a moment of silence", async () => {
+    test("a message is parsed after a short silence if its sender keeps the connection open", async () => {
       const wire = await openWire(stage.port);
       wire.say(`${head}GOSSIP1`);
       for (const neighbor of neighbors) expect(await neighbor.hears(ours)).toBe(`${head}GOSSIP1`);

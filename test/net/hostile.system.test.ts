@@ -239,7 +239,7 @@ describe.each([
     await survives();
   });
 
-  test("a flood of garbage makes ten warnings a second and a count, not a flood of warnings", async () => {
+  test("a flood of garbage causes only ten warnings a second, and a count of the rest", async () => {
     const startedAt = performance.now();
     for (let i = 0; i < 300; i++) await askOnce(target.port, `garbage ${i}`);
     const seconds = (performance.now() - startedAt) / 1_000;
@@ -308,7 +308,7 @@ test.each([
   expect(list).toMatch(/^127\.0\.0\.1:6001,(127\.0\.0\.1:2612[01],){0,2}127\.0\.0\.1:6002$/);
 });
 
-test("a thousand registrations from one place fill the list up to its limit and no further, and a list is never cut", async () => {
+test("a thousand registrations from one source stop at the list's limit, and no list is cut off", async () => {
   const { port, seed, warnings } = await startSeed({ config: { registrationsMax: 800 } });
   for (let start = 0; start < 1_000; start += 50) {
     await Promise.all(Array.from({ length: 50 }, (_, i) => askOnce(port, `127.0.0.1:${20_000 + start + i}`)));
@@ -321,7 +321,7 @@ test("a thousand registrations from one place fill the list up to its limit and 
   expect(list).toMatch(/^(127\.0\.0\.1:20\d{3},)+127\.0\.0\.1:20000$/);
 });
 
-describe("a peer among liars", () => {
+describe("a peer among misbehaving seeds and peers", () => {
   test.each([
     ["an endless list", `${"127.0.0.1:6001,".repeat(200_000)}`],
     ["a list of nobody", ",,,,"],

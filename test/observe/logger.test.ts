@@ -130,7 +130,7 @@ test("a failed attempt is one warning with its job and stack, and the last one i
   expect(JSON.stringify(of("attempt-failed"))).not.toContain("zoe");
 });
 
-test("a lasting flood of one warning is counted, and hides no other", async () => {
+test("a sustained flood of one warning is counted, and does not hide other warnings", async () => {
   const { logger, of } = pinoLog("warn");
   const peer = await startTestPeer({ listen, logger });
   peer.subscribe("news", { bufferMax: 1, overflow: "drop-oldest" });
@@ -155,7 +155,7 @@ test.each([
     },
   ],
   ["rejects", () => Promise.reject(new Error("the disk is full"))],
-])("a logger that %s harms nothing", async (_how, fail) => {
+])("a logger that %s does not affect the peer", async (_how, fail) => {
   const logger = { debug: fail, info: fail, warn: fail, error: fail };
   const peer = await startTestPeer({ listen, logger });
   const other = await startTestPeer({ listen, logger, peers: [peer.address] });

@@ -12,7 +12,7 @@ async function pageOf(...args: Parameters<typeof listRange>) {
   return jobs;
 }
 
-test("a page is full although its jobs move on faster than a round trip", async () => {
+test("a page is full even if jobs change state faster than a round trip", async () => {
   const { network, client, replica, add } = await queueWorld();
   const store = await replica({ copies: 1 });
   await add(numbers(3_000));
@@ -32,7 +32,7 @@ test("a range of large jobs takes several messages, in either order", async () =
   expect((await network.until(page)).map((job) => Number(job.text()))).toEqual([9, 8, 7, 6, 5, 4, 3]);
 });
 
-test("a name of BullMQ that is not a string is shown as one", async () => {
+test("a BullMQ job name that is not a string is shown as a string", async () => {
   const { until, start } = await virtualWorld();
   const store = await start(alone);
   const { id } = await until(store.queue().add(42 as never, 0));

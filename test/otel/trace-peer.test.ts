@@ -132,7 +132,7 @@ describe("in one process", () => {
     return { peer, other, tracing: tracePeer(peer, options), next: async () => (await news.next()).value! };
   }
 
-  test("the application's headers stay, and so does a context of its own", async () => {
+  test("the application's headers are kept, including its own trace context", async () => {
     const { peer, next } = await pair();
     await peer.publish("news", "", { headers: { type: "a" } });
     expect((await next()).headers).toEqual({ type: "a", traceparent: expect.stringMatching(/^00-/) });
@@ -179,7 +179,7 @@ describe("in one process", () => {
     });
   });
 
-  test("inside another span, process links to the message, and returns or throws like its handler", async () => {
+  test("inside another span, process() links to the message, and passes on the handler's result or error", async () => {
     const { peer, tracing, next } = await pair();
     await peer.publish("news", "hello");
     const message = await next();

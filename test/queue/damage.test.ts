@@ -117,12 +117,12 @@ test.each([
   expect(await readContent(file.subarray(0, file.length - cut))).toMatchObject({ condition: "damaged", payloads });
 });
 
-test("a file whose start is destroyed and whose last write is torn keeps the jobs between", async () => {
+test("a file with a destroyed start and a torn last write keeps the jobs in between", async () => {
   const file = fileOf("shop", ...jobsOf(100).map((job) => blockOf([job], marker))).fill(0, 0, 512);
   expect((await readContent(file.subarray(0, -3))).payloads.length).toBeGreaterThan(80);
 });
 
-test.each([1, 2, 3])("a file of format %i is read as such without its preamble and first marker", async (format) => {
+test.each([1, 2, 3])("a file of format %i is recognized without its preamble and first marker", async (format) => {
   const file = readFileSync(new URL(`format-${format}.queue`, import.meta.url));
   const { records } = await readContent(file);
   expect((await readContent(file.fill(0, 0, 24))).records).toEqual(records);

@@ -186,7 +186,7 @@ describe("a busy worker does not stall the API", () => {
     expect([first.stored(), api.stored()]).toEqual([[], ["mail"]]);
   });
 
-  test("a process that has started during a leader's stall does not wait for that leader once the others have declared it dead", async () => {
+  test("a process that starts during a leader's stall stops waiting once others declare it dead", async () => {
     const { world, processes } = await threeMachines();
     const mail = await processes[1].open();
     await world.until(mail.add("a"));

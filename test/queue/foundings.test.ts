@@ -37,7 +37,7 @@ describe.each(["leads", "follows"])("if the old machine %s", (role) => {
     return { ...world, old, fresh, alone, age, meet };
   }
 
-  test("no horizon judges the other side's jobs, not even that of a replica which returns later", async () => {
+  test("neither side's horizon makes the other's jobs doubtful, even if a replica returns later", async () => {
     const { network, old, fresh, alone, age, meet, replica, doubtful, counts } = await twoSides();
     for (const file of [old, fresh]) await alone(file, 0, (queue) => queue.add("reminder", { delayMs: 30 * dayMs }));
     for (const file of [old, fresh]) await age(file);
@@ -162,12 +162,12 @@ test.each([
   ["shares its term", [10], 100],
   ["has dropped its oldest terms", [20], 100],
   ["is damaged", [], 100],
-])("a copy without foundings that %s, with the terms %j, judges and is judged up to %i", (_, terms, horizon) => {
+])("a copy without foundings that %s, with the terms %j, has a mutual horizon of %i", (_, terms, horizon) => {
   const [named, unnamed] = [origin([10], [10, 30]), origin([], terms)];
   expect([horizonFor(named, unnamed), horizonFor(unnamed, named)]).toEqual([horizon, horizon]);
 });
 
-test("the jobs of an unfinished union are judged by neither side's horizon", () => {
+test("neither side's horizon applies to the jobs of an unfinished merge", () => {
   const [fresh, old] = [origin([10], [10]), origin([], [5])];
   const partial = { ...fresh, foundings: unitedFoundings(fresh, old, 200) };
   const united = { ...fresh, foundings: unitedFoundings(partial, old) };

@@ -202,7 +202,7 @@ describe("the last replica without a file", () => {
     return { ...world, last };
   }
 
-  test("names the jobs that it loses, although one of them has crashed a worker and would crash this replica too", async () => {
+  test("reports its lost jobs, even if one has crashed a worker and would crash this replica too", async () => {
     const { network, last, runs, events } = await afterCrashIn("poison", ["delayed"]);
     await expect(network.until(last.peer.drain())).rejects.toMatchObject({ code: "storage" });
     expect(runs).toEqual(["poison", "a", "b"]);

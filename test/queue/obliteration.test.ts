@@ -82,7 +82,7 @@ test.each(["before", "after"])("a name is used again %s the return of a voter th
   expect(await world.until(listed(mail, "waiting"))).toEqual(["b"]);
 });
 
-test("a queue that was once obliterated and is empty still waits for its majority", async () => {
+test("an empty queue that was obliterated earlier still waits for its majority", async () => {
   const { world, processes, obliterate } = await threeReplicas(4);
   const mail = await processes[1].open();
   await obliterate();
@@ -92,7 +92,7 @@ test("a queue that was once obliterated and is empty still waits for its majorit
   await expect(world.until(mail.add("b"))).rejects.toThrow("waits for a majority");
 });
 
-test("a name that is used again keeps its jobs, and its file when they are gone", async () => {
+test("a queue that reuses an obliterated name keeps its jobs, and keeps its file once it is empty", async () => {
   const { world, processes, obliterate, files } = await threeReplicas();
   await obliterate();
   await world.advance(3_000);

@@ -28,7 +28,7 @@ test("a peer that opens a queue for each request is one producer, and each of it
   expect(producers.size).toBe(1);
 });
 
-test("a peer that closes each time with a change under way reuses its names once that is answered", async () => {
+test("a peer that keeps closing a queue in mid-call reuses its producer names once the calls return", async () => {
   const { network } = await queueWorld();
   const peer = network.addPeer();
   const factory = createBackendFactory(peer);
@@ -128,7 +128,7 @@ test.each([
   expect(outcomes).toEqual([outcome, outcome]);
 });
 
-test("a copy of the results knows until when senders were forgotten", () => {
+test("a copy of the call results keeps the time up to which senders were forgotten", () => {
   const [results, copy] = [new CallResults(), new CallResults()];
   results.apply({ type: "calls", sender: "change a", last: 1, results: "{}" });
   for (const minutes of [1, 11]) results.shrink(0, minutes * minuteMs);

@@ -106,7 +106,7 @@ test("the check between writes lets an application delete its own file", async (
   expect(file.isGone()).toBe(false);
 });
 
-test("a file is read in pieces, an unreadable sector costs a few jobs, and the status says so until the copy is gone", async () => {
+test("files are read in chunks, and a bad sector costs few jobs and is reported until its copy is gone", async () => {
   const file = newFile();
   const first = await start(file);
   await addBulk(

@@ -171,7 +171,7 @@ test.each([
   [47.5, undefined],
   [44.5, undefined],
   [43.5, 44],
-])("a clock that goes back from the hour 48 to %d repeats times only to avoid a long silence", (hour, wanted) => {
+])("a clock set back from hour 48 to %d repeats runs only to avoid a long gap between them", (hour, wanted) => {
   const schedule = hourlyAfter(48);
   expect(schedule.history!.taken).toHaveLength(1);
   // Release 0.6 writes no history, or leaves an outdated one.
@@ -201,7 +201,7 @@ function forgetZone(timeZone: string, isForgotten: () => boolean): void {
   onTestFinished(() => spy.mockRestore());
 }
 
-test("a time zone that the leader does not know stops one schedule with one warning, until another replica leads", async () => {
+test("a time zone unknown to the leader stops one schedule, with a warning, until the leader changes", async () => {
   const { network, machine, minutes, reach, events } = await scheduleWorld();
   const leader = await machine();
   const other = await machine();

@@ -242,6 +242,6 @@ describe("a report of a stall", () => {
   test("has no effect while a worker runs an older release", () =>
     expect(stalledOf({}, report, {}, { format: 2, replica: undefined, worker: "active" })).toEqual([]));
 
-  test("never excludes as many replicas as a change has copies", () =>
+  test("always excludes fewer replicas than the number of copies that a change needs", () =>
     expect(stalledOf({}, {}, { stalled: { r1: 1 } }, report, {})).toEqual(["r0"]));
 });

@@ -58,7 +58,7 @@ async function joinWithLowLimit(network: TestNetwork, options: QueueOptions = {}
 
 const advice = expect.stringContaining("raise its maxPayloadBytes to 48192");
 
-test("a stored job that fits no worker fails without blocking others, and can be retried at a worker with a higher limit", async () => {
+test("a job too large for all workers fails alone, and can be retried by a worker with a higher limit", async () => {
   const { network, client, replica, add, failed, counts, runs } = await queueWorld();
   const { work } = await replica({ copies: 1 });
   const [id] = await add(["x".repeat(40_000), "small"]);

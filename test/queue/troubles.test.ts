@@ -159,7 +159,7 @@ test("a rollout that leaves a gap of five seconds for each replica and the worke
   expect([runs.length, watches.flatMap(({ events }) => events)]).toEqual([3, []]);
 });
 
-test("the trouble of jobs from queue.add suggests queue.work if a peer has called peer.work instead", async () => {
+test("the no-worker warning of a queue suggests queue.work if a peer has called peer.work instead", async () => {
   const { network, add, message } = await watchedWorld();
   network.addPeer().work("mail", () => {});
   await add(["waits"]);

@@ -4,7 +4,7 @@ import { localQueues, openQueue, recoverQueue } from "../../src/queue/index.js";
 import { DirectoryWorld } from "./directory-world.js";
 import { machines } from "./machines.js";
 
-test("only the side of a partition with a majority of the voters continues, however many machines the other has", async () => {
+test("only the partition with a majority of voters continues, even if the other has more machines", async () => {
   const { network, start, peersOf, voters, add, count } = await machines("abc");
   await start("de");
   expect(await voters("a")).toBe("abc");
@@ -18,7 +18,7 @@ test("only the side of a partition with a majority of the voters continues, howe
   expect(await count("e")).toBe(1);
 });
 
-test("a spare machine takes the seat of a lost voter, and without a spare the voter keeps it", async () => {
+test("a spare machine replaces a lost voter, which stays a voter if there is no spare", async () => {
   const { start, crash, voters, status, add, count, warnings } = await machines("abc");
   await start("d");
   await add("a");
@@ -29,7 +29,7 @@ test("a spare machine takes the seat of a lost voter, and without a spare the vo
   expect([await count("d"), warnings]).toEqual([1, []]);
 });
 
-test("a drained voter keeps its jobs, so it and any other one are a majority", async () => {
+test("a drained voter keeps its jobs, so it forms a majority with any other voter", async () => {
   const { start, drain, add, count, warnings } = await machines("abc");
   await add("a");
   for (const name of "abc") await drain(name);
@@ -48,7 +48,7 @@ test.each([
   expect([await voters("d"), await count("d"), warnings]).toEqual(["def", 1, []]);
 });
 
-test("old machines pass on their seats even if all their processes are signalled at once", async () => {
+test("old machines hand over their votes even if all their processes are signalled at once", async () => {
   const { network, start, peersOf, voters } = await machines("abc");
   const siblings = [..."abc"].map((dataDir) => network.addPeer({ dataDir }));
   await start("def");
@@ -56,7 +56,7 @@ test("old machines pass on their seats even if all their processes are signalled
   expect(await voters("d")).toBe("def");
 });
 
-test("scripts with directories of their own take no seat from a healthy voter, and copies: 3 ends with its script", async () => {
+test("scripts with own directories replace no healthy voter, and their copies: 3 ends when they exit", async () => {
   const { network, peersOf } = await machines("abc");
   const open = (peer, options = {}) => network.until(openQueue(peer, "billing", options));
   const billing = await open(peersOf("a")[0]);
@@ -150,7 +150,7 @@ test("one of two machines continues with an empty one, and warns", async () => {
 test.each([
   [{}, false],
   [{ copies: 1 }, true],
-])("a voter without peers disagrees about copies only if it passes them (%j)", async (options, isReported) => {
+])("a voter without peers disagrees about copies only if it sets that option (%j)", async (options, isReported) => {
   const { network, status, warnings } = await machines("ab", { copies: options.copies && 2 });
   const peer = network.addPeer({ dataDir: "c" });
   // The test network gives contacts to all of its peers or to none.
@@ -161,7 +161,7 @@ test.each([
   expect(warnings.some(({ message }) => message.includes("disagree about copies"))).toBe(isReported);
 });
 
-test("copies falls only when the holders of all voters ask for it", async () => {
+test("the copies setting is lowered only when the holders of all voting directories request it", async () => {
   const { network, start, drain, status } = await machines("abc");
   for (const dataDir of "abc") await network.until(openQueue(network.addPeer({ dataDir }), "mail", { copies: 1 }));
   const scripts = network.peers.slice(3);
@@ -192,7 +192,7 @@ test("with copies: 3, three machines tolerate no failure, although two are a maj
   await expect(add("a")).rejects.toMatchObject({ code: "timeout" });
 });
 
-test("a replica in memory does not take the seat of a directory", async () => {
+test("an in-memory replica does not replace a directory as a voter", async () => {
   const { network, crash, voters, count } = await machines("abc");
   await network.until(openQueue(network.addPeer(), "mail", { store: true }));
   await crash("a");

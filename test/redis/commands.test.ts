@@ -49,7 +49,7 @@ test("a client that has finished sending still gets all replies", async () => {
   expect(await client.rest()).toBe(":0\r\n:0\r\n+PONG\r\n");
 });
 
-test("a pattern with a long literal prefix matches, even where an escape is cut", async () => {
+test("a pattern with a long literal prefix matches, even with an escape at the 256th byte", async () => {
   const server = await servedPeer();
   const start = "x".repeat(255);
   await subscriber(server, "PSUBSCRIBE", `${start}\\**`);
@@ -98,7 +98,7 @@ test("a refused command is logged once, without its arguments, and counted each 
   expect(await client.call("INFO", "hearsay")).toContain("hearsay_refused_commands:9\r\n");
 });
 
-test("a refusal that a full log has dropped is logged when it next occurs", async () => {
+test("a refusal that the log's rate limit has dropped is logged when it next occurs", async () => {
   const server = await servedPeer();
   const client = await dial(server);
   client.write([..."abcdefghijk"].map((name) => request(name)).join(""));

@@ -192,7 +192,7 @@ test("a real loss disconnects the subscribers, with a log line, and no other cli
   expect(await other.call("PING")).toBe("PONG");
 });
 
-test("a new peer's subscribers stay, though the network has dropped messages from before its start", async () => {
+test("a new peer's subscribers stay connected although messages from before its start have expired", async () => {
   const network = closedAtEnd(await createTestNetwork({ peers: 3 }));
   const writer = network.peers[0]!;
   await network.advance(5_000);

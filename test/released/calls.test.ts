@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { createTestNetwork } from "../../src/index.js";
 
-test("a peer as JSON, and a copy of it, have its id, address and network", async () => {
+test("a peer keeps its id, address and network when it is serialized as JSON or copied", async () => {
   await using network = await createTestNetwork({ peers: 1 });
   const peer = network.peers[0]!;
   const shown = { id: peer.id, address: expect.stringMatching(/:\d+$/), network: peer.network };
@@ -10,7 +10,7 @@ test("a peer as JSON, and a copy of it, have its id, address and network", async
   expect({ ...peer }).toEqual({ ...shown, address: peer.address });
 });
 
-test("send takes a signal, which ends the wait, or keeps the message from being sent", async () => {
+test("send takes a signal, which aborts the wait or prevents the send", async () => {
   await using network = await createTestNetwork({ peers: 2 });
   const [one, other] = [network.peers[0]!, network.peers[1]!];
   const texts: string[] = [];

@@ -24,7 +24,7 @@ test.each([
   'hearsay HearsayErrorCode "busy"',
   "cli sim replay --from",
   "http GET/api/v1/directory answer next",
-])("the report notices a loss of %s, but accepts it as an addition", (path) => {
+])("the report flags the removal of %s, but not its addition", (path) => {
   const smaller = without(surface, path.split(" "));
   expect(missingFrom(smaller, reportOf(surface))).toEqual([path]);
   expect(missingFrom(surface, reportOf(smaller))).toEqual([]);

@@ -19,7 +19,7 @@ test("all 90 retired tunables of a peer are accepted with one warning, and don't
   expect(String(warn.mock.calls[0]![0]).match(/(?<!is now )config\./g)).toHaveLength(90);
 });
 
-test("renamed tunables set their successors, also over a preset or a copy of the defaults", () => {
+test("renamed tunables still set their new names, even over a preset or a copy of the defaults", () => {
   const tuning = { links: { deafMaxMs: 7 }, directory: { deafProbationMs: 8, compareIntervalMs: 9 } };
   const wanted = {
     links: { unresponsiveMaxMs: 7 },

@@ -127,7 +127,7 @@ test("the alone event and its error say how the last address failed", async () =
   await expect(peer.publish("t", "x")).rejects.toMatchObject({ code: "alone", message });
 });
 
-test("a seed that is named as a peer is used as a seed, and a peer that is named as a seed as a peer", async () => {
+test("a seed that is listed as a peer is still used as a seed, and vice versa", async () => {
   const seed = await createSeed({ listen: { host: "127.0.0.1" } });
   atEnd(() => seed.close());
   const address = `127.0.0.1:${seed.port}`;

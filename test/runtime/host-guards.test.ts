@@ -40,7 +40,7 @@ test("a seed keeps working when its log callbacks throw or reject", async () => 
   expect(warnings.sort()).toEqual(["the callback onEvent failed: ENOSPC", "the callback onLine failed: ENOSPC"]);
 });
 
-test("a runtime that is too old for encryption is named", () => {
+test("the error names a runtime that is too old for encryption", () => {
   expect(() => checkRuntime("secret", { bun: "1.4.3" })).toThrow(/on Bun 1.4.3.*upgrade to Bun 1.4.4/);
   expect(() => checkRuntime("secret", { deno: "2.7.14" })).toThrow(/on Deno 2.7.14.*upgrade to Deno 2.8.0/);
   expect(() => checkRuntime("tls", { bun: "1.3.14" })).toThrow("the option tls does not work on Bun 1.3.14");
@@ -63,7 +63,7 @@ test.each([
   expect(inspect(error)).not.toContain("hunter2");
 });
 
-test("a Redis URL in place of a host is not repeated", async () => {
+test("a Redis URL given as a host is not echoed in the error", async () => {
   const serving = serveRedis(closedAtEnd(await createPeer()), { host: "redis://:hunter2@localhost" });
   await expect(serving).rejects.toThrow(/^host must be an IP or a name, not a URL$/);
 });

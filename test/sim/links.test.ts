@@ -128,7 +128,7 @@ describe("a link", () => {
     expect(stage.network.counters.retransmissions).toBeGreaterThan(0);
   });
 
-  test("that is closed delivers what was sent before, and then its end", () => {
+  test("delivers the data sent before a close, and then the close", () => {
     const stage = new Stage();
     const { a, b, toB } = stage.pair();
     stage.network.setLatency([1, 300]);
@@ -141,7 +141,7 @@ describe("a link", () => {
     expect(a.core.log).toEqual([]);
   });
 
-  test("that one side has ended still carries messages the other way", () => {
+  test("still carries messages the other way after one side has ended it", () => {
     const stage = new Stage();
     const { a, b, toA, toB } = stage.pair();
     say(a, toB, "question");
@@ -154,7 +154,7 @@ describe("a link", () => {
     expect(a.core.log).toEqual(["130 answer", "130 down closed"]);
   });
 
-  test("that both sides have ended is closed for both", () => {
+  test("is closed for both sides once both have ended it", () => {
     const stage = new Stage();
     const { a, b, toA, toB } = stage.pair();
     a.call((core) => core.effects.end(toB));

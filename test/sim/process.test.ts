@@ -14,7 +14,7 @@ describe("a crash", () => {
     expect(b.core.log.map((line) => line.replace(/^\d+ /, ""))).toEqual(["1", "2", "3", "down reset"]);
   });
 
-  test("with the mode end looks like a normal close to the other side", () => {
+  test("in the mode 'end' looks like a normal close to the other side", () => {
     const stage = new Stage();
     const { a, b, toA, toB } = stage.pair();
     say(a, toB, "1");
@@ -178,7 +178,7 @@ describe("a frozen process", () => {
     expect(b.core.log).toEqual(["120 1"]);
   });
 
-  test("that is frozen again while it catches up gets its remaining inputs before newer ones", () => {
+  test("gets its remaining inputs before newer ones if it is frozen again while catching up", () => {
     const stage = new Stage();
     const { a, b, toB } = stage.pair();
     b.core.onMessage = (_link, message) => {
@@ -240,7 +240,7 @@ describe("a core's timer", () => {
     expect(a.core.log).toEqual(["210 wake"]);
   });
 
-  test("that every input postpones does not cost one event per input", () => {
+  test("does not cost one event per input if every input postpones it", () => {
     const stage = new Stage();
     const a = stage.start(1);
     for (let i = 0; i < 1_000; i++) {
@@ -253,7 +253,7 @@ describe("a core's timer", () => {
     expect(stage.network.counters.events).toBeLessThan(5);
   });
 
-  test("that is due endlessly within one millisecond throws wake-loop, with the process's address", () => {
+  test("throws wake-loop with the process's address if it keeps firing within one millisecond", () => {
     const stage = new Stage();
     const a = stage.start(1);
     a.core.onWake = () => {};
@@ -328,7 +328,7 @@ describe("a blocked process", () => {
     expect(b.core.log).toEqual(["110 up 10.0.0.1:49152"]);
   });
 
-  test("blocked ends and closes follow the queued messages on unblocking", () => {
+  test("ends and closes made while blocked are sent after the queued messages", () => {
     const stage = new Stage();
     const { a, b, toA } = stage.pair();
     b.block();

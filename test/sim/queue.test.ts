@@ -57,7 +57,7 @@ describe("the event queue", () => {
     );
   });
 
-  test("keeps schedule order between an event from far ahead and one scheduled later for the same time", () => {
+  test("events for the same time keep their scheduling order, even if one was scheduled far ahead", () => {
     const queue = new EventQueue<Item>(16);
     queue.schedule(new Item(1), 100);
     queue.schedule(new Item(2), 90);

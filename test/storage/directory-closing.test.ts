@@ -50,7 +50,7 @@ function longFolder(): string {
 const endOf = (folder: string, name: string) => new Promise((onClose) => connectTo([folder], name, { onClose }));
 const hasSockets = process.platform !== "win32";
 
-test.runIf(hasSockets)("a link to a socket that can't be deleted fails neither listening nor connecting", async () => {
+test.runIf(hasSockets)("an undeletable link to a socket fails neither listening nor connecting", async () => {
   const folder = longFolder();
   system.keepsLinks = true;
   await closedAtEnd(new ProcessSocket({ isHolder: () => false, onAsk() {} })).listen([folder], "self");

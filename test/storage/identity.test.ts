@@ -44,7 +44,7 @@ test.each([0o660, 0o440])("a file with the mode %i, as fsGroup of Kubernetes mak
   expect((await loadIdentity(path)).id).toBe(id);
 });
 
-test("a file that PowerShell has copied is the same identity, and an encrypted key is named as the cause", async () => {
+test("a file copied by PowerShell gives the same identity, and an encrypted key gets a clear error", async () => {
   const path = join(folder, "identity.pem");
   const { id, privateKey } = await loadIdentity(path);
   await writeFile(path, `\uFEFF${(await readFile(path, "utf8")).replaceAll("\n", "\r\n")}`, "utf16le");

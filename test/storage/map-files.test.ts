@@ -95,7 +95,7 @@ test("the header has the format and the time of the save", async () => {
 test.each([
   ["has format 3", "settings", 3],
   ['holds the map "other"', "other", 2],
-])("a file that %s stays, flush rejects, and close names the loss", async (why, name, format) => {
+])("a file that %s is kept, flush rejects, and close reports the loss", async (why, name, format) => {
   await visit("theirs", file, name);
   const bytes = fs.readFileSync(file).fill(format, 9, 10);
   fs.writeFileSync(file, bytes);

@@ -106,7 +106,7 @@ test.each([
   ["127.0.0.1:5 001", /^x:1: /],
   ["127.0.0.1,5001,alpha,5002", /^x:1: /],
   ["Seeds 2024 draft\n127.0.0.1:5001", /^x:1: .* put # before it$/],
-])("no other column is taken for the host or the port, and no seed is dropped, in %j", (text, message) => {
+])("no other column is mistaken for the host or the port, and no seed is dropped, in %j", (text, message) => {
   expect(failureOf(() => parseSeeds(text, "x"))).toEqual(["bad-line", expect.stringMatching(message)]);
 });
 

@@ -9,7 +9,7 @@ const broken = () => {
   throw new Error("invariant");
 };
 
-test("a share allows statistical misses up to its limit", async () => {
+test("the share option tolerates statistical misses up to its limit", async () => {
   await expect(runWith(1, () => statistically(wrong))).resolves.toBeUndefined();
   await expect(runWith(2, () => statistically(wrong))).rejects.toThrow("HEARSAY_RANDOM_SEED=2 ");
 });
@@ -18,6 +18,6 @@ test.each([
   ["other failed assertion", wrong],
   ["exception", broken],
   ["exception within a statistical check", () => statistically(broken)],
-])("a share allows no %s", async (_what, fail) => {
+])("the share option tolerates no %s", async (_what, fail) => {
   await expect(runWith(1, fail)).rejects.toThrow("HEARSAY_RANDOM_SEED=1 ");
 });

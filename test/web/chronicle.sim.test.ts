@@ -55,7 +55,7 @@ describe("the playground's record of a run", () => {
     steps: [at(3_000, publish(these(1), 1, 64)), at(4_000, publish(these(1), 1, 64))],
   } as const;
 
-  test("a direct fan-out message has a line and a flight to every peer, and takes one latency", () => {
+  test("a direct fan-out message is drawn with a line to every peer, and takes one latency", () => {
     const stage = new LiveStage(scenario(twoMessages));
     stage.to(3_900);
     stage.takeFlights();

@@ -53,7 +53,7 @@ const cases: Readonly<Record<string, readonly [overview: ReturnType<typeof seen>
     ),
     ["p3 killed → suspected by p5 +0.012 s → declared dead by all +0.912 s"],
   ],
-  "a process was killed that had given up a link long before": [
+  "a process was killed long after it had dropped a link": [
     seen(
       [
         [0, "unlink", "p3", "p5"],
@@ -64,7 +64,7 @@ const cases: Readonly<Record<string, readonly [overview: ReturnType<typeof seen>
     ),
     ["p3 killed → suspected by p5 → declared dead by all +0.400 s"],
   ],
-  "two were killed, one after the other, and one has not heard of the second": [
+  "two peers were killed in turn, and one observer has missed the second death": [
     seen(
       [
         [0, "dead", "p3", "p5", { isGone: true, count: 5 }],
@@ -108,7 +108,7 @@ const cases: Readonly<Record<string, readonly [overview: ReturnType<typeof seen>
     seen(silent(0, "p5 p6 p7", "p1 p2 p3"), { p5: "silent", p6: "silent", p7: "silent" }),
     ["Network split, two sides: 4 and 3 (p5, p6, p7) → the side of 4 declared the other dead +1.100 s"],
   ],
-  "one of the other side was suspected before the network was split": [
+  "a peer on the other side was suspected before the network was split": [
     seen(inTime([...silent(0, "p5", "p1 p2 p3"), ...silent(9_000, "p6 p7", "p1 p2 p3")]), {
       p5: "silent",
       p6: "silent",
@@ -116,7 +116,7 @@ const cases: Readonly<Record<string, readonly [overview: ReturnType<typeof seen>
     }),
     ["Network split, two sides: 4 and 3 (p5, p6, p7) → the side of 4 declared the other dead +1.000 s"],
   ],
-  "the network was split, and both sides tell": [
+  "the network was split, and both sides report it": [
     seen(
       inTime([
         ...silent(0, "p5 p6 p7", "p1 p2 p3"),
@@ -141,7 +141,7 @@ const cases: Readonly<Record<string, readonly [overview: ReturnType<typeof seen>
       "Network split for a while, two sides: 5 and 2 (p6, p7) → the side of 5 declared the other dead +1.000 s → partition healed +9.000 s",
     ],
   ],
-  "one machine was cut off, and took all others for dead": [
+  "one machine was cut off, and declared all others dead": [
     seen(
       inTime([
         ...silent(0, "p7", "p1 p2 p3"),
@@ -153,11 +153,11 @@ const cases: Readonly<Record<string, readonly [overview: ReturnType<typeof seen>
       "Network split for a while, two sides: 6 and 1 (p7) → each side declared the other dead +1.600 s → partition healed +30 s",
     ],
   ],
-  "one is unreachable": [
+  "a peer is unreachable": [
     seen(silent(0, "p7", "p1 p2 p3"), { p7: "silent" }),
     ["p7 unreachable → suspected by p1 → declared dead by 3 of 6 +0.900 s"],
   ],
-  "one was slow, and answered": [
+  "a peer was slow, and then answered": [
     seen([
       [0, "suspect", "p4", "p2"],
       [300, "alive", "p4", "p1"],
@@ -173,15 +173,15 @@ const cases: Readonly<Record<string, readonly [overview: ReturnType<typeof seen>
     ),
     ["p4 suspected, but alive → 4 times, until +40 s"],
   ],
-  "two are slow at the same time, and hear everybody: that is no split": [
+  "two slow peers that still hear all others are not a partition": [
     seen(inTime([...silent(0, "p6 p7", "p1 p2 p3"), ...back(4_000, "p6 p7", "p1 p2")])),
     ["p6, p7 temporarily unreachable → suspected by p1 → declared dead by 3 of 5 +1.000 s → back +4.000 s"],
   ],
-  "a process was blocked, and nobody minded": [
+  "a process was blocked, and no peer suspected it": [
     seen([[5_000, "late", "p6", "p6", { forMs: 2_500 }]]),
     ["p6 briefly stalled → recovered +2.500 s"],
   ],
-  "one said goodbye": [seen([[0, "leave", "p4", "p2 p3"]]), ["p4 left"]],
+  "a peer left gracefully": [seen([[0, "leave", "p4", "p2 p3"]]), ["p4 left"]],
 };
 
 for (const [name, [overview, lines]] of Object.entries(cases)) {

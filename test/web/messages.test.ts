@@ -20,7 +20,7 @@ const hop = (message: string, from: string, to: string, at: number): StreamEvent
 };
 
 describe("the latest messages", () => {
-  test("hops that come before their message wait for it; each peer counts once, and the origin not at all", () => {
+  test("early hops wait for their message, and each peer except the origin counts once", () => {
     const messages = new Messages();
     messages.onEvent(hop("m", "p1", "p2", 12));
     messages.onEvent(published("m", 10));

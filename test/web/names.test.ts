@@ -23,7 +23,7 @@ test("replicas with one name are told apart by their addresses", () => {
   expect(names(["cart"], ["cart"])).toEqual(["cart (10.0.0.0:1)", "cart (10.0.0.1:1)"]);
 });
 
-test("a restarted peer has the name, and a dead one keeps it while it has no successor", () => {
+test("a restarted peer takes over the plain name, which a dead peer keeps until it has a successor", () => {
   expect(names(["cart", "dead"], ["cart"], ["mail", "dead"])).toEqual(["cart (10.0.0.0:1)", "cart", "mail"]);
 });
 

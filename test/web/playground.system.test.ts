@@ -70,7 +70,7 @@ describe("the stage, in Node.js", () => {
     expect([...seen].sort()).toEqual(["at all true", "under way false"]);
   });
 
-  test("the classic network gets the same faults as ours, and loses what ours delivers", () => {
+  test("the classic network gets the same faults, and loses messages that the native one delivers", () => {
     const scene = scenes.find(({ name }) => name === "beside-classic")!;
     for (const randomSeed of [1, 2, 3]) {
       const stage = new LiveStage(ofScene(scene, randomSeed));
@@ -156,7 +156,7 @@ describe.skipIf(!hasBrowser())("the page, in a browser", () => {
   const moment = async (page: Page) => Number(await page.locator(".at").getAttribute("data-at"));
   const untilEnd = (page: Page) => page.getByText("All guarantees held.").waitFor();
 
-  test("plays a scenario to the simulator's hash, and records clicked actions in its URL", async () => {
+  test("plays a scenario with the same hash as the simulator, and records clicked actions in its URL", async () => {
     const fragment = `#${scenarioFragment({ ...small, steps: [] })}`;
     const { page, complaints } = await opened(fragment);
     await page.locator("canvas.points").first().waitFor();
@@ -197,7 +197,7 @@ describe.skipIf(!hasBrowser())("the page, in a browser", () => {
     expect(complaints).toEqual([]);
   });
 
-  test("plays ours and the classic network side by side, and on a phone one above the other", async () => {
+  test("plays the native and the classic network side by side, or stacked on a phone", async () => {
     const { page, complaints } = await opened();
     await page.locator("select.scenes").selectOption("beside-classic");
     await page.locator(".transport select").selectOption("5");

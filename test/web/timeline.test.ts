@@ -88,7 +88,7 @@ describe("the timeline", () => {
     expect(timeline.latest.map(({ text }) => text)).toEqual(["p3 has joined"]);
   });
 
-  test("two peers that had the same address are two lines", () => {
+  test("two peers that had the same address get separate lines", () => {
     const timeline = new Timeline();
     for (const id of ["a", "b"]) {
       const peer = { ...entry("p3"), id, name: null };

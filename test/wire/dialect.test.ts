@@ -16,7 +16,7 @@ const vectors = JSON.parse(readFileSync("docs/internals/protocol-vectors.json", 
 };
 
 describe("the first bytes of a connection", () => {
-  test("the preamble is native as soon as its three fixed bytes are there, and undecided before", () => {
+  test("the preamble counts as native once its three fixed bytes have arrived, and is undecided until then", () => {
     const bytes = nativePreamble();
     expect(Buffer.from(bytes).toString("hex")).toBe(vectors.preamble);
     const decisions = [0, 1, 2, 3, 4].map((length) => dialectOf(bytes.subarray(0, length)));

@@ -172,7 +172,7 @@ describe("a writer", () => {
     }
   });
 
-  test("hands over the frame of another link without a copy, and only once", () => {
+  test("reuses the frame of another link without a copy, and only once", () => {
     const message = gossip(10);
     const writers = [new FrameWriter(), new FrameWriter()];
     const [[first], [second]] = writers.map((writer) => {

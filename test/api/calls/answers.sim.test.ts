@@ -75,7 +75,7 @@ describe("an answer", () => {
     [5_000, "hello"],
     [60_000, "failed"],
     [900_000, "failed"],
-  ])("to an asker that counts as dead for %i ms more ends as %s", async (forMs, outcome) => {
+  ])("to a caller that stays marked dead for another %i ms has the outcome %s", async (forMs, outcome) => {
     const { network, web, worker } = await scene();
     const finish = answerLater(worker);
     const asking = web.ask("echo", "hello", { to: worker.id, timeoutMs: 3_600_000 });
@@ -88,7 +88,7 @@ describe("an answer", () => {
     expect(outcomeOf(await network.until(asking))).toBe(outcome);
   });
 
-  test.each(["crash", "freeze"] as const)("to a dead asker holds up no drain (%s)", async (fault) => {
+  test.each(["crash", "freeze"] as const)("to a dead caller does not delay a drain (%s)", async (fault) => {
     const { network, web, worker } = await scene();
     const finish = answerLater(worker);
     for (const text of "abc") void web.ask("echo", text, { to: worker.id, timeoutMs: 3_600_000 });
@@ -112,7 +112,7 @@ describe("an answer", () => {
     expect(missing.length).toBeLessThanOrEqual(300 - 256);
   });
 
-  test("is a failure whatever the responder throws", async () => {
+  test("is reported as failed, whatever value the responder throws", async () => {
     const { network, web, worker, third } = await scene({ config: { maxPayloadBytes: 1_024 } });
     worker.answer("q", () => Promise.reject(Object.create(null)));
     third.answer("q", () => Promise.reject(new Error("€".repeat(1_000))));
@@ -207,7 +207,7 @@ test.each([
   { peers: 3, seeds: 0, starting: 1 },
   { peers: 12, seeds: 0, starting: 1 },
   { peers: 4, seeds: 1, starting: 4 },
-])("a starting peer claims no key that stays with an older one: %o", async ({ peers, seeds, starting }) => {
+])("a starting peer never claims a key that an older peer keeps: %o", async ({ peers, seeds, starting }) => {
   const { network } = await scene({ peers, seeds, latencyMs: [1, 40] });
   const elders = new Set<string | undefined>(network.peers.map(({ id }) => id));
   const claimed = new Set<string>();
@@ -219,7 +219,7 @@ test.each([
   expect(claimed).toEqual(new Set(keys.filter((key) => !elders.has(network.peers[0]!.owner(key)!.id))));
 });
 
-test("a follower whose first call throws is not called again", async () => {
+test("a follow whose filter throws on the first call is not evaluated again", async () => {
   const { network, web } = await scene();
   let calls = 0;
   const where = () => {

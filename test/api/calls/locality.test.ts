@@ -23,14 +23,14 @@ async function regions(count, farMs, workMs) {
   return { world, ask, farCount, inTurn };
 }
 
-test.each([4, 10])("requests stay at the near half of %i replicas, and use all of those", async (count) => {
+test.each([4, 10])("requests are spread over only the nearer half of %i replicas", async (count) => {
   const { inTurn, farCount } = await regions(count, 75, 60);
   const addresses = await inTurn(100);
   expect(farCount(addresses)).toBeLessThanOrEqual(20);
   expect(new Set(addresses.filter((address) => farCount([address]) === 0)).size).toBe(count / 2);
 });
 
-test("far replicas take their share once the near ones are full", async () => {
+test("distant replicas get requests once the nearby ones are at capacity", async () => {
   const { world, ask, inTurn, farCount } = await regions(4, 75, 100);
   await inTurn(10);
   expect(farCount(await world.until(Promise.all(Array.from({ length: 40 }, ask))))).toBeGreaterThan(15);

@@ -256,7 +256,7 @@ describe("enqueue", () => {
 
   const asPort = { inParts: true, ack: false, [inBursts]: true };
 
-  test("the Redis port's messages keep their place among the program's, and share promises", async () => {
+  test("messages from the Redis port keep their order among the application's, and share promises", async () => {
     const { world, peers } = await peersOf(2);
     const got: number[] = [];
     peers[1].listen("t", (message) => got.push(Number(message.text())));
@@ -269,7 +269,7 @@ describe("enqueue", () => {
     expect(got).toEqual([...calls.keys()]);
   });
 
-  test("a transaction of the Redis port is taken beyond the limit, and each lost message is counted", async () => {
+  test("a Redis transaction is accepted even above the queue limit, and each lost message is counted", async () => {
     const { world, peers } = await peersOf(2);
     const unsent = new Map<string, number>();
     peers[0].on("unsent", ({ topic, count }) => unsent.set(topic, count));

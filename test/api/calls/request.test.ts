@@ -149,7 +149,7 @@ describe("request", () => {
     expect([await world.until(result), begun.length]).toEqual([outcome, runs]);
   });
 
-  test("an error is the answer, and is not tried elsewhere", async () => {
+  test("an error response is final, and the request is not retried on another responder", async () => {
     const { world, peers } = await peersOf(3);
     let runs = 0;
     for (const peer of peers.slice(1)) peer.answer("t", () => Promise.reject(new Error(`no tea ${++runs}`)));
@@ -248,7 +248,7 @@ describe("streams", () => {
     expect(world.network.now - began).toBeLessThan(2_000);
   });
 
-  test("the credit counts bytes, even when the chunks grow", async () => {
+  test("stream credit is counted in bytes, even when the chunks grow", async () => {
     const { world, peers } = await peersOf(2);
     let large = 0;
     peers[1].answer("t", async function* () {
@@ -309,7 +309,7 @@ describe("streams", () => {
 });
 
 describe("drain", () => {
-  test("its listeners get a message that the neighbors have, though its publisher can't reach it", async () => {
+  test("a draining peer gets a message from its neighbors if the publisher can't reach it", async () => {
     const { world, peers } = await peersOf(8);
     const heard: string[] = [];
     const leaver = world.strangerTo(peers[0]);

@@ -40,7 +40,7 @@ test.each([
   expect(handled).toEqual(codes.flatMap((code, step) => (code === "resolved" ? step : [])));
 });
 
-test("behind refused messages, a running handler still gets replies and the messages of an idle listener", async () => {
+test("refused messages block neither a running handler's replies nor the messages of an idle listener", async () => {
   const { world, peers } = await pair();
   const [sender, receiver] = peers;
   const seen: string[] = [];
@@ -139,7 +139,7 @@ test.each([500, Number.POSITIVE_INFINITY])("a loop may await a drain with timeou
   expect(outcomes).toEqual(["resolved"]);
 });
 
-test("a drain waits while a backlog falls, and closes the peer although a counter throws", async () => {
+test("a drain waits while a backlog shrinks, and closes the peer even if a backlog counter throws", async () => {
   const { world, peers } = await pair();
   const error = new Error("no count");
   let left = 4;
@@ -154,7 +154,7 @@ test("a drain waits while a backlog falls, and closes the peer although a counte
   expect([left, peers[0].peers()]).toEqual([1, []]);
 });
 
-test("a task that never ends leaves time for the handlers of a steady sender, and does not fail the drain", async () => {
+test("an endless task neither fails a drain nor cuts off the handlers of a steady sender's messages", async () => {
   const { world, peers } = await pair();
   const [sender, receiver] = peers;
   const tasks = [{ name: "endless" }];
@@ -193,7 +193,7 @@ test("a task gets a reply through a listener with awaitOnDrain: false until the 
   expect([await world.until(drained), tasks.size]).toEqual(["resolved", 0]);
 });
 
-test("a drain waits for a task, and tells it of code that waits for the drain", async () => {
+test("a drain waits for a hook's task, and calls onAwait when other code awaits the drain", async () => {
   const { world, peers } = await pair();
   const tasks = new Set([{ name: "slow" }]);
   let waiters = 0;

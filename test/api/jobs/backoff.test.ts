@@ -59,7 +59,7 @@ test.each([
   });
 });
 
-test("a default yields to the value that is given", () => {
+test("a default backoff limit is adjusted if it conflicts with the limit that was given", () => {
   const defaults = { initialMs: 100, maxMs: 5_000 };
   expect(checkedBackoff({ initialMs: 9_000 }, defaults)).toEqual({ initialMs: 9_000, maxMs: 9_000 });
   expect(checkedBackoff({ maxMs: 10 }, defaults)).toEqual({ initialMs: 10, maxMs: 10 });

@@ -72,7 +72,7 @@ test.each([
 test.each([
   { attempts: 2, jobMs: 20_000 },
   { attempts: 5, jobMs: 120_000 },
-])("a broken worker fails no job of a backlog that waits for a slow one: %o", async ({ attempts, jobMs }) => {
+])("a broken worker fails no queued job while the other worker is slow: %o", async ({ attempts, jobMs }) => {
   const { world, peers } = await peersOf(3);
   peers[1].work("t", () => world.sleep(jobMs));
   peers[2].work("t", () => Promise.reject(new Error("disk full")));

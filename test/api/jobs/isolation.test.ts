@@ -43,7 +43,7 @@ const pairs = [
 ] as const;
 
 test.each(pairs.flatMap((pair) => [1_500, 5_000].map((pauseMs) => [...pair, pauseMs] as const)))(
-  "an %s job whose credit is overdue meets an %s one after %i ms, and only the poison fails",
+  "if an %s job with an overdue credit meets an %s job after %i ms, only the poison job fails",
   async (late, other, pauseMs) => {
     const { world, gate, serve, dispatch, strand } = await sceneOf(["t"], 2);
     serve();

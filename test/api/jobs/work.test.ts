@@ -304,7 +304,7 @@ test("an isolated job waits ten seconds at most for a job that never ends", asyn
   expect(await stateOf(codeOf(result))).toBe("resolved");
 });
 
-test("jobs on a topic without workers cause one event, and jobs that wait for a full worker none", async () => {
+test("jobs emit one event if their topic has no worker, and none if its worker is just busy", async () => {
   const { world, peers } = await peersOf(2);
   const events: unknown[] = [];
   peers[0].on("no-worker", (event) => events.push(event));

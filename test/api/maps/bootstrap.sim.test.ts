@@ -46,7 +46,7 @@ test.each(["dies", "freezes"])("a newcomer whose source %s gets the rest from an
   expect(peer.latest("large").entries()).toHaveLength(2_000);
 });
 
-test("a newcomer whose only peer dies is alone, and so ready", async () => {
+test("a newcomer whose only peer dies becomes ready, because it is alone", async () => {
   const { world, writer } = await filled(1, 2_000);
   const { peer, process } = world.start(1);
   world.network.runUntil(() => process.core.maps.size > 0, 1_000);
@@ -54,7 +54,7 @@ test("a newcomer whose only peer dies is alone, and so ready", async () => {
   await expect(world.until(peer.latest("large").ready())).resolves.toBeUndefined();
 });
 
-test("newcomers that know only each other wait for the copy of the first", async () => {
+test("newcomers that join through each other wait until the first of them has copied the map", async () => {
   const { world } = await filled(1, 2_000);
   const maps = [1, 2, 3, 4].map((place) => world.start(place, [place - 1]).peer.latest("large"));
   const counts = maps.map((map) => map.ready().then(() => map.entries().length));
@@ -72,7 +72,7 @@ test.each([3, 16])("%i peers that start at once are ready with the values of the
   expect(await world.until(Promise.all(counts))).toEqual(maps.map(() => 1_000));
 });
 
-test("a newcomer does not settle for the copy of a peer that has started alone", async () => {
+test("a newcomer does not treat the map of a peer that started alone as complete", async () => {
   const { world, writer } = await filled(2, 2_000);
   await writer.peer.close();
   const lonely = world.start(2, []).peer.latest("other");
@@ -95,7 +95,7 @@ test("a small map does not wait for the signatures of a large one", async () => 
   expect(peer.latest("large").entries()).toHaveLength(10_000);
 });
 
-test("a closing peer finishes the copy for its successor", async () => {
+test("a closing peer finishes copying the map to its successor", async () => {
   const { world, writer } = await filled(2, 2_000);
   await writer.peer.close();
   const { peer, process } = world.start(2);

@@ -103,7 +103,7 @@ describe("flush", () => {
     expect(await outcomes).toMatchObject([{ reason: { code: "aborted" } }, { reason: { code: "closed" } }]);
   });
 
-  test("of untracked keys waits for the roster that has replaced them", async () => {
+  test("waits until the other peer knows that keys were untracked", async () => {
     const { world, writer, other } = await pair();
     const room = writer.peer.presence("room");
     forKeys(10_000, (key) => room.track(key));
@@ -126,7 +126,7 @@ describe("close", () => {
     expect([other.peer.latest("prices").entries().length, losses]).toEqual([3_000, []]);
   });
 
-  test.each([{}, { timeoutMs: 100 }])("with %o names the keys that no peer and no file has", async (options) => {
+  test.each([{}, { timeoutMs: 100 }])("with %o reports keys saved by no peer or file", async (options) => {
     const { world, writer, other, map } = await pair();
     const losses = lossesOf(writer.peer);
     map.set("safe", "1");

@@ -30,7 +30,7 @@ describe.each([
   });
 });
 
-test("a delete counts for a key that has not arrived yet", async () => {
+test("a delete also applies to a key whose value has not arrived yet", async () => {
   const world = new ApiWorld();
   (await world.join()).peer.latest("settings").set("color", "red");
   world.start(1).peer.latest("settings").delete("color");

@@ -196,7 +196,7 @@ afterEach(() => vi.restoreAllMocks());
 
 seededRuns("all peers end with the maps of the model", 3, (seed) => fc.assert(agreement(seed), { seed, numRuns: 8 }));
 
-seededRuns("maps larger than a link's queue end like the model too", 1, (seed) =>
+seededRuns("maps that are larger than a link's queue also match the model", 1, (seed) =>
   fc.assert(agreement(seed, true), { seed, numRuns: 1, endOnFailure: true }),
 );
 

@@ -53,7 +53,7 @@ function callWithAll<Result>(call: (payload: Uint8Array, index: number) => Resul
 describe.each([
   ["without", {}],
   ["with", { secret: "a secret for this test only" }],
-])("%s a secret, a transfer empties no other payload", (_how, security) => {
+])("%s a secret, transferring one payload's buffer empties no other payload", (_how, security) => {
   test.each([true, false])("of listeners, loops and the publisher itself (retain: %s)", async (retain) => {
     const [publisher, subscriber] = await linkedPeers(2, security);
     const readers = Array.from({ length: 4 }, reader);
@@ -120,7 +120,7 @@ test.each(["another peer", "the peer itself"])("messages, requests and jobs for 
   expect([sent, asked, worked, answers].flatMap((one) => one.largeStuck())).toEqual([]);
 });
 
-test("the chunks of a stream and a message in parts stay whole", async () => {
+test("stream chunks and multipart messages stay intact", async () => {
   const [caller, callee] = await linkedPeers(2);
   const [chunks, first, second] = Array.from({ length: 3 }, reader);
   callee.answer("stream", async function* () {

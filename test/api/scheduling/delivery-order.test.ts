@@ -143,7 +143,7 @@ test("calls to and from one peer overtake the backlog of another", async () => {
   expect(seen.length).toBeLessThan(600);
 });
 
-test("a subscriber that awaits a reply of its sender holds up nothing", async () => {
+test("a subscriber that awaits a reply from the message's sender blocks nothing", async () => {
   const { source, sink, seen, sendRows } = await scene();
   source.answer("echo", ({ payload }) => payload);
   const subscription = sink.subscribe("row");

@@ -81,7 +81,7 @@ test.each([6, 10, 30])("a responder that computes after %i awaits does not starv
   expect(messagesMs).toBeLessThanOrEqual(420);
 });
 
-test("messages that ran alone leave no credit to later requests", async () => {
+test("time spent on messages alone does not earn later requests a larger share", async () => {
   const { messages, requests } = scene();
   const [alone, queued] = [messages(200, 20), messages(100, 1)];
   await alone;
@@ -89,7 +89,7 @@ test("messages that ran alone leave no credit to later requests", async () => {
   expect(await queued).toBeLessThanOrEqual(4_000 + 220);
 });
 
-test("a slow request leaves no debt once the queue is empty", async () => {
+test("the time of a slow request is no longer charged once the queue is empty", async () => {
   const { messages, requests } = scene();
   await Promise.all([messages(5, 1), requests(1, 1_000)]);
   const [, requestMs] = await Promise.all([messages(100, 20), requests(1, 1)]);

@@ -129,7 +129,7 @@ for (const [name, read] of Object.entries(readers)) {
     expect(loop.turns).toBe(0);
   });
 
-  test(`one message for 100 of these comes in slices: ${name}`, async () => {
+  test(`one message is delivered to 100 readers in time slices: ${name}`, async () => {
     const { peer, hear, loop, compute, handled } = slicedScene();
     for (let i = 0; i < 100; i++) read(peer, () => compute());
     hear(envelopeOf(1));
@@ -283,7 +283,7 @@ describe("a loop that reads prices while a listener processes a backlog of rows"
   test.each([
     ["error", 300],
     ["drop-oldest", 2],
-  ] as const)("with %s stays behind %i earlier rows of another sender", async (overflow, count) => {
+  ] as const)("with %s waits for %i earlier rows from another sender", async (overflow, count) => {
     const { rowsBefore, hearRows, hearPrice, turns } = following({ overflow });
     hearRows(count);
     hearPrice(1, ticker);
@@ -419,7 +419,7 @@ test("the changes of a map come in slices", async () => {
   expect(loop.mostInOneTurn).toBeLessThan(100);
 });
 
-test.each(Object.entries(readers))("%s that is quick gets what a turn has read without a backlog", async (_, read) => {
+test.each(Object.entries(readers))("%s that is quick handles all of a turn's input in that turn", async (_, read) => {
   const { peer, hear, loop, compute } = slicedScene();
   read(peer, () => compute(0.01));
   hear(...envelopes(1, 3_000));

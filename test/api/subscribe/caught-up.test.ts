@@ -104,7 +104,7 @@ test.each([1, 3])("a death in mid-transfer ends in the messages or a gap (%i old
   expect([count + late.counters().gaps, count === 200]).toEqual([200, peers > 1]);
 });
 
-test.each(["left", "died"])("a peer that was alone for minutes hands on the messages of one that %s", async (end) => {
+test.each(["left", "died"])("a peer alone for minutes passes on messages from a peer that %s", async (end) => {
   const { network, first } = await withPast(2, { peers: 2 });
   if (end === "left") await network.until(first.close());
   else network.crash(first);

@@ -16,7 +16,7 @@ vi.mock("../../../src/api/subscribe/glob.js", async (original) => {
   return { ...real, globMatcher };
 });
 
-seededRuns("the index finds what a comparison with all patterns finds", 1, (randomSeed) => {
+seededRuns("the index finds the same matches as testing every pattern", 1, (randomSeed) => {
   const random = seededRandom(randomSeed);
   const word = (letters: string[], lengthMax: number) =>
     Array.from({ length: random.below(lengthMax + 1) }, () => letters[random.below(letters.length)]).join("");
@@ -39,7 +39,7 @@ seededRuns("the index finds what a comparison with all patterns finds", 1, (rand
 
 const shapes = ["room:N:*", "*:room:N", "*:room:N:*", "user:*:N", "user:*:N:*:seen", `${"x".repeat(100)}:N:*`];
 
-test.each(shapes)("a message is compared with few of 2,000 globs like %s", async (shape) => {
+test.each(shapes)("a message is tested against only a few of 2,000 globs like %s", async (shape) => {
   const { peer, hear } = scene();
   const patterns = Array.from({ length: 2_000 }, (_, i) => shape.replace("N", `${i}`));
   let calls = 0;

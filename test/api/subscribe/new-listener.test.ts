@@ -4,7 +4,7 @@ import { createTestNetwork, type Peer } from "../../../src/index.js";
 import { seededRuns } from "../../support/seeded.js";
 
 seededRuns(
-  "listeners that start while their peer fetches the history get no sequence with a hole",
+  "listeners that start while their peer fetches the history skip no message after their first one",
   3,
   async (randomSeed) => {
     const network = await createTestNetwork({ peers: 2, latencyMs: [1, 40], randomSeed });

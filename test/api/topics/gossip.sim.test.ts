@@ -115,7 +115,7 @@ describe("many topics of one peer", () => {
     expect(await world.until(codeOf(peers[0].request("device/14999")))).toBe("resolved");
   });
 
-  test("a newcomer does not mistake the start of a long log for the complete log", async () => {
+  test("a newcomer does not mistake the start of a long topic log for the complete log", async () => {
     const { world, peers } = await settled(2, { bandwidth: { linkBytesPerS: 200_000 } });
     for (let i = 0; i < 6_000; i++) peers[0].subscribe(`old/${i}`);
     await world.run(2_000);

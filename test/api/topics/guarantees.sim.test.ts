@@ -94,7 +94,7 @@ describe("with a frozen bystander", () => {
     }
   });
 
-  test("waiting subscriptions share the repeats of their polls", async () => {
+  test("subscriptions that wait to become ready share their poll retries", async () => {
     const { world, peers } = await settled(6);
     world.of(peers[1]).process.freeze();
     const all: Promise<void>[] = [];

@@ -16,7 +16,7 @@ function joining(neighbors: readonly Neighbor[], dialedAt = Number.POSITIVE_INFI
   return { copy, events, search, run };
 }
 
-test("the answer of an old first neighbor ends a join, once", () => {
+test("a reply from a long-running first neighbor completes the join, and only once", () => {
   const { copy, events } = joining([old, young], start);
   copy.onAck(start + 1, young);
   expect(events).toEqual([]);
@@ -26,7 +26,7 @@ test("the answer of an old first neighbor ends a join, once", () => {
   expect(events).toEqual([{ type: "join-ended", isAlone: false }]);
 });
 
-test("after a young first neighbor, a join waits for each silent one until its link ends", () => {
+test("if the first neighbor has just started, a join waits for each silent neighbor until its link ends", () => {
   const { copy, run } = joining([young, other]);
   copy.onAck(start + 1, young);
   run(start + 60_000, start + 1);
@@ -36,7 +36,7 @@ test("after a young first neighbor, a join waits for each silent one until its l
   expect(copy.isDone).toBe(true);
 });
 
-test("a join waits for the dials from before its first answer, and not for later ones", () => {
+test("a join waits for dials that began before its first reply, but not for later dials", () => {
   const { copy, search, run } = joining([young], start);
   copy.onAck(start + 1, young);
   run(start + 60_000, start + 1);
@@ -46,7 +46,7 @@ test("a join waits for the dials from before its first answer, and not for later
   expect(copy.isDone).toBe(true);
 });
 
-test("the loss of all neighbors does not end a join", () => {
+test("losing all neighbors does not complete a join", () => {
   const { copy, run } = joining([young, other]);
   copy.onAck(start + 1, young);
   for (const neighbor of [young, other]) copy.neighborDown(neighbor);

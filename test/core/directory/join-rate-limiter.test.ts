@@ -12,7 +12,7 @@ function introduced(to: JoinRateLimiter, now: number, neighbor: Neighbor, count:
   return taken;
 }
 
-test("a neighbor may introduce hundreds of peers at once and more each second, and its replacement shares that limit", () => {
+test("a neighbor's introductions of new peers are rate-limited, and its replacement inherits that limit", () => {
   const introductions = new JoinRateLimiter();
   const first = introduced(introductions, start, one, 20_000);
   expect(first).toBeGreaterThan(500);

@@ -121,7 +121,7 @@ test("the rate limit allows all pages of 10,000 peers at once, and refills over 
   expect(answered(budget, now + 60_000, 10_000)).toBe(answered(new PageBudget(), now, 10_000));
 });
 
-test("the rate limit lets the largest member list be paged, and stops a flood of queries for the smallest", () => {
+test("the rate limit allows paging the largest member list, but stops a query flood against the smallest", () => {
   const now = 1_700_000_000_000;
   expect(answered(new PageBudget(), now, 250_000)).toBeGreaterThan(0);
   expect(answered(new PageBudget(), now, 1)).toBeLessThanOrEqual(500);

@@ -123,7 +123,7 @@ describe("a member list's table", () => {
   });
 });
 
-test("forgotten records are freed although the cycle over the peers is not advanced", async () => {
+test("forgotten records are freed even if the cursor over the peers never advances", async () => {
   const { table } = scene();
   const records = Array.from({ length: 200 }, (_, index) => {
     const one = record(index + 6);

@@ -121,7 +121,7 @@ describe("a health check", () => {
   test.each([
     ["four times as long", false, 4],
     ["as long as a probe and a check once a neighbor asks for it", true, 1.5],
-  ])("a health check of the sweep waits %s", (_name, isAsked, factor) => {
+  ])("a health check started by the periodic sweep waits %s", (_name, isAsked, factor) => {
     const { checker, io, accused, dialed, run } = scene();
     io.timers.get("check-next-peer").set(1_000);
     run(1_000);
@@ -182,7 +182,7 @@ describe("a health check", () => {
     expect(accused).toEqual(["silent"]);
   });
 
-  test("a health check follows only one of many dials that time out together", () => {
+  test("many dials that time out together trigger only one health check", () => {
     const { checker, table } = scene();
     const all = others.map((id, index) => ({ ...record, id, address: joinAddress("10.0.1.1", 5000 + index)! }));
     for (const one of all) table.put(1_000, one);
@@ -210,7 +210,7 @@ describe("a health check", () => {
   );
 
   test.each(["calm", "overloaded"])(
-    "a health check of a newcomer that has refused a dial follows after 3.6 s if %s",
+    "a newcomer that has refused a dial gets its health check only after 3.6 s if %s",
     (load) => {
       const { checker, io, dialed, accused, run } = scene();
       if (load === "overloaded") io.timers.load.penalize(1_000);
@@ -234,7 +234,7 @@ describe("a health check", () => {
     expect(dialed).toEqual([]);
   });
 
-  test("in a network with NAT, a settling peer's refused dial counts as evidence only after a link to it has ended", () => {
+  test("with NAT, a dial refused by a new peer counts as evidence only after a link to that peer has ended", () => {
     const { checker, io, table, accused } = scene();
     table.put(1_000, { ...record, id: others[0], address: addressOf(8), tags: { [relaysTag]: addressOf(9) } });
     io.delays.joined(1_000, record.id, 20, 60_000);
@@ -296,7 +296,7 @@ describe("a health check", () => {
     expect(accused).toEqual(["refused", "replaced"]);
   });
 
-  test("a health check that fails for a missed peer is repeated by neighbors, and one that a neighbor asks for is not", () => {
+  test("neighbors are asked to repeat a failed health check, unless a neighbor had requested that check", () => {
     const { checker, neighbors, accused, sent, run } = scene();
     checker.probe(1_000, subject!, { indirect: false });
     run(10_000);

@@ -55,7 +55,7 @@ seededRuns("a killed peer is detected at once, or soon if it is killed during a 
   }
 });
 
-seededRuns("a machine that answers no dial is not waited for", 2, async (randomSeed) => {
+seededRuns("an unreachable machine is declared dead despite its maxPauseMs", 2, async (randomSeed) => {
   const { network, others, busy, statuses } = await started(randomSeed, 4);
   network.partition([busy], others);
   await network.advance(5_000);
@@ -169,7 +169,7 @@ for (const peers of [2, 5, 12, 20]) {
     },
   );
 
-  seededRuns(`among ${peers} peers, a newcomer's lost machine is not waited for`, 3, async (randomSeed) => {
+  seededRuns(`among ${peers} peers, a newcomer's lost machine gets no pause allowance`, 3, async (randomSeed) => {
     const { network, statuses } = await started(randomSeed, peers - 1);
     const newcomer = network.addPeer({ maxPauseMs });
     await network.advance(500);

@@ -157,7 +157,7 @@ describe("a silent peer that only the local peer accuses", () => {
     },
   );
 
-  test("a silent peer with one accuser waits for other suspects to confirm it if this peer has only just joined them", () => {
+  test("a peer that has just joined needs confirmation of a silent peer, even if all others are suspects", () => {
     const scene = new Scene(2);
     appear(scene, [0, 1, 99]);
     scene.accuse({ ...by(99, "silent"), subject: idOf(1) });
@@ -166,7 +166,7 @@ describe("a silent peer that only the local peer accuses", () => {
     expect(scene.died).toEqual([]);
   });
 
-  test("a silent peer with one accuser waits for newcomers to confirm it in a large network", () => {
+  test("in a large network, a single accusation of silence still needs confirmation from newcomers", () => {
     const scene = new Scene(20);
     appear(scene, [...Array(20).keys()]);
     expect(diedAt(scene)).toBe(suspicionMaxMs);
@@ -250,7 +250,7 @@ describe("an accused peer", () => {
     expect(scene.accusations).toEqual([by(1, "unresponsive")]);
   });
 
-  test("a suspect with too few accusers is not declared dead until this peer has heard from others for long enough", () => {
+  test("a suspect with too few accusers is declared dead only after this peer has long been hearing others", () => {
     const backAt = 20_000;
     const scene = new Scene(100, false);
     scene.accuse(by(1, "silent"));
@@ -285,7 +285,7 @@ describe("an accused peer", () => {
     expect(scene.died).toEqual([[subject, 10 * refusedGraceMs]]);
   });
 
-  test("a suspect is checked by every observer before its death, while accusations that it is gone are in doubt", () => {
+  test("while reports of gone peers are in doubt, every observer checks a suspect before declaring it dead", () => {
     const scene = new Scene(200);
     const accuse = (id: PeerId) => [1, 2].map((accuser) => scene.accuse({ ...by(accuser, "refused"), subject: id }));
     accuse(idOf(9));
@@ -320,7 +320,7 @@ describe("an accused peer", () => {
     expect(scene.died).toEqual([[subject, at]]);
   });
 
-  test("a suspect that refuses connections gets no more time because a near neighbor is busy", () => {
+  test("a busy nearby neighbor does not extend the grace period of a suspect that refuses connections", () => {
     const scene = new Scene();
     for (const rttMs of [1, 150]) scene.delays.measured(0, idOf(1), rttMs);
     for (const accuser of [1, 2]) scene.accuse(by(accuser, "refused"));
@@ -490,7 +490,7 @@ describe("accusations", () => {
   });
 });
 
-test("an overload that shows after the accusations gives four times the grace, and later accusers add none", () => {
+test("an overload noticed after the accusations quadruples the grace period, and later accusers add no time", () => {
   const scene = new Scene();
   for (const accuser of [1, 2, 3]) scene.accuse(by(accuser, "silent"));
   for (let now = 100; now <= 10_000; now += 100) {

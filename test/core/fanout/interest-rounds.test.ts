@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { idOf } from "../../support/numbered.js";
 import { sessionsWith } from "../session/scene.js";
 
-test("a peer without neighbors waits again for a suspect that is cleared while it waits for another", () => {
+test("a peer without neighbors resumes waiting for a suspect that is cleared during the same round", () => {
   // A mixed network, in which no poll is of use.
   const topics = { needsDirectQuery: () => true, of: () => undefined, poll: (now, _kind, end) => end(now) };
   const { members, fanout, run } = sessionsWith([2, 3], topics);

@@ -42,7 +42,7 @@ test("a publisher builds its links one after the other, and no message waits for
   expect([world.count(["straight"]), world.count(["gossip"])]).toEqual([24, 0]);
 });
 
-test("a tree brings a batch to just those readers that have no link to its publisher", async () => {
+test("a tree carries a batch only to subscribers that have no direct link to its publisher", async () => {
   const { world, publisher } = await settled(24);
   await world.stream(publisher, 10, 1_000);
   const stranger = world.strangerTo(publisher);
@@ -228,7 +228,7 @@ test("all requests that wait for a handshake share one second dial", async () =>
 });
 
 test.each([true, false])(
-  "behind long queues, a caller dials only if all its responders are neighbors: %s",
+  "when queues are long, a caller dials only if all its connected responders are neighbors: %s",
   async (isSo) => {
     const { world, caller } = await unlinkedCaller(6);
     if (!isSo) await world.until(caller.request("price"));
@@ -243,7 +243,7 @@ test.each([true, false])(
   },
 );
 
-test("behind long queues, requests avoid a neighbor, whose link also carries the trees", async () => {
+test("when queues are long, requests avoid neighbors, whose links also carry tree traffic", async () => {
   const { world, caller, runs } = await unlinkedCaller(1);
   await world.until(caller.request("price"));
   world.peers.find(({ id }) => id === caller.neighbors()[0].id).answer("price", () => "");
@@ -253,7 +253,7 @@ test("behind long queues, requests avoid a neighbor, whose link also carries the
   expect(runs).toEqual([11]);
 });
 
-test("an overloaded publisher collects its messages while a neighbor's acks are late", async () => {
+test("an overloaded publisher batches its messages while a neighbor's acks are late", async () => {
   const { world, publisher } = await settled(16);
   const { got } = world.read(world.strangerTo(publisher));
   world.network.setLatency([300, 300]);
@@ -268,7 +268,7 @@ test("an overloaded publisher collects its messages while a neighbor's acks are 
   expect(batches.size).toBeLessThan(20);
 });
 
-test("an overloaded publisher holds back no message if it publishes seldom", async () => {
+test("an overloaded publisher does not delay infrequent messages", async () => {
   const { world, publisher } = await settled(16);
   const { got } = world.read(world.strangerTo(publisher));
   world.network.setLatency([400, 400]);

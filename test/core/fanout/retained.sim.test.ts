@@ -27,7 +27,7 @@ describe("in a small network", () => {
     expect(ends).toHaveBeenCalledTimes(8);
   });
 
-  test("direct batches are not relayed, announced, fetched or verified, even if anti-entropy runs while they are buffered", async () => {
+  test("direct batches are never relayed, announced, fetched or verified, even during anti-entropy", async () => {
     const { world, publisher } = await settled(8, { reconcile: { reconcileIntervalMs: 500 } });
     const readers = world.peers.slice(4).map((peer) => world.read(peer));
     await world.stream(publisher, 60, 130);

@@ -54,7 +54,7 @@ test("a returning subscriber gets a loss report although no link reaches it", as
   expect([got, lost()]).toEqual([[4], 3]);
 });
 
-test("new subscribers of a busy topic get no gap for their first moments", async () => {
+test("new subscribers of a busy topic get no gap for messages sent while they subscribe", async () => {
   const { world, publisher, reader } = await settled(3);
   await world.stream(publisher, 50, 2, live);
   const readers = [world.read(reader), world.read(world.add())];

@@ -178,7 +178,7 @@ test("very many topics are advertised as prefixes, and exactly again when few re
   expect(readsAfter(-1, upTo(17_000).slice(300))).toEqual([true, false, false]);
 });
 
-test("a peer that sends endless interest counts as subscribed to everything, and uses no more memory", () => {
+test("a peer that announces too many topics counts as subscribed to everything, and uses bounded memory", () => {
   const told = new TopicSet([]);
   for (let page = 0; page < 400; page++) applyPage(told, { added: upTo(100).map((n) => `${page}/${n}`), removed: [] });
   expect(told.sizeOf("subscribes")).toBeLessThan(33_000);

@@ -59,7 +59,7 @@ test("an overtaken batch that is evicted before it can be announced can still be
   expect(history.offered(idOf(1), 1, { epoch: 0, since: 0 })).toEqual([1, 6]);
 });
 
-test("messages behind a young hole may exceed the limit, and are released in slices and in order", () => {
+test("messages behind a recent hole may exceed the limit, and are released in slices and in order", () => {
   const config = { ...peerDefaults.history, reorderMax: 8 };
   const [history, timers] = [new History(config), new Timers()];
   const seqs: number[] = [];
@@ -79,7 +79,7 @@ test("messages behind a young hole may exceed the limit, and are released in sli
   expect(seqs).toEqual(all);
 });
 
-test("a burst behind a young hole does not cost a quiet publisher its messages", () => {
+test("a burst behind a recent hole does not evict a quiet publisher's messages", () => {
   const config = { ...peerDefaults.history, reorderMax: 8 };
   const history = new History(config);
   const seqs: number[] = [];

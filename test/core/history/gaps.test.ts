@@ -65,7 +65,7 @@ test("a repair that is evicted during its transfer is not reported before the tr
   expect(lost).toEqual([{ at: 5_000, seqs: [2, 4] }]);
 });
 
-test("neighbors that have evicted only a part of their offers are not asked for it one after the other", () => {
+test("if all neighbors have evicted part of their offers, the gap is reported without asking each in turn", () => {
   const { history, neighbors, list, run, lost } = scene();
   run(600, () => []);
   for (const neighbor of neighbors) list(neighbor, [2, 9]);

@@ -40,7 +40,7 @@ describe("the history", () => {
     expect([history.size, keptOf(history, idOf(1), 1)]).toEqual([100, [3, 3]]);
   });
 
-  test("the last batches of epochs use at most half of the byte limit, and yield to a batch that needs all of it", () => {
+  test("the last batches of epochs take at most half the byte limit, and are evicted for a full-size batch", () => {
     const history = new History({ ...config, retainedMax: 10, retainedMaxBytes: 10_000 });
     for (let origin = 2; origin <= 20; origin++) history.add(0, batch(origin, 1, 1, 900), 1, 0);
     for (let seq = 1; seq <= 50; seq++) history.add(0, batch(1, 1, seq, 10), 1, 0);

@@ -50,7 +50,7 @@ describe.each(["retained", "none"] as const)("with the history %s", (history) =>
     expect(gaps).toEqual(peers.map((_, index) => [index < 7 ? "1+2" : "1+1"]));
   });
 
-  test("a frozen peer learns of a publisher that it never saw, from a peer that never saw it either", async () => {
+  test("a frozen peer learns of an unseen publisher's messages through a peer that never met it either", async () => {
     const { network, peers, say, pause, gaps } = await scene(2);
     const [away, witness] = peers;
     network.freeze(away);
@@ -87,7 +87,7 @@ describe.each(["retained", "none"] as const)("with the history %s", (history) =>
     },
   );
 
-  test("a frozen peer that meets the successor before it gives up the vanished publisher gets that gap too", async () => {
+  test("a thawed peer reports a gap even if it meets a successor before it drops the dead publisher", async () => {
     const { network, peers, say, pause, gaps } = await scene(2);
     const [away, publisher] = peers;
     network.freeze(away);

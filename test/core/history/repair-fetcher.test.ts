@@ -42,7 +42,7 @@ function scene() {
   };
 }
 
-test("a neighbor that runs 2 MiB ahead of another one's request is asked for those messages too", () => {
+test("a neighbor that gets 2 MiB ahead is also asked for the messages requested from a slower one", () => {
   const { a, b, offer, send, requests } = scene();
   offer(0, a, 1, 1, 5);
   offer(0, b, 1, 1, 500);
@@ -57,7 +57,7 @@ test("a neighbor that runs 2 MiB ahead of another one's request is asked for tho
   expect(requests(2)).toEqual([["b", 2, 5]]);
 });
 
-test("a request stays with its neighbor if the one that runs ahead does not offer those messages", () => {
+test("a request is not moved to a faster neighbor that does not offer those messages", () => {
   const { a, b, offer, send, requests } = scene();
   offer(0, a, 1, 1, 5);
   offer(0, b, 1, 6, 500);
@@ -103,7 +103,7 @@ test("a request to a neighbor that is known to be slow moves as soon as the fast
   expect(requests(402)).toEqual([["b", 1, 1]]);
 });
 
-test("duplicates from a neighbor cause a cancellation once its request has moved, but not one each", () => {
+test("duplicates from a neighbor whose request has moved cause rate-limited cancellations", () => {
   const { a, b, fetch, requests } = race(1);
   expect(fetch.takeCancellation(399, a)).toBe(false);
   requests(400);

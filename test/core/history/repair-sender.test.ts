@@ -86,7 +86,7 @@ describe("repairs", () => {
     expect(sent).toEqual(Array.from({ length: count }, (_, index) => index + 1));
   });
 
-  test("every want is served, even if it arrives before earlier ones are complete", () => {
+  test("every repair request is served, even if it arrives before earlier ones are complete", () => {
     const { sent, wanted, confirmed, run } = scene();
     for (let first = 1; first < count; first += 10) wanted(1, want(first, first + 9));
     for (let now = 1; now < 3_000; now += 10) {
@@ -96,7 +96,7 @@ describe("repairs", () => {
     expect(sent).toEqual(Array.from({ length: count }, (_, index) => index + 1));
   });
 
-  test("a repeated want does not duplicate repairs in flight", () => {
+  test("a repeated repair request does not duplicate repairs in flight", () => {
     const { sent, wanted, confirmed, run } = scene();
     wanted(1, want(1, count));
     run(1, 10);

@@ -113,7 +113,7 @@ describe("the sequencer", () => {
   test.each([
     { limit: { reorderMax: 3 }, loser: 1 },
     { limit: { reorderMaxBytes: 2_000 }, loser: 2 },
-  ])("space is measured by the limit that is exceeded: $limit", ({ limit, loser }) => {
+  ])("the publisher that uses most of the exceeded limit gets the gap: $limit", ({ limit, loser }) => {
     const { arrive, gaps } = make(limit);
     for (const seq of [2, 3, 4]) arrive(batch(1, 1, seq, 10));
     arrive(batch(2, 1, 2, 1_800));

@@ -90,7 +90,7 @@ describe("keepalive", () => {
     expect(world.sent).toEqual(["7 probe 4", "8 probe 5"]);
   });
 
-  test("keepalive doubts a silent neighbor after one probe, drops it after three, and drops a stopped one within 3 s", () => {
+  test("a silent neighbor is doubted after one probe and dropped after three, and a stopped one within 3 s", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[2]!);
     world.run(60_000);
@@ -165,7 +165,7 @@ describe("keepalive", () => {
   });
 
   test.each([1_500, 3_000])(
-    "a neighbor that sends data %i ms after a probe is unresponsive if no ack comes in as long again",
+    "a neighbor that sends data %i ms after a probe is unresponsive if it has not acked by twice that time",
     (gapMs) => {
       const { watch } = scene();
       watch.neighborUp(0, neighbors[0]!);

@@ -37,7 +37,7 @@ for (const [size, end] of [
   });
 }
 
-seededRuns("the last survivor dials the dead about once a second", 1, async (randomSeed) => {
+seededRuns("the last survivor dials dead peers about once a second", 1, async (randomSeed) => {
   const { world } = await star(20, randomSeed);
   const [survivor, ...others] = world.peers;
   for (const peer of others) world.of(peer).crash();

@@ -207,7 +207,7 @@ describe("mass failure", () => {
     expect(world.components()).toEqual([2]);
   });
 
-  test("survivors at their dial rate limit do not trade their dead contacts back and forth", () => {
+  test("survivors at their dial rate limit do not keep passing dead contacts to each other", () => {
     const world = new OverlayWorld(1, { helpsLonely: false }).startPeers(2, 500);
     let shuffles = 0;
     for (const { core } of world.peers) {

@@ -30,6 +30,6 @@ test.each([
   ["aaxxx", "a", "aa"],
   ["abbxx", "c", "abbxx"],
   ["xxxxx", "x", "xxxxx"],
-])("of neighbors with the IPs %s, a new one with %s takes the place of one of %s", (ips, ip, expected) => {
+])("among neighbors with the IPs %s, a newcomer with the IP %s evicts one of %s", (ips, ip, expected) => {
   expect(expendable([...ips], ip)).toBe(expected);
 });

@@ -178,7 +178,7 @@ test("no peer is suspected when a NAT forgets its connections, or a relay is kil
   expect(await scene.timeOf(scene.peers[8]!.ask("ping", ""))).toBeLessThan(500);
 });
 
-test("no other peer is suspected when the relay of a meeting freezes, though packets take 30 ms", async () => {
+test("no other peer is suspected when a relay in use freezes, even with a latency of 30 ms", async () => {
   for (const place of [0, 1, 2]) {
     const scene = await Scene.of(3, 9);
     scene.network.setLatency([30, 30]);
@@ -279,7 +279,7 @@ describe("six peers that only one outsider can't dial", () => {
   });
 });
 
-test("a forwarded port counts, though a peer behind the same NAT can't dial it", async () => {
+test("a peer with a forwarded port is dialable, even if a peer behind the same NAT can't dial it", async () => {
   const scene = await Scene.spread(1, 0);
   const inside = scene.enter();
   scene.network.setUndialable(inside.address, "drop", scene.peers[0]!.address);
@@ -335,7 +335,7 @@ test("a peer whose port is opened later becomes dialable, and keeps its tags thr
   expect(scene.said).toEqual(["undialable 3"]);
 });
 
-test("a peer that only later gets behind a firewall finds that out from an accusation", async () => {
+test("a peer that ends up behind a firewall later learns that from an accusation", async () => {
   const scene = await Scene.of(12, 0, "drop", { broadcast: { straightPeersMax: 0 } });
   scene.network.setUndialable(scene.peers[11]!.address, "refuse");
   await scene.run(60_000);

@@ -149,7 +149,7 @@ describe("announcements", () => {
       expect(message).toEqual({ type: "ihave", entries: [entry(9, 2, { count: 1_000 })] });
   });
 
-  test("a batch that has filled slowly does not look like a stall", () => {
+  test("announcing a batch that has filled slowly is not mistaken for a stall", () => {
     const { gossip, load, timers, take } = leaf();
     gossip(30_000, 0, 9, 2, batch(9, 2));
     gossip(35_000, 0, 9, 2, batch(9, 3, 1_000));
@@ -302,7 +302,7 @@ describe("trees", () => {
     expect(runTo(11_000)).toEqual([{ slot: 1, message: { type: "beacons", beacons: told } }]);
   });
 
-  test("a prune that crosses a graft changes nothing", () => {
+  test("a prune that crosses a graft in transit changes nothing", () => {
     const { beacons, gossip, receive, runTo } = leaf();
     beacons(30_000, 1, beacon(9, 0));
     expect(runTo(30_000).map(({ slot, message }) => [slot, message.type])).toContainEqual([1, "graft"]);

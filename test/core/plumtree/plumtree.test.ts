@@ -56,7 +56,7 @@ describe("the broadcast", () => {
     expect(forest.duplicates - before).toBeLessThan(0.0075 * 80 * 149);
   });
 
-  seededRuns("peers that publish now and then grow no trees", 1, (randomSeed) => {
+  seededRuns("peers that publish rarely do not build their own trees", 1, (randomSeed) => {
     const forest = new Forest(randomSeed, 150);
     forest.publish(0, { runMs: 10_000 });
     const before = forest.sent("beacons");

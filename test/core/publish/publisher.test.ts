@@ -262,7 +262,7 @@ describe("a publisher", () => {
   });
 
   test.each(["leaves", "stays silent"])(
-    "asks the first holders again if one that has fetched the message %s",
+    "the original receivers are asked for an ack again if a neighbor that fetched the message %s",
     (how) => {
       const world = scene();
       world.publish(1);

@@ -39,7 +39,7 @@ function failureAt(isOverloaded: boolean, linkedAt: number, { others = 1, isConn
   }
 }
 
-test("under overload, a message that needs a first handshake gets the time of that handshake", () => {
+test("under overload, the timeout of a message is extended by the handshake that it must wait for", () => {
   expect([failureAt(true, 2_000), failureAt(true, 18_000), failureAt(true, Infinity)]).toEqual([31, 31, 31]);
 });
 

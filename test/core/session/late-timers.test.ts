@@ -57,7 +57,7 @@ test.each([
 test.each([
   [1, false],
   [30, true],
-])("with a timer every %d ms, an idle link that has left something unanswered stays: %s", (stepMs, stays) => {
+])("with a timer every %d ms, an idle link with an unanswered frame stays open: %s", (stepMs, stays) => {
   const { links, runEvery } = linkedScene();
   links.close(link);
   links.doubt({ link });

@@ -154,7 +154,7 @@ test.each([
 test.each([
   ["that very record", 2, 0],
   ["an older one", 1, 1],
-])("a record that waits is sent to a neighbor only if it may lack it: after %s", (_name, incarnation, count) => {
+])("a queued record is sent only if the neighbor may lack it: it has sent %s", (_name, incarnation, count) => {
   const { io } = partIo();
   const sent = [];
   const news = new DirectoryGossip(

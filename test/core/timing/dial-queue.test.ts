@@ -78,7 +78,7 @@ test("backoffs that end while no permit is free cause no wakeups", () => {
   expect(io.timers.next).toBe(1_000);
 });
 
-test("maintenance waits until long queues have drained, and calls do not", () => {
+test("maintenance dials wait until long queues have drained, but dials for calls do not", () => {
   const { io, dials, run, started, request } = scene();
   io.load.penalize(0);
   for (const rttMs of [1, 2_000]) io.delays.measured(0, "neighbor", rttMs);
@@ -91,7 +91,7 @@ test("maintenance waits until long queues have drained, and calls do not", () =>
   expect(started).toEqual(["call", "spare"]);
 });
 
-test("maintenance goes on, one dial at a time, behind the queues of a fleet that lacks links", () => {
+test("in a fleet that lacks links, maintenance dials continue one at a time despite long queues", () => {
   const { io, dials, run, started, request } = scene();
   io.load.penalize(0);
   for (const rttMs of [1, 800]) io.delays.measured(0, "neighbor", rttMs);

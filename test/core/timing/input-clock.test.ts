@@ -6,7 +6,7 @@ test.each([
   ["a frame", (core, now) => core.receive(now, 999, { type: "probe", nonce: 1 })],
   ["a change of tags", (core, now) => core.setProfile(now, { tags: { role: "a" } })],
   ["restored entries", (core, now) => core.restoreEntries(now, [], false)],
-])("a timer that is set in the past after %s is due at that input, so it shows no stall", async (_name, input) => {
+])("a timer set in the past after %s is due at that input's time, and counts as no stall", async (_name, input) => {
   const add = vi.spyOn(Timers.prototype, "add");
   onTestFinished(() => add.mockRestore());
   const world = new ApiWorld();

@@ -6,7 +6,7 @@ test.each([
   [1_000, 2_000],
   [5_000, 5_000],
   [60_000, 8_000],
-])("an overload of %i ms counts as over after a calm of %i ms", (overloadMs, calmMs) => {
+])("an overload of %i ms ends after %i ms without load", (overloadMs, calmMs) => {
   const timers = new Timers();
   for (let now = 0; now <= overloadMs; now += 500) timers.load.penalize(now);
   timers.run(overloadMs + calmMs - 1);
@@ -59,7 +59,7 @@ test.each([
   expect([load.scale(1, 10_000 + forMs - 1), load.scale(1, 10_000 + forMs)]).toEqual([4, 1]);
 });
 
-test("a stall stops the clock of the waits that span it, and of no later one", () => {
+test("a stall extends the deadlines of waits in progress, but not of later waits", () => {
   const load = new LocalLoad();
   load.timerFired(0, 0);
   load.timerFired(60_000, 59_400);

@@ -15,7 +15,7 @@ test.each([
   [100, 600],
   [800, 900],
   [60_000, 2_400],
-])("a reply after %i ms gives that peer a timeout of %i ms, and no other", (rttMs, timeoutMs) => {
+])("a reply after %i ms sets the timeout to %i ms for that peer only", (rttMs, timeoutMs) => {
   const { delays, timeoutOf } = scene();
   delays.measured(1_000, slow, rttMs);
   expect([slow, quick, stranger].map((id) => timeoutOf(id))).toEqual([timeoutMs, 600, 600]);
@@ -28,7 +28,7 @@ test("one stall of a peer is forgotten within seconds", () => {
   expect(timeoutOf(slow, 8_000)).toBe(600);
 });
 
-test("three late peers are an overload, and two are not", () => {
+test("late replies from three peers count as an overload, but from two do not", () => {
   const { delays, load } = scene();
   const factors = [slow, quick, third].map((id) => {
     delays.measured(1_000, id, 300);
@@ -42,14 +42,14 @@ test.each([
   ["a large, running network", 20, 60_000, [2_400, 2_400, 600]],
   ["a fleet that has just started", 20, 2_000, [2_400, 600, 600]],
   ["a small network", 5, 60_000, [600, 600, 600]],
-])("a newcomer to %s has its own timeouts", (_name, peerCount, uptimeMs, expected) => {
+])("a newcomer to %s gets timeouts that don't affect other peers", (_name, peerCount, uptimeMs, expected) => {
   const { delays, timeoutOf } = scene();
   delays.joined(0, slow, peerCount, uptimeMs);
   expect([1_000, 29_000, 30_000].map((since) => timeoutOf(slow, since))).toEqual(expected);
   expect(timeoutOf(quick)).toBe(600);
 });
 
-test("an unanswered probe shows a queue before its reply does", () => {
+test("an unanswered probe reveals a queue before its reply arrives", () => {
   const { delays, load, timers } = scene();
   delays.probed(1_000, slow);
   load.penalize(2_000);

@@ -79,7 +79,7 @@ seededRuns("a peer that lacks one neighbor seldom dials for it, and never while 
   expect(calm).toBeLessThan(10);
 });
 
-test("a newcomer that has a neighbor queues at one slow start address at a time", () => {
+test("a newcomer that has a neighbor waits for only one slow start address at a time", () => {
   const world = new LoadedWorld(1, { helpsLonely: false });
   const contacts = Array.from({ length: 8 }, () => world.startPeer([]));
   for (const { process } of contacts) process.freeze();

@@ -18,7 +18,7 @@ test("due timers run once each, in the order of the list", () => {
 test.each([
   [Infinity, 0],
   [1_000, 3_950],
-])("a timer due at %d that is set in the past shows a stall of %i ms", (dueAt, stalledMs) => {
+])("a timer due at %d that is moved into the past reports a stall of %i ms", (dueAt, stalledMs) => {
   const timers = new Timers();
   const timer = timers.add("send-news", () => {});
   timer.set(dueAt);

@@ -33,7 +33,7 @@ test("a peer that leaves on waking, after its neighbor has dropped it, causes ne
   expect(replace()).toEqual({ end: "leave", gaps: [] });
 });
 
-test("messages that only the survivor has do not void the goodbye", () => {
+test("a goodbye causes no gap for messages that only the surviving peer has", () => {
   const { world, survivor, sleeper, replace } = afterFreeze();
   world.publish(survivor);
   world.leave(sleeper);

@@ -12,13 +12,13 @@ function follow(guess: string): { moves: string[]; connect(localAddress: string,
   };
 }
 
-test("connections within the machine replace a guess once", () => {
+test("local connections replace the guessed IP only once", () => {
   const { moves, connect } = follow("192.0.2.1");
   for (let round = 0; round < 3; round++) for (const ip of ["192.0.2.7", "192.0.2.8", "2001:db8::7"]) connect(ip);
   expect(moves).toEqual(["192.0.2.7"]);
 });
 
-test("the first connection to another machine decides", () => {
+test("the first connection to another machine determines the peer's own IP", () => {
   const { moves, connect } = follow("192.0.2.1");
   connect("192.0.2.1");
   connect("192.0.2.7");

@@ -150,7 +150,7 @@ test("a peer that leaves sends the waiting fragments without their acks", () => 
   expect(types()).toEqual(["repair", "disconnect"]);
 });
 
-test("waiting fragments congest a link, and far too many go to the socket, which has its own limit", () => {
+test("queued fragments congest a link, and an excess goes to the socket, which has its own limit", () => {
   const { sender, carryAll } = linked();
   const gossip = { type: "gossip", tree: contact.id, round: 1, batch: large.batch };
   sender.send(gossip, gossip);
@@ -170,7 +170,7 @@ test("control frames and announcements overtake a backlog of medium batches", ()
   expect(types()).toEqual([...Array(3).fill("gossip"), "ihave", "ack", ...Array(17).fill("gossip"), "probe"]);
 });
 
-test("a frame ends on its own channel after another has passed it, and a closed channel's backlog is dropped", () => {
+test("an overtaken frame is completed on its own channel, and a closed channel's backlog is dropped", () => {
   const { sender, reader, carryAll } = linked();
   sender.queue.send(0, large, 1);
   sender.queue.send(0, { type: "gossip", tree: contact.id, round: 1, batch: large.batch }, 3);

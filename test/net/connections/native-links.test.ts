@@ -342,7 +342,7 @@ test.each([
 test.each([
   [0, 1],
   [100, 8],
-])("of eight steps of progress %i ms apart, the core receives %i", async (apartMs, expected) => {
+])("eight progress steps %i ms apart cause %i reports to the core", async (apartMs, expected) => {
   const toy = await startToy();
   let told = 0;
   Object.assign(toy.core, { receiving: () => told++ });

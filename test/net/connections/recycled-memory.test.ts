@@ -48,7 +48,7 @@ test("a full history needs no new buffers", async () => {
   expect(buffers.size).toBe(2);
 });
 
-test("batches that wait for their turn keep their bytes, and so does one that is dropped as it arrives", async () => {
+test("batches keep their bytes while they await delivery, even if they are evicted on arrival", async () => {
   const history = new History({ ...config, retainedPerOriginMax: 1 });
   const heard: unknown[] = [];
   const sequencer = new Sequencer(config, history, { ordered: (batch) => heard.push(numberOf(batch)), giveUp() {} });

@@ -38,7 +38,7 @@ test("a relay copies all bytes in both directions, and forgets the connection wh
   await until(() => relay.size === 0, "the relay has no sockets");
 });
 
-test("sockets whose meeting no member has asked for are closed, and get nothing", async () => {
+test("sockets that no member has asked the relay to pair are closed, and receive nothing", async () => {
   const { relay, visit } = await scene();
   relay.host("f".repeat(32));
   const waiting = visit(false);

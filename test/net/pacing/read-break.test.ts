@@ -31,6 +31,6 @@ test("the next handler waits until bulk data stops arriving", async () => {
   expect(await breakMs(35)).toBe(40);
 });
 
-test("an endless stream delays the next handler by a tenth of the last one's time", async () => {
+test("an endless stream delays the next handler by a tenth of the previous handler's duration", async () => {
   expect(await breakMs(Number.POSITIVE_INFINITY)).toBe(100);
 });

@@ -27,7 +27,7 @@ function flooded(names, reads, readMs, { lastStallMs = 0, betweenMs = 0 } = {}) 
   return handled;
 }
 
-test("bulk reads give way after a slice, and their sockets take turns", async () => {
+test("bulk reads yield after a time slice, and their sockets take turns", async () => {
   const handled = flooded("abc", 4, 6);
   const turns = [];
   for (let count = 0; count < 7; count++) {
@@ -51,7 +51,7 @@ test("the application's work between two reads does not use their slice up", () 
   expect(flooded("ab", 4, 1, { betweenMs: 1_000 }).join("")).toBe("aaaabbbb");
 });
 
-test("a process with long turns reads for a tenth of each, and resumes several sockets in one", async () => {
+test("a process with long turns spends a tenth of each on reads, and resumes several sockets per turn", async () => {
   const handled = flooded("abc", 6, 6, { lastStallMs: 300 });
   expect(handled.splice(0).join("")).toBe("aaaaabc");
   await turn();

@@ -30,7 +30,7 @@ test("punctual ticks show no stall", () => {
   expect(stalls.stalledMs).toBe(0);
 });
 
-test("bytes may have waited for the stall before the last tick, and for the one since", () => {
+test("the reported stall is the sum of the stalls before and since the last tick", () => {
   const { stalls, block, tickAfter } = watched();
   tickAfter(1_200);
   expect(stalls.stalledMs).toBe(1_200);
@@ -41,7 +41,7 @@ test("bytes may have waited for the stall before the last tick, and for the one 
   expect(stalls.stalledMs).toBe(0);
 });
 
-test("the first bytes may have waited for an unmeasured stall, which only a timed ack assumes", () => {
+test("before the first tick, an unmeasured stall is assumed only for timed acks", () => {
   const { stalls } = watched();
   expect(stalls.stalledMs).toBe(0);
   stalls.timingAcks();

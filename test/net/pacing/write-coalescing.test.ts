@@ -49,7 +49,7 @@ test("the batches of a loop that awaits publish share a write for up to 3 ms", (
   expect(Math.max(...waitsMs)).toBe(3);
 });
 
-test("batches that come once a millisecond wait no longer than that, also after such a loop", () => {
+test("batches that come once a millisecond wait at most a millisecond, even after a publish loop", () => {
   const { waitsMs } = stream([...Array(30).fill(3), ...Array(110).fill(1)]);
   expect(Math.max(...waitsMs.slice(-100))).toBeLessThanOrEqual(1);
 });

@@ -23,7 +23,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-test("an intermediate authority accepts its own certificates, and no others of its root", async () => {
+test("trusting an intermediate CA accepts its certificates, but no others from the same root", async () => {
   const ca = team.own;
   const first = await startTestPeer({ tls: { ...team.issue("first"), ca } });
   const peers = [first.address];
@@ -72,7 +72,7 @@ test.each<[string, TlsOptions, RegExp]>([
   });
 });
 
-test("a seed needs only to be a server, and a peer that dials only to be a client", async () => {
+test("a seed's certificate needs only server usage, and a dial-only peer's only client usage", async () => {
   const [server, client] = [team.issue("s", { usage: "serverAuth" }), team.issue("c", { usage: "clientAuth" })];
   await expect(createSeed({ tls: client })).rejects.toThrow(/for clients only/);
   const seed = closedAtEnd(await createSeed({ tls: server }));

@@ -121,7 +121,7 @@ test("new certificate files take effect once they match each other", async () =>
   expect(told).toHaveLength(1);
 });
 
-test("an expiring certificate causes a warning, and after expiry the process runs unready and peers close its links", async () => {
+test("a certificate warns before it expires, and then its process is unready and loses its links", async () => {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   const end = Date.now() + 80_000;
   const tls = ours.issue("short", { from: end - 600_000, to: end });

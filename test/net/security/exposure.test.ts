@@ -106,7 +106,7 @@ test.each([
     },
   ],
 ])(
-  "with %s they listen on all interfaces, advertise what they are told to, and find each other",
+  "with %s, peers listen on all interfaces, advertise what they are told to, and find each other",
   async (_what, make) => {
     const security = make();
     await using seed = await createSeed(security);

@@ -54,7 +54,7 @@ test("the operator chooses the group of the key exchange", async () => {
   expect(socket.getEphemeralKeyInfo()).toMatchObject({ name: "secp521r1" });
 });
 
-test("a certificate is read without a parser, and not if any byte differs", () => {
+test("a certificate in the expected form is read without a parser, but not if any byte differs", () => {
   const identity = createIdentity();
   const rawOf = (authority = ours) => new X509Certificate(trustSecrets(identity, [authority]).credentials.cert).raw;
   const read = (raw: Buffer) => certifiedKeyOf(raw, issuer, idOfKeyBytes);

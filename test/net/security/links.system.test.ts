@@ -215,7 +215,7 @@ async function slowHandshake(host = "127.0.0.1") {
   return { from, to, gate, dial, close, first };
 }
 
-test("dials to a slow program share one handshake, though the first is given up", async () => {
+test("dials to a slow peer share one handshake, even if the first dial is cancelled", async () => {
   const { from, to, gate, dial, close, first } = await slowHandshake();
   const [second, third] = [dial(), dial()];
   close(first);
@@ -227,7 +227,7 @@ test("dials to a slow program share one handshake, though the first is given up"
   expect([from.core.told, gate.accepted.length]).toEqual([[`up ${third} native`], 1]);
 });
 
-test("a dial that has waited for a handshake gets a connection of its own if the first stays", async () => {
+test("a dial that waited for a handshake gets its own connection if the first dial is not cancelled", async () => {
   const { from, gate, dial, first } = await slowHandshake();
   const second = dial();
   gate.open();

@@ -3,7 +3,7 @@ import type { Peer } from "../../../src/api/peer.js";
 import { createSecret } from "../../../src/net/security/secret.js";
 import { createPeer } from "../../../src/runtime/create-peer.js";
 
-test("values stay while a network gets its first secret, whichever step has written them", async () => {
+test("map values survive the rollout of a network's first secret, whichever step wrote them", async () => {
   const secret = createSecret();
   const peers: Peer[] = [];
   onTestFinished(async () => void (await Promise.all(peers.map((peer) => peer.close()))));

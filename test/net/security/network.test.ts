@@ -157,7 +157,7 @@ test("a secret is read the same from a variable with a trailing newline and from
   }
 });
 
-test("a changed secret file is applied, an unusable or world-readable one is reported once, and a failed start stops watching", async () => {
+test("a changed secret file applies, a bad or exposed one warns once, and a failed start stops watching", async () => {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   const folder = tempFolder();
   const file = join(folder, "secret.txt");

@@ -117,7 +117,7 @@ test("a passphrase in a legacy encoding is refused, but a comment in it does no 
   expect(await fingerprintsOf({ secret: { file } })).toEqual(await fingerprintsOf({ secret }));
 });
 
-test("quotation marks that an env file has left stay, and cause one warning that does not repeat the text", async () => {
+test("quotes left over from an env file are kept, and cause one warning that does not show the secret", async () => {
   const emitted = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   const quoted = '"correct horse battery staple"';
   expect([secretIn(quoted, "A_SECRET"), secretIn(quoted, "A_SECRET")]).toEqual([quoted, quoted]);

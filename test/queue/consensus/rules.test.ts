@@ -21,7 +21,7 @@ test("rule 1: replicas that are not voters elect no leader, confirm no write and
   expect(register.read("A")).toBe("1,2,");
 });
 
-test("rule 1: a leader without a seat does not count itself", () => {
+test("rule 1: a leader that is not a voter does not count toward its own majority", () => {
   const register = started();
   expect([register.elect("D", "B"), register.elect("D", "BC")]).toEqual([false, true]);
   register.write("D");
@@ -31,7 +31,7 @@ test("rule 1: a leader without a seat does not count itself", () => {
   expect(register.confirmed).toBe("1,2,");
 });
 
-test("rule 2: a wiped replica does not vote in its earlier seat", () => {
+test("rule 2: a wiped replica does not keep its earlier vote", () => {
   const register = started();
   register.write("A");
   register.copy("A", "B");
@@ -102,7 +102,7 @@ test("a candidate waits for the lease of a leader that has not voted for it", ()
   expect([register.of("B")!.phase, register.read("A")]).toEqual(["elected", undefined]);
 });
 
-test("a majority must confirm the change after which none is needed", () => {
+test("a change that removes the need for a majority must itself be confirmed by a majority", () => {
   const register = started();
   register.setVoters("A", "AB");
   register.copy("A", "D");

@@ -26,7 +26,7 @@ describe("Demers' table", () => {
     },
   );
 
-  test("is a target only at its published size, and a comparison at other sizes", () => {
+  test("is a target only at the published network size, and just a comparison at other sizes", () => {
     expect(measure("demers", { kinds: ["k1"] }).get("residue-k1")).toMatchObject({
       published: 0.18,
       goal: 0.18,

@@ -116,7 +116,7 @@ test("shrinking drops the processors and their overloads, unless the failure nee
   expect(await shrunk("overload")).toMatchObject({ processors: { cores: 1 }, steps: [{ do: "overload" }] });
 });
 
-describe("peers that compete with other programs for their cores are not declared dead by peers without overload", () => {
+describe("peers that compete for CPU are not declared dead by peers that are not overloaded", () => {
   const crowded = regression("crowded-cores");
 
   test("in the saved scenario that found this bug", () => {

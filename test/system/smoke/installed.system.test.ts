@@ -102,7 +102,7 @@ describe("npm install hearsay", () => {
     );
   });
 
-  test("is one copy in Node.js, whether it is imported or required", async () => {
+  test("is loaded only once in Node.js, whether it is imported or required", async () => {
     expect(await run(process.execPath, "one-copy.cjs")).toBe("true\n");
   });
 

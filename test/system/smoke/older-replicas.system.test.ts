@@ -35,7 +35,7 @@ for (const release of compatibleReleases.slice(compatibleReleases.indexOf(releas
       await expectPlainCalls(queue);
     });
 
-    test("it opens a file whose jobs have durations, and leaves no outdated one after a retry", async () => {
+    test("it opens a file whose jobs have durations, and leaves no stale duration after a retry", async () => {
       const options = { file: join(tempFolder(), "mail.queue"), copies: 1 };
       const refuse = () => Promise.reject(new Error("refused"));
       const before = await (await start(library)).open(options);

@@ -293,7 +293,7 @@ describe.skipIf(!hasBrowser()).each(screens)("the Queues tab on %s", (_screen, o
     expect(complaints).toEqual([]);
   });
 
-  test("a process that runs alone begins with its queues and their failures, and counts no finished tools", async () => {
+  test("the first page of a lone process shows its queues and their failures, and counts no exited tools", async () => {
     const shared = { network: `${network}-alone`, dataDir: tempFolder() };
     const alone = closedAtEnd(await createPeer(shared));
     await addFailedJobs(await openQueue(alone, "mail"), ["a"], "mailbox full");

@@ -16,7 +16,7 @@ function fileOf(plan: Plan): string {
 }
 
 describe.runIf(hasRelease(releases["0.5"]))("a comparison", () => {
-  test("counts the harm that a partition excuses on both sides, and writes both histories", async () => {
+  test("counts harm in both releases even if a partition excuses it, and writes both histories", async () => {
     const plan = fileOf({
       ...deployment,
       slots: [{ concurrency: 1 }, { concurrency: 0 }, { concurrency: 0 }],
@@ -34,7 +34,7 @@ describe.runIf(hasRelease(releases["0.5"]))("a comparison", () => {
     for (const file of [trace, `${trace}.base`]) expect(readFileSync(file, "utf8")).toContain('"event":"gap"');
   });
 
-  test("with release 0.5 runs the plans of queues that it can, and says how many it can't", async () => {
+  test("with release 0.5 runs the queue plans that it supports, and counts the skipped ones", async () => {
     const { code, stdout, stderr } = await runChecker("--compare", "0.5", "--workload", "queues", "--runs", "2");
     expect(stdout, stderr).toContain("left out, because they need what 0.5 lacks: 1 plans\n1 plans compared with 0.5");
     expect(code).toBe(0);

@@ -17,7 +17,7 @@ test("errors count even during an outage, unless the handler was meant to throw"
   expect(harmOf(story.history)?.failedCalls).toBe(4);
 });
 
-test("a message is lost for each lasting subscriber without it, even with a gap", () => {
+test("a message counts as lost for each lasting subscriber that missed it, even if a gap was reported", () => {
   const story = new Story([{}, {}, { topic: "publish" }, { topic: "other" }, { isBystander: true }, {}]);
   story.run(5_001, 1, story.call(5_000, 1, { kind: "publish" }, resolved), "listener");
   story.call(5_000, 1, { kind: "publish" }, { at: 9_000, code: "timeout" });
@@ -32,7 +32,7 @@ test("a direct message is lost only for its receiver", () => {
   expect(harmOf(story.history)?.lostMessages).toBe(1);
 });
 
-test("a death is false until its process ends, even in a partition", () => {
+test("a death counts as false while the process still runs, even in a partition", () => {
   const story = new Story(three).outage(4_000, { do: "partition", slot: 1, others: [0], forMs: 9_000 });
   story.add(8_000, 1, { event: "dead", subject: "p2" }).add(9_000, 2, { event: "ending", how: "crash" });
   expect(harmOf(story.add(9_500, 3, { event: "dead", subject: "p2" }).history)?.falseDeaths).toBe(1);

@@ -73,7 +73,7 @@ describe("a key", () => {
   test.each([
     [missing, true],
     [found, false],
-  ])("without a job may answer update with %o: %s", (result, isValid) => {
+  ])("without a job answers update with %o (valid: %s)", (result, isValid) => {
     const story = new ModelStory();
     story.onKey(20, "update", { delayMs: hourMs }, result);
     expect(story.isValid).toBe(isValid);
@@ -128,7 +128,7 @@ describe("a key", () => {
   test.each([
     [timedOut, true],
     [{ job: "a" }, false],
-  ])("may have a doubtful job whose add has ended with %o: %s", (result, isValid) => {
+  ])("has a doubtful job whose add ended with %o (valid: %s)", (result, isValid) => {
     const story = new ModelStory();
     expect(story.gets(30, "a", story.adds(20, "a", {}, result), { state: "doubtful" }).isValid).toBe(isValid);
   });
@@ -138,7 +138,7 @@ describe("a key", () => {
     [{ priority: 0 }, false],
     [{ dueInMs: hourMs }, false],
     [{ state: "waiting" }, false],
-  ])("shows all fields of the last update, apart from %o: %s", (change, isValid) => {
+  ])("shows all fields of the last update, apart from %o (valid: %s)", (change, isValid) => {
     const story = new ModelStory();
     const add = story.adds(20, "a");
     const writer = story.onKey(21, "update", { bytes: 1, priority: 7, delayMs: 2 * hourMs }, found);
@@ -150,7 +150,7 @@ describe("a key", () => {
     [{ limit: 1 }, 1, true],
     [{ limit: 2 }, 1, false],
     [{ state: "failed" }, 1, true],
-  ])("may keep its delayed job after a purge with %o has deleted %i: %s", (options, count, isValid) => {
+  ])("keeps its delayed job after a purge with %o has deleted %i (valid: %s)", (options, count, isValid) => {
     const story = new ModelStory();
     const add = story.adds(20, "a");
     story.does(21, { kind: "purge", state: "delayed", ...options }, { count });
@@ -183,7 +183,7 @@ describe("a job", () => {
     expect(story.freezes(22, 0, 18).runs(40, "a", add).isValid).toBe(false);
   });
 
-  test("may start after a postponement only if it can have been on its way to a frozen worker", () => {
+  test("may start after a postponement only if it could have been in transit to a frozen worker", () => {
     const { story, add } = postponed(35);
     expect(story.runs(40, "a", add).isValid).toBe(false);
     expect(story.freezes(29, 3, 11).isValid).toBe(true);
@@ -208,7 +208,7 @@ describe("a job", () => {
     [25.5, true],
     [30, false],
     [41, true],
-  ])("may start at %d s with a pause from 25 s to 40 s: %s", (atS, isValid) => {
+  ])("starts at %d s, with a pause from 25 s to 40 s (valid: %s)", (atS, isValid) => {
     const story = new ModelStory();
     story.does(25, { kind: "pause" });
     story.does(40, { kind: "resume" });
@@ -218,7 +218,7 @@ describe("a job", () => {
   test.each([
     [1_000, true],
     [10_000, false],
-  ])("with a delay of %i ms may have left a leader before it froze and missed a pause: %s", (delayMs, isValid) => {
+  ])("with a delay of %i ms starts during a pause that a frozen leader missed (valid: %s)", (delayMs, isValid) => {
     const story = new ModelStory().freezes(22, 0, 18);
     story.does(28, { kind: "pause" });
     expect(story.runs(40, "a", story.does(20, { kind: "add", delayMs }, { job: "a" })).isValid).toBe(isValid);
@@ -228,7 +228,7 @@ describe("a job", () => {
 test.each([
   [3, true],
   [1, false],
-])("a purge of 2 of 5 jobs may leave %i: %s", (count, isValid) => {
+])("a purge of 2 of 5 jobs leaves %i (valid: %s)", (count, isValid) => {
   const story = new ModelStory();
   for (const job of "abcde") story.does(20, { kind: "add", delayMs: hourMs }, { job });
   story.does(21, { kind: "purge", state: "delayed", limit: 2 }, { count: 2 });
@@ -239,7 +239,7 @@ test.each([
 test.each([
   [1, false],
   [2, true],
-])("the settings may be those of call %i of 2: %s", (concurrency, isValid) => {
+])("the settings are those of call %i of 2 (valid: %s)", (concurrency, isValid) => {
   const story = new ModelStory();
   for (const value of [1, 2]) story.does(20 + value, { kind: "configure", settings: { concurrency: value } });
   story.does(30, { kind: "settings" }, { settings: { concurrency } });
@@ -323,7 +323,7 @@ describe("when five replicas split", () => {
   test.each([
     [20, true],
     [65, false],
-  ])("no side may have forgotten settings from %i s: %s", (atS, isWrong) => {
+  ])("one side has forgotten settings made at %i s (violation: %s)", (atS, isWrong) => {
     const story = split();
     story.does(atS, { kind: "configure", settings: { concurrency: 1 } });
     story.does(70, { kind: "settings" }, { settings: {} });
@@ -344,7 +344,7 @@ describe("when five replicas split", () => {
     [{ priority: 2, dueInMs: 2 * hourMs }, true],
     [{ priority: 1, dueInMs: 3 * hourMs }, true],
     [{ priority: 3, dueInMs: 2 * hourMs }, false],
-  ])("the payload of one update with %o mixes two calls: %s", (fields, isWrong) => {
+  ])("a job has the payload of one update and the fields %o (mixes two calls: %s)", (fields, isWrong) => {
     const story = split();
     const add = story.adds(20, "a");
     const writer = story.onKey(70, "update", { bytes: 1, priority: 1, delayMs: 2 * hourMs }, found);

@@ -104,7 +104,7 @@ describe("a lost job", () => {
   test.each([
     [true, undefined],
     [false, 1],
-  ])("is excused after a drain only if that has handed it over: %s", (isHandedOver, holder) => {
+  ])("is excused after a drain only if the drain has handed it over: %s", (isHandedOver, holder) => {
     const story = new QueueStory([memory, memory], 1).stores(20_100, 1).drains(30_000, 1, 100);
     if (isHandedOver) story.stores(30_050, 2);
     expect(story.kills(40_000, 2).unexplainedHolder).toBe(holder);
@@ -123,7 +123,7 @@ test.each([
   [100, 38_000, true],
   [100, 60_000, false],
   [25_000, 56_000, false],
-])("a last replica that gives up after %i ms, with a replacement at %i ms, is wrong: %s", (forMs, startMs, isWrong) => {
+])("a last replica gives up after %i ms, and is replaced at %i ms (violation: %s)", (forMs, startMs, isWrong) => {
   const story = new QueueStory([memory, {}], 1).drains(30_000, 1, forMs, "storage").starts(startMs, 0);
   story.drains(290_000, 3, 100, "storage");
   expect(story.violates(drainReportsLosses)).toBe(isWrong);
@@ -138,7 +138,7 @@ test("a loss report must not name a job that a running replica keeps", () => {
 test.each([
   [1, false],
   [2, true],
-])("a new replica that receives the backlog %i times is wrong: %s", (times, isWrong) => {
+])("a new replica receives the backlog %i times (violation: %s)", (times, isWrong) => {
   const story = new QueueStory([memory], 1, { bytes: 1_000_000 }).starts(30_000, 0, 1);
   expect(story.stores(31_000, 2, times * 1_000_000).violates(eachJobIsSentOnce)).toBe(isWrong);
 });
@@ -146,7 +146,7 @@ test.each([
 test.each([
   [1, false],
   [2, true],
-])("after a drain has interrupted attempt 1, attempt %i is wrong: %s", (attempt, isWrong) => {
+])("attempt %i follows after a drain has interrupted attempt 1 (violation: %s)", (attempt, isWrong) => {
   const story = new QueueStory([memory, { drainMs: 3_000 }], 1).drains(30_000, 2, 3_000, "timeout");
   story.runs(29_000, 2, 1, 33_000, { event: "threw", isAborted: true }).runs(34_000, 1, attempt, 40_000);
   expect(story.violates(interruptionIsFree)).toBe(isWrong);
@@ -176,7 +176,7 @@ test.each([
 test.each([
   [30_500, false],
   [33_000, true],
-])("a lone process whose file was taken over at 30 s and that starts a job at %i ms is wrong: %s", (atMs, isWrong) => {
+])("a lone process starts a job at %i ms, after losing its file at 30 s (violation: %s)", (atMs, isWrong) => {
   const story = new QueueStory([{ ...file, volume: 0 }], 1).starts(30_000, 0).runs(atMs, 1, 1, atMs + 10);
   expect(story.violates(fileHasOneOwner)).toBe(isWrong);
 });
@@ -185,7 +185,7 @@ test.each([
   [{ do: "full-disk" }, true],
   [{ do: "clock", byMs: hourMs }, true],
   [{ do: "freeze" }, false],
-])("a due job that waits next to an idle worker during %o is wrong: %s", (fault, isWrong) => {
+])("a due job waits next to an idle worker during %o (violation: %s)", (fault, isWrong) => {
   const story = heldByAll([file, file], 2).outage(19_000, { ...fault, slot: 1, forMs: 20_000 });
   expect(story.runs(40_000, 1, 1, 40_010).violates(dueJobsStart)).toBe(isWrong);
 });

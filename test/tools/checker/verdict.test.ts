@@ -23,7 +23,7 @@ function verdictOn(count: number, run: (plan: Plan) => Pair) {
 /** Mostly nothing or little, and now and then a burst. */
 const noiseOf = (dice: Dice): number => dice.between(0, dice.pick([0, 0, 3, 3, 20, 500]));
 
-test("the chance is the tail of a binomial distribution, also for thousands of plans", () => {
+test("chanceOf gives the tail of a binomial distribution, even for thousands of plans", () => {
   expect(chanceOf(0, 0)).toBe(1);
   expect(chanceOf(10, 0)).toBeCloseTo(1 / 1_024, 10);
   expect(chanceOf(3, 1)).toBeCloseTo(5 / 16, 10);
@@ -59,7 +59,7 @@ test("a regression in one plan of 300 fails, because it repeats with other timin
   expect(verdict).toMatchObject({ isWorse: true, worst: [{ randomSeed: 7, repeats: 10 }, {}, {}] });
 });
 
-test("repeats have fresh seeds, and end with the first one that is not worse", async () => {
+test("reruns use fresh seeds, and stop at the first result that is not worse", async () => {
   const [plan] = plans(1) as [Plan];
   const changed = [5, 5, 0];
   const run = vi.fn(async (repeat: Plan) => pairOf(repeat, 0, changed.shift()!));
@@ -67,7 +67,7 @@ test("repeats have fresh seeds, and end with the first one that is not worse", a
   expect(new Set([plan, ...run.mock.calls.flat()].map(({ randomSeed }) => randomSeed)).size).toBe(4);
 });
 
-test("an improvement passes, and repeats nothing", async () => {
+test("an improvement passes without reruns", async () => {
   const run = vi.fn();
   const pairs = plans(50).map((plan) => pairOf(plan, 9, 1));
   expect(await judge("gaps", pairs, run)).toMatchObject({ isWorse: false, betterPlans: 50, base: 450, changed: 50 });

@@ -91,7 +91,7 @@ test("a failure counts even if its job is cut off", async () => {
   expect(`${summary}`).toMatch(/FAILED long\n {2}wrong\n {2}Reproduce: again\n.*\n\d+ passed, 1 failed$/);
 });
 
-test("a file's next range follows its last one and fills a minute, unless the file has failed", async () => {
+test("a file's next seed range continues from its last one and takes a minute, unless the file failed", async () => {
   const { runs } = await search(10, { randomized: ["good", "bad"], failing: "bad" });
   const [one, two] = runs.filter(({ path }) => path === "good");
   expect(two).toMatchObject({ first: one.first + one.count, count: 60 });

@@ -100,7 +100,7 @@ describe("an error", () => {
     expect([reports(partition(0, [1, 2])), reports(partition(0, [1]))]).toEqual([false, true]);
   });
 
-  test("of a publish during a declared pause may be a timeout, but never alone", () => {
+  test("of a publish during a declared pause may be a timeout, but never the error 'alone'", () => {
     const paused = (forMs: number) => new Story([{}, { maxPauseMs: 10_000 }]).outage(20_000, freeze(1, forMs));
     expect(isReported(paused(8_000), { kind: "publish" }, "timeout")).toBe(false);
     expect(isReported(paused(3_000), { kind: "publish" }, "timeout")).toBe(true);
@@ -164,7 +164,7 @@ describe("progress", () => {
     ]);
   });
 
-  test("depends on a busy third subscriber only if that is far enough behind for backpressure", () => {
+  test("depends on a busy third subscriber only if that subscriber is far enough behind for backpressure", () => {
     const isLateBehind = (megabytes: number) => {
       const story = new Story(three);
       for (let at = 15_000; at < 60_000; at += 1_000)
@@ -304,7 +304,7 @@ describe("detection", () => {
     expect([reports(4_000), reports(15_000)]).toEqual([false, true]);
   });
 
-  test("is not due for a process that others can still reach, or that is back in time", () => {
+  test("is not required for a process that others can still reach, or that returns in time", () => {
     expect(isLate(new Story(four).outage(20_000, partition(3, [0], 200_000)), 0, [], [])).toBe(false);
     expect(isLate(new Story(four).outage(20_000, freeze(3)), 0, [], [])).toBe(false);
   });
