@@ -79,6 +79,30 @@ test("a queue in memory does not come to depend on the directories of another se
   await expect(network.until(billing.add("job"))).resolves.toBeTypeOf("string");
 });
 
+test.each([
+  ["after its first start", ""],
+  ["after a rolling restart", "de"],
+])("a service's own directories have the majority among those of another service %s", async (_when, restarted) => {
+  const { network, start, drain, crash, peersOf } = await machines("abc");
+  async function startBilling(name) {
+    await start(name);
+    const queue = await network.until(openQueue(peersOf(name)[0], "billing"));
+    await network.advance(2_000);
+    return queue;
+  }
+  await network.until((await startBilling("d")).add("job"));
+  await startBilling("e");
+  for (const name of restarted) {
+    await drain(name);
+    await startBilling(name);
+  }
+  await crash("abcde");
+  await startBilling("d");
+  const billing = await startBilling("e");
+  await network.until(billing.add("job"));
+  expect(await network.until(billing.counts())).toMatchObject({ waiting: 2 });
+});
+
 test("the directories of another service don't raise a chosen copies: 1 while its application restarts", async () => {
   const { network, start, drain, peersOf } = await machines("abcd");
   const open = () => network.until(openQueue(peersOf("d")[0], "billing", { copies: 1 }));

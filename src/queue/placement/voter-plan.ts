@@ -47,9 +47,11 @@ export function wantedVoters(current: readonly Voter[], nominees: readonly Nomin
   const hasOwnDirectory = binds || available.some(({ voter, isOwn }) => isOwn && voter.kind === "directory");
   const wanted: Voter[] = [];
   const costOf = (one: Nominee): number =>
-    32 * rankOf(one, hasOwnDirectory) +
-    16 * Number(!one.isAvailable && !one.isFilled) +
-    8 * Number(wanted.some((voter) => hostOf(voter) === hostOf(one.voter))) +
+    64 * rankOf(one, hasOwnDirectory) +
+    32 * Number(!one.isAvailable && !one.isFilled) +
+    16 * Number(wanted.some((voter) => hostOf(voter) === hostOf(one.voter))) +
+    // A binding list needs its majority to restart, so a service takes its seats back from those that stood in for it.
+    8 * Number(binds && !one.isOwn) +
     4 * Number(!one.isLeader) +
     2 * Number(!has(current, one.voter)) +
     Number(!one.isOwn);
