@@ -18,8 +18,14 @@ export function factoryOf(entryPoint: string, acquire: () => PeerLease): Backend
     // BullMQ 5 takes a connection class in this argument's place, and so calls the factory with `new`.
     if (new.target !== undefined) throw versionError(entryPoint, applicationCopy()?.version);
     const lease = acquire();
-    // Unit tests get no warning, because the application may still need its Redis connection outside of them.
-    if (lease.testClock === undefined) warnOfConnection(options.connection);
-    return createBackend(lease, name, options, withBlockingConnection ? { worker: asWorker(this) } : undefined);
+    try {
+      // Unit tests get no warning, because the application may still need its Redis connection outside of them.
+      if (lease.testClock === undefined) warnOfConnection(options.connection);
+      return createBackend(lease, name, options, withBlockingConnection ? { worker: asWorker(this) } : undefined);
+    } catch (error) {
+      // No backend exists to release the lease. The caller gets the first error, even if the release fails too.
+      lease.release(false).catch(() => {});
+      throw error;
+    }
   };
 }

@@ -1,5 +1,5 @@
 /** Warns about a worker's failed and stalled jobs. BullMQ only emits events for them, which may have no listener. */
-import { redactPayload } from "../api/messages/redaction.js";
+import { redactPayload, withoutPasswords } from "../api/messages/redaction.js";
 import { type Group, type JobView, messageOf, nameOf, repeatedCrashes, warnOfUnheard } from "../queue/internal.js";
 import type { Connection } from "./connection.js";
 
@@ -24,7 +24,7 @@ export class FailureWarnings {
     const group = this.#groupIfUnheard("failed");
     if (group === undefined) return;
     warnOfUnheard(group, "failure", () => {
-      const text = withoutData(messageOf(reason), data);
+      const text = withoutData(messageOf(reason, withoutPasswords), data);
       return `${this.#title(id)} has failed and will not be retried: ${text}. To see every failure, listen with worker.on("failed")`;
     });
   }

@@ -190,6 +190,7 @@ export class LocalNetwork {
     running.hasLeft = true;
     this.#end(running);
     this.#emit({ type: "left", peer: name });
+    for (const other of this.#peers.values()) this.#reportDeath(other);
     await running.peer.close();
     return true;
   }

@@ -1,5 +1,5 @@
 /** The parts of an error that logs and traces may show. */
-import { outgoingPayloads, redactPayload } from "../api/messages/redaction.js";
+import { outgoingPayloads, redactPayload, withoutPasswords } from "../api/messages/redaction.js";
 
 const messageCharactersMax = 1_000;
 
@@ -18,5 +18,5 @@ export function stackWith(error: unknown, message: string): string | undefined {
 /** Shortens an error message, and redacts the payload of `subject`, which is the message or call that failed. */
 export function redactedMessage(message: string, subject: object): string {
   const payload = "payload" in subject ? (subject.payload as Uint8Array) : outgoingPayloads.get(subject);
-  return redactPayload(message.slice(0, messageCharactersMax), payload ?? "");
+  return redactPayload(withoutPasswords(message).slice(0, messageCharactersMax), payload ?? "");
 }

@@ -4,7 +4,7 @@ import { detailOf, HearsayError } from "../errors.js";
 import { RecentResults, type SentReply } from "../jobs/recent-results.js";
 import { type Note, noteOf, writeNote } from "../messages/message-note.js";
 import { joined, PayloadCopies, text } from "../messages/payload.js";
-import { redactPayload } from "../messages/redaction.js";
+import { redactPayload, withoutPasswords } from "../messages/redaction.js";
 import { AnswerWait } from "../outbound/unicast.js";
 import { defaultTimeoutMs } from "./call.js";
 import { ChunkWindows } from "./chunk-windows.js";
@@ -231,7 +231,7 @@ export class ReplySender {
     run.isReported = true;
     const { topic, origin } = request;
     const who = kind === "work" ? "worker" : "responder";
-    const reason = redactPayload(textOf(error).slice(0, errorCharactersMax), request.payload);
+    const reason = redactPayload(withoutPasswords(textOf(error)).slice(0, errorCharactersMax), request.payload);
     const message = `the ${who} for ${JSON.stringify(topic)} has failed: ${reason}`;
     this.#sources.report({ type: "handler-error", kind, topic, origin, error, message });
   }

@@ -95,12 +95,16 @@ export function redactPayload(message: string, payload: Uint8Array | string): st
     if (host === undefined) return match;
     return redactHost(host) + match.slice(host.length).replace(words, hideQuoted);
   };
-  return message
-    .replace(urlPassword, "***")
+  return withoutPasswords(message)
     .split(parserExcerpt, 2)
     .map((part) => part.replace(diagnosesAndWords, redact))
     .join(placeholder)
     .replace(/\[payload\](?:.{0,4}\[payload\])+/g, placeholder);
+}
+
+/** Hides the passwords of URLs. Call it before cutting a message, because only the `@` after a password marks it. */
+export function withoutPasswords(message: string): string {
+  return message.replace(urlPassword, "***");
 }
 
 /** Matches a host in a string, but not as part of a longer word. */

@@ -4,7 +4,7 @@ import { Command } from "commander";
 import type { Latest } from "../../api/maps/shared-maps.js";
 import { textOf } from "../../observe/format.js";
 import { action } from "../action.js";
-import { exitFailed, exitFine } from "../exit-codes.js";
+import { exitFailed, exitFine, exitTimeout } from "../exit-codes.js";
 import { Failure, usageFailure } from "../failure.js";
 import type { ObserverOptions } from "../observer.js";
 import { contactOptions, portOption, secondsOption } from "../options/flags.js";
@@ -93,7 +93,9 @@ async function withMap(
   return withObserver(options, "stopped before the work was done", async (peer, output) => {
     const values = peer.latest(map);
     const signal = AbortSignal.timeout(options.timeout);
-    await withProgress(output, "waiting for the current values", values.ready({ signal }));
+    await withProgress(output, "waiting for the current values", values.ready({ signal })).catch((error: unknown) => {
+      throw signal.aborted ? new Failure(`the values of ${map} did not arrive in time`, exitTimeout, error) : error;
+    });
     await work(values, output);
     return exitFine;
   });

@@ -3,8 +3,10 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { readListenPlace } from "../../runtime/environment.js";
 import { countValue } from "./values.js";
 
-/** The value of `--redis`: a port, by default on loopback, or a Unix socket. */
-export type RedisAddress = { readonly host?: string; readonly port: number } | { readonly path: string };
+/** The value of `--redis`: a port, by default on loopback, or a Unix socket. `lastPort` only causes a warning. */
+export type RedisAddress =
+  | { readonly host?: string; readonly port: number; readonly lastPort?: number }
+  | { readonly path: string };
 
 /**
  * The options for Redis clients. The password has no flag, because every user of the machine can read command lines.
@@ -53,9 +55,10 @@ export function withRedisFlags(command: Command): Command {
 
 function redisValue(text: string): RedisAddress {
   if (/[/\\]/.test(text) && !text.includes("://")) return { path: text };
-  const { host, port } = readListenPlace(text) ?? {};
+  const { host, port, lastPort } = readListenPlace(text) ?? {};
   if (port === undefined) {
     throw new InvalidArgumentError("Expected a port, ip:port, or the path of a Unix socket, such as ./redis.sock.");
   }
-  return host === undefined ? { port } : { host, port };
+  const address = host === undefined ? { port } : { host, port };
+  return lastPort === undefined ? address : { ...address, lastPort };
 }

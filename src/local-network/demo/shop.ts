@@ -72,5 +72,5 @@ async function sendMail(job: Job): Promise<{ accepted: boolean }> {
 async function removeOldFailures(mail: Queue): Promise<void> {
   const ids: string[] = [];
   for await (const { id } of mail.failed({ waitMs })) ids.push(id);
-  await Promise.all(ids.slice(0, -failedJobsMax).map((id) => mail.remove(id, { waitMs })));
+  await Promise.all(ids.slice(0, -failedJobsMax).map((id) => mail.remove({ id }, { waitMs })));
 }

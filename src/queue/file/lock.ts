@@ -123,7 +123,8 @@ export class LockWatch {
       if (performance.now() - this.#last.seenAt < abandonedMs) return false;
       return JSON.parse(readFileSync(this.#path, "utf8")).isRenewed === true;
     } catch (error) {
-      return (error as NodeJS.ErrnoException).code === "ENOENT";
+      // A full disk leaves a lock empty or incomplete. Its owner would still renew it.
+      return error instanceof SyntaxError || (error as NodeJS.ErrnoException).code === "ENOENT";
     }
   }
 }

@@ -7,13 +7,13 @@ const stackCharactersMax = 2_000;
 /** A stack begins with the message, and a long one would leave no space for the frames. */
 const headCharactersMax = 200;
 
-/** The message, up to the limit for a stored error. */
-export function messageOf(error: unknown): string {
+/** The message, up to the limit for a stored error. `redact` gets it before it is cut. */
+export function messageOf(error: unknown, redact = (message: string): string => message): string {
   try {
     const { message, errors } = Object(error) as Partial<AggregateError>;
     // A refused connection to a host with several addresses is an AggregateError without a message.
     const text = String(message || (errors?.[0] instanceof Error ? errors.join("; ") : error));
-    return truncate(text === "[object Object]" ? JSON.stringify(error) : text, errorCharactersMax);
+    return truncate(redact(text === "[object Object]" ? JSON.stringify(error) : text), errorCharactersMax);
   } catch {
     return "the handler threw a value that can't be converted to a string";
   }

@@ -1,6 +1,6 @@
 /** Runs a queue's jobs. Attempts and results outlive a leader, and are reported to the next one. */
 import { closedError, detailOf, HearsayError } from "../../api/errors.js";
-import { redactPayload } from "../../api/messages/redaction.js";
+import { redactPayload, withoutPasswords } from "../../api/messages/redaction.js";
 import { Queue } from "../../core/collections/queue.js";
 import type { Address } from "../../core/model/address.js";
 import type { PeerId } from "../../core/model/identity.js";
@@ -335,7 +335,7 @@ export class Worker {
     this.#finish(attempt, { outcome: kind, error: text, stack });
     // The attempt has timed out or been handed back before, or its job is gone.
     if (signal.aborted) return;
-    const reason = redactPayload(text, payload);
+    const reason = redactPayload(messageOf(error, withoutPasswords), payload);
     const isLast = isLastAttempt(record, attempt.state, kind);
     const event = failureEventOf({ queue: topic, jobId: job.id, attempt: job.attempt, isLast, error }, reason);
     hooks.emit(event);

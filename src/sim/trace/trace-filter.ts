@@ -85,8 +85,10 @@ function describeEvent(line: TraceLine, fields: Readonly<Record<string, unknown>
       return `#${fields.first} to #${fields.last} of ${names.nameOf(fields.origin)}`;
     case "given":
       return `#${fields.seq} of ${names.nameOf(fields.origin)}`;
-    case "lacks":
-      return `#${fields.seq} of ${names.nameOf(fields.origin)}, which peer ${fields.keeper} keeps`;
+    case "lacks": {
+      const kept = fields.keeper === undefined ? "" : `, which peer ${fields.keeper} keeps`;
+      return `#${fields.seq} of ${names.nameOf(fields.origin)}${kept}`;
+    }
     case "directory":
       return `${names.nameOf(fields.subject, fields.address)} is ${fields.status}`;
     case "started":

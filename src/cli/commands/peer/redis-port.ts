@@ -22,10 +22,11 @@ export async function prepareRedis(flags: RedisFlags & SecretOptions): Promise<O
     if (idle !== undefined) throw usageFailure(`${flagOf(idle)} has no effect without --redis`);
     return undefined;
   }
-  const options = optionsOf(flags);
+  const { lastPort, ...options } = optionsOf(flags);
   // Loaded now, because loading would block a peer that is already running.
   const { serveRedis } = await import("../../../redis/index.js");
   return async (peer, output, onWarning) => {
+    if (lastPort !== undefined) output.warning(`--redis takes no range, so only port ${options.port} is used`);
     const server = await serveRedis(peer, { ...options, onWarning }).catch((error: unknown) => {
       const { danger } = ((error instanceof HearsayError && error.cause) || {}) as { danger?: string };
       throw danger === undefined ? error : usageFailure(`${danger}: ${remedies}`);
@@ -36,7 +37,7 @@ export async function prepareRedis(flags: RedisFlags & SecretOptions): Promise<O
   };
 }
 
-function optionsOf(flags: RedisFlags & SecretOptions): RedisOptions {
+function optionsOf(flags: RedisFlags & SecretOptions): RedisOptions & { readonly lastPort?: number } {
   const { redisPasswordFile: file, redisTlsCert: cert, redisTlsKey: key } = flags;
   if ((cert === undefined) !== (key === undefined)) {
     throw usageFailure("--redis-tls-cert and --redis-tls-key must be given together");

@@ -41,7 +41,7 @@ export function runShow(name: string, keyOrId: string, options: ObserverOptions)
     const found = await jobWithOptions(peer, queue, keyOrId, call);
     if (found === undefined) throw missingFailure(output, name, "job", keyOrId);
     const { job } = found;
-    const log = await queue.logs(job.id, call);
+    const log = await queue.logs({ id: job.id }, call);
     output.jsonLine({ ...jobFields(job), options: found.options, log });
     for (const line of jobText(job, peer)) output.line(line);
     for (const [index, line] of (job.stack?.split("\n") ?? []).entries())

@@ -138,7 +138,8 @@ export async function runJobs(
     const ids = [...unique];
     let changed = 0;
     const apply = async (id: string): Promise<void> => {
-      const done = await queue[action](id, { waitMs });
+      // A listed job may be gone by now, and a string would then match another job that has this id as its key.
+      const done = await queue[action](isAll ? { id } : id, { waitMs });
       output.jsonLine({ id, done });
       if (done) {
         changed++;

@@ -1,0 +1,50 @@
+/** What commands ask of a peer, a queue or a server, and what they make of the answers. */
+import { Command } from "commander";
+import { expect, test, vi } from "vitest";
+import { HearsayError } from "../../src/api/errors.js";
+import { getCommand, setCommand } from "../../src/cli/commands/latest-commands.js";
+import { prepareRedis } from "../../src/cli/commands/peer/redis-port.js";
+import { runJobs } from "../../src/cli/commands/queue/change.js";
+import { failureOf } from "../../src/cli/failure.js";
+import { withRedisFlags } from "../../src/cli/options/redis-flags.js";
+
+const given = vi.hoisted(() => ({
+  peer: {},
+  queue: {},
+  serveRedis: vi.fn(async () => ({ url: "" })),
+  output: { line() {}, jsonLine() {}, note() {}, event() {}, waitForDrain() {}, warning: vi.fn() },
+}));
+vi.mock("../../src/cli/observer.js", () => ({
+  withObserver: (_options, _text, work) => work(given.peer, given.output),
+}));
+vi.mock("../../src/cli/commands/queue/observer-queue.js", () => ({
+  withObserverQueue: (_name, _options, work) => work(given.queue, given.output),
+}));
+vi.mock("../../src/redis/index.js", () => ({ serveRedis: given.serveRedis }));
+
+test.each(["remove", "retry"] as const)("%s matches keys only for jobs that the user names", async (action) => {
+  const change = vi.fn(async (_job) => true);
+  given.queue = { failed: () => [{ id: "a" }], [action]: change };
+  await runJobs(action, "mail", [], { allFailed: true });
+  await runJobs(action, "mail", [], { allDoubtful: true });
+  await runJobs(action, "mail", ["a"], {});
+  expect(change.mock.calls.map(([job]) => job)).toEqual([{ id: "a" }, { id: "a" }, "a"]);
+});
+
+test("get and set exit with code 8 if the values do not arrive", async () => {
+  const ready = ({ signal }) =>
+    new Promise((_resolve, reject) => signal.addEventListener("abort", () => reject(new HearsayError("aborted", ""))));
+  given.peer = { latest: () => ({ ready }) };
+  for (const [command, ...words] of [[getCommand()], [setCommand(), "color", "red"]]) {
+    const running = command.parseAsync(["config", ...words, "--timeout", "100ms"], { from: "user" });
+    expect((await running.catch(failureOf)).exitCode).toBe(8);
+  }
+});
+
+test("--redis with a range uses the first port, and warns", async () => {
+  const flags = withRedisFlags(new Command()).parse(["--redis", "6379-6390"], { from: "user" }).opts();
+  await (await prepareRedis(flags))!(given.peer, given.output, () => {});
+  expect(given.output.warning).toHaveBeenCalledWith(expect.stringContaining("only port 6379"));
+  expect(given.serveRedis.mock.lastCall[1]).toMatchObject({ port: 6379 });
+  expect(given.serveRedis.mock.lastCall[1]).not.toHaveProperty("lastPort");
+});
