@@ -397,6 +397,9 @@ export class History {
     const { origin, epoch } = log;
     for (let i = 0; i < holes.length; i += 2) this.#gaps.push(gapOf(origin, epoch, holes[i]!, holes[i + 1]!));
     this.#holed.delete(log);
+    // Classic neighbors never ask for digests, so the epoch cannot wait in `#changed` until they are read.
+    this.#changed.delete(log);
+    if (log.version !== undefined) this.#versions.tally(origin, log.version, -1);
     if (this.#recent === log) this.#recent = undefined;
   }
 

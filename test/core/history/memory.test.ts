@@ -45,3 +45,14 @@ test("dropped batches are freed after a burst of many origins has filled the his
   expect(await countInMemory(added.slice(0, -2 * retained))).toBe(0);
   expect(history.size).toBeGreaterThanOrEqual(retained);
 });
+
+test("forgotten epochs are freed even if no neighbor asks for digests", async () => {
+  const history = new History({ ...peerDefaults.history, originsMax: 10 });
+  const epochs = Array.from({ length: 100 }, (_, origin) => {
+    const one = batch(origin, 0, 1);
+    history.add(0, one, 1, 0);
+    return new WeakRef(history.epochsOf(one.origin)[0]);
+  });
+  expect(await countInMemory(epochs)).toBe(10);
+  expect(history.size).toBe(10);
+});
