@@ -121,7 +121,10 @@ export class Inspection {
     return this.#components.directory.table.accusationsOf(id);
   }
 
-  /** The peer that sent a batch to this one. Undefined if the batch is our own, classic, or not retained. */
+  /**
+   * The peer that sent a batch to this one. Undefined if the batch is our own, classic, or not retained.
+   * Call it when the batch arrives, because another neighbor may take the sender's slot later.
+   */
   bringer(id: MessageId): Contact | undefined {
     const slot = this.#components.history.get(id)?.from;
     if (slot === "origin") return this.#components.directory.table.get(id.origin);
