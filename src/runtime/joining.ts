@@ -36,6 +36,8 @@ export class Joining {
   heard(event: PeerEvent): void {
     if (event.type === "mismatched") {
       const { address, theirs, ours } = event;
+      // A peer of another network may dial this one, which says nothing about the given addresses.
+      if (!this.#dialed.has(address)) return;
       this.#refused(address, "wrong-network", `belongs to the network "${theirs}", and this peer to "${ours}"`);
     } else if (event.type === "joined") this.#settle?.(event.alone && this.#isHopeless ? this.#trouble : undefined);
   }

@@ -86,7 +86,9 @@ export class InboundDispatcher {
     if (failure !== undefined) {
       // Emitted before the failure, so that a peer that cannot join knows the reason.
       if (failure === "mismatched") {
-        io.emit(now, { type: "mismatched", address: hello.self.address, theirs: hello.network });
+        // A peer may advertise another address than the dialed one, which is the one that the user has configured.
+        const address = purpose === "accepted" ? hello.self.address : handshake.address;
+        io.emit(now, { type: "mismatched", address, theirs: hello.network });
       }
       handshakes.fail(now, handshake, failure);
     } else if (expected !== undefined && this.#isUnexpectedPeer(handshake, expected)) this.#hangUp(now, handshake);
