@@ -1,7 +1,7 @@
 /** Clients that lose their connection, and come back to another server. */
 
 import { MessageType } from "socket.io-adapter";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { Recovery } from "../../src/adapters/socket.io/recovery.js";
 import { Emitter } from "../../src/adapters/socket.io.js";
 import { type Place, Servers, until, type Visitor } from "./socket.io-servers.js";
@@ -167,4 +167,24 @@ test("a packet that reaches a client before it reaches the client's new server i
   setTimeout(() => [2, 3].map((place) => recovery.take(packet(place))), 50);
   const { seen } = (await finding)!;
   expect(recovery.missed("/", ["a"], seen).packets).toEqual([[3, "server3"]]);
+});
+
+test("evicting a quiet server's packets prevents recovery only for clients that missed them", async () => {
+  vi.useFakeTimers({ toFake: ["Date"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const recovery = new Recovery(60_000);
+  const data = { opts: { rooms: [], except: [], flags: {} }, packet: { type: 2, data: [] } };
+  const send = (uid, place) => recovery.take({ uid, nsp: "/", type: MessageType.BROADCAST, place, data });
+  const recovers = async (offset) => {
+    recovery.take({ uid: "active", nsp: "/", type: "session", session: { sid: "a", pid: "b", rooms: [], data: {} } });
+    return (await recovery.find("/", "b", offset)) !== undefined;
+  };
+  const early = send("silent", 1);
+  send("silent", 2);
+  for (let place = 1; place <= 100_000; place++) send("active", place);
+  expect(await recovers(early)).toBe(false);
+  expect(await recovers(send("active", 100_001))).toBe(true);
+  vi.advanceTimersByTime(121_000);
+  expect(send("latest", 1)).toBe("latest1");
+  expect(await recovers("latest1")).toBe(true);
 });

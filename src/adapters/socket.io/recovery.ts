@@ -65,11 +65,11 @@ export class Recovery {
   /** The retained packets. Those of each server are in sequence. */
   readonly #packets = new Map<string, KeptPacket>();
   readonly #sessions = new Map<string, { readonly nsp: string; readonly session: KeptSession; readonly at: number }>();
-  /** The last sequence number of each server that has packets here. */
+  /** The last sequence number of each server that has packets here, or is in `#lost`. */
   readonly #seen = new Map<string, number>();
 
-  /** The last sequence number of each server that was evicted at the capacity limit. */
-  readonly #lost = new Map<string, number>();
+  /** The last packet of each server that was evicted at the capacity limit, until it would have expired. */
+  readonly #lost = new Map<string, Pick<KeptPacket, "place" | "at">>();
 
   /** @param sessionMaxMs - how long a client may be away */
   constructor(sessionMaxMs: number) {
@@ -117,7 +117,7 @@ export class Recovery {
       const kept = this.#sessions.get(pid);
       // The client may already have packets that are still in flight to this server, and must not get them twice.
       const isAhead = [...seen].some(([server, place]) => place > (this.#seen.get(server) ?? place));
-      if ([...this.#lost].some(([server, place]) => place > (seen.get(server) ?? 0))) return undefined;
+      if ([...this.#lost].some(([server, { place }]) => place > (seen.get(server) ?? 0))) return undefined;
       if (kept?.nsp === nsp && kept.at >= this.#since + unnoticedMs && !isAhead) return { session: kept.session, seen };
       await sleep(lookMs);
     }
@@ -146,7 +146,13 @@ export class Recovery {
       const isOver = at < since;
       if (!isOver && this.#packets.size <= packetsMax) break;
       this.#packets.delete(name);
-      if (!isOver) this.#lost.set(server, place);
+      // After an eviction, offsets must still name the server, to show that a client has not missed the packet.
+      if (!isOver) this.#lost.set(server, { place, at });
+      else if (this.#seen.get(server) === place) this.#seen.delete(server);
+    }
+    for (const [server, { place, at }] of this.#lost) {
+      if (at >= since) continue;
+      this.#lost.delete(server);
       if (this.#seen.get(server) === place) this.#seen.delete(server);
     }
     for (const [pid, { at }] of this.#sessions) {
