@@ -283,7 +283,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
         begun.push(this.#services.caller.begin(topic, payload, checked));
         return begun.at(-1)!;
       });
-      if (first instanceof AnswerStream) yield* first.read(options.timeoutMs ?? defaultTimeoutMs);
+      if (first instanceof AnswerStream) yield* first.read(Number(options.timeoutMs ?? defaultTimeoutMs));
       else yield first;
     } finally {
       // An interceptor may abandon a stream, as on its own timeout. Cancel it, or the responder would keep it open.
@@ -356,9 +356,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   ask(topic: string, payload: Uint8Array | string = "", options: AskOptions = {}): Promise<Answers> {
     return this.#sending("ask", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.ask);
-      const { to, where, timeoutMs = defaultTimeoutMs, signal } = checked;
+      const { to, where, timeoutMs: givenMs = defaultTimeoutMs, signal } = checked;
       checkTopic(topic);
-      timeLimit(timeoutMs);
+      const timeoutMs = timeLimit(givenMs);
       this.#requireOpen();
       const wantsObservers = typeof where === "object" && where?.isObserver === true;
       const isAsked = ({ isSelf, isObserver }: PeerState) => !isSelf && isObserver === wantsObservers;

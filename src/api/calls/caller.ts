@@ -118,7 +118,7 @@ export class Caller {
   /** Resolves with the whole answer. */
   request(topic: string, payload: Payload, options: RequestOptions): Promise<Answer> {
     const { schedule } = this.#sources;
-    const deadline = schedule.now + (options.timeoutMs ?? defaultTimeoutMs);
+    const deadline = schedule.now + Number(options.timeoutMs ?? defaultTimeoutMs);
     return this.begin(topic, payload, options).then((first) => {
       if (!(first instanceof AnswerStream)) return first;
       if (schedule.isEnded) throw closedError();

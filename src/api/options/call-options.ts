@@ -211,7 +211,8 @@ export function filterOf(
 
 /** Returns a `timeoutMs`. @throws HearsayError `bad-option` unless it is above 0 */
 export function timeLimit(timeoutMs: number): number {
-  if (timeoutMs > 0) return timeoutMs;
+  // Programs without types may pass a string, which `now + timeoutMs` would concatenate.
+  if (timeoutMs > 0) return Number(timeoutMs);
   throw new HearsayError("bad-option", `timeoutMs must be a number above 0, not ${timeoutMs}`);
 }
 
