@@ -35,7 +35,14 @@ export function runIn<Result>(
   return (isPromise ? Promise.resolve(result).then(succeed, fail) : succeed(result)) as Result;
 }
 
-function isStream(value: unknown): value is AsyncIterable<unknown> {
+/** An async iterable, a stream of Node.js, or a web stream. */
+interface AnyStream extends AsyncIterable<unknown> {
+  on?(type: "error", listener: (error: unknown) => void): unknown;
+  destroy?(): unknown;
+  getReader?(): { read(): Promise<IteratorResult<unknown>>; cancel(): Promise<void> };
+}
+
+function isStream(value: unknown): value is AnyStream {
   return typeof value === "object" && value !== null && Symbol.asyncIterator in value;
 }
 
@@ -43,13 +50,14 @@ function isStream(value: unknown): value is AsyncIterable<unknown> {
  * Traces a stream. A generator would not do: if it is ended before its first value, it runs no `finally` and does not
  * end its source.
  */
-function streamIn(
-  active: Context,
-  span: Span,
-  subject: object,
-  stream: AsyncIterable<unknown>,
-): AsyncIterableIterator<unknown> {
-  const iterator = stream[Symbol.asyncIterator]();
+function streamIn(active: Context, span: Span, subject: object, stream: AnyStream): AsyncIterableIterator<unknown> {
+  // The iterator of a web stream would close it only after the pending read.
+  const reader = typeof stream.getReader === "function" ? stream.getReader() : undefined;
+  const iterator =
+    reader === undefined
+      ? stream[Symbol.asyncIterator]()
+      : { next: () => reader.read(), return: () => reader.cancel() };
+  const isOfNode = typeof stream.on === "function" && typeof stream.destroy === "function";
   let isEnded = false;
   const end = () => {
     if (!isEnded) span.end();
@@ -67,8 +75,20 @@ function streamIn(
     }
   };
   return {
+    // The peer needs these methods to close a stream of Node.js, and to handle its errors between reads.
+    ...(isOfNode && {
+      on: stream.on!.bind(stream),
+      destroy() {
+        end();
+        context.with(active, () => stream.destroy!());
+      },
+    }),
     next: () => step(() => iterator.next()),
-    return: (value) => step(async () => ({ ...(await iterator.return?.(value)), value, done: true })),
+    return: (value) =>
+      step(async () => {
+        await iterator.return?.(value);
+        return { value, done: true };
+      }),
     [Symbol.asyncIterator]() {
       return this;
     },
