@@ -205,6 +205,19 @@ describe.runIf(hasServers).each(kinds.flatMap((from) => kinds.map((to) => [from,
     expect([await source.isPaused(), await target.isPaused()]).toEqual([false, false]);
   });
 
+  test("reversing a move that has failed between copying and removing duplicates nothing", async () => {
+    const [source, target] = await pair();
+    await addNumbers(source, 3);
+    for (const method of ["addJobs", "addJob"]) {
+      if (method === "addJob") await source.upsertJobScheduler("daily", { every: day }, { data: "run" });
+      const before = await dataOf(source);
+      breakOnce(target, method, true);
+      await expect(moveQueue(source, target)).rejects.toThrow("connection lost");
+      expect((await moveQueue(target, source)).left).toEqual(nothing);
+      expect(await dataOf(source)).toEqual(before);
+    }
+  });
+
   test("neither a taken ID nor deduplication drops a job", async () => {
     const [source, target] = await pair();
     const deduplicated = (id: string) => ({ delay: day, deduplication: { id, replace: true } });
@@ -240,6 +253,14 @@ describe.runIf(hasServers)("moveQueue", () => {
     await addNumbers(queue, 2);
     await expect(moveQueue(queue, queue.again())).rejects.toThrow("are the same queue");
     expect([await queue.count(), await queue.isPaused()]).toEqual([2, false]);
+  });
+
+  test.each(kinds)("does not start a delayed job that is removed from %s after it was read", async (kind) => {
+    const [source, target] = [await open(kind), await open("Redis")];
+    const job = await source.add("reminder", 1, { delay: day });
+    vi.spyOn(target.getBackend(), "getJobData").mockImplementationOnce(() => job.remove());
+    expect(await moveQueue(source, target)).toEqual({ moved: { jobs: 0, schedulers: 0 }, left: nothing, skipped: [] });
+    expect(await dataOf(target)).toEqual([]);
   });
 
   test("rejects only after the removals in progress have ended", async () => {

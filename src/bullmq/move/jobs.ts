@@ -12,8 +12,8 @@ import type { MovableQueue, SkippedItem } from "./types.js";
 /** Why something stays in the source. */
 export type Skip = Pick<SkippedItem, "code" | "message">;
 
-/** What has become of a job or scheduler. */
-export type Outcome = "moved" | Skip;
+/** What has become of a job or scheduler. It is `gone` if the application has removed it during the move. */
+export type Outcome = "moved" | "gone" | Skip;
 
 /** A job as the target gets it. */
 type Copy = JobJson & NewJob;
@@ -22,7 +22,7 @@ type Copy = JobJson & NewJob;
 interface Transfer {
   readonly job: JobJson;
   readonly copy?: Copy;
-  skip?: Skip;
+  skip?: Skip | "gone";
 }
 
 /** Reads a job. Redis leaves out its ID. */
@@ -94,12 +94,14 @@ async function prepare(
   if (await isInFlow(from, job)) return { job, skip: { code: "flow", message: "it is part of a flow" } };
   if (job.repeatJobKey && (await from.isJobScheduler(job.repeatJobKey)))
     return { job, skip: { code: "scheduler", message: "its job scheduler has not been moved" } };
-  if (await hasOwnRun(target, job)) return { job };
+  if ((await hasOwnRun(target, job)) || (await hasOriginal(target, job, from))) return { job };
   for (const id of idsFor(job, target)) {
     const existing = await target.getJobData(id);
     if (existing === undefined) {
-      const copy = copyOf(job, id, isDelayed ? await dueTimeOf(source, job) : undefined);
-      return { job, copy: await withDeduplication(copy, job, from, target) };
+      const dueAt = isDelayed ? await dueTimeOf(source, job) : undefined;
+      // A removed job has no due time either, and its copy would start at once.
+      if (isDelayed && dueAt === undefined && !(await from.getJobData(job.id))) return { job, skip: "gone" };
+      return { job, copy: await withDeduplication(copyOf(job, id, dueAt), job, from, target) };
     }
     if (isCopy(existing, job)) return { job };
   }
@@ -127,6 +129,17 @@ function idsFor(job: JobJson, target: IQueueBackend): string[] {
   if (isRun(job)) return [`moved-${id}`];
   if (!/^[1-9]\d*$/.test(id)) return [id];
   return [...(isHearsay(target) ? [id] : []), `${id}-${timestamp}`];
+}
+
+/**
+ * Whether a job is a copy whose original an interrupted move in the opposite direction has left in the target.
+ * {@link idsFor} never leads back to an integer of Redis or PostgreSQL, or to the ID of a run.
+ */
+async function hasOriginal(target: IQueueBackend, job: JobJson, source: IQueueBackend): Promise<boolean> {
+  const id = job.id.startsWith(`moved-${runKeyPrefix}`) ? job.id.slice("moved-".length) : /^\d+/.exec(job.id)?.[0];
+  if (id === undefined || !idsFor({ ...job, id }, source).includes(job.id)) return false;
+  const original = await target.getJobData(id);
+  return original !== undefined && isCopy(original, job);
 }
 
 function isCopy(existing: JobJson, job: JobJson): boolean {

@@ -106,7 +106,7 @@ class Move {
 
   #record(kind: SkippedItem["kind"], id: string, outcome: Outcome): void {
     if (outcome === "moved") this.moved[`${kind}s`]++;
-    else this.skipped.push({ kind, id, ...outcome });
+    else if (outcome !== "gone") this.skipped.push({ kind, id, ...outcome });
   }
 }
 
