@@ -81,8 +81,11 @@ export class DirectoryPeers {
       this.#strangers.set(other.name, reportAtCheck);
       this.directory.unreachable.push(other.name);
     }
-    this.#unmet = others.filter(({ name }) => !this.#strangers.has(name));
-    return this.#unmet.map(({ id, address }) => ({ id, address }));
+    const reachable = others.filter(({ name }) => !this.#strangers.has(name));
+    // A tool that was suspended in a terminal must not hold up the application. And a process with this peer's own
+    // identity can never be joined.
+    this.#unmet = reachable.filter(({ id, isObserver }) => !isObserver && id !== idOf(this.directory.self));
+    return reachable.map(({ id, address }) => ({ id, address }));
   }
 
   /**
@@ -156,6 +159,7 @@ export class DirectoryPeers {
       namespace: networkNamespace(),
       machine: machineId(),
       ips: this.#peer.ips(),
+      isObserver: this.#open.options.observer === true,
     };
   }
 

@@ -112,6 +112,27 @@ describe.runIf(process.platform !== "win32")("a busy service", () => {
   });
 });
 
+test.runIf(process.platform !== "win32")("a suspended tool does not keep the application from publishing", async () => {
+  const dataDir = tempFolder();
+  const code = `
+    import { createPeer } from "hearsay";
+    await createPeer(${JSON.stringify({ dataDir, observer: true, maxPauseMs: 1_000 })});
+    console.log("started");`;
+  const tool = killedAtEnd(spawn(process.execPath, ["--input-type=module", "-e", code]));
+  await once(tool.stdout, "data");
+  tool.kill("SIGSTOP");
+  const application = closedAtEnd(await createPeer({ dataDir }));
+  application.on("storage", () => {});
+  expect(await application.publish("prices", "changed")).toMatchObject({ neighbors: 0 });
+});
+
+test("a process can publish while its predecessor with the same identity still runs", async () => {
+  const options = { dataDir: tempFolder(), identity: join(tempFolder(), "identity"), maxPauseMs: 1_000 };
+  closedAtEnd(await createPeer(options));
+  const successor = closedAtEnd(await createPeer(options));
+  expect(await successor.publish("prices", "changed")).toMatchObject({ neighbors: 0 });
+});
+
 describe("the holder of another machine", () => {
   /** Its files look like this from here: everything but a socket that accepts connections. */
   async function heldElsewhere() {

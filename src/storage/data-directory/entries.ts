@@ -26,6 +26,8 @@ export interface ProcessEntry extends Contact {
   readonly machine?: string;
   /** All IPs at which it listens, if its address is a guess among them. */
   readonly ips?: readonly string[];
+  /** Whether the process is a tool, such as a CLI command. Release 0.7 leaves this out. */
+  readonly isObserver?: boolean;
 }
 
 /** The name of a process as its hidden entry spells it. */
