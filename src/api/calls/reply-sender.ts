@@ -244,7 +244,10 @@ export class ReplySender {
   /** @param run - if it is an isolated job, its isolation lasts until this reply is acknowledged or lost */
   #reply(to: InboundCall, { kind, payload, note }: SentReply, run?: Run): void {
     const { unicast, schedule } = this.#sources;
-    if (run?.request.credit !== "isolated") unicast.reply(to, kind, payload, note);
+    // A queue resends a call whose reply is lost, so that loss must not fail a drain.
+    if (run?.handler.kind === "internal")
+      unicast.reply(to, kind, payload, note, { wait: { resolve() {}, reject() {} } });
+    else if (run?.request.credit !== "isolated") unicast.reply(to, kind, payload, note);
     else {
       const wait = new AnswerWait(() => schedule.soon(() => run.handler.settled?.(run.request)));
       unicast.reply(to, kind, payload, note, { wait });
