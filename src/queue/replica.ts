@@ -362,7 +362,7 @@ export class Replica implements OwnReplica, Tenant {
       followsDeletion: (this.settings.followsDeletion && !isSeated) || undefined,
       shortage: voterShortageOf(this.leader?.voting),
       hasFile: storage !== undefined,
-      standing: storage && standing,
+      standing: storage !== undefined || standing === "volunteer" ? standing : undefined,
       isDraining: this.state === "draining" || this.state === "released",
       damagedFiles: this.copy.journal?.damagedFiles,
     };

@@ -222,3 +222,17 @@ test("a factory without files forgets that an obliterated queue had files", asyn
   const reused = (await start({ store: true })).queue("tenant");
   expect(await until(outcomeOf(reused.add("job", 0)))).toBe("stored");
 });
+
+test.each(["files", "memory"])("volunteers that join together agree at once on who stays (%s)", async (where) => {
+  const { service, start, until, network } = await serviceWorld();
+  const next = (disk) => (where === "files" ? service(disk, undefined, one) : start({ store: true, ...one }));
+  const running = [await next("a"), await next("b")];
+  const queue = (await start()).queue();
+  await until(queue.add("job", 0));
+  for (const disk of "cdef") {
+    running.push(await next(disk));
+    await network.advance(1_000);
+    await network.until(running.shift().peer.drain(), { limitMs: 2_000 });
+  }
+  expect(await until(queue.count())).toBe(1);
+});

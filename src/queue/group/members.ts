@@ -51,7 +51,7 @@ export interface ReplicaTraits {
   /** Set by a leader that waits for a majority of the voters. */
   readonly shortage?: VoterShortage | undefined;
   readonly hasFile: boolean;
-  /** Set if the replica has a file. Read it with `standingOf`. */
+  /** Set if the replica has a file, or is a volunteer. Read it with `standingOf`. */
   readonly standing?: Standing | undefined;
   readonly isDraining: boolean;
   /** See `ReplicaStatus.damagedFiles`. */

@@ -69,6 +69,15 @@ export function storeForFactory(
   return queues;
 }
 
+/**
+ * Whether a replica is a factory's volunteer. Release 0.7 says so only in its request, which may arrive after its
+ * announcement. By that alone, two new volunteers would take each other for owners, and both leave, again and again.
+ */
+function volunteers(member: ReplicaMember, requests: QueueFacts["requests"]): boolean {
+  if (standingOf(member) === "volunteer" && member.replica.kind !== "directory") return true;
+  return requests.some((one) => one.id === member.id && one.isVolunteer);
+}
+
 class FactoryPolicy implements StoragePolicy {
   readonly #peer: Peer;
   readonly #context: StorageContext;
@@ -112,8 +121,7 @@ class FactoryPolicy implements StoragePolicy {
       return "none";
     }
     const replicas = this.#replicasOf(name);
-    const isVolunteer = (other: ReplicaMember): boolean =>
-      requests.some((one) => one.id === other.id && one.isVolunteer);
+    const isVolunteer = (other: ReplicaMember): boolean => volunteers(other, requests);
     const own = replicas.filter((one) => !one.replica.isDraining && !isVolunteer(one));
     if (isSelfSufficient(own)) this.#context.requests.set(name, this, undefined);
     let isForeign = this.#isForeign(queue, replicas);
@@ -178,8 +186,10 @@ class FactoryPolicy implements StoragePolicy {
    * Whether a replica belongs to this factory's application: the two processes have opened a queue in common, or this
    * process has opened none. A wrong guess loses no job, because a volunteer's copy never empties the owner's file.
    */
-  #mayInheritFrom({ id }: ReplicaMember, { requests }: QueueFacts): boolean {
-    if (id === this.#peer.id || requests.some((one) => one.id === id && one.isVolunteer && !one.isHeir)) return false;
+  #mayInheritFrom(member: ReplicaMember, { requests }: QueueFacts): boolean {
+    const { id } = member;
+    const isHeir = requests.some((one) => one.id === id && one.isHeir);
+    if (id === this.#peer.id || (volunteers(member, requests) && !isHeir)) return false;
     const isShared = (name: string): boolean =>
       (this.#context.requests.byQueue.get(name) ?? []).some((one) => one.id === id && one.stored && !one.isVolunteer);
     return this.#onlyStores || [...this.#firstOpened].some(isShared);
