@@ -364,3 +364,14 @@ describe.runIf(hasServers)("moveQueue", () => {
     }
   });
 });
+
+test.runIf(hasServers)("a job stays if the target has run another with its ID, name and timestamp", async () => {
+  const [eu, us, target] = [await open("Redis"), await open("Redis"), await open("Hearsay")];
+  const timestamp = Date.now();
+  await eu.add("report", "eu", { timestamp });
+  await us.add("report", "us", { timestamp });
+  await moveQueue(eu, target);
+  await (await target.take()).moveToCompleted(1, "token", false);
+  expect(await moveQueue(us, target)).toMatchObject({ moved: { jobs: 0 }, skipped: [{ id: "1", code: "id-taken" }] });
+  expect((await us.getJob("1")).data).toBe("us");
+});

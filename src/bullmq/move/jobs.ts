@@ -94,7 +94,9 @@ async function prepare(
   if (await isInFlow(from, job)) return { job, skip: { code: "flow", message: "it is part of a flow" } };
   if (job.repeatJobKey && (await from.isJobScheduler(job.repeatJobKey)))
     return { job, skip: { code: "scheduler", message: "its job scheduler has not been moved" } };
-  if ((await hasOwnRun(target, job)) || (await hasOriginal(target, job, from))) return { job };
+  if (await hasOwnRun(target, job)) return { job };
+  const original = await originalIn(target, job, from);
+  if (original !== undefined && mayBeCopy(original, job)) return withoutNewCopy(original, job);
   for (const id of idsFor(job, target)) {
     const existing = await target.getJobData(id);
     if (existing === undefined) {
@@ -103,7 +105,7 @@ async function prepare(
       if (isDelayed && dueAt === undefined && !(await from.getJobData(job.id))) return { job, skip: "gone" };
       return { job, copy: await withDeduplication(copyOf(job, id, dueAt), job, from, target) };
     }
-    if (isCopy(existing, job)) return { job };
+    if (mayBeCopy(existing, job)) return withoutNewCopy(existing, job);
   }
   return { job, skip: { code: "id-taken", message: "the target has another job with this ID" } };
 }
@@ -132,20 +134,33 @@ function idsFor(job: JobJson, target: IQueueBackend): string[] {
 }
 
 /**
- * Whether a job is a copy whose original an interrupted move in the opposite direction has left in the target.
+ * Looks for a job's original, which an interrupted move in the opposite direction may have left in the target.
  * {@link idsFor} never leads back to an integer of Redis or PostgreSQL, or to the ID of a run.
  */
-async function hasOriginal(target: IQueueBackend, job: JobJson, source: IQueueBackend): Promise<boolean> {
+async function originalIn(target: IQueueBackend, job: JobJson, source: IQueueBackend): Promise<JobJson | undefined> {
   const id = job.id.startsWith(`moved-${runKeyPrefix}`) ? job.id.slice("moved-".length) : /^\d+/.exec(job.id)?.[0];
-  if (id === undefined || !idsFor({ ...job, id }, source).includes(job.id)) return false;
-  const original = await target.getJobData(id);
-  return original !== undefined && isCopy(original, job);
+  if (id === undefined || !idsFor({ ...job, id }, source).includes(job.id)) return undefined;
+  return target.getJobData(id);
 }
 
-function isCopy(existing: JobJson, job: JobJson): boolean {
+function mayBeCopy(existing: JobJson, job: JobJson): boolean {
   if (existing.name !== job.name || existing.timestamp !== job.timestamp) return false;
-  // A processor may have updated the data, and PostgreSQL reorders its keys.
-  return existing.attemptsStarted > 0 || isDeepStrictEqual(JSON.parse(existing.data), JSON.parse(job.data));
+  return existing.attemptsStarted > 0 || hasSameData(existing, job);
+}
+
+/**
+ * A started job with different data is either a copy that its processor has updated, or an unrelated job. Copying could
+ * repeat the source's job, and removing could lose it, so it stays and is reported.
+ */
+function withoutNewCopy(existing: JobJson, job: JobJson): Transfer {
+  if (hasSameData(existing, job)) return { job };
+  const message = "the target has started a job with this ID and other data, which may be an updated copy";
+  return { job, skip: { code: "id-taken", message } };
+}
+
+/** Compares the parsed data, because PostgreSQL reorders keys. */
+function hasSameData(one: JobJson, other: JobJson): boolean {
+  return isDeepStrictEqual(JSON.parse(one.data), JSON.parse(other.data));
 }
 
 /**
