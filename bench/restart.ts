@@ -169,7 +169,8 @@ class Run {
     progress(`${title}: filling ${build.system}`);
     const machines = await machinesIn(mkdtempSync(join(this.#folder, "stalls-")), 2);
     const [leader, follower] = [this.#spawn(largeHeap), this.#spawn(largeHeap)];
-    await leader.run("start", { build, options: machines[0] });
+    // Reads on a new directory with peers wait for another replica, which starts second so that it does not lead.
+    await leader.run("open", { build, options: machines[0] });
     await follower.run("start", { build, options: machines[1] });
     await leader.run("fill", { jobs, jobBytes: smallJobBytes });
 

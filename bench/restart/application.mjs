@@ -23,13 +23,16 @@ async function storedJobs(queue) {
 }
 
 const commands = {
-  /** Returns the number of stored jobs. */
-  async start({ build, options, queueCount = 1, watches }) {
+  async open({ build, options, queueCount = 1, watches }) {
     const [{ createPeer }, { openQueue }] = await Promise.all([import(build.index), import(build.queue)]);
     peer = await createPeer(options);
     if (watches) commands.watch();
     firstFile = join(options.dataDir, "jobs-0.queue");
     queues = await Promise.all(Array.from({ length: queueCount }, (_, index) => openQueue(peer, `jobs-${index}`)));
+  },
+  /** Returns the number of stored jobs. */
+  async start(settings) {
+    await commands.open(settings);
     return (await Promise.all(queues.map(storedJobs))).reduce((sum, count) => sum + count);
   },
   /** Adds jobs to each queue. With `retained`, they run, and that many stay. */
