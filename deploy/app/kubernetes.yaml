@@ -71,7 +71,7 @@ spec:
             matchLabels: { app: shop }
       containers:
         - name: app
-          image: hearsay:0.8.0
+          image: hearsay:0.9.0
           command: [node, /hearsay/example/shop.mjs, api, worker]
           env:
             - name: NAMESPACE

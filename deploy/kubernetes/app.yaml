@@ -33,7 +33,7 @@ spec:
             matchLabels: { app: hearsay-app }
       containers:
         - name: app
-          image: hearsay:0.8.0
+          image: hearsay:0.9.0
           args:
             - peer
             - --subscribe=news

@@ -47,7 +47,7 @@ spec:
             matchLabels: { app: hearsay-seed }
       containers:
         - name: seed
-          image: hearsay:0.8.0
+          image: hearsay:0.9.0
           args:
             - seed
             - --port=5001

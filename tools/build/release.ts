@@ -21,6 +21,7 @@ export const releases = {
   "0.5": { version: "0.5", commit: "b828f28153a4de5632311b695d65cda1b09a421e" },
   "0.6": { version: "0.6", commit: "2ecdaf70f680fd29a35762b4da1c7034a1776543" },
   "0.7": { version: "0.7", commit: "7af616d3dd0216977c73c9247d0bf35dd1cce340" },
+  "0.8": { version: "0.8", commit: "ac63d35ccfd1d8f7ec643fb81ef79b32507a7e75" },
 } as const satisfies Record<string, Release>;
 
 /** The releases whose peers are refused. */
@@ -32,7 +33,7 @@ export const compatibleReleases: readonly Release[] = Object.values(releases).fi
 );
 
 /** The newest of the {@link releases}. */
-export const lastRelease: Release = releases["0.7"];
+export const lastRelease: Release = releases["0.8"];
 
 const cwd = fileURLToPath(new URL("../..", import.meta.url));
 

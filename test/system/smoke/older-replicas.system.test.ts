@@ -1,5 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { dirname, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, describe, expect, test } from "vitest";
 import { buildRelease, compatibleReleases, hasRelease, releases } from "../../../tools/build/release.js";
 import { expectPlainCalls, start } from "../../queue/two-releases.js";
@@ -45,12 +46,15 @@ for (const release of compatibleReleases.slice(compatibleReleases.indexOf(releas
       await before.close();
       const { openOld, open } = await start(library);
       const old = await openOld(options);
-      old.work(refuse);
+      old.work(() => sleep(200).then(refuse));
       expect(await old.retry("retried")).toBe(true);
       await expect.poll(() => old.count("failed")).toBe(2);
       const caller = await open({});
       expect((await caller.get("kept")).durationMs).toBeGreaterThanOrEqual(0);
-      expect((await caller.get("retried")).durationMs).toBeUndefined();
+      // Release 0.7 measures no durations. Later ones replace that of the first attempt, which ended at once.
+      const { durationMs } = await caller.get("retried");
+      if (release === releases["0.7"]) expect(durationMs).toBeUndefined();
+      else expect(durationMs).toBeGreaterThan(150);
     });
 
     test.each(["an upgrade", "a rollback"])("%s keeps keys, delays, settings and schedules", async (way) => {
