@@ -67,7 +67,7 @@ export default defineConfig(({ mode }) => {
   const take = (wanted: (path: string) => boolean) => [...left].filter((path) => wanted(path) && left.delete(path));
 
   // Network settings in the developer's environment must not reach the tests or their child processes.
-  const ofNetwork = ["DATA_DIR", "SEEDS", "PEERS", "LISTEN", "ADVERTISE", "SECRET"].map((name) => [
+  const ofNetwork = ["DATA_DIR", "SEEDS", "PEERS", "LISTEN", "ADVERTISE", "SERVICE", "SECRET"].map((name) => [
     `HEARSAY_${name}`,
     "",
   ]);

@@ -9,6 +9,20 @@ export interface DirectoryLock {
   readonly holder: string | undefined;
 }
 
+/** What a directory records about itself. */
+export interface DirectoryProfile {
+  /** When the directory was created, in milliseconds since 1970. */
+  readonly createdAt: number;
+  /** The services that have used it. The latest one is first. */
+  readonly services: readonly string[];
+}
+
+/** Whether two profiles are equal, apart from the order of their services. */
+export function isSameProfile(one: DirectoryProfile, { createdAt, services }: DirectoryProfile): boolean {
+  const hasSameNames = services.length === one.services.length && services.every((name) => one.services.includes(name));
+  return hasSameNames && createdAt === one.createdAt;
+}
+
 /** Receives the events of a connection made by {@link DataDirectory.connect}. */
 export interface ProcessListener {
   /** The other process has answered, and so is not stalled. */
@@ -29,6 +43,10 @@ export interface DataDirectory {
   readonly isListed: boolean;
   /** How many times this process has restored its listing in the directory. */
   readonly restores: number;
+  /** Read again at each check, because another process may add its service. */
+  readonly profile: DirectoryProfile;
+  /** @returns a function that removes the listener */
+  onProfileChange(listener: () => void): () => void;
   readLock(): DirectoryLock;
   /** Changes the holder atomically. @returns false if the lock has changed since it was read */
   passLock(lock: DirectoryLock, to: string | undefined): boolean;

@@ -29,6 +29,7 @@ export class ExtensionHooks {
   readonly schedule: Schedule;
   readonly interceptors: Interceptors;
   readonly #services: PeerServices;
+  readonly #service: string | undefined;
 
   constructor(
     services: PeerServices,
@@ -37,6 +38,7 @@ export class ExtensionHooks {
       hasContacts?: boolean;
       maxPauseMs?: number;
       dataDirectory?: DataDirectory | undefined;
+      service?: string | undefined;
     },
   ) {
     const { maxPayloadBytes, hasContacts = false, maxPauseMs = 0 } = traits;
@@ -47,6 +49,13 @@ export class ExtensionHooks {
     this.schedule = services.schedule;
     this.interceptors = services.interceptors;
     this.#services = services;
+    this.#service = traits.service;
+  }
+
+  /** The services that this process belongs to, sorted: those of its data directory, or else its own. */
+  get serviceNames(): readonly string[] {
+    const recorded = this.dataDirectory?.profile.services ?? [];
+    return recorded.length > 0 || this.#service === undefined ? [...recorded].sort() : [this.#service];
   }
 
   /** Unlike `Peer.isDraining`, this stays false if the peer closes without a drain. */

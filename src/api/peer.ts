@@ -99,6 +99,8 @@ export interface PeerTraits {
   readonly maxPauseMs?: number;
   /** The peer's data directory. Default: none. */
   readonly dataDirectory?: DataDirectory | undefined;
+  /** The option `service`. Default: none. */
+  readonly service?: string | undefined;
 }
 
 /**
@@ -118,6 +120,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   declare readonly address: Address;
   /** Name of the network. */
   readonly network: string;
+  /** The option `service`. Without it, the name that the data directory has recorded last, if there is one. */
+  declare readonly service?: string | undefined;
   readonly #copies: PayloadCopies;
   readonly #traits: PeerTraits;
   readonly #runner: PeerRunner;
@@ -132,6 +136,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   constructor(traits: PeerTraits, runner: PeerRunner, services: PeerServices) {
     this.id = traits.id;
     this.network = traits.network;
+    const service = traits.service ?? traits.dataDirectory?.profile.services[0];
+    if (service !== undefined) this.service = service;
     this.#copies = new PayloadCopies(traits.maxPayloadBytes);
     this.#traits = traits;
     this.#runner = runner;

@@ -96,10 +96,15 @@ export interface StartedPeer {
  * The first half of {@link createPeer}.
  *
  * @param watching - for code that watches the peer from outside of its application
+ * @param isResident - whether the peer belongs to its data directory, as opposed to a tool that only visits it
  * @throws HearsayError `bad-option`; {@link IdentityError}; {@link ListenError}
  */
-export async function startPeer(given: PeerOptions = {}, watching: WatchOptions = {}): Promise<StartedPeer> {
-  const open = given.dataDir === undefined ? undefined : await openDirectory(given.dataDir, given);
+export async function startPeer(
+  given: PeerOptions = {},
+  watching: WatchOptions = {},
+  isResident: boolean = !given.observer,
+): Promise<StartedPeer> {
+  const open = given.dataDir === undefined ? undefined : await openDirectory(given.dataDir, given, isResident);
   const options = open?.options ?? given;
   // Tools open the queues when they need them.
   const holdsQueues = open !== undefined && !options.observer;
@@ -249,6 +254,7 @@ export async function startPeer(given: PeerOptions = {}, watching: WatchOptions 
       maxPauseMs,
       hasContacts: others.length > 0,
       dataDirectory,
+      service: options.service,
     },
     runner,
     services,

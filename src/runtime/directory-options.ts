@@ -13,6 +13,7 @@ import {
   prepareDirectory,
 } from "../storage/data-directory/layout.js";
 import { ProcessList } from "../storage/data-directory/processes.js";
+import { ProfileKeeper } from "../storage/data-directory/profile.js";
 import { environment } from "./environment.js";
 import { listenOf, type PeerOptions, settingsOf } from "./peer-options.js";
 import { warn, warnOfNewDirectory } from "./setup-warnings.js";
@@ -34,14 +35,16 @@ export interface OpenDirectory {
   /** Whether the peer has no network settings, and so can reach only the directory's processes. */
   readonly isLocal: boolean;
   readonly processes: ProcessList;
+  readonly profileKeeper: ProfileKeeper;
 }
 
 /**
  * Creates the directory if it is missing, and removes the entries of processes that have ended.
  *
+ * @param isResident - false for a tool that only visits the directory, and so records no profile
  * @throws HearsayError as a rejection: `bad-option`, `storage`, `wrong-network`, `aborted`
  */
-export async function openDirectory(dataDir: string, given: PeerOptions): Promise<OpenDirectory> {
+export async function openDirectory(dataDir: string, given: PeerOptions, isResident: boolean): Promise<OpenDirectory> {
   if (typeof dataDir !== "string" || dataDir === "" || dataDir.includes("\0"))
     throw new HearsayError("bad-option", "dataDir must be the path of a directory");
   const processes = new ProcessList(dataDir);
@@ -61,12 +64,16 @@ export async function openDirectory(dataDir: string, given: PeerOptions): Promis
     processes.removeOrphans();
     const running = await processes.running();
     const options = { ...given, network, maxPauseMs: given.maxPauseMs ?? defaultMaxPauseMs };
+    const profileKeeper = new ProfileKeeper(path, given.service, isResident);
+    // A full disk must not keep a directory from starting. Each check tries again, and reports a failure.
+    await profileKeeper.refresh().catch(() => {});
+    const open = { path, isLocal, processes, profileKeeper };
     // A tool that names only the directory must also reach an application that runs on loopback without a secret.
     const isPlain = running.length > 0 && running.every(({ credentials }) => credentials.length === 0);
-    if (!isLocal || isPlain) return { path, options, secret: undefined, isLocal, processes };
+    if (!isLocal || isPlain) return { ...open, options, secret: undefined };
     await createOnce(file, `${createSecret()}\n`);
     const [secret] = await readSecrets(file);
-    return { path, options: { ...options, secret: { file }, listen: localPlace(given) }, secret, isLocal, processes };
+    return { ...open, options: { ...options, secret: { file }, listen: localPlace(given) }, secret };
   } catch (error) {
     throw given.signal?.aborted ? abortError(given.signal) : directoryError(path, error);
   }

@@ -50,6 +50,7 @@ export class DirectoryPeers {
     this.directory = new DiskDirectory(open.processes, processName({ id: contact.id, epoch }), {
       network,
       secret: open.secret,
+      profileKeeper: open.profileKeeper,
       entry: () => this.#entry(),
       knows: (name) => this.#knows(name),
       isLinkedTo: (name) => peer.core.isLinkedTo(idOf(name)),

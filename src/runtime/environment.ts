@@ -5,6 +5,7 @@
  * There is no HEARSAY_PORT: Kubernetes sets this variable to a URL if a service has the name `hearsay`.
  */
 import { HearsayError } from "../api/errors.js";
+import { isServiceName, maxServiceBytes } from "../api/service.js";
 import {
   type Address,
   canonicalIp,
@@ -60,6 +61,12 @@ export const environment = {
   get dataDir(): string | undefined {
     warnOfQuotes(readVariable("HEARSAY_DATA_DIR") ?? "", "HEARSAY_DATA_DIR");
     return variable("HEARSAY_DATA_DIR", (text) => text, "the path of a directory");
+  },
+  /** `HEARSAY_SERVICE`: the service's name. */
+  get service(): string | undefined {
+    warnOfQuotes(readVariable("HEARSAY_SERVICE") ?? "", "HEARSAY_SERVICE");
+    const read = (text: string) => (isServiceName(text) ? text : undefined);
+    return variable("HEARSAY_SERVICE", read, `a name of at most ${maxServiceBytes} bytes`);
   },
   /** `HEARSAY_MAX_PAUSE_MS`: a number of milliseconds. */
   get maxPauseMs(): number | undefined {

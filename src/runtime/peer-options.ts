@@ -3,6 +3,7 @@ import { HearsayError } from "../api/errors.js";
 import { ownTags } from "../api/membership/peer-filter.js";
 import { checkNames, choice } from "../api/options/option-names.js";
 import { userConfig } from "../api/options/tunable-warnings.js";
+import { checkService } from "../api/service.js";
 import { type PeerConfig, type PeerTuning, type PresetName, presetNames, withPreset } from "../core/config.js";
 import { type Address, parseConfiguredAddress } from "../core/model/address.js";
 import type { Tags } from "../core/model/record.js";
@@ -21,6 +22,11 @@ export interface PeerOptions extends SecurityOptions {
    * that it stores. Without seeds, peers and a secret, it is the whole configuration. Default: none.
    */
   readonly dataDir?: string | undefined;
+  /**
+   * The name of the application that this process belongs to, at most 255 bytes of UTF-8. A named data directory votes
+   * only in the queues that its service uses. Default: the names that the data directory has recorded, if any.
+   */
+  readonly service?: string | undefined;
   /**
    * Addresses of seeds: `ip:port` or `name:port`. The peer registers with more than half of them, and gets the
    * addresses of other peers there.
@@ -100,6 +106,7 @@ export interface PeerOptions extends SecurityOptions {
 
 const optionNames = {
   dataDir: true,
+  service: true,
   seeds: true,
   peers: true,
   listen: true,
@@ -142,9 +149,17 @@ export interface PeerSettings {
 /** Fills in missing options from environment variables. */
 export function withEnvironment(options: PeerOptions): PeerOptions {
   const { seeds = environment.seeds, peers = environment.peers, dataDir = environment.dataDir } = options;
-  const { advertise = environment.advertise, maxPauseMs = environment.maxPauseMs } = options;
+  const {
+    advertise = environment.advertise,
+    maxPauseMs = environment.maxPauseMs,
+    service = environment.service,
+  } = options;
   const listen = listenOf(options);
-  return { ...options, ...given({ seeds, peers, advertise, maxPauseMs, dataDir }), listen: given(listenPlace(listen)) };
+  return {
+    ...options,
+    ...given({ seeds, peers, advertise, maxPauseMs, dataDir, service }),
+    listen: given(listenPlace(listen)),
+  };
 }
 
 /** The option `listen` as an object. @throws HearsayError `bad-option` */
@@ -167,6 +182,7 @@ export function settingsOf(options: PeerOptions): PeerSettings {
   checkNames(options, optionNames);
   checkSignal(signal);
   checkLogger(options.logger);
+  checkService(options.service);
   const seeds = addressesOf("seeds", options.seeds);
   const peers = addressesOf("peers", options.peers);
   const { port: listenPort = 0, lastPort = listenPort } = listen;

@@ -27,6 +27,7 @@ import { ownTags } from "../api/membership/peer-filter.js";
 import { userConfig } from "../api/options/tunable-warnings.js";
 import { type OptionNames, warnOfUnknown } from "../api/options/unknown-options.js";
 import type { Peer } from "../api/peer.js";
+import { checkService } from "../api/service.js";
 import { bridgeWith } from "../classic/bridge.js";
 import type { PeerConfig, PeerTuning } from "../core/config.js";
 import { type Address, joinAddress } from "../core/model/address.js";
@@ -54,6 +55,8 @@ export interface TestNetworkOptions {
    * machine, and the peers use them in turn. Default: none.
    */
   readonly dataDir?: string | readonly string[] | undefined;
+  /** The service of the peers that name none, as for `createPeer`. Default: none. */
+  readonly service?: string | undefined;
   /**
    * Number of seeds, through which peers find each other. Default: 0, in which case each peer joins through another
    * peer.
@@ -84,6 +87,8 @@ export interface TestPeerOptions {
   readonly maxPauseMs?: number | undefined;
   /** The name of a virtual data directory, which outlives its peers. Default: the network's, if it was given only one. */
   readonly dataDir?: string | undefined;
+  /** The name of the peer's service, as for `createPeer`. Default: the network's. */
+  readonly service?: string | undefined;
   /**
    * With false, no other peer can dial this one, as behind a NAT. The network then needs a dialable peer. Default:
    * true.
@@ -126,7 +131,7 @@ const tickRounds = { idle: 1, active: 4, first: 256 };
  * Makes a network, and lets it run until each peer has joined. Listeners that are added before more time passes get
  * all events since the start.
  *
- * @throws RangeError for options out of range; HearsayError `bad-option` for an invalid `dataDir`; SimulationError
+ * @throws RangeError for options out of range; HearsayError `bad-option` for an invalid `dataDir` or `service`; SimulationError
  *   `out-of-time` if peers can't find each other
  */
 export function createTestNetwork(options: TestNetworkOptions = {}): Promise<TestNetwork> {
@@ -138,6 +143,7 @@ export class TestNetwork implements AsyncDisposable {
   readonly #network: VirtualNetwork<AnyMessage>;
   readonly #randomSeed: number;
   readonly #config: PeerConfig;
+  readonly #service: string | undefined;
   readonly #ids: Random;
   readonly #seeds: Address[] = [];
   readonly #peers: Peer[] = [];
@@ -168,6 +174,8 @@ export class TestNetwork implements AsyncDisposable {
     });
     this.#randomSeed = randomSeed;
     this.#config = userConfig(config);
+    checkService(options.service);
+    this.#service = options.service;
     this.#ids = seededRandom(randomSeed);
     this.#directories = new TestDirectories(options.dataDir, seeds > 0);
     for (let i = 0; i < seeds; i++) this.#startSeed(addressOf(1, i));
@@ -178,6 +186,7 @@ export class TestNetwork implements AsyncDisposable {
     warnOfUnknown("createTestNetwork", options, {
       peers: true,
       dataDir: true,
+      service: true,
       seeds: true,
       randomSeed: true,
       latencyMs: true,
@@ -222,7 +231,7 @@ export class TestNetwork implements AsyncDisposable {
    * Starts another peer. It joins as time passes: `await network.until(peer.once("joined"))`.
    *
    * @returns the peer, which is also the last of {@link peers}
-   * @throws HearsayError `bad-option` for invalid tags, and for another `dataDir` in a network that is one machine
+   * @throws HearsayError `bad-option` for invalid tags or an invalid `service`, and for another `dataDir` in a network that is one machine
    */
   addPeer(options: TestPeerOptions = {}): Peer {
     warnOfUnknown("addPeer", options, {
@@ -230,9 +239,11 @@ export class TestNetwork implements AsyncDisposable {
       observer: true,
       maxPauseMs: true,
       dataDir: true,
+      service: true,
       dialable: true,
     } satisfies OptionNames<TestPeerOptions>);
-    const { dataDir = this.#directories.defaultName } = options;
+    const { dataDir = this.#directories.defaultName, service = this.#service } = options;
+    checkService(service);
     const { maxPauseMs = dataDir === undefined ? 0 : defaultMaxPauseMs } = options;
     const tags = ownTags(options.tags ?? {}, options.observer, maxPauseMs);
     const volume = this.#directories.admit(dataDir);
@@ -243,7 +254,8 @@ export class TestNetwork implements AsyncDisposable {
     const contact = { id: peerIdOf(this.#ids), address };
     const self = { contact, epoch: this.now, network: networkName, tags, testsAddress };
     const onActivity = (): void => void this.#activity++;
-    const user = volume && new TestDirectoryUser(volume, self, maxPauseMs, onActivity);
+    const user =
+      volume && new TestDirectoryUser(volume, self, { maxPauseMs, service, isObserver: options.observer }, onActivity);
     const peers = hasContacts && this.#seeds.length === 0 ? this.#joinAddresses() : [];
     const virtual: VirtualPeer = new VirtualPeer(this.#network, {
       self,
@@ -251,6 +263,7 @@ export class TestNetwork implements AsyncDisposable {
       makeClassic: bridgeWith((bytes) => createHash("sha256").update(bytes).digest("hex")),
       beginning: { seeds: this.#seeds, peers, ...(user && { contacts: user.directory.enter() }) },
       ...(user && { dataDirectory: user.directory, hasContacts }),
+      service,
       onActivity,
       settle: (isSettled, limitMs) => this.#settle(isSettled, limitMs, () => virtual.process.frozen),
     });

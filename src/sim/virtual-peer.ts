@@ -40,6 +40,8 @@ export interface VirtualPeerOptions {
   readonly clockAheadMs?: number;
   /** The data directory that the peer uses. Default: none. */
   readonly dataDirectory?: DataDirectory | undefined;
+  /** The name of the peer's service. Default: none. */
+  readonly service?: string | undefined;
   /** Whether the peer acts as one that was given seeds or peers. Default: whether `beginning` has any. */
   readonly hasContacts?: boolean | undefined;
   /** An event loop in which handlers take virtual time, and therefore run in slices. Default: they take no time. */
@@ -80,6 +82,7 @@ export class VirtualPeer {
       hasContacts: options.hasContacts ?? beginning.seeds.length + beginning.peers.length > 0,
       maxPauseMs: maxPauseMsOf({ tags: self.tags ?? {} }),
       dataDirectory: options.dataDirectory,
+      service: options.service,
     };
     this.peer = new Peer(traits, { ...runnerOf(this.process, network, options), ...options.eventLoop }, this.#services);
     this.process.call((core, now) => core.start(now, beginning));

@@ -15,6 +15,7 @@ import {
   messagesMax,
   metricsTokenOption,
   presetOption,
+  serviceOption,
   tokenOption,
 } from "../options/flags.js";
 import { withRedisFlags } from "../options/redis-flags.js";
@@ -46,6 +47,7 @@ export function peerCommand(): Command {
     .option("--chat", "publish each line that you type, and print the lines of other peers")
     .option("--subscribe <topic>", "print the messages of this topic; can be repeated", topicValues)
     .addOption(historyOption())
+    .addOption(serviceOption())
     .option("--tag <name=value>", "tag that other peers can see, such as role=worker; can be repeated", tagValues)
     .option(
       "--observer",
@@ -89,6 +91,7 @@ const onlyNative = [
   "peer",
   "dataDir",
   "network",
+  "service",
   "secretFile",
   "tlsCert",
   "redis",

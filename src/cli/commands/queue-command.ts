@@ -10,6 +10,7 @@ import {
   portOption,
   presetOption,
   secondsOption,
+  serviceOption,
   tokenOption,
 } from "../options/flags.js";
 import { countValue, durationValue, tagValues } from "../options/values.js";
@@ -147,6 +148,7 @@ function replicaCommand(): Command {
     .description("Stores the jobs of these queues until you stop it. On SIGTERM or Ctrl-C, it hands them over first.")
     .argument("<queues...>", "names of the queues")
     .addOption(portOption())
+    .addOption(serviceOption())
     .option("--adopt-from <network>", "accept files that were written in this other network, after renaming it")
     .option("--copies <count>", "replicas that must have a job before it is accepted (default: 2)", positive)
     .option("--max-jobs <count>", "limit for the stored jobs of each queue (default: 100000)", positive)

@@ -11,6 +11,7 @@ import {
   interfaceValue,
   networkValue,
   portValue,
+  serviceValue,
 } from "./values.js";
 
 /** The upper limit of most duration flags, in milliseconds. */
@@ -80,6 +81,12 @@ export function interfaceOption(): Option {
 /** `--network`. It has no default value here, so that HEARSAY_NETWORK applies if the flag is missing. */
 export function networkOption(): Option {
   return new Option("--network <name>", `name of the network (default: ${defaultNetwork})`).argParser(networkValue);
+}
+
+/** `--service`, for the commands that keep running. */
+export function serviceOption(): Option {
+  const text = "name of the application that this process belongs to (default: the variable HEARSAY_SERVICE)";
+  return new Option("--service <name>", text).argParser(serviceValue);
 }
 
 /** `--http`, the address of the admin endpoint. `defaultText` tells the help what happens without the flag. */

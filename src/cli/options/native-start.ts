@@ -17,6 +17,7 @@ export interface NativeOptions extends SecretOptions {
   readonly host?: string;
   readonly advertise?: string;
   readonly network?: string;
+  readonly service?: string;
   readonly history?: "retained" | "none";
   readonly tag?: Tags;
   readonly observer?: boolean;
@@ -30,16 +31,17 @@ export function startNative(
   contacts: VisitorContacts,
   options: NativeOptions,
   more: PeerOptions = {},
+  isResident?: boolean,
 ): Promise<StartedPeer> {
-  const { port, lastPort, advertise, network, history, tag: tags, observer, identity, preset } = options;
+  const { port, lastPort, advertise, network, service, history, tag: tags, observer, identity, preset } = options;
   const { maxPause: maxPauseMs = environment.maxPauseMs } = options;
   // With a data directory, a peer listens on loopback by default, where the directory's processes in other containers
   // can't reach it. So a command takes the interface from HEARSAY_LISTEN, but not the port, which is the application's.
   const { host = contacts.dataDir === undefined ? undefined : environment.listen?.host } = options;
   const listen = given({ port, lastPort, host });
-  const traits = given({ advertise, network, history, tags, observer, identity, preset, maxPauseMs });
+  const traits = given({ advertise, network, service, history, tags, observer, identity, preset, maxPauseMs });
   warnOfMisspelledVariables(secretOf(options));
-  return startPeer({ ...given(contacts), listen, ...traits, ...secretOf(options), ...more });
+  return startPeer({ ...given(contacts), listen, ...traits, ...secretOf(options), ...more }, {}, isResident);
 }
 
 export { eventFields } from "../../observe/event-fields.js";

@@ -2,6 +2,7 @@
 import { InvalidArgumentError } from "commander";
 import ms from "ms";
 import { HearsayError } from "../../api/errors.js";
+import { isServiceName, maxServiceBytes } from "../../api/service.js";
 import { checkTopic, topicBytesMax } from "../../api/topics/topic.js";
 import { type Address, canonicalIp, isWildcard, parseConfiguredAddress } from "../../core/model/address.js";
 import { type Tags, tagsFault } from "../../core/model/record.js";
@@ -149,6 +150,12 @@ export function networkValue(text: string): string {
   if (text === "" || Buffer.byteLength(text) > maxNetworkBytes) {
     throw new InvalidArgumentError(`A network's name has 1 to ${maxNetworkBytes} bytes.`);
   }
+  return text;
+}
+
+/** Parses `--service`: 1 to 255 bytes of UTF-8. */
+export function serviceValue(text: string): string {
+  if (!isServiceName(text)) throw new InvalidArgumentError(`A service's name has 1 to ${maxServiceBytes} bytes.`);
   return text;
 }
 

@@ -115,7 +115,12 @@ export class Group {
       return reply instanceof Promise ? reply.then(encodeReply) : encodeReply(reply);
     });
     const updates = this.#presence.changes();
+    const stopFollowing = hooks.dataDirectory?.onProfileChange(() => {
+      const replica = this.#announcement?.replica;
+      if (replica !== undefined) this.announce({ replica });
+    });
     this.#stop = () => {
+      stopFollowing?.();
       stopAnswering();
       this.#stallDetector.end();
       void updates.return?.();
@@ -317,7 +322,10 @@ export class Group {
 
   #completed(replica: ReplicaTraits): ReplicaTraits {
     const mayPause = this.hooks.maxPauseMs > 0 || undefined;
-    return { ...replica, rank: Math.max(replica.rank, this.#rankMin), mayPause };
+    const { dataDirectory, serviceNames } = this.hooks;
+    const createdAt = replica.kind === "directory" ? dataDirectory?.profile.createdAt : undefined;
+    const services = serviceNames.length > 0 ? serviceNames : undefined;
+    return { ...replica, rank: Math.max(replica.rank, this.#rankMin), mayPause, createdAt, services };
   }
 
   /**

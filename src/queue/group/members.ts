@@ -1,6 +1,7 @@
 /** The replicas and workers of a queue, which announce themselves through presence. */
 
 import type { Present } from "../../api/maps/shared-maps.js";
+import { isServiceName, servicesMax } from "../../api/service.js";
 import { type Address, splitAddress } from "../../core/model/address.js";
 import type { CopyKind } from "../consensus/voter-list.js";
 import { contentBytes, idOf, type QueueRecord } from "../model/records.js";
@@ -42,6 +43,10 @@ export interface ReplicaTraits {
   readonly asksForCopies?: boolean | undefined;
   /** Undefined for release 0.7, which has no voters. */
   readonly kind?: CopyKind | undefined;
+  /** When the replica's data directory was created, in milliseconds since 1970. Only for the kind `directory`. */
+  readonly createdAt?: number | undefined;
+  /** The services of the replica's data directory, or else that of its peer, sorted. Left out if there is none. */
+  readonly services?: readonly string[] | undefined;
   /** Whether the replica is in a binding voter list, as far as it knows. */
   readonly isVoter?: boolean | undefined;
   /**
@@ -94,10 +99,28 @@ export function memberOf(entry: Present): Member | undefined {
     const { name, maxPayloadBytes, format, listens, replica, worker, stalled } = entry.json<Announcement>();
     if (typeof name !== "string" || (replica !== undefined && !Number.isFinite(replica.rank))) return undefined;
     const { id, address } = entry.peer;
-    return { name, maxPayloadBytes, format, listens, replica, worker, stalled, id: id!, address };
+    return {
+      name,
+      maxPayloadBytes,
+      format,
+      listens,
+      replica: replica && validated(replica),
+      worker,
+      stalled,
+      id: id!,
+      address,
+    };
   } catch {
     return undefined;
   }
+}
+
+/** A replica with an invalid age or invalid names is still a member, like one of a release that announces neither. */
+function validated(replica: ReplicaTraits): ReplicaTraits {
+  const { kind, createdAt, services } = replica;
+  const hasAge = kind === "directory" && Number.isFinite(createdAt);
+  const names = Array.isArray(services) ? services.slice(0, servicesMax).filter(isServiceName) : [];
+  return { ...replica, createdAt: hasAge ? createdAt : undefined, services: names.length > 0 ? names : undefined };
 }
 
 /** Whether a record fits a member's payload limit. The record may have been written before that member joined. */

@@ -7,7 +7,7 @@ import type { PeerSelf } from "../../core/peer-events.js";
 import type { VirtualProcess } from "../process.js";
 import type { VirtualPeer } from "../virtual-peer.js";
 import { VirtualDirectory, type VirtualDirectoryUser } from "./virtual-directory.js";
-import { VirtualVolume } from "./virtual-volume.js";
+import { type ListedProcess, VirtualVolume } from "./virtual-volume.js";
 
 /** @throws HearsayError `bad-option` */
 function checkName(name: string): void {
@@ -72,9 +72,14 @@ export class TestDirectoryUser implements VirtualDirectoryUser {
   readonly #parked: (() => void)[] = [];
   #virtual!: VirtualPeer;
 
-  constructor(volume: VirtualVolume, { contact, epoch }: PeerSelf, maxPauseMs: number, onActivity: () => void) {
+  constructor(
+    volume: VirtualVolume,
+    { contact, epoch }: PeerSelf,
+    traits: Pick<ListedProcess, "maxPauseMs" | "service" | "isObserver">,
+    onActivity: () => void,
+  ) {
     const name = processName({ id: contact.id, epoch });
-    this.directory = new VirtualDirectory(volume, name, { contact, maxPauseMs, secret: "" }, this);
+    this.directory = new VirtualDirectory(volume, name, { ...traits, contact, secret: "", startedAt: epoch }, this);
     this.#onActivity = onActivity;
   }
 

@@ -1,5 +1,13 @@
 /** One process's use of a virtual data directory. It mirrors `DiskDirectory` and `DirectoryPeers`. */
-import { type DataDirectory, type DirectoryLock, type ProcessListener, processName } from "../../api/data-directory.js";
+import {
+  type DataDirectory,
+  type DirectoryLock,
+  type DirectoryProfile,
+  isSameProfile,
+  type ProcessListener,
+  processName,
+} from "../../api/data-directory.js";
+import { withService } from "../../api/service.js";
 import type { Contact } from "../../core/model/identity.js";
 import type { PeerCore } from "../../core/peer-core.js";
 import type { QueueFolder } from "../../queue/file/queue-folder.js";
@@ -29,9 +37,11 @@ export class VirtualDirectory implements DataDirectory {
   readonly #user: VirtualDirectoryUser;
   readonly #listeners: (() => void)[] = [];
   readonly #clients = new Set<SocketClient>();
+  readonly #profileListeners = new Set<() => void>();
   #onAsk: (() => void) | undefined;
   #hasEnded = false;
   restores = 0;
+  profile: DirectoryProfile;
 
   constructor(volume: VirtualVolume, self: string, entry: ListedProcess, user: VirtualDirectoryUser) {
     this.path = volume.path;
@@ -40,11 +50,13 @@ export class VirtualDirectory implements DataDirectory {
     this.#volume = volume;
     this.#entry = entry;
     this.#user = user;
+    this.profile = volume.profile ?? { createdAt: entry.startedAt, services: [] };
   }
 
   /** Adds this process to the directory's list. @returns the peers to join through */
   enter(): Contact[] {
     this.#list();
+    this.profile = this.#volume.profile ?? this.profile;
     this.#user.record?.({ did: "enter", name: this.self });
     return this.#othersExcept(() => false);
   }
@@ -55,12 +67,18 @@ export class VirtualDirectory implements DataDirectory {
       await this.restore();
       for (const stranger of this.#othersExcept((name, contact) => this.#knows(name, contact)))
         this.#user.process.call((core, now) => core.connect(now, stranger));
+      this.#refreshProfile();
       for (const listener of this.#listeners) listener();
     }
   }
 
   get isListed(): boolean {
     return this.#volume.sockets.has(this.self);
+  }
+
+  onProfileChange(listener: () => void): () => void {
+    this.#profileListeners.add(listener);
+    return () => void this.#profileListeners.delete(listener);
   }
 
   readLock(): DirectoryLock {
@@ -147,6 +165,19 @@ export class VirtualDirectory implements DataDirectory {
     this.disconnectAll();
     this.#volume.processes.set(this.self, this.#entry);
     this.#volume.sockets.set(this.self, { accept: (client) => void this.#accept(client) });
+    if (this.#entry.isObserver) return;
+    const { createdAt, services } = this.#volume.profile ?? this.profile;
+    this.#volume.profile = { createdAt, services: withService(services, this.#entry.service) };
+  }
+
+  #refreshProfile(): void {
+    const { profile = this.profile } = this.#volume;
+    const { service, isObserver } = this.#entry;
+    if (isSameProfile(profile, this.profile)) return;
+    this.profile = profile;
+    if (service !== undefined && !isObserver && profile.services.includes(service))
+      this.#volume.profile = { ...profile, services: withService(profile.services, service) };
+    for (const listener of this.#profileListeners) listener();
   }
 
   /** The kernel accepts the connection at once, but only a process that runs can answer. */

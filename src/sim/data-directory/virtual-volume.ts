@@ -1,5 +1,5 @@
 /** What a data directory contains in the simulator. It outlives the processes that use it. */
-import type { DirectoryLock } from "../../api/data-directory.js";
+import type { DirectoryLock, DirectoryProfile } from "../../api/data-directory.js";
 import type { Contact } from "../../core/model/identity.js";
 
 /** What the processes of a data directory have done on its disk. */
@@ -24,6 +24,11 @@ export interface ListedProcess {
   readonly maxPauseMs: number;
   /** Processes with different secrets can't become members of one network. */
   readonly secret: string;
+  /** When the process started, by its machine's clock. The first process gives the directory its creation time. */
+  readonly startedAt: number;
+  readonly service?: string | undefined;
+  /** An observer only looks, and records no profile. */
+  readonly isObserver?: boolean | undefined;
 }
 
 /** One side of a connection to the socket of a process. */
@@ -52,6 +57,8 @@ export class VirtualVolume {
   isFull = false;
   /** The number of copies that the directory remembers for new queues. */
   copies: number | undefined;
+  /** Undefined until a process has recorded it. */
+  profile: DirectoryProfile | undefined;
   readonly processes = new Map<string, ListedProcess>();
   readonly sockets = new Map<string, ProcessSocket>();
   /** The files, by the name of their queue. */
@@ -83,6 +90,7 @@ export class VirtualVolume {
     for (const part of [this.processes, this.sockets, this.files, this.fileLocks]) part.clear();
     this.obliterated = [];
     this.copies = undefined;
+    this.profile = undefined;
     this.#lock = { generation: `${Number(this.#lock.generation) + 1}`, holder: undefined };
   }
 }

@@ -1,13 +1,16 @@
 /** A data directory on a real disk, from the start of a peer to its end. */
 
-import type { DataDirectory, DirectoryLock, ProcessListener } from "../../api/data-directory.js";
+import type { DataDirectory, DirectoryLock, DirectoryProfile, ProcessListener } from "../../api/data-directory.js";
+import { HearsayError } from "../../api/errors.js";
 import type { StorageReport } from "../../api/events/storage-event.js";
+import { fileTrouble } from "../file-trouble.js";
 import type { ProcessEntry } from "./entries.js";
 import { createOnce, directoryError, layoutOf, prepareDirectory } from "./layout.js";
 import { Listing } from "./listing.js";
 import { passLock, readLock } from "./lock.js";
 import { Newcomers } from "./newcomers.js";
 import type { ProcessList } from "./processes.js";
+import type { ProfileKeeper } from "./profile.js";
 
 /**
  * The directory is polled at this interval, because file systems can't be watched reliably. Nothing that a check finds
@@ -20,6 +23,7 @@ export interface DirectoryUser {
   readonly network: string;
   /** The generated secret, if the peer uses it. */
   readonly secret: string | undefined;
+  readonly profileKeeper: ProfileKeeper;
   /** The peer's entry. Its address and its secrets may change while it runs. */
   entry(): ProcessEntry;
   /** Whether the peer knows a process as a member of its network. */
@@ -42,6 +46,7 @@ export class DiskDirectory implements DataDirectory {
   readonly #closing = new AbortController();
   readonly #user: DirectoryUser;
   readonly #listeners: (() => void)[] = [];
+  readonly #profileListeners = new Set<() => void>();
   restores = 0;
   /** The processes that this one has found at its start, and can't reach. */
   readonly unreachable: string[] = [];
@@ -97,6 +102,15 @@ export class DiskDirectory implements DataDirectory {
     } catch (error) {
       throw directoryError(this.path, error);
     }
+  }
+
+  get profile(): DirectoryProfile {
+    return this.#user.profileKeeper.profile;
+  }
+
+  onProfileChange(listener: () => void): () => void {
+    this.#profileListeners.add(listener);
+    return () => void this.#profileListeners.delete(listener);
   }
 
   readLock(): DirectoryLock {
@@ -196,13 +210,23 @@ export class DiskDirectory implements DataDirectory {
       const strangers = await this.#list.running(unknown);
       // Another machine can start using the directory if all local processes stall while it starts.
       if (strangers.length < unknown.length) await this.#list.refuseOtherMachines(this.#closing.signal);
-      this.#failure = undefined;
       if (!this.#isClosed) user.meet(strangers);
+      if (!this.#isClosed) await this.#refreshProfile();
+      this.#failure = undefined;
     } catch (error) {
       const { message } = directoryError(this.path, error);
       if (message !== this.#failure && !this.#isClosed) user.report("directory-unusable", message);
       this.#failure = message;
     }
+  }
+
+  async #refreshProfile(): Promise<void> {
+    const before = this.profile;
+    await this.#user.profileKeeper.refresh().catch((cause: Error) => {
+      const message = `cannot record in ${this.path} when it was created, and its service: ${fileTrouble(cause)}`;
+      throw new HearsayError("storage", message, { cause });
+    });
+    if (this.profile !== before && !this.#isClosed) for (const listener of this.#profileListeners) listener();
   }
 
   get isListed(): boolean {

@@ -12,9 +12,10 @@ import { gitIgnore } from "./git-ignore.js";
 const format = 1;
 
 /** The paths in a data directory, apart from the lock and the queues' files. */
-export function layoutOf(directory: string): Readonly<Record<"manifest" | "secret" | "processes", string>> {
+export function layoutOf(directory: string): Readonly<Record<"manifest" | "profile" | "secret" | "processes", string>> {
   return {
     manifest: join(directory, "hearsay.json"),
+    profile: join(directory, "hearsay.profile"),
     secret: join(directory, "secret"),
     processes: join(directory, "processes"),
   };

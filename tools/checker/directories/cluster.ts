@@ -86,7 +86,12 @@ export class DirectoryCluster extends VirtualCluster {
         return host.virtual.process;
       },
     };
-    const dataDirectory = new VirtualDirectory(volume, name, { contact, maxPauseMs, secret }, user);
+    const dataDirectory = new VirtualDirectory(
+      volume,
+      name,
+      { contact, maxPauseMs, secret, startedAt: options.self.epoch },
+      user,
+    );
     const host: VirtualHost = new VirtualHost(this.network, {
       ...options,
       dataDirectory,

@@ -79,7 +79,7 @@ export class MachineCluster extends VirtualCluster {
     const directory = new library.VirtualDirectory(
       machine.volume,
       processName({ id: contact.id, epoch: self.epoch }),
-      { contact, maxPauseMs: defaultMaxPauseMs, secret: "given" },
+      { contact, maxPauseMs: defaultMaxPauseMs, secret: "given", startedAt: self.epoch },
       {
         sleep: (forMs) => host.sleep(forMs),
         systemCall: (takesMs) => host.sleep(takesMs),

@@ -30,9 +30,9 @@ export async function runNativePeer(options: PeerCommandOptions): Promise<number
   const place = await endpointSettings(options);
   const openRedis = await prepareRedis(options);
   const contacts = await readContacts(options);
-  const { advertise = environment.advertise } = options;
+  const { advertise = environment.advertise, service = environment.service } = options;
   const listen = listenPlace(options);
-  const started = await startNative(contacts, { ...options, ...given({ ...listen, advertise }) });
+  const started = await startNative(contacts, { ...options, ...given({ ...listen, advertise, service }) });
   const { peer } = started;
   const { port } = started.watch;
   const journal = journalOf(peer, { logDir: options.logDir, ...printedLog(output, eventFields, "stderr") });

@@ -32,6 +32,7 @@ export interface ReplicaCommandOptions extends OutputOptions, ContactOptions, Ht
  */
 export async function runReplica(names: readonly string[], options: ReplicaCommandOptions): Promise<number> {
   const { adoptFrom, copies, maxJobs, maxBytes, advertise = environment.advertise } = options;
+  const { service = environment.service } = options;
   for (const name of names) checkName(name);
   const { output, shutdown } = takeTerminal(options, "server");
   const place = await endpointSettings(options);
@@ -45,7 +46,12 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
   const listen = listenPlace(options);
   // A replica runs no application code, so `peer.owner()` must never elect it.
   const traits = { observer: true, history: "none" } as const;
-  const started = await startNative(contacts, { ...options, ...given({ ...listen, advertise }) }, traits);
+  const started = await startNative(
+    contacts,
+    { ...options, ...given({ ...listen, advertise, service }) },
+    traits,
+    true,
+  );
   const { peer, watch } = started;
   const journal = journalOf(peer, printedLog(output, eventFields, "stderr"));
   output.note(`Replica is listening on port ${watch.port}, others reach it at ${peer.address}`);
