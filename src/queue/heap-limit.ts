@@ -1,6 +1,8 @@
 /** Finds out how much this thread can keep in its heap, before either the runtime or the container ends the process. */
+import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import { resourceLimits } from "node:worker_threads";
+import { cgroupMemory, type ReadFile } from "../net/platform/cgroup-memory.js";
 import { mayReadMemoryLimit } from "../net/platform/permissions.js";
 import type { MemoryLimit } from "./model/memory-limit.js";
 
@@ -21,20 +23,28 @@ export interface MemoryFacts {
   readonly givenBytes: number;
   /** The container's limit. Without one, it is the machine's memory or more. */
   readonly containerBytes: number;
+  /** What the runtime takes for the container's limit, rightly or not. Node.js sizes its heap by that. */
+  readonly assumedBytes: number;
 }
 
-/** Asks the runtime. It needs no permission, and never prompts for one. */
-export function memoryFacts(): MemoryFacts {
+/** Asks the runtime and the kernel. It needs no permission, and never prompts for one. */
+export function memoryFacts(read?: ReadFile): MemoryFacts {
   const runtime = "bun" in process.versions ? "bun" : "deno" in process.versions ? "deno" : "node";
   // Deno may not be allowed to read the environment, and ignores this variable.
   const options = runtime === "deno" ? undefined : process.env.NODE_OPTIONS;
   const flags = [options ?? "", ...process.execArgv].join(" ");
   const flag = [...flags.matchAll(/--max[-_]old[-_]space[-_]size[= ](\d+)/g)].at(-1)?.[1];
+  const cgroup = cgroupMemory(read);
+  const assumedBytes = (mayReadMemoryLimit() && process.constrainedMemory?.()) || Number.POSITIVE_INFINITY;
+  const machineBytes = runtime === "bun" ? totalmem() : Number.POSITIVE_INFINITY;
+  // The runtime may know of further limits, such as `ulimit`. But on cgroup v1, its figure may be a reservation.
+  const otherBytes = cgroup?.version === 1 ? machineBytes : assumedBytes;
   return {
     runtime,
     reportedBytes: getHeapStatistics().heap_size_limit,
     givenBytes: mebibyte * (Number(flag) || (resourceLimits?.maxOldGenerationSizeMb ?? 0)),
-    containerBytes: (mayReadMemoryLimit() && process.constrainedMemory?.()) || Number.POSITIVE_INFINITY,
+    containerBytes: Math.min(cgroup?.limitBytes ?? Number.POSITIVE_INFINITY, otherBytes),
+    assumedBytes,
   };
 }
 
@@ -42,14 +52,15 @@ export function memoryFacts(): MemoryFacts {
  * The limit of the old generation, where stored jobs end up. V8 reports it only together with the young generation,
  * which can be the larger part of a small heap. So an explicit limit is preferred.
  */
-function oldGenerationBytes({ runtime, reportedBytes, givenBytes, containerBytes }: MemoryFacts): number {
+function oldGenerationBytes(facts: MemoryFacts): number {
+  const { runtime, reportedBytes, givenBytes, containerBytes, assumedBytes } = facts;
   // Bun's heap has no limit, and the one that it reports follows its peak memory. So the default limit of Node.js is
   // used instead.
   if (runtime === "bun") return givenBytes || Math.min(defaultMaxBytes, containerBytes / 2);
   if (givenBytes > 0 && givenBytes < reportedBytes) return givenBytes;
   // A limit that was set in another way can't be read. So the young generation is subtracted, whose size Node.js derives
   // from the container's memory.
-  const youngBytes = runtime === "node" ? containerBytes / 16 : youngMaxBytes;
+  const youngBytes = runtime === "node" ? assumedBytes / 16 : youngMaxBytes;
   return reportedBytes - Math.min(youngMaxBytes, youngBytes, 0.6 * reportedBytes);
 }
 

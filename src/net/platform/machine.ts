@@ -1,7 +1,7 @@
 /** What a process can find out about its machine. Sandboxes hide some of it, and nothing here throws or prompts. */
 import { readFileSync, readlinkSync } from "node:fs";
 import { hostname } from "node:os";
-import { mayReadHostName } from "./permissions.js";
+import { mayReadHostName, mayReadSystemFiles } from "./permissions.js";
 
 let id: string | undefined;
 
@@ -25,6 +25,15 @@ export function machineId(): string {
 /** Identifies the network namespace. Empty where the system has none, or hides it. */
 export function networkNamespace(): string {
   return fromProc(() => readlinkSync("/proc/self/ns/net"));
+}
+
+/** The text of a file under /proc or /sys. Empty if it is missing or hidden. */
+export function readSystemFile(path: string): string {
+  try {
+    return process.platform === "linux" && mayReadSystemFiles() ? readFileSync(path, "utf8") : "";
+  } catch {
+    return "";
+  }
 }
 
 function fromProc(read: () => string): string {

@@ -9,10 +9,11 @@ import { isIP } from "node:net";
 type Permission =
   | { readonly name: "net"; readonly host: string }
   | { readonly name: "read" | "write"; readonly path: string }
-  | { readonly name: "env" }
+  | { readonly name: (typeof permissionNames)[number] }
   | { readonly name: "sys"; readonly kind: string };
 type DenoPermissions = Record<"querySync" | "requestSync", (permission: Permission) => { readonly state: string }>;
 
+const permissionNames = ["read", "write", "net", "env", "sys", "run", "ffi"] as const;
 const deno = (globalThis as { Deno?: { readonly permissions: DenoPermissions } }).Deno?.permissions;
 
 /** Whether the runtime's permission model caused an error, rather than the operating system. */
@@ -50,6 +51,11 @@ export function isVisibleFile(path: string): boolean {
 /** Whether this process may ask for the size of its memory. Never prompts. */
 export function mayReadMemoryLimit(): boolean {
   return deno === undefined || deno.querySync({ name: "sys", kind: "systemMemoryInfo" }).state === "granted";
+}
+
+/** Whether this process may try to read /proc and /sys, for which Deno asks for all permissions. Never prompts. */
+export function mayReadSystemFiles(): boolean {
+  return deno === undefined || permissionNames.every((name) => deno.querySync({ name }).state === "granted");
 }
 
 /** Whether this process may ask for the name of its host. Never prompts. */
