@@ -11,17 +11,10 @@ RUN npm ci --ignore-scripts
 COPY . .
 RUN npm run build
 
-FROM node:24-slim AS dependencies
-WORKDIR /dependencies
-# Without .npmrc, because its `include=dev` would override --omit=dev.
-COPY package.json package-lock.json ./
-RUN npm ci --omit=dev --ignore-scripts
-
 FROM node:24-slim
 ENV NODE_ENV=production
 WORKDIR /hearsay
 COPY package.json LICENSE ./
-COPY --from=dependencies /dependencies/node_modules ./node_modules
 COPY --from=build /build/lib ./lib
 COPY deploy/app/shop.mjs ./example/
 RUN ln -s /hearsay/lib/cli/main.js /usr/local/bin/hearsay

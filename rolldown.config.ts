@@ -45,8 +45,11 @@ const adapters = Object.fromEntries(
     return existsSync(path) ? [[`adapters/${name.slice(2)}`, path]] : [];
   }),
 );
-/** Users can't audit or update a bundled copy, so these packages and their subpaths are loaded from node_modules. */
-const installed = [...Object.keys(packageJson.dependencies), "bullmq"].map((name) => new RegExp(`^${name}(?:/|$)`));
+/**
+ * Every other library is bundled. The package must load where only its own folder can be read, and a dependency's next
+ * release could stop Yarn from installing it, by asking for a newer Node.js.
+ */
+const installed = [/^bullmq(?:\/|$)/];
 // On a busy machine, warnings about slow plugins mean nothing.
 const common = { platform: "node", external: /^node:/, checks: { pluginTimings: false } } as const;
 const forAdapters = {

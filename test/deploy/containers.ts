@@ -8,7 +8,6 @@ import { existsSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { promisify } from "node:util";
 import { atEnd, tempFolder } from "../support/cleanup.js";
-import { copyDependencies } from "../support/pack.js";
 import { patienceMs, until } from "../support/patience.js";
 import { type Steps, scriptOf } from "./dockerfile.js";
 
@@ -24,7 +23,7 @@ export class RunningContainer {
 
   /** @param network - the name of its network namespace */
   constructor(network: string, steps: Omit<Steps, "context" | "ready">) {
-    const ready = { build: resolve("lib"), dependencies: copyDependencies(tempFolder()) };
+    const ready = { build: resolve("lib") };
     const built = { context: process.cwd(), ready };
     // The build stage is replaced by `lib`, so it needs no sources.
     const dockerfile = readFileSync("Dockerfile", "utf8").replace("COPY . .\n", "");

@@ -4,7 +4,6 @@ import { once } from "node:events";
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
-import manifest from "../../package.json" with { type: "json" };
 import { createSecret } from "../../src/net/security/secret.js";
 import { hasNoMachines } from "../environments/programs.js";
 import { killedAtEnd, tempFolder } from "../support/cleanup.js";
@@ -60,8 +59,6 @@ describe.skipIf(hasNoMachines)("the image", () => {
     const of = (file: string) => readFileSync(`/proc/${child.pid}/${file}`, "utf8");
     expect(of("status")).toMatch(/^Uid:\t1000\t1000\t/m);
     expect(of("mountinfo")).toMatch(/ \/ \/ ro,/);
-    const { packages } = JSON.parse(of("root/hearsay/node_modules/.package-lock.json"));
-    expect(Object.keys(packages)).toEqual(Object.keys(manifest.dependencies).map((name) => `node_modules/${name}`));
     child.kill("SIGTERM");
     expect(await ended).toEqual([0, null]);
   });

@@ -153,7 +153,7 @@ describe.each(Object.entries<Runtime>({ "Node.js": [process.execPath], ...others
     const data = tempFolder();
     const isOld = (await run(program, "--version")).stdout.startsWith("v20.");
     const readable = [
-      `--allow-fs-read=${cwd}/node_modules`,
+      `--allow-fs-read=${cwd}/node_modules/hearsay`,
       `--allow-fs-read=${cwd}/service.mjs`,
       `--allow-fs-read=${data}`,
     ];

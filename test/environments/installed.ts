@@ -42,7 +42,7 @@ const programs = {
       await (await createTestNetwork({ peers: 3 })).close();
       expect(scenario({ peers: 3 }).peers).toBe(3);
     });
-    test("loads the entry points that have dependencies", () => {
+    test("loads the entry points that bundle libraries", () => {
       expect(require("hearsay/admin").serveAdmin).toBeInstanceOf(Function);
       expect(require("hearsay/queue").openQueue).toBeInstanceOf(Function);
     });`,

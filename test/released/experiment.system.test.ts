@@ -3,7 +3,6 @@ import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { tempFolder } from "../support/cleanup.js";
-import { copyDependencies } from "../support/pack.js";
 
 function run(program: string, ...words: string[]) {
   const { status, stdout, stderr } = spawnSync(process.execPath, [program, ...words], { encoding: "utf8" });
@@ -21,7 +20,6 @@ test("in a clone, sim experiment prints what the lab prints", () => {
 test("without the lab, sim experiment says where it is", () => {
   const folder = tempFolder();
   for (const name of ["lib", "package.json"]) cpSync(name, join(folder, name), { recursive: true });
-  copyDependencies(folder);
   const result = run(join(folder, "lib/cli/main.js"), "sim", "experiment", "demers");
   expect(result).toMatchObject({ status: 2, stderr: expect.stringContaining("in a clone of Hearsay") });
 });

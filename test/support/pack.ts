@@ -1,6 +1,5 @@
 /** Packs and installs what is built already. */
 import { execFile } from "node:child_process";
-import { cpSync } from "node:fs";
 import { cp, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -31,23 +30,10 @@ export async function pack(...flags: string[]): Promise<Packed> {
   }
 }
 
-/** Copies the package's dependencies into a project, in the versions of the lock file. @returns its `node_modules` */
-export function copyDependencies(project: string): string {
-  const modules = join(project, "node_modules");
-  for (const name of Object.keys(manifest.dependencies)) {
-    cpSync(join("node_modules", name), join(modules, name), { recursive: true });
-  }
-  return modules;
-}
-
-/**
- * Makes a folder a project, and installs the packed package in it. The tarball stays there. A registry's versions change
- * from run to run, so npm finds the dependencies in place and works offline.
- */
+/** Makes a folder a project, and installs the packed package in it, offline. The tarball stays there. */
 export async function installPacked(project: string): Promise<Packed> {
   const packed = await pack("--pack-destination", project);
   await writeFile(join(project, "package.json"), "{}");
-  copyDependencies(project);
   const flags = ["--offline", "--no-audit", "--no-fund"];
   await promisify(execFile)("npm", ["install", ...flags, `./${packed.filename}`], { cwd: project });
   return packed;

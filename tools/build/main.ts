@@ -12,6 +12,7 @@ import { build as buildPage } from "vite";
 import bundles from "../../rolldown.config.js";
 import { writeDashboardModule } from "./embed-dashboard.js";
 import { hashOfInputs, isBuiltFrom, markBuiltFrom } from "./inputs.js";
+import { writeBillOfMaterials } from "./packages.js";
 
 /** Runs the compiler in a process of its own. It prints its errors itself. */
 async function compile(): Promise<boolean> {
@@ -34,5 +35,6 @@ await import("./lab.js");
 // The bundles take their declarations from the compiler.
 if (!(await compiled)) process.exit(1);
 await build(bundles);
+writeBillOfMaterials();
 chmodSync("lib/cli/main.js", 0o755);
 markBuiltFrom(inputs);

@@ -1,5 +1,5 @@
 /** Handles the third-party packages that the build bundles into the library, the command line and the web pages. */
-import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { isAbsolute } from "node:path";
 import type { Plugin } from "rolldown";
 
@@ -40,6 +40,20 @@ export function licenses(): Plugin {
       for (const folder of [...folders].sort()) addLicense(folder);
     },
   };
+}
+
+/**
+ * Lists the packages of the license file as a CycloneDX bill of materials. `npm audit` does not see bundled packages,
+ * but vulnerability scanners read this format.
+ */
+export function writeBillOfMaterials(): void {
+  const titles = readFileSync(licensesFile, "utf8").matchAll(/^## (\S+) (\d\S+) \((.+)\)$/gm);
+  const components = Array.from(titles, ([, name, version, expression]) => {
+    const purl = `pkg:npm/${name!.replace("@", "%40")}@${version}`;
+    return { type: "library", "bom-ref": purl, name, version, purl, licenses: [{ expression }] };
+  });
+  const bill = { bomFormat: "CycloneDX", specVersion: "1.5", version: 1, components };
+  writeFileSync(`${folderOfAll}/sbom.cdx.json`, `${JSON.stringify(bill, undefined, 2)}\n`);
 }
 
 function addLicense(folder: string): void {

@@ -1,15 +1,20 @@
 /** What the package contains, and that it runs once installed. `environments/package` has the slower checks. */
-import { cpSync, readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { minVersion, satisfies } from "semver";
 import { describe, expect, test } from "vitest";
 import lock from "../../../package-lock.json" with { type: "json" };
 import { installedProject } from "../../environments/installed.js";
-import { tempFolder } from "../../support/cleanup.js";
 
 const { folder, packed, run, expectServed } = await installedProject();
-const dependencies = ["@hono/node-server", "commander", "croner", "hono", "zod"];
 const paths = packed.files.map(({ path }) => path);
 const shipped = (path: string) => readFileSync(join(folder, "node_modules/hearsay", path), "utf8");
+const manifest = JSON.parse(shipped("package.json"));
+const bundled: { name: string; version: string }[] = JSON.parse(shipped("lib/sbom.cdx.json")).components;
+const lockedAs = (name: string, version: string) =>
+  Object.entries(lock.packages).find(
+    ([path, one]) => path.endsWith(`node_modules/${name}`) && one.version === version,
+  )!;
 
 describe("the package", () => {
   test("is smaller than 15 MB", () => {
@@ -22,6 +27,7 @@ describe("the package", () => {
       /^LICENSE$/,
       /^(README|CHANGELOG)\.md$/,
       /^lib\/THIRD-PARTY-LICENSES\.md$/,
+      /^lib\/sbom\.cdx\.json$/,
       /^lib\/(?!web\/).+\.c?js$/,
       /^lib\/.+\.d\.c?ts$/,
       /^lib\/playground\/.+\.(html|css|svg)$/,
@@ -34,18 +40,15 @@ describe("the package", () => {
     expect(kinds.filter((kind) => !paths.some((path) => kind.test(path)))).toEqual([]);
   });
 
-  test("has the full license of each bundled package, and bundles no dependency", () => {
+  test("has the full license of each bundled package", () => {
     const [, ...sections] = shipped("lib/THIRD-PARTY-LICENSES.md").split(/^## (?=\S+ \d\S+ \()/m);
     const names = sections.map((section) => section.split(" ")[0]!);
     // One each from the library, the command line, the dashboard, its worker and the playground's worker.
     const samples = ["prom-client", "log-update", "preact", "graphology-layout-forceatlas2", "@noble/hashes"];
     expect(names).toEqual(expect.arrayContaining(samples));
-    expect(names.filter((name) => dependencies.includes(name))).toEqual([]);
     for (const section of sections) {
       const [name, version] = section.split(" ");
-      const [source] = Object.entries(lock.packages).find(
-        ([path, locked]) => path.endsWith(`node_modules/${name}`) && locked.version === version,
-      )!;
+      const [source] = lockedAs(name, version);
       const file = readdirSync(source).find((file) => /^licen[cs]e/i.test(file))!;
       expect(section).toContain(readFileSync(join(source, file), "utf8").trim());
     }
@@ -56,24 +59,35 @@ describe("the package", () => {
     expect(code.some((text) => /\*\/\n(async )?function createPeer\(.*\{\n/.test(text))).toBe(true);
   });
 
-  test("loads no dependency for hearsay and hearsay/sim, and the installed ones for other entry points", async () => {
-    const bare = tempFolder();
-    for (const path of ["node_modules/hearsay", "news.mjs"])
-      cpSync(join(folder, path), join(bare, path), { recursive: true });
-    expect(await run(process.execPath, join(bare, "news.mjs"))).toBe("hello\n");
-    const load = (file: string) => run(process.execPath, join(bare, "node_modules/hearsay/lib", file));
-    for (const type of ["js", "cjs"]) {
-      for (const entry of ["index", "sim/index"]) expect(await load(`${entry}.${type}`)).toBe("");
-      await expect(load(`queue/index.${type}`)).rejects.toThrow(/Cannot find \w+ 'croner'/);
-      await expect(load(`admin/index.${type}`)).rejects.toThrow(/Cannot find \w+ '(@?hono|zod|croner)/);
-    }
+  test("lists each bundled package for vulnerability scanners", () => {
+    const titles = shipped("lib/THIRD-PARTY-LICENSES.md").match(/(?<=^## )\S+ \d\S+(?= \()/gm);
+    expect(bundled.map(({ name, version }) => `${name} ${version}`)).toEqual(titles);
+    const { version } = lock.packages["node_modules/@hono/node-server"];
+    expect(bundled).toContainEqual(expect.objectContaining({ purl: `pkg:npm/%40hono/node-server@${version}` }));
+  });
+
+  // Yarn takes the newest version in a range, also for indirect dependencies, and fails if that asks for a newer Node.js.
+  test("makes a package manager install nothing else, so no later release of a library can break it", () => {
+    expect(Object.keys(manifest).filter((field) => /dependencies$/i.test(field))).toEqual([
+      "peerDependencies",
+      "devDependencies",
+    ]);
+    const peers = Object.keys(manifest.peerDependencies);
+    expect(peers.filter((name) => !manifest.peerDependenciesMeta[name]?.optional)).toEqual([]);
+  });
+
+  test("bundles only packages that support its oldest Node.js", () => {
+    const oldest = minVersion(manifest.engines.node);
+    const needs = bundled.map(({ name, version }) => ({ name, range: lockedAs(name, version)[1].engines?.node }));
+    expect(needs).toContainEqual({ name: "@hono/node-server", range: expect.any(String) });
+    expect(needs.filter(({ range = "*" }) => !satisfies(oldest, range))).toEqual([]);
   });
 });
 
 describe("npm install hearsay", () => {
-  test("adds the package and its five dependencies", () => {
+  test("adds one package", () => {
     const { packages } = JSON.parse(readFileSync(join(folder, "node_modules/.package-lock.json"), "utf8"));
-    expect(Object.keys(packages)).toEqual([...dependencies, "hearsay"].sort().map((name) => `node_modules/${name}`));
+    expect(Object.keys(packages)).toEqual(["node_modules/hearsay"]);
   });
 
   test("installs every module that its files load", async () => {

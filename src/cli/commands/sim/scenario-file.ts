@@ -1,7 +1,7 @@
 /** Reads a scenario from a JSON file, and explains what is invalid. */
 
 import { readFileSync } from "node:fs";
-import { z } from "zod";
+import * as z from "zod";
 import { peerConfig } from "../../../core/config.js";
 import { decodeText } from "../../../net/platform/text-file.js";
 import { messageMaxBytes, randomSeedMax } from "../../../sim/scenario/checks.js";
