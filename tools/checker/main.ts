@@ -10,23 +10,29 @@ import { runComparison } from "./compare/command.js";
 import { parseOptions, refuse } from "./options.js";
 import { plantedBugs } from "./planted-bugs.js";
 import { SimulatorPool } from "./simulator-pool.js";
+import { runStories } from "./stories/command.js";
 
 const options = parseOptions();
 const folder = mkdtempSync(join(tmpdir(), "hearsay-checker-"));
 process.on("exit", () => rmSync(folder, { recursive: true }));
-const script = join(folder, "thread.mjs");
-const limits = await bundle("tools/checker/thread.ts", script, plantedBugs[options.plant ?? ""]?.edits);
-const release = options.release ?? options.upgradeFrom;
-const base =
-  release === undefined
-    ? undefined
-    : await buildBase(release, folder, ["DirectoryStorage", "VirtualDirectory"]).catch((error: Error) =>
-        refuse(error.message),
-      );
-const library = base && { url: base.url, release, isUpgraded: options.upgradeFrom !== undefined };
-const pool = new SimulatorPool(script, options.threads);
-const hasPassed = await (options.compare === undefined
-  ? runChecks(options, pool, limits, library)
-  : runComparison(options, pool, folder));
-await pool.close();
+const hasPassed = await (options.workload === "stories" ? runStories(options, folder) : runPlans());
 process.exitCode = hasPassed ? exitFine : exitFailed;
+
+async function runPlans(): Promise<boolean> {
+  const script = join(folder, "thread.mjs");
+  const limits = await bundle("tools/checker/thread.ts", script, plantedBugs[options.plant ?? ""]?.edits);
+  const release = options.release ?? options.upgradeFrom;
+  const base =
+    release === undefined
+      ? undefined
+      : await buildBase(release, folder, ["DirectoryStorage", "VirtualDirectory"]).catch((error: Error) =>
+          refuse(error.message),
+        );
+  const library = base && { url: base.url, release, isUpgraded: options.upgradeFrom !== undefined };
+  const pool = new SimulatorPool(script, options.threads);
+  const isFine = await (options.compare === undefined
+    ? runChecks(options, pool, limits, library)
+    : runComparison(options, pool, folder));
+  await pool.close();
+  return isFine;
+}

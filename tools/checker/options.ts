@@ -13,7 +13,7 @@ import { simulatedWorkloadOption, type Workload, workloads } from "./workloads.j
 
 /** The flags, by their names. */
 export interface Options {
-  readonly workload: Workload;
+  readonly workload: Workload | "stories";
   readonly runs: number;
   /** Undefined if the user has given none. */
   readonly randomSeed?: number;
@@ -25,6 +25,7 @@ export interface Options {
   readonly upgradeFrom?: string;
   readonly trace?: string;
   readonly shrink?: boolean;
+  readonly verbose?: boolean;
   readonly json?: boolean;
 }
 
@@ -46,21 +47,44 @@ export function parseOptions(): Options {
     .addOption(
       new Option("--compare <commit>", "also run the plans on this commit or release, and compare").conflicts("shrink"),
     )
-    .addOption(new Option("--release <version>", "for machines: run this release instead").choices(["0.7"]))
+    .addOption(
+      new Option("--release <version>", "for machines and stories: run this release instead of the working tree"),
+    )
     .addOption(
       new Option("--upgrade-from <version>", "for machines: start with this release")
         .choices(["0.7"])
         .conflicts("release"),
     )
     .option("--shrink", "print a smaller plan for each run that fails")
+    .option("--verbose", "for stories: print every story, with all that happens on each side")
     .option("--json", "print one JSON object per line")
     .addHelpText("after", "\nExit codes: 0 no failure, 1 a violation or a regression, 2 wrong usage.")
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? exitFine : exitUsage))
     .parse();
   const options = command.opts<Options>();
+  checkWorkload(options);
   // A search finds the first seed that shows its bug only if it runs one plan at a time.
-  const isSearch = options.plant !== undefined && options.compare === undefined;
+  const isSearch = options.plant !== undefined && options.compare === undefined && options.workload !== "stories";
   return isSearch && command.getOptionValueSource("threads") === "default" ? { ...options, threads: 1 } : options;
+}
+
+/** Refuses the flags that the workload would ignore. */
+function checkWorkload({ workload, plan, trace, shrink, upgradeFrom, release, plant, verbose }: Options): void {
+  if (workload !== "stories") {
+    if (verbose) refuse("--verbose needs the workload stories");
+    if (release !== undefined && release !== "0.7") refuse("--release must be 0.7, except for the workload stories");
+    return;
+  }
+  if (plan ?? trace ?? shrink ?? upgradeFrom)
+    refuse("the workload stories does not support --plan, --trace, --shrink or --upgrade-from");
+  if (release !== undefined && plant !== undefined)
+    refuse("--plant changes the working tree, which --release replaces");
+}
+
+/** The shell command that runs the checker with these arguments. */
+export function checkerCommand(words: readonly string[]): string {
+  const quoted = words.map((word) => (/^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`));
+  return `npm run checker -- ${quoted.join(" ")}`;
 }
 
 /** Prints a usage error, and exits. */
@@ -72,6 +96,7 @@ export function refuse(message: string): never {
 /** One plan for each run, except those that can't show the planted bug. A saved plan gets another seed in each run. */
 export function* plansOf(options: Options): Iterable<Plan> {
   const { plan: file, plant, workload, runs, randomSeed, compare, release, upgradeFrom } = options;
+  if (workload === "stories") throw new Error("a story is not a plan");
   const bug = plantedBugs[plant ?? ""];
   const saved = file === undefined ? undefined : readPlan(file);
   const firstSeed = randomSeed ?? saved?.randomSeed ?? 1;

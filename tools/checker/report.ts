@@ -8,6 +8,7 @@ import type { Harm } from "./compare/harm.js";
 import type { JobTally } from "./queues/durability.js";
 import type { Coverage } from "./queues/model/single-server.js";
 import type { QueueTally } from "./queues/phases.js";
+import type { Ending } from "./stories/story.js";
 
 /** The counts of a run. Which of them it has depends on its workload. */
 export type Tally = Partial<PeerTally & QueueTally>;
@@ -24,6 +25,8 @@ export interface Outcome {
   readonly coverage?: Coverage | undefined;
   /** Undefined if the run did not reach its end. */
   readonly harm?: Harm | undefined;
+  /** For a story, unless it has hung or crashed its thread. */
+  readonly ending?: Ending;
 }
 
 /** Adds up the jobs of runs with a queue. */

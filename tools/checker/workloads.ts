@@ -29,7 +29,7 @@ export const workloadOption: Option = new Option("--workload <name>", "the metho
 /** `--workload` in the simulator. */
 export const simulatedWorkloadOption: Option = new Option(
   "--workload <name>",
-  "the methods of a peer, a durable queue, BullMQ on such a queue, a queue whose replicas stall, shared data directories, or machines that an operator changes",
+  "the methods of a peer, a durable queue, BullMQ on such a queue, a queue whose replicas stall, shared data directories, machines that an operator changes, or an operator's stories on two releases",
 )
-  .choices(Object.keys(workloads))
+  .choices([...Object.keys(workloads), "stories"])
   .default("peers");

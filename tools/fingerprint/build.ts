@@ -16,12 +16,19 @@ const sourceFolders = ["src", "tools/checker"];
 export type Export = string | { readonly name: string; readonly file: string };
 
 /** Returns the bundled code of the working tree, including uncommitted changes. */
-export function bundleWorkingTree(edits: readonly Edit[] = []): Promise<string> {
-  return bundleSources(root, simulatorExports, edits);
+export function bundleWorkingTree(
+  edits: readonly Edit[] = [],
+  exports: readonly Export[] = simulatorExports,
+): Promise<string> {
+  return bundleSources(root, exports, edits);
 }
 
 /** Returns the bundled code of a commit. It uses the packages that are installed now. */
-export async function bundleCommit(commit: string, exports: readonly Export[] = simulatorExports): Promise<string> {
+export async function bundleCommit(
+  commit: string,
+  exports: readonly Export[] = simulatorExports,
+  edits: readonly Edit[] = [],
+): Promise<string> {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), "hearsay-sources-")));
   try {
     // `git archive` refuses a path that the commit lacks.
@@ -29,7 +36,7 @@ export async function bundleCommit(commit: string, exports: readonly Export[] = 
     const paths = execFileSync("git", listing, { cwd: root, encoding: "utf8" }).trim().split("\n");
     execFileSync("git", ["archive", "--output", join(folder, "sources.tar"), commit, ...paths], { cwd: root });
     execFileSync("tar", ["-xf", "sources.tar"], { cwd: folder });
-    return await bundleSources(folder, exports, []);
+    return await bundleSources(folder, exports, edits);
   } finally {
     rmSync(folder, { recursive: true });
   }

@@ -17,6 +17,9 @@ export interface VirtualBullmq {
   readonly WaitingError: typeof WaitingError;
 }
 
+/** What BullMQ needs of its process. */
+type BullmqHost = Pick<Host, "number" | "sleep">;
+
 /** The modules that use the time or random IDs, and the classes that extend theirs. All others are shared. */
 const ownModule =
   /bullmq.dist.cjs.(?:utils.index|classes.(?:job|job-scheduler|lock-manager|queue|queue-base|queue-getters|worker))\.js$/;
@@ -40,7 +43,7 @@ function sourceOf(filename: string): Source {
 }
 
 /** The values of the last three {@link parameters}. */
-function globalsOf(host: Host, clockMs: () => number): unknown[] {
+function globalsOf(host: BullmqHost, clockMs: () => number): unknown[] {
   class VirtualDate extends Date {
     static override now = clockMs;
 
@@ -58,7 +61,7 @@ function globalsOf(host: Host, clockMs: () => number): unknown[] {
 }
 
 /** Loads BullMQ for one process. @param clockMs - reads the clock of its machine */
-export function loadBullmq(host: Host, clockMs: () => number): VirtualBullmq {
+export function loadBullmq(host: BullmqHost, clockMs: () => number): VirtualBullmq {
   const globals = globalsOf(host, clockMs);
   let ids = 0;
   const instances = new Map<string, object>([["node:crypto", { randomUUID: () => `${host.number}-${++ids}` }]]);

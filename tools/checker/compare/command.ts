@@ -1,5 +1,5 @@
 /** `npm run checker -- --compare <commit>`. */
-import { type Options, plansOf, refuse } from "../options.js";
+import { checkerCommand, type Options, plansOf, refuse } from "../options.js";
 import { printViolations } from "../report.js";
 import type { SimulatorPool } from "../simulator-pool.js";
 import { type Base, buildBase } from "./base.js";
@@ -38,12 +38,10 @@ function whyNone({ unsupported, unfinished }: Comparison, { name }: Base): strin
 }
 
 function replayOf({ compare, plan, plant, workload }: Options, randomSeed: number): string {
-  const words = [
+  return checkerCommand([
     ...["--compare", compare!],
     ...(plan !== undefined ? ["--plan", plan] : workload === "peers" ? [] : ["--workload", workload]),
     ...(plant === undefined ? [] : ["--plant", plant]),
     ...["--runs", "1", "--random-seed", `${randomSeed}`],
-  ];
-  const quoted = words.map((word) => (/^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`));
-  return `npm run checker -- ${quoted.join(" ")}`;
+  ]);
 }

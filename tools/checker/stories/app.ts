@@ -1,0 +1,115 @@
+/** One process of a story: the program of its service, on the public API of a build. */
+import type { BackendFactory, Worker } from "bullmq";
+import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
+import type { Peer } from "../../../src/api/peer.js";
+import type { createBackendFactory } from "../../../src/bullmq/index.js";
+import type { localQueues, openQueue } from "../../../src/queue/index.js";
+import type { createTestNetwork, TestNetwork } from "../../../src/sim/test-network.js";
+import { loadBullmq, type VirtualBullmq } from "../bullmq/virtual-bullmq.js";
+import type { FactoryFolders } from "./factory-folders.js";
+import type { Service } from "./story.js";
+
+/** What a story takes from a build. */
+export interface StoryLibrary {
+  readonly createTestNetwork: typeof createTestNetwork;
+  readonly openQueue: typeof openQueue;
+  readonly localQueues: typeof localQueues;
+  readonly createBackendFactory: typeof createBackendFactory;
+}
+
+/** What the processes of a story share. */
+export interface World {
+  readonly library: StoryLibrary;
+  readonly network: TestNetwork;
+  readonly folders: FactoryFolders;
+}
+
+/** An open queue of either API. Its jobs are not due before the story ends. */
+export interface StoryQueue {
+  add(): Promise<unknown>;
+  count(): Promise<number>;
+}
+
+const delayMs = 1e9;
+
+/** Starts a peer, and opens queues on request. */
+export class StoryApp {
+  readonly peer: Peer;
+  readonly #world: World;
+  readonly #service: Service;
+  readonly #machine: string;
+  readonly #bullmq: (VirtualBullmq & { readonly factory: BackendFactory }) | undefined;
+  readonly #queues = new Map<string, Promise<StoryQueue>>();
+  readonly #workers: Pick<Worker, "close">[] = [];
+  #isRunning = true;
+
+  constructor(world: World, service: Service, machine: string) {
+    this.#world = world;
+    this.#service = service;
+    this.#machine = machine;
+    // Releases up to 0.8 warn that they don't know `service`, and ignore it.
+    this.peer = world.network.addPeer({
+      ...(service.storage === "directory" && { dataDir: machine }),
+      ...(service.isNamed && { service: service.name }),
+    });
+    this.#bullmq = service.api === "bullmq" ? { ...this.#loadBullmq(), factory: this.#createFactory() } : undefined;
+  }
+
+  /** Opens a queue, unless it is open. */
+  open(name: string): Promise<StoryQueue> {
+    if (!this.#queues.has(name)) this.#queues.set(name, this.#bullmq ? this.#openBullmq(name) : this.#openNative(name));
+    return this.#queues.get(name)!;
+  }
+
+  /** Ends the process gracefully, in the way of its service. */
+  async stop(): Promise<void> {
+    if (this.#service.shutdown === "drain") await this.peer.drain();
+    else await Promise.all(this.#workers.map((worker) => worker.close()));
+    this.kill();
+  }
+
+  kill(): void {
+    this.#isRunning = false;
+    this.#world.network.crash(this.peer);
+    // A worker outlives its peer, and would keep polling in real time.
+    for (const worker of this.#workers) worker.close(true).catch(() => {});
+  }
+
+  async #openNative(name: string): Promise<StoryQueue> {
+    const options = this.#service.storage === "file" ? { file: `${this.#machine}/${name}.queue` } : {};
+    const queue = await this.#world.library.openQueue(this.peer, name, options);
+    return { add: () => queue.add("job", { delayMs }), count: () => queue.count("delayed") };
+  }
+
+  async #openBullmq(name: string): Promise<StoryQueue> {
+    const { Queue, Worker, factory } = this.#bullmq!;
+    const queue = new Queue(name, { connection: {} }, factory);
+    // BullMQ throws an error event that has no listener. The story judges by the results of its calls.
+    queue.on("error", () => {});
+    if (this.#service.shutdown === "exit") {
+      const worker = new Worker(name, async () => {}, { connection: {} }, factory);
+      worker.on("error", () => {});
+      this.#workers.push(worker);
+    }
+    await queue.waitUntilReady();
+    return { add: () => queue.add("job", {}, { delay: delayMs }), count: () => queue.getDelayedCount() };
+  }
+
+  #createFactory(): BackendFactory {
+    const { library, folders } = this.#world;
+    const { storage, copies } = this.#service;
+    return library.createBackendFactory(this.peer, {
+      ...(copies !== undefined && { copies }),
+      ...(storage === "memory" && { store: true }),
+      ...(storage === "folder" && { dataDir: folders.mount(this.peer, this.#machine, () => this.#isRunning) }),
+    });
+  }
+
+  #loadBullmq(): VirtualBullmq {
+    const { network } = this.#world;
+    const { schedule }: ExtensionHooks = Reflect.get(this.peer, extensionKey);
+    const sleep = (forMs: number): Promise<void> =>
+      new Promise((resolve) => void (schedule.isEnded || schedule.after(forMs, resolve)));
+    return loadBullmq({ number: network.peers.length, sleep }, () => network.now);
+  }
+}

@@ -1,0 +1,57 @@
+/** Draws a story from a random seed, and from nothing else. */
+import { Dice } from "../common/dice.js";
+import { Draft, longWaitMs } from "./draft.js";
+import { drawSetup, type Setup } from "./draw-setup.js";
+import { operations, type Scene } from "./operations.js";
+import type { Story } from "./story.js";
+
+const operationCount = 4;
+/** How long a deployment may settle after an operation, before it is checked. */
+const settleMs = 20_000;
+
+/** A deployment, and four operations on it. */
+export function drawStory(randomSeed: number): Story {
+  const dice = new Dice(randomSeed);
+  const setup = drawSetup(dice, randomSeed);
+  const { isOneMachine, roles, client } = setup;
+  const draft = new Draft(dice);
+  draft.begin("start");
+  if (client !== undefined) draft.addMachines(client);
+  for (const { service, machines } of roles) draft.addMachines(service, machines);
+  writeChecks(draft, setup, true);
+  for (let number = 1; number <= operationCount; number++) {
+    writeOperation(draft, setup);
+    writeChecks(draft, setup, number === operationCount);
+  }
+  const services = [...roles.map(({ service }) => service), ...(client === undefined ? [] : [client])];
+  return { randomSeed, isOneMachine, services, chapters: draft.chapters };
+}
+
+function writeOperation(draft: Draft, setup: Setup): void {
+  const { dice } = draft;
+  const role = dice.pick(setup.roles);
+  const old = draft.running(role.service);
+  const scene: Scene = { ...role, draft, setup, old, one: dice.pick(old) };
+  const fitting = operations.filter((operation) => operation.fits(scene));
+  const { title, write } = dice.pick(fitting.flatMap((one) => Array.from({ length: one.weight ?? 1 }, () => one)));
+  const isLater = dice.oneIn(2);
+  draft.begin(
+    `${isLater ? "11 minutes later, " : ""}${setup.roles.length > 1 ? `${role.service.name}: ` : ""}${title}`,
+  );
+  draft.wait(isLater ? longWaitMs : 1_000);
+  write(scene);
+}
+
+/** A check opens its queue. So a lazy queue is often left out, to meet the next operation unopened. */
+function writeChecks(draft: Draft, { roles, client }: Setup, checksAll: boolean): void {
+  const { dice } = draft;
+  draft.wait(settleMs);
+  for (const [index, { service, isKeeper }] of roles.entries()) {
+    if (!isKeeper) continue;
+    const machines = draft.running((index === 0 && client) || service);
+    for (const queue of service.queues) {
+      if (service.isLazy && !checksAll && dice.oneIn(2)) continue;
+      draft.add({ do: "check", process: dice.pick(dice.pick(machines).processes), queue });
+    }
+  }
+}

@@ -1,0 +1,147 @@
+/** Plays a story on one build, until its end or its first fault. */
+import { setImmediate } from "node:timers/promises";
+import { StoryApp, type StoryLibrary, type World } from "./app.js";
+import { describeAction } from "./describe.js";
+import { FactoryFolders } from "./factory-folders.js";
+import type { Action, Ending, Fault, Story } from "./story.js";
+
+/** Far longer than every default timeout, so that a call which takes this long hangs. */
+const hangMs = 200_000;
+/** Release 0.7 lets time pass without a turn of the event loop, which the simulator would take for an endless loop. */
+const turnMs = 30_000;
+const jobsPerCheck = 3;
+
+class WrongCount extends Error {
+  readonly kind: Fault["kind"];
+
+  constructor(queue: string, found: number, added: number) {
+    super(`the queue ${queue} has ${found} of ${added} jobs`);
+    this.kind = found < added ? "missing jobs" : "extra jobs";
+  }
+}
+
+/** @param folder - for temporary files */
+export async function play(story: Story, library: StoryLibrary, folder: string): Promise<Ending> {
+  const { randomSeed, isOneMachine } = story;
+  const seeds = isOneMachine ? 0 : 1;
+  const network = await library.createTestNetwork({ peers: 0, seeds, randomSeed, latencyMs: [1, 5] });
+  const player = new Player(story, { library, network, folders: new FactoryFolders(folder) });
+  const ending = { fault: await player.play(), log: [...player.log] };
+  await player.close();
+  return ending;
+}
+
+class Player {
+  readonly log: string[] = [];
+  readonly #story: Story;
+  readonly #world: World;
+  readonly #startedAt: number;
+  readonly #apps = new Map<string, StoryApp>();
+  /** The name of each process that was ever started, by the ID of its peer. */
+  readonly #names = new Map<string, string>();
+  readonly #added = new Map<string, number>();
+
+  constructor(story: Story, world: World) {
+    this.#story = story;
+    this.#world = world;
+    this.#startedAt = world.network.now;
+  }
+
+  async play(): Promise<Fault | undefined> {
+    for (const [chapter, { title, actions }] of this.#story.chapters.entries()) {
+      this.#note(`== ${title}`);
+      for (const [index, action] of actions.entries()) {
+        try {
+          if (action.do === "stop" || action.do === "kill" || action.do === "check") this.#noteReplicas();
+          this.#note(describeAction(action));
+          await this.#perform(action);
+          await setImmediate();
+        } catch (error) {
+          const { kind, message } = faultOf(error);
+          this.#note(`${kind}: ${message}`);
+          return { chapter, action: index, kind, message };
+        }
+      }
+    }
+    return undefined;
+  }
+
+  async close(): Promise<void> {
+    for (const app of this.#apps.values()) app.kill();
+    await this.#world.network.close();
+    this.#world.folders.remove();
+  }
+
+  async #perform(action: Action): Promise<void> {
+    switch (action.do) {
+      case "start":
+        return await this.#start(action.process, action.service, action.machine);
+      case "stop":
+      case "kill":
+        await this.#until(Promise.all(action.processes.map((process) => this.#apps.get(process)![action.do]())));
+        for (const process of action.processes) this.#apps.delete(process);
+        return;
+      case "wait":
+        return await this.#wait(action.forMs);
+      case "open":
+        return void (await this.#until(this.#apps.get(action.process)!.open(action.queue)));
+      case "check":
+        return await this.#check(this.#apps.get(action.process)!, action.queue);
+    }
+  }
+
+  async #start(process: string, serviceName: string, machine: string): Promise<void> {
+    const service = this.#story.services.find(({ name }) => name === serviceName)!;
+    const app = new StoryApp(this.#world, service, machine);
+    this.#apps.set(process, app);
+    this.#names.set(app.peer.id, process);
+    for (const type of ["storage", "queue-trouble"] as const)
+      app.peer.on(type, ({ message }) => this.#note(`  ${process} reports: ${message}`));
+    if (!service.isLazy) await this.#until(Promise.all(service.queues.map((queue) => app.open(queue))));
+  }
+
+  async #wait(forMs: number): Promise<void> {
+    for (let leftMs = forMs; leftMs > 0; leftMs -= turnMs) {
+      await this.#world.network.advance(Math.min(leftMs, turnMs));
+      await setImmediate();
+    }
+  }
+
+  async #check(app: StoryApp, name: string): Promise<void> {
+    const queue = await this.#until(app.open(name));
+    await this.#until(Promise.all(Array.from({ length: jobsPerCheck }, queue.add)));
+    const added = (this.#added.get(name) ?? 0) + jobsPerCheck;
+    this.#added.set(name, added);
+    const found = await this.#until(queue.count());
+    if (found !== added) throw new WrongCount(name, found, added);
+  }
+
+  #until<Value>(promise: Promise<Value>): Promise<Value> {
+    return this.#world.network.until(promise, { limitMs: hangMs });
+  }
+
+  /** Notes what each process knows of its own replicas. That sends nothing, so it does not change the run. */
+  #noteReplicas(): void {
+    const byQueue = new Map<string, string[]>();
+    for (const [process, { peer }] of this.#apps) {
+      for (const { name, role, storedJobs, status } of this.#world.library.localQueues(peer)) {
+        if (role === "client") continue;
+        const voters = status?.voting?.voters.map(({ id }) => this.#names.get(id ?? "") ?? "a missing one");
+        const text = `${process} ${role} with ${storedJobs} jobs${voters ? ` (voters: ${voters.join(", ")})` : ""}`;
+        byQueue.set(name, [...(byQueue.get(name) ?? []), text]);
+      }
+    }
+    for (const [name, replicas] of byQueue) this.#note(`  ${name}: ${replicas.join(", ")}`);
+  }
+
+  #note(text: string): void {
+    this.log.push(`${((this.#world.network.now - this.#startedAt) / 1_000).toFixed(3).padStart(9)} s  ${text}`);
+  }
+}
+
+function faultOf(error: unknown): Pick<Fault, "kind" | "message"> {
+  if (error instanceof WrongCount) return error;
+  const { code, message, stack } = Object(error);
+  if (code === "out-of-time") return { kind: "hang", message: `no result within ${hangMs / 1_000} s` };
+  return { kind: "rejection", message: code === undefined ? (stack ?? String(error)) : `${code}: ${message}` };
+}
