@@ -5,6 +5,9 @@ import type { Action, Chapter, Service } from "./story.js";
 /** Longer than the ten minutes after which a missing voter is no longer expected back. */
 export const longWaitMs = 660_000;
 
+/** Queues that are opened but never checked, so that a new process may have none in common with its predecessor. */
+const otherTenants = ["kim", "lee"];
+
 /** A disk, and the processes that use it at present. */
 export interface Machine {
   readonly name: string;
@@ -66,7 +69,8 @@ export class Draft {
     const process = `${machine.name}.${this.#starts.get(machine)}`;
     machine.processes.push(process);
     this.add({ do: "start", process, service, machine: machine.name });
-    if (isLazy && !this.dice.oneIn(4)) this.add({ do: "open", process, queue: this.dice.pick(queues) });
+    const queue = isLazy ? this.dice.pick([undefined, this.dice.pick(queues), ...otherTenants]) : undefined;
+    if (queue !== undefined) this.add({ do: "open", process, queue });
     return process;
   }
 

@@ -94,7 +94,7 @@ function withNeighbor(dice: Dice, first: Role): Setup {
     hasLastingDisks,
     processesPerMachine: 1,
   };
-  const neighbor = { service, machines: dice.between(2, 3), isKeeper: hasLastingDisks && !isRelated };
+  const neighbor = { service, machines: dice.pick([2, 3, 3]), isKeeper: hasLastingDisks && !isRelated };
   const setup = alone(dice, { ...first, service: { ...first.service, isNamed } });
   return { ...setup, roles: [...setup.roles, neighbor] };
 }
@@ -104,5 +104,5 @@ function dedicatedReplicas(dice: Dice): Setup {
   const replicas: Service = { ...plain, name: "replica", storage: "file" };
   const pods: Service = { ...plain, storage: dice.pick(["directory", "directory", "none"]), hasLastingDisks: false };
   const setup = alone(dice, { service: replicas, machines: dice.pick([2, 3, 3]), isKeeper: true });
-  return { ...setup, roles: [...setup.roles, { service: pods, machines: dice.between(2, 3), isKeeper: false }] };
+  return { ...setup, roles: [...setup.roles, { service: pods, machines: dice.pick([2, 3, 3]), isKeeper: false }] };
 }

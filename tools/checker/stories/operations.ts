@@ -65,7 +65,7 @@ export const operations: readonly Operation[] = [
       draft.end("kill", [one]);
     },
   },
-  { title: "evict a machine", fits: canHandOver, write: (scene) => replaceAfter("stop", scene) },
+  { title: "evict a machine", weight: 2, fits: canHandOver, write: (scene) => replaceAfter("stop", scene) },
   { title: "lose a machine", fits: canLoseDisk, write: (scene) => replaceAfter("kill", scene) },
   {
     title: "scale up",
@@ -77,6 +77,25 @@ export const operations: readonly Operation[] = [
     weight: 2,
     fits: ({ old, service }) => old.length > machinesMin(service),
     write: ({ draft, one }) => draft.end("stop", [one]),
+  },
+  {
+    title: "scale up and back",
+    fits: (scene) => canGrow(scene) && scene.old.length === 2,
+    write({ draft, service }) {
+      const fresh = draft.addMachines(service);
+      draft.wait(15_000);
+      draft.end("stop", fresh);
+    },
+  },
+  {
+    title: "recreate",
+    weight: 8,
+    fits: ({ isKeeper }) => !isKeeper,
+    write({ draft, service, old }) {
+      stopTogetherOrInTurn(draft, old);
+      draft.rest();
+      draft.addMachines(service, old.length);
+    },
   },
   {
     title: "rolling restart",
@@ -113,13 +132,15 @@ export const operations: readonly Operation[] = [
   {
     title: "crash loop",
     fits: canGrow,
-    write({ draft, service }) {
-      for (let round = 0; round < 6; round++) {
-        const fresh = draft.addMachines(service);
-        draft.wait(draft.dice.between(10, 100));
-        draft.end("kill", fresh);
-        draft.wait(5_000);
-      }
+    write: crashLoop,
+  },
+  {
+    title: "lose a machine, whose replacement crashes in a loop",
+    fits: (scene) => canLoseDisk(scene) && scene.old.length > 2,
+    write(scene) {
+      scene.draft.end("kill", [scene.one]);
+      scene.draft.rest();
+      crashLoop(scene);
     },
   },
   {
@@ -204,6 +225,16 @@ function replaceAfter(how: "stop" | "kill", { draft, service, one }: Scene): voi
   draft.end(how, [one]);
   draft.rest();
   draft.addMachines(service);
+}
+
+/** Each start has an empty disk, and is killed while it joins. */
+function crashLoop({ draft, service }: Scene): void {
+  for (let round = 0; round < 6; round++) {
+    const fresh = draft.addMachines(service);
+    draft.wait(draft.dice.between(10, 100));
+    draft.end("kill", fresh);
+    draft.wait(5_000);
+  }
 }
 
 function stopTogetherOrInTurn(draft: Draft, machines: readonly Machine[]): void {

@@ -37,7 +37,7 @@ class Player {
   readonly #world: World;
   readonly #startedAt: number;
   readonly #apps = new Map<string, StoryApp>();
-  /** The name of each process that was ever started, by the ID of its peer. */
+  /** The name of each process that was ever started, by its address. */
   readonly #names = new Map<string, string>();
   readonly #added = new Map<string, number>();
 
@@ -94,7 +94,7 @@ class Player {
     const service = this.#story.services.find(({ name }) => name === serviceName)!;
     const app = new StoryApp(this.#world, service, machine);
     this.#apps.set(process, app);
-    this.#names.set(app.peer.id, process);
+    this.#names.set(app.peer.address, process);
     for (const type of ["storage", "queue-trouble"] as const)
       app.peer.on(type, ({ message }) => this.#note(`  ${process} reports: ${message}`));
     if (!service.isLazy) await this.#until(Promise.all(service.queues.map((queue) => app.open(queue))));
@@ -126,7 +126,7 @@ class Player {
     for (const [process, { peer }] of this.#apps) {
       for (const { name, role, storedJobs, status } of this.#world.library.localQueues(peer)) {
         if (role === "client") continue;
-        const voters = status?.voting?.voters.map(({ id }) => this.#names.get(id ?? "") ?? "a missing one");
+        const voters = status?.voting?.voters.map(({ address }) => this.#names.get(address) ?? address);
         const text = `${process} ${role} with ${storedJobs} jobs${voters ? ` (voters: ${voters.join(", ")})` : ""}`;
         byQueue.set(name, [...(byQueue.get(name) ?? []), text]);
       }
