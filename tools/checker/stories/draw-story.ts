@@ -17,7 +17,10 @@ export function drawStory(randomSeed: number): Story {
   const draft = new Draft(dice);
   draft.begin("start");
   if (client !== undefined) draft.addMachines(client);
-  for (const { service, machines } of roles) draft.addMachines(service, machines);
+  for (const { service, machines } of roles) {
+    draft.addMachines(service, machines);
+    draft.rest();
+  }
   writeChecks(draft, setup, true);
   for (let number = 1; number <= operationCount; number++) {
     writeOperation(draft, setup);
