@@ -1,8 +1,11 @@
 /** Reads the JSON body of a request, up to a limit. */
 import type { Readable } from "node:stream";
+import { type JsonLimits, jsonExcess } from "../api/options/json-limits.js";
 import { RequestFailure } from "./request-failure.js";
 
 const bodyMaxBytes = 1_048_576;
+/** The largest valid body is a partition of 10,000 names, three levels deep. */
+const bodyLimits: JsonLimits = { depthMax: 64, valuesMax: 20_000, fieldsMax: 20_000 };
 
 /**
  * Reads and parses a body. The content type must be JSON, because browsers let other sites send form and text bodies
@@ -16,6 +19,8 @@ export async function bodyOf(request: Request, incoming: Readable | undefined): 
   }
   const isRead = incoming?.readableEnded === true;
   const text = isRead ? parsedText(incoming) : await (incoming === undefined ? fetchedText(request) : textOf(incoming));
+  const excess = jsonExcess(text, bodyLimits);
+  if (excess !== undefined) throw new RequestFailure(413, "too-large", `the body ${excess}`);
   try {
     return text === "" ? {} : (JSON.parse(text) as unknown);
   } catch {
@@ -26,9 +31,19 @@ export async function bodyOf(request: Request, incoming: Readable | undefined): 
 /** Middleware such as `express.json()` has read the body, and left it in the request. */
 function parsedText(incoming: object): string {
   const { body = "" } = incoming as { readonly body?: unknown };
-  const text = typeof body === "string" || Buffer.isBuffer(body) ? body.toString() : JSON.stringify(body);
+  const text = typeof body === "string" || Buffer.isBuffer(body) ? body.toString() : written(body);
   if (Buffer.byteLength(text) > bodyMaxBytes) throw tooLarge();
   return text;
+}
+
+function written(body: unknown): string {
+  try {
+    return JSON.stringify(body);
+  } catch (error) {
+    // The middleware's parser accepts a depth at which writing overflows the stack.
+    if (!(error instanceof RangeError)) throw error;
+    throw new RequestFailure(413, "too-large", `the body is nested more than ${bodyLimits.depthMax} levels deep`);
+  }
 }
 
 async function fetchedText({ body }: Request): Promise<string> {

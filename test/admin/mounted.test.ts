@@ -99,6 +99,7 @@ describe.each(Object.keys(servers))("in %s", (name) => {
     expect(await status('{"text":"x"}', { ...bearer, "Content-Type": "text/plain" })).toBe(415);
     expect(await status('{"text":"x"}', { ...bearer, ...asJson, Origin: "http://other.example" })).toBe(403);
     expect(await status(JSON.stringify({ text: "x".repeat(1_048_576) }))).toBe(413);
+    expect(await status("[".repeat(40_000) + "]".repeat(40_000))).toBe(413);
   });
 
   test("the application's middleware can replace the token, and other sites are still refused", async () => {

@@ -1,6 +1,6 @@
 /** Reading exports of queues, as they were written and as people save them. */
 import { readFileSync } from "node:fs";
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { itemLines } from "../../src/cli/commands/queue/export-format.js";
 import { ExportReader } from "../../src/cli/commands/queue/export-reader.js";
 import { isJob } from "../../src/queue/model/export-items.js";
@@ -130,4 +130,40 @@ test.each<[string, string | RegExp, string]>([
   ["had 9 entry lines, but this copy has 8", /.*"concurrency".*\n/, ""],
 ])("the error explains a bad line of version 2: %s", async (message, good, bad) => {
   await expect(read(second.replace(good, bad))).rejects.toThrow(message);
+});
+
+describe("the limits of a line", () => {
+  const jobMaxBytes = 1_040_384;
+  const nested = (depth: number) => "[".repeat(depth) + "]".repeat(depth);
+  const list = (item: string, count: number) => `[${Array(count).fill(item)}]`;
+  const job = (option: string, text = "") =>
+    `{"id":"a-b-1.1","state":"waiting","addedAt":1,"dueAt":1,"priority":0,"attempts":0,"crashes":0,"options":{"adapter":{"a":${option}}},"text":"${text}"}`;
+  const schedule = (settings: string) =>
+    `{"entry":"schedule","name":"s","value":{"nextAt":1,"run":{"producer":"a-b-1","seq":1,"addedAt":1,"dueAt":1},"template":{"priority":0,"base64":"","settings":"${settings}"}}}`;
+
+  async function readLine(line: string): Promise<string[]> {
+    const reader = new ExportReader({ source: "backup", jobMaxBytes, allowIncomplete: true });
+    const lines = [];
+    for await (const item of reader.read([Buffer.from(`${stored.split("\n")[0]}\n${line}`)]))
+      lines.push(itemLines(item).trim());
+    return lines;
+  }
+
+  test.each([
+    ["the most values that fit", job(list("0", jobMaxBytes / 2 - 20))],
+    ["deep options", job(nested(2_000))],
+    ["a payload of brackets", job("0", nested(jobMaxBytes / 2 - 20))],
+  ])("admit a job with %s", async (_name, line) => {
+    expect((await readLine(line))[0] === line).toBe(true);
+  });
+
+  test.each([
+    ["it is nested more than 10000 levels deep", job(nested(3_000_000))],
+    ["it has more than 552960 values", job(list("{}", 2_000_000))],
+    ["it has an object with more than 221184 fields", job(`{${Array(300_000).fill('"":0')}}`)],
+    ["settings is nested more than 10000 levels deep", schedule(nested(500_000))],
+    ["settings must have at most 1040384 bytes", schedule(list("[]", 2_000_000))],
+  ])("refuse it before parsing: %s", async (reason, line) => {
+    await expect(readLine(line)).rejects.toThrow(`backup, line 2: ${reason}`);
+  });
 });

@@ -57,3 +57,36 @@ test("a line does not wait for further input", () => {
   expect(new LineSplitter(5).push(Buffer.from("a\r"))).toEqual(["a"]);
   expect(new LineSplitter(5).push(Buffer.from("sixsix"))).toEqual([tooLong]);
 });
+
+const nested = "[".repeat(100_000) + "]".repeat(100_000);
+
+test.each([
+  ["too large; the limit is 16777216 bytes", `{}${" ".repeat(16_777_215)}`],
+  ["is nested more than 64 levels deep", `{"config":{"a":${nested}}}`],
+  ["has more than 1000000 values", `{"steps":[${Array(1_000_000).fill("{}")}]}`],
+  ["has an object with more than 1000 fields", `{${Array(1_001).fill('"peers":1')}}`],
+])("a scenario is refused: %s", (reason, text) => {
+  expect(() => readScenario(saved(Buffer.from(text)))).toThrow(reason);
+});
+
+test("a scenario may have 100,000 steps, which get their defaults", () => {
+  const steps = Array(100_000).fill({ do: "restart", count: 1, atMs: 1 });
+  const read = readScenario(saved(Buffer.from(JSON.stringify({ steps }, undefined, 2))));
+  expect(read.steps).toHaveLength(100_000);
+  expect(read.steps.at(-1)).toMatchObject({ identity: "same" });
+});
+
+test("a scenario's error names the first invalid item of a list", () => {
+  const steps = [
+    { do: "heal", atMs: 1 },
+    { do: "crash", atMs: 1, who: { peers: [1, 0, 0] } },
+  ];
+  expect(() => readScenario(saved(Buffer.from(JSON.stringify({ steps }))))).toThrow(
+    "at steps.1.who.peers.1: Too small",
+  );
+});
+
+test("a trace's line that is too deep is refused with its number", () => {
+  const path = saved(Buffer.from(`\n{"at":0,"peer":1,"event":"x","more":${nested}}`));
+  expect(() => [...readTrace(path)]).toThrow("line 2, is not a line of a trace: it is nested more than 64 levels deep");
+});

@@ -161,6 +161,8 @@ describe("responses", () => {
     expect(await tried("{nonsense")).toEqual([400, "bad-request"]);
     expect(await tried({ topic: "ö".repeat(200), text: "x" })).toEqual([400, "bad-topic"]);
     expect(await tried({ text: "x".repeat(1_100_000) })).toEqual([413, "too-large"]);
+    expect(await tried({ text: Array(20_000).fill([]) })).toEqual([413, "too-large"]);
+    expect(await tried({ text: JSON.parse("[".repeat(64) + "]".repeat(64)) })).toEqual([413, "too-large"]);
     const chunks = new Blob(Array.from({ length: 200 }, () => "x".repeat(10_000))).stream();
     const headers = { "Content-Type": "application/json" };
     const chunked = await peer.get("/api/v1/publish", {

@@ -34,6 +34,9 @@ describe("a scenario in a URL fragment", () => {
 
   test("an invalid fragment is refused with an explanation", () => {
     const fragment = scenarioFragment(small);
+    expect(() => scenarioOfFragment(`run=${"!".repeat(65)}`)).toThrow("is nested more than 64 levels deep");
+    expect(() => scenarioOfFragment(`run=!${"0,".repeat(1_000_000)}`)).toThrow("has more than 1000000 values");
+    expect(() => scenarioOfFragment(`run=${"0".repeat(16_777_217)}`)).toThrow("has more than 16777216 characters");
     expect(() => scenarioOfFragment("#top")).toThrow(RangeError);
     expect(() => scenarioOfFragment(fragment.slice(0, -9))).toThrow("garbled, or cut off");
     expect(() => scenarioOfFragment("run=('peers':-1)")).toThrow("peers must be from 1");
@@ -110,6 +113,7 @@ describe("the stage, in Node.js", () => {
     }
     // The partition may cause further deaths.
     expect(trace.chronicle.deaths).toBeGreaterThan(0);
+    expect(() => new TraceStage(`\n\n${"[".repeat(65)}`)).toThrow(/^line 3 .* nested more than 64 levels deep$/);
     expect(() => new TraceStage(`${lines[0]}\n{"at":1}`)).toThrow("line 2 of this file is not from a trace");
   });
 });

@@ -2,7 +2,7 @@
 
 import { ScenarioRun } from "../../src/sim/scenario/run.js";
 import { scenario as checked, type Fault, type Scenario } from "../../src/sim/scenario/scenario.js";
-import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
+import { type TraceLine, traceLineExcess } from "../../src/sim/trace/trace-lines.js";
 import { Chronicle } from "./chronicle.js";
 import { ClassicTwin } from "./classic-twin.js";
 import type { ShownViolation } from "./frames.js";
@@ -238,11 +238,22 @@ export class TraceStage implements Stage {
   }
 }
 
+/** Each line with its index. `split` would first build an array of them all, even of millions of empty ones. */
+function* rowsOf(text: string): Iterable<[index: number, row: string]> {
+  for (let index = 0, start = 0; start < text.length; index++) {
+    const end = text.indexOf("\n", start) + 1 || text.length;
+    yield [index, text.slice(start, end)];
+    start = end;
+  }
+}
+
 function linesOf(text: string): TraceLine[] {
   const lines: TraceLine[] = [];
   let before = 0;
-  for (const [index, row] of text.split("\n").entries()) {
+  for (const [index, row] of rowsOf(text)) {
     if (row.trim() === "") continue;
+    const excess = traceLineExcess(row);
+    if (excess !== undefined) throw new RangeError(`line ${index + 1} of this file is not from a trace: it ${excess}`);
     let line: Partial<TraceLine> | null;
     try {
       line = JSON.parse(row) as Partial<TraceLine> | null;

@@ -86,7 +86,9 @@ export function decodeText(bytes: Uint8Array): string {
 
 /** Makes all lines end in `\n`, and removes byte order marks. Concatenated files can have several such marks. */
 export function normalizeText(text: string): string {
-  return text.replace(/\r\n?/g, "\n").replace(/(^|\n)\uFEFF+/g, "$1");
+  // A replacement holds all its matches in memory, which for millions of lines is many times the text. So it works on
+  // parts, each of which takes the rest of a line end and the marks after it.
+  return text.replace(/.{1,65536}\n?\uFEFF*/gs, (part) => part.replace(/\r\n?/g, "\n").replace(/(^|\n)\uFEFF+/g, "$1"));
 }
 
 /** Detects a file's encoding from its first two bytes. */

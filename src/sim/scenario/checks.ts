@@ -1,4 +1,5 @@
 /** Checks a scenario, and names the first value that is out of its range. */
+import type { JsonLimits } from "../../api/options/json-limits.js";
 import { checkProcessors } from "../processors/model.js";
 import type { Fault, LatencyModel, Scenario, Who } from "./model.js";
 import { warnOfUnknownFields } from "./unknown-fields.js";
@@ -21,6 +22,10 @@ export const programsMax = 1_000_000;
 export const messageMaxBytes = 1_048_576;
 /** Maximum number of messages in one step. */
 export const burstMax = 1_000_000;
+/** Largest scenario in a file or a URL. */
+export const scenarioMaxBytes = 16_777_216;
+/** Limits for the JSON of a scenario. Its fields are six levels deep, and this many values hold over 100,000 steps. */
+export const scenarioJsonLimits: JsonLimits = { depthMax: 64, valuesMax: 1_000_000, fieldsMax: 1_000 };
 
 /** Throws a RangeError for the first value out of its range. It names a step by its index. */
 export function checkScenario(scenario: Scenario): void {

@@ -4,6 +4,8 @@
  * The fragment is JSON with all values that differ from the defaults. URLs do not allow some of JSON's characters, so
  * other characters replace them.
  */
+import { jsonExcess } from "../../api/options/json-limits.js";
+import { scenarioJsonLimits, scenarioMaxBytes } from "./checks.js";
 import { type Scenario, type ScenarioParts, scenario, scenarioDefaults } from "./scenario.js";
 
 /**
@@ -36,19 +38,27 @@ export function scenarioOfFragment(fragment: string): Scenario {
   const match = /^#?run=(.+)$/s.exec(fragment);
   if (match === null) throw new RangeError("the address holds no scenario");
   let text = match[1]!;
-  for (const [json, stand] of stands) text = text.replaceAll(stand, escaped(json));
-  let parts: unknown;
-  try {
-    parts = JSON.parse(decodeURIComponent(text));
-  } catch {
-    throw new RangeError("the scenario in the address is garbled, or cut off");
-  }
+  if (text.length > scenarioMaxBytes)
+    throw new RangeError(`the scenario in the address has more than ${scenarioMaxBytes} characters`);
+  for (const [json, stand] of stands) text = text.replaceAll(stand, json);
+  const written = unlessGarbled(() => decodeURIComponent(text));
+  const excess = jsonExcess(written, scenarioJsonLimits);
+  if (excess !== undefined) throw new RangeError(`the scenario in the address ${excess}`);
+  const parts: unknown = unlessGarbled(() => JSON.parse(written));
   if (typeof parts !== "object" || parts === null) throw new RangeError("the address holds no scenario");
   try {
     return scenario(parts as ScenarioParts);
   } catch (error) {
     if (error instanceof RangeError) throw error;
     throw new RangeError("the scenario in the address is not one", { cause: error });
+  }
+}
+
+function unlessGarbled<Result>(read: () => Result): Result {
+  try {
+    return read();
+  } catch {
+    throw new RangeError("the scenario in the address is garbled, or cut off");
   }
 }
 

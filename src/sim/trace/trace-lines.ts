@@ -1,5 +1,7 @@
 /** Lines of a trace, for people and for checks of the guarantees. */
+import { jsonExcess } from "../../api/options/json-limits.js";
 import type { PeerEvent } from "../../core/peer-events.js";
+import { scenarioJsonLimits } from "../scenario/checks.js";
 
 /** An event of a run. The further fields describe it, and all of them are JSON. */
 export interface TraceLine {
@@ -9,6 +11,11 @@ export interface TraceLine {
   readonly peer: number;
   readonly event: string;
   readonly [field: string]: unknown;
+}
+
+/** Says which limit a line's JSON exceeds, if any. The largest lines repeat a step, so a scenario's limits apply. */
+export function traceLineExcess(text: string): string | undefined {
+  return jsonExcess(text, scenarioJsonLimits);
 }
 
 /** Called for each line, in order. */

@@ -28,3 +28,8 @@ test("a file may reach its limit, but not pass it", async () => {
   expect(await readTextFile(path, 5)).toBe("12345");
   await expect(readTextFile(path, 4)).rejects.toMatchObject({ code: "EFBIG" });
 });
+
+test.each([65_533, 65_534, 65_535, 65_536])("a line end and marks after %d characters are normalized", (length) => {
+  const line = "x".repeat(length);
+  expect(decodeText(Buffer.from(`${line}\r\n\ufeff\ufeffy\r\ufeffz\ufeff`))).toBe(`${line}\ny\nz\ufeff`);
+});

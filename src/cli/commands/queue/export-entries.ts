@@ -16,6 +16,7 @@ import {
 } from "../../../queue/internal.js";
 import {
   checkedObject,
+  checkJson,
   choiceOf,
   type Fields,
   integerOf,
@@ -33,7 +34,7 @@ import { contentOf } from "./export-jobs.js";
  */
 const nameMaxBytes = 1_024;
 
-const checks: Readonly<Record<EntryKind, (name: string, value: unknown) => void>> = {
+const checks: Readonly<Record<EntryKind, (name: string, value: unknown, maxBytes: number) => void>> = {
   setting: checkSetting,
   schedule: checkSchedule,
   history: checkHistory,
@@ -70,7 +71,7 @@ export function entryOf(fields: Fields, maxBytes: number): EntryRecord {
   const expiresAt = expires ? integerOf(fields, "expiresAt", 1, timeMax) : 0;
   if (fields.value === undefined || fields.value === null) throw new Error("an entry must have a value");
   const value = portable(kind, fields.value);
-  checks[kind](name, value);
+  checks[kind](name, value, maxBytes);
   const entry: EntryRecord = {
     type: "entry",
     name: `${kind}:${name}`,
@@ -102,7 +103,7 @@ function checkSetting(name: string, value: unknown): void {
     });
 }
 
-function checkSchedule(name: string, value: unknown): void {
+function checkSchedule(name: string, value: unknown, maxBytes: number): void {
   checkedScheduleName(name);
   const schedule = checkedObject("a schedule", value, ["timing", "template", "run", "nextAt", "adapter"]);
   integerOf(schedule, "nextAt", 0, schedule.timing === undefined ? Number.MAX_SAFE_INTEGER : 10 * timeMax);
@@ -120,7 +121,9 @@ function checkSchedule(name: string, value: unknown): void {
 
   const template = checkedObject("template", schedule.template, ["priority", "settings", "base64"]);
   integerOf(template, "priority", -(2 ** 31), 2 ** 31 - 1);
-  const options = parsed(stringOf(template, "settings"));
+  const settings = stringOf(template, "settings", maxBytes);
+  checkJson("settings", settings, maxBytes);
+  const options = parsed(settings);
   if (!isObject(options) || options.schedule !== name)
     throw new Error("settings must be JSON that names this schedule");
   // Runs get these settings as they are, so nothing may be left to the defaults of `add`.

@@ -1,4 +1,5 @@
 /** Writes and checks the fields of an export's lines. An error says what is wrong, and quotes no payload. */
+import { jsonExcess } from "../../../api/options/json-limits.js";
 import { type JobKey, keyOf } from "../../../queue/internal.js";
 import { jsonEscapes } from "../../terminal/escapes.js";
 
@@ -10,13 +11,31 @@ export const timeMax = 9_999_999_999_999;
 /** Limit for the counters of a job. */
 export const countMax: number = 2 ** 31;
 
+/**
+ * BullMQ's options are stored as the application gave them, so they have no depth of their own. This is more than twice
+ * what `JSON.stringify` can write on Node.js 20 to 24.
+ */
+const depthMax = 10_000;
+
 /** Writes a line of JSON in pure ASCII, which survives a change of encoding, and cannot control a terminal. */
 export function lineOf(fields: object): string {
   return `${JSON.stringify(fields).replace(/[\x7f-\uffff]/g, jsonEscapes)}\n`;
 }
 
-/** Parses a line, and throws unless it is a JSON object. */
-export function fieldsOf(line: string): Fields {
+/**
+ * Throws if JSON is too deep, or has more values than fit into `maxBytes` without spaces and escapes. Each value takes
+ * at least two bytes, with its comma or bracket, and each field five.
+ *
+ * @param what - names the text in the error
+ */
+export function checkJson(what: string, text: string, maxBytes: number): void {
+  const excess = jsonExcess(text, { depthMax, valuesMax: Math.ceil(maxBytes / 2), fieldsMax: Math.ceil(maxBytes / 5) });
+  if (excess !== undefined) throw new Error(`${what} ${excess}`);
+}
+
+/** Parses a line, and throws unless it is a JSON object. @param maxBytes - as for {@link checkJson} */
+export function fieldsOf(line: string, maxBytes: number): Fields {
+  checkJson("it", line, maxBytes);
   const value = parsed(line);
   if (value === undefined)
     throw new Error("it is not valid JSON. The file may be cut off, or not have one object on each line");

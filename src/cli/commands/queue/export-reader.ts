@@ -20,6 +20,10 @@ const escapedBytes = 6;
 const otherFieldsMaxBytes = 65_536;
 const nouns = { jobs: "job", attributes: "attribute", entries: "entry line" } as const;
 
+/** How deep a value a runtime can write again depends on its stack. */
+const reasonOf = ({ message }: Error): string =>
+  message.startsWith("Maximum call stack") ? "it is nested too deeply for this runtime's stack" : message;
+
 /** The limits that an export must meet, and its name in errors. */
 export interface ReaderRules {
   /** Names the input in errors. */
@@ -67,7 +71,7 @@ export class ExportReader {
       try {
         this.#take(line);
       } catch (error) {
-        throw usageFailure(`${this.#rules.source}, line ${this.#lineNumber}: ${(error as Error).message}`);
+        throw usageFailure(`${this.#rules.source}, line ${this.#lineNumber}: ${reasonOf(error as Error)}`);
       }
       if (previous !== undefined && previous !== this.#open) yield previous;
     }
@@ -80,7 +84,7 @@ export class ExportReader {
     const text = line.trim();
     if (text === "" || text === "\x1a") return;
     if (this.#hasEnded) throw new Error("it follows the last line of the export. Import each export by itself");
-    const fields = fieldsOf(text);
+    const fields = fieldsOf(text, jobMaxBytes + otherFieldsMaxBytes);
     if (this.header === undefined) {
       this.header = headerOf(fields);
       return;

@@ -1,13 +1,31 @@
 /** Reads a scenario from a JSON file, and explains what is invalid. */
 
-import { readFileSync } from "node:fs";
 import * as z from "zod";
+import { jsonExcess } from "../../../api/options/json-limits.js";
 import { peerConfig } from "../../../core/config.js";
-import { decodeText } from "../../../net/platform/text-file.js";
-import { messageMaxBytes, randomSeedMax } from "../../../sim/scenario/checks.js";
+import { readTextFileSync } from "../../../net/platform/text-file.js";
+import { messageMaxBytes, randomSeedMax, scenarioJsonLimits, scenarioMaxBytes } from "../../../sim/scenario/checks.js";
 import { misdeeds } from "../../../sim/scenario/model.js";
 import { type Scenario, type ScenarioParts, scenario } from "../../../sim/scenario/scenario.js";
 import { orUsageFailure, usageFailure } from "../../failure.js";
+
+/** An array whose check ends at the first invalid item. `z.array` describes all of them, which can exhaust the heap. */
+function listOf(item: z.ZodType, lengthMin = 0): z.ZodType<unknown[]> {
+  return z
+    .array(z.unknown())
+    .min(lengthMin)
+    .transform((values, context) => {
+      for (const [index, input] of values.entries()) {
+        const { data, error } = item.safeParse(input);
+        values[index] = data;
+        if (error === undefined) continue;
+        const { message, path } = error.issues[0]!;
+        context.issues.push({ code: "custom", message, path: [index, ...path], input, continue: true });
+        break;
+      }
+      return values;
+    });
+}
 
 const ms = z.number().int().min(0);
 const rate = z.number().min(0).max(1);
@@ -16,14 +34,14 @@ const bytes = z.number().int().min(0).max(messageMaxBytes);
 const who = z.union([
   z.strictObject({ count }),
   z.strictObject({ share: rate }),
-  z.strictObject({ peers: z.array(z.number().int().min(1)) }),
+  z.strictObject({ peers: listOf(z.number().int().min(1)) }),
 ]);
 const latency = z.discriminatedUnion("kind", [
   z.strictObject({ kind: z.literal("constant"), ms: z.number().min(1) }),
   z.strictObject({ kind: z.literal("uniform"), minMs: z.number().int().min(1), maxMs: z.number().int().min(1) }),
   z.strictObject({ kind: z.literal("normal"), meanMs: z.number().min(1), deviationMs: z.number().min(0) }),
   z.strictObject({ kind: z.literal("log-normal"), medianMs: z.number().min(1), sigma: z.number().min(0).max(3) }),
-  z.strictObject({ kind: z.literal("regions"), ms: z.array(z.array(z.number().min(0))).min(1) }),
+  z.strictObject({ kind: z.literal("regions"), ms: listOf(listOf(z.number().min(0)), 1) }),
 ]);
 const bytesPerS = z.number().min(1);
 const limits = { linkBytesPerS: bytesPerS.optional(), peerBytesPerS: bytesPerS.optional() };
@@ -92,7 +110,7 @@ const file = z.strictObject({
     .partial()
     .optional(),
   config: z.record(z.string(), z.unknown()).optional(),
-  steps: z.array(step).optional(),
+  steps: listOf(step).optional(),
 });
 
 /**
@@ -102,7 +120,9 @@ const file = z.strictObject({
  * @throws {@link Failure} that says where the file is invalid, and why
  */
 export function readScenario(path: string, randomSeed?: number): Scenario {
-  const text = orUsageFailure(`cannot read the scenario ${path}`, () => decodeText(readFileSync(path)));
+  const text = orUsageFailure(`cannot read the scenario ${path}`, () => readTextFileSync(path, scenarioMaxBytes));
+  const excess = jsonExcess(text, scenarioJsonLimits);
+  if (excess !== undefined) throw usageFailure(`the scenario ${path} ${excess}`);
   const content: unknown = orUsageFailure(`the scenario ${path} is not JSON`, () => JSON.parse(text));
   const read = file.safeParse(content);
   if (read.success) {

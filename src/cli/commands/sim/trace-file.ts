@@ -2,7 +2,7 @@
 
 import { closeSync, openSync, readSync } from "node:fs";
 import { decodeText, encodingOf } from "../../../net/platform/text-file.js";
-import type { TraceLine } from "../../../sim/trace/trace-lines.js";
+import { type TraceLine, traceLineExcess } from "../../../sim/trace/trace-lines.js";
 import { type Failure, orUsageFailure, usageFailure } from "../../failure.js";
 
 /** A line of a trace, and its place in the file. */
@@ -79,6 +79,8 @@ function lineEnd(bytes: Buffer, newline: Buffer, from: number): number {
 }
 
 function parsed(text: string, path: string, number: number, before: number): TraceLine {
+  const excess = traceLineExcess(text);
+  if (excess !== undefined) throw broken(path, number, `it ${excess}`);
   let value: unknown;
   try {
     value = JSON.parse(text);
