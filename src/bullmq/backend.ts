@@ -8,6 +8,7 @@ import { Connection } from "./connection.js";
 import { EventStream, emitEvent } from "./events.js";
 import type { BullWorker } from "./fetcher.js";
 import { flows } from "./flows.js";
+import { countWorker } from "./last-worker.js";
 import type { PeerLease } from "./lease.js";
 import { failFastOf } from "./outage.js";
 import type { Queues } from "./queues.js";
@@ -34,10 +35,12 @@ class BackendBase extends EventEmitter {
   readonly #prefix: string;
   readonly #stream: EventStream;
   readonly #siblings = new Map<string, IQueueBackend>();
+  readonly #afterClose: (() => Promise<void>) | undefined;
   #releasing: Promise<void> | undefined;
 
-  constructor(connection: Connection, prefix: string, name: string) {
+  constructor(connection: Connection, prefix: string, name: string, isWorker: boolean) {
     super();
+    this.#afterClose = isWorker ? countWorker(connection) : undefined;
     this.qualifiedName = connection.name;
     this.#connection = connection;
     this.#prefix = prefix;
@@ -69,6 +72,7 @@ class BackendBase extends EventEmitter {
     const wasOpen = this.closing === undefined;
     try {
       await Promise.all([this.#connection, ...this.#siblings.values()].map((one) => one.close(abortsCalls)));
+      await this.#afterClose?.();
     } finally {
       this.#releasing ??= this.#connection.lease.release(isForced);
       await this.#releasing;
@@ -143,7 +147,7 @@ function assemble(
 ): { backend: IQueueBackend & EventEmitter; connection: Connection } {
   const { prefix = "bull" } = options;
   const connection = new Connection(lease, `${prefix}:${name}`, work === undefined ? failFastOf(options) : "never");
-  const base = new BackendBase(connection, prefix, name);
+  const base = new BackendBase(connection, prefix, name, work !== undefined);
   const backend = Object.assign(base, {
     ...reading(connection),
     ...changing(connection, work !== undefined),

@@ -9,6 +9,7 @@ import { keepSender, takeSender } from "./client/sender.js";
 import { Group, type GroupListener } from "./group/group.js";
 import { isSelfSufficient } from "./group/standing.js";
 import { TroubleWatch } from "./health/trouble-watch.js";
+import { reportLostMajority } from "./host/lost-majority.js";
 import { type HostedReplica, ReplicaSlot } from "./host/replica-slot.js";
 import { isBullmqName, Requests } from "./host/requests.js";
 import { noteWorker, registryOf } from "./local-queues.js";
@@ -238,9 +239,12 @@ export class Endpoint implements GroupListener {
     await handover;
   }
 
-  #drain(): Promise<void> {
+  async #drain(): Promise<void> {
+    const { group } = this;
+    const replica = this.#replica;
     this.worker.claims.stop();
-    return this.finish({ replica: this.#replica, works: true, deadline: this.group.hooks.drainDeadline });
+    await this.finish({ replica, works: true, deadline: group.hooks.drainDeadline });
+    if (replica !== undefined) reportLostMajority(replica, group, Requests.of(this.#peer, group.hooks), this.#peer.id);
   }
 
   /** The worker stops first, because it needs the group, and perhaps this process's replica, to report its jobs. */

@@ -55,7 +55,8 @@ export async function openQueue<Value = unknown>(
   const withdraw = (): void => requests.set(name, owner, undefined);
   const asked = (directory ?? settings) && { copies, maxJobs, maxBytes, adoptFrom };
   const isBullmq = role === "bullmq" || undefined;
-  if (role !== "visitor") requests.set(name, owner, { ...asked, use: isDeclined ? "declined" : "wanted", isBullmq });
+  const use = isDeclined ? "declined" : "wanted";
+  if (role !== "visitor") requests.set(name, owner, { ...asked, use, isBullmq, service: peer.service });
   try {
     if (directory !== undefined) await endpoint.holdDrain(directory.store(name));
     const hold = directory === undefined && settings !== undefined ? await endpoint.slot.hold(settings) : undefined;

@@ -7,7 +7,7 @@ import { highestTermOf } from "./consensus/votes.js";
 import { EventExpiry } from "./event-expiry.js";
 import type { StoredFile } from "./file/queue-folder.js";
 import type { Group } from "./group/group.js";
-import type { ReplicaTraits } from "./group/members.js";
+import type { ReplicaMember, ReplicaTraits } from "./group/members.js";
 import { isRetired } from "./group/retired-members.js";
 import { voterShortageOf } from "./group/voter-shortage.js";
 import { Leader } from "./leader/leader.js";
@@ -17,11 +17,13 @@ import { idOf } from "./model/records.js";
 import type { Store } from "./model/store.js";
 import { termAfter } from "./model/versions.js";
 import type { ReplicaSettings } from "./options.js";
+import { hasShrunk } from "./placement/voter-changes.js";
 import { type ReplicaOp, type Reply, type Request, refusal } from "./protocol/messages.js";
 import { Follower } from "./replication/follower.js";
 import { LocalCopy } from "./replication/local-copy.js";
 import { isMember, type ReplicaState, transition } from "./replication/replica-life-cycle.js";
 import type { OwnReplica, Totals } from "./replication/term.js";
+import { SeatOffer } from "./seat-offer.js";
 import type { ReplicaRole } from "./types.js";
 
 /**
@@ -47,11 +49,14 @@ export class Replica implements OwnReplica, Tenant {
   readonly closed: Promise<void>;
   readonly allowanceChanged: () => void;
   readonly votingChanged: () => void;
+  /** Whether the leader has said that the queue stops when this voter and the other draining ones have left. */
+  readonly isEndingMajority: boolean = false;
   #markClosed!: () => void;
   readonly #group: Group;
   readonly #totals: Totals;
   readonly #heap: HeapShare;
   readonly #eventExpiry: EventExpiry;
+  readonly #offer: SeatOffer;
   #rank = 0;
   #opening: Promise<void> | undefined;
   /** The highest term that this replica has proposed, or that a voter has named in a refusal. */
@@ -92,6 +97,7 @@ export class Replica implements OwnReplica, Tenant {
     this.follower = new Follower(group, this.copy, () => this.allowance);
     this.#heap = HeapShare.of(group.schedule);
     this.#eventExpiry = new EventExpiry(group, this.store.events, () => this.#heap.update(this));
+    this.#offer = new SeatOffer(group, () => this.votingChanged());
     this.votingChanged = group.schedule.once(() => {
       if (isMember(this.state) && JSON.stringify(this.#traits) !== JSON.stringify(this.#announced)) this.#announce();
     });
@@ -168,10 +174,10 @@ export class Replica implements OwnReplica, Tenant {
 
   /** Changes the options that don't concern the file. If the limits change, a leader begins a new term. */
   configure(settings: ReplicaSettings): void {
-    const { copies, asksForCopies, maxJobs, maxBytes, sharesHeap, needsHandover, standing } = settings;
+    const { copies, asksForCopies, maxJobs, maxBytes, sharesHeap, needsHandover, standing, openedBy } = settings;
     const before = this.settings;
     const limits = { maxJobs, maxBytes, sharesHeap };
-    this.#writable.settings = { ...before, ...limits, copies, asksForCopies, needsHandover, standing };
+    this.#writable.settings = { ...before, ...limits, copies, asksForCopies, needsHandover, standing, openedBy };
     if (maxJobs !== before.maxJobs || maxBytes !== before.maxBytes || sharesHeap !== before.sharesHeap) this.#resign();
     else if (JSON.stringify(this.#traits) === JSON.stringify(this.#announced)) return;
     if (isMember(this.state)) this.#announce();
@@ -208,7 +214,7 @@ export class Replica implements OwnReplica, Tenant {
    * @param isForced - whether its file goes out of use, whatever `settings.needsHandover` says
    */
   async handOver(deadline: number, isForced = false): Promise<void> {
-    if (!isForced && this.copy.isOnDisk && this.settings.needsHandover?.() === false && !this.#hasHeirs) return;
+    if (!isForced && this.copy.isOnDisk && this.settings.needsHandover?.() === false && !this.#canPassSeat) return;
     this.#isLeavingForGood ||= isForced;
     const halfTimeAt = (this.#group.schedule.now + deadline) / 2;
     this.#halfTimeAt = Math.min(this.#halfTimeAt ?? halfTimeAt, halfTimeAt);
@@ -216,6 +222,16 @@ export class Replica implements OwnReplica, Tenant {
       this.#handingOver = undefined;
     });
     await this.#handingOver;
+  }
+
+  /** Offers its seat for a while, and resolves when another replica has taken it, or none can. It keeps its jobs. */
+  async offerSeat(): Promise<void> {
+    this.#offer.open();
+    if (isMember(this.state) && this.#canPassSeat) await this.#offer.whenTaken();
+  }
+
+  withdrawOffer(): void {
+    this.#offer.withdraw();
   }
 
   /**
@@ -320,6 +336,7 @@ export class Replica implements OwnReplica, Tenant {
     if (state === "ended") {
       this.#heap.leave(this);
       this.#eventExpiry.end();
+      this.#offer.withdraw();
     } else if (state === "displaced") {
       this.follower.endSession();
       this.#release = undefined;
@@ -330,13 +347,15 @@ export class Replica implements OwnReplica, Tenant {
   }
 
   /**
-   * Whether this replica is a voter in a binding list while another data directory is not, as during a deployment onto
-   * new machines. It must then hand over: the other processes of its directory may be about to end too, and none of
-   * them would transfer its place in the voter list.
+   * Whether this replica is a voter in a binding list, and others could take its seat: a replica without one, as during
+   * a deployment onto new machines, or the last voters of a deployment that has shrunk. It must then hand over even if
+   * its directory has other processes. Those may be about to end too, and none of them would pass the seat on.
    */
-  get #hasHeirs(): boolean {
-    const isHeir = ({ kind, isVoter }: ReplicaTraits): boolean => kind === "directory" && !isVoter;
-    return this.#announced?.isVoter === true && this.#group.replicas.some(({ replica }) => isHeir(replica));
+  get #canPassSeat(): boolean {
+    const isStandby = ({ replica: { kind, isVoter, standing } }: ReplicaMember): boolean =>
+      !isVoter && (kind === "directory" || (kind === "file" && standing === "opened"));
+    if (this.#announced?.isVoter !== true) return false;
+    return this.#group.replicas.some(isStandby) || hasShrunk(this.store.voters, this.copy.now);
   }
 
   get #kind(): CopyKind {
@@ -346,7 +365,7 @@ export class Replica implements OwnReplica, Tenant {
   }
 
   get #traits(): ReplicaTraits {
-    const { storage, directory, standing = "opened", asksForCopies = true } = this.settings;
+    const { storage, directory, standing = "opened", asksForCopies = true, openedBy } = this.settings;
     const { voters, vote } = this.store;
     const isSeated = voters.voters.some(({ id }) => id === vote.copyId);
     const inherited = voters.copies === 0 && this.store.term === 0 && !asksForCopies ? directory?.copies : undefined;
@@ -358,6 +377,8 @@ export class Replica implements OwnReplica, Tenant {
       wantedCopies: wanted === copies ? undefined : wanted,
       asksForCopies: asksForCopies || undefined,
       kind: this.#kind,
+      openedBy,
+      isOffering: this.#offer.isOpen || undefined,
       isVoter: (isSeated && isBinding(voters)) || undefined,
       followsDeletion: (this.settings.followsDeletion && !isSeated) || undefined,
       shortage: voterShortageOf(this.leader?.voting),
@@ -420,6 +441,8 @@ export class Replica implements OwnReplica, Tenant {
       if (reply?.ok && lingerMs === 0 && lastTerm === this.#lastTerm) {
         const isOnDisk = group.replicas.some(({ name, replica }) => replica.hasFile && name !== group.self);
         this.#release = { added, isOnDisk };
+        this.#writable.isEndingMajority =
+          (reply.isMajorityLeaving ?? this.isEndingMajority) && this.#traits.isVoter === true;
         if (this.state === "draining") this.#enter("released");
         return;
       }

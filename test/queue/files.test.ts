@@ -303,15 +303,20 @@ test.each(["leads", "follows"])(
     const [id] = await add(["removed"]);
     await network.until(client.remove(id!));
     await network.advance(500);
-    for (const { peer } of all) await network.until(peer.drain());
+    const standby = new TestDisk();
+    all.push(await replica({ file: standby }));
+    await network.advance(660_000);
+    await add(["wakes the leader"]).then(([other]) => network.until(client.remove(other!)));
+    await network.advance(500);
+    for (const { peer } of all.reverse()) await network.until(peer.drain());
     const laterMs = 25 * 3_600_000;
-    const pair = [files[0]!, new TestDisk()];
+    const pair = [standby, new TestDisk()];
     const early = [];
     for (const file of role === "leads" ? pair : pair.reverse()) early.push(await replica({ file }, laterMs));
     await network.advance(15_000);
     expect(events.filter(({ code }) => code === "jobs-missing")).toHaveLength(role === "leads" ? 1 : 0);
     await network.until(early[0]!.queue.add("new"));
-    await replica({ file: files[2] }, laterMs);
+    await replica({ file: files[0] }, laterMs);
     expect([await doubtful(), await counts()]).toEqual([[], { ...empty, waiting: 1, delayed: 1 }]);
   },
 );

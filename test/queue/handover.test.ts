@@ -263,11 +263,11 @@ describe("the last replica without a file", () => {
 });
 
 test.each([
-  ["leader", 3, 0],
-  ["follower", 3, 0],
-  ["leader", 2, 1],
-  ["follower", 2, 1],
-])("a %s that drains as one of %i replicas with files keeps %i jobs in its own file", async (role, count, kept) => {
+  ["leader", 3],
+  ["follower", 3],
+  ["leader", 2],
+  ["follower", 2],
+])("a %s that drains as one of %i replicas with files keeps the jobs in its own file", async (role, count) => {
   const { network, replica, add } = await queueWorld();
   const files = numbers(count).map(() => new TestDisk());
   const all = [];
@@ -276,7 +276,53 @@ test.each([
   const index = role === "leader" ? 0 : 1;
   await network.until(all[index]!.peer.drain());
   const alone = await queueWorld();
-  expect((await alone.replica({ file: files[index] })).local().storedJobs).toBe(kept);
+  expect((await alone.replica({ file: files[index] })).local().storedJobs).toBe(1);
+});
+
+describe("a file that was handed over", () => {
+  /** The first of two files with one copy has drained with a waiting job, which the second has then finished. */
+  async function handedOver() {
+    const world = await queueWorld();
+    const { network, replica, add } = world;
+    const files = [new TestDisk(), new TestDisk()];
+    const [first, second] = [
+      await replica({ file: files[0], copies: 1 }),
+      await replica({ file: files[1], copies: 1 }),
+    ];
+    await add(["finished"]);
+    await network.until(first.peer.drain());
+    second.work();
+    await network.advance(1_000);
+    await network.until(second.peer.drain());
+    return { ...world, restart: (index, skewMs = 0) => replica({ file: files[index], copies: 1 }, skewMs) };
+  }
+
+  test("repeats no job if it starts a few seconds before its successor", async () => {
+    const { network, restart, runs, events, counts } = await handedOver();
+    (await restart(0)).work();
+    await network.advance(5_000);
+    await restart(1);
+    await network.advance(15_000);
+    expect([runs, await counts(), events]).toEqual([["finished"], empty, []]);
+  });
+
+  test("continues the queue with a warning if its successor never returns", async () => {
+    const { restart, add, events, counts } = await handedOver();
+    await restart(0);
+    await add(["new"]);
+    expect([(await counts()).waiting, events.map(({ code }) => code)]).toEqual([2, ["queue-recovered"]]);
+  });
+
+  test.each(["leads", "follows"])("brings back no job that was finished and forgotten, if it %s", async (role) => {
+    const { network, restart, runs, events, counts, doubtful } = await handedOver();
+    const laterMs = 2 * 86_400_000;
+    const aged = await restart(1, laterMs);
+    await network.until(aged.queue.add("new").then((id) => aged.queue.remove(id)));
+    await network.until(aged.peer.drain());
+    for (const index of role === "leads" ? [0, 1] : [1, 0]) (await restart(index, laterMs)).work();
+    await network.advance(15_000);
+    expect([runs, await counts(), await doubtful(), events]).toEqual([["finished"], empty, [], []]);
+  });
 });
 
 test("a replica cannot serve again once it has announced that it drains", () => {

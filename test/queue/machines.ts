@@ -4,7 +4,8 @@ import { openQueue, type Queue, type QueueOptions } from "../../src/queue/index.
 
 /** Starts these machines, each with the queue "mail" open. */
 export async function machines(names: string, options: QueueOptions = {}) {
-  const network = await createTestNetwork({ dataDir: [...names], latencyMs: [1, 2] });
+  const first = names === "" ? { peers: 0, seeds: 1 } : { dataDir: [...names] };
+  const network = await createTestNetwork({ ...first, latencyMs: [1, 2] });
   const running = new Map();
   const byAddress = new Map<string, string>();
   const warnings: { code?: string; message: string }[] = [];
@@ -26,8 +27,23 @@ export async function machines(names: string, options: QueueOptions = {}) {
     peersOf,
     at,
     status,
-    async start(some: string, asked = options) {
-      for (const name of some) await open(name, network.addPeer({ dataDir: name }), asked);
+    async start(some: string, asked = options, service?: string) {
+      for (const name of some) await open(name, network.addPeer({ dataDir: name, service }), asked);
+      await network.advance(2_000);
+    },
+    /** Starts dedicated replicas, which have a file and no directory. */
+    async startFiles(some: string) {
+      for (const name of some) await open(name, network.addPeer({ dataDir: undefined }), { file: name });
+      await network.advance(2_000);
+    },
+    /** Starts machines of a service that opens another queue, or none. */
+    async startOthers(some: string, service?: string) {
+      for (const name of some) {
+        const peer = network.addPeer({ dataDir: name, service });
+        byAddress.set(peer.address, name);
+        running.set(name, { peer });
+        await network.advance(10);
+      }
       await network.advance(2_000);
     },
     drain: (some: string) => network.until(Promise.all(peersOf(some).map((peer) => peer.drain()))),

@@ -34,7 +34,7 @@ test("a drained voter keeps its jobs, so it forms a majority with any other vote
   await add("a");
   for (const name of "abc") await drain(name);
   await start("ab");
-  expect([await count("a"), warnings]).toEqual([1, []]);
+  expect([await count("a"), warnings]).toMatchObject([1, [{ code: "majority-lost", path: "b/mail.queue" }]]);
 });
 
 test.each([
@@ -117,7 +117,7 @@ test("the directories of another service don't raise a chosen copies: 1 while it
   expect(await network.until(billing.status())).toMatchObject({ copies: 1, missingCopies: 0, counts: { waiting: 1 } });
 });
 
-test("an emptied voter can't form a majority with a voter that has missed its replacement", async () => {
+test("a replaced voter can't form a majority with a voter that has missed its replacement", async () => {
   const { start, drain, crash, add, count } = await machines("abc");
   await add("a");
   await crash("c");

@@ -42,7 +42,7 @@ export const consensusBugs = {
 
 /** Makes the leader propose each change at once. That is safe as long as the consensus refuses the early ones. */
 const eagerPlacement = [
-  edit("placement/voters", "isSettled ? nextVoters(", "true ? nextVoters("),
+  edit("placement/voters", "isSettled ? nextMembership(", "true ? nextMembership("),
   edit("placement/voters", "answered.length >= majorityOf(to)", "true"),
 ];
 
@@ -76,7 +76,11 @@ export const voterRuleBugs = {
   ),
   "swapped-voter": machineBug(141, splitsOff("leader", "spare"), [
     ...consensusBugs["swapped-voter"].edits,
-    edit("placement/voter-plan", "[...current, added]", "[...current.filter((voter) => voter !== surplus[0]), added]"),
+    edit(
+      "placement/voter-changes",
+      "[...current, added]",
+      "[...current.filter((voter) => voter !== surplus[0]), added]",
+    ),
   ]),
   "overlapping-changes": machineBug(141, splitsOff("leader", "spare"), [
     ...consensusBugs["overlapping-changes"].edits,

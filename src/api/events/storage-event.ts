@@ -29,6 +29,8 @@ export type StorageCode =
   | "queue-not-joined"
   /** A queue continues without a majority of its voters. */
   | "queue-recovered"
+  /** This process's drain leaves a queue without a majority of its voters, although other processes still use it. */
+  | "majority-lost"
   /** A data directory that shares its queues with other machines was started without seeds or peers. */
   | "peers-missing"
   /** A process of the queue runs a release before 0.7. */

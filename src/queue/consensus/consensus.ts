@@ -127,7 +127,7 @@ export class Consensus {
 
   /** Whether a change of the voters is safe now. */
   allows(to: Membership): boolean {
-    if (!this.needsMajority) return this.isSettled || !isBinding(to);
+    if (!this.needsMajority) return this.isSettled || !isBinding({ ...to, since: this.list.since });
     const [before, after] = [this.list, to].map(({ voters }) => voters.map(({ id }) => id)) as [string[], string[]];
     const changed = [...before, ...after].filter((id) => before.includes(id) !== after.includes(id));
     return this.isSettled && changed.length <= 1;
@@ -253,9 +253,9 @@ export class Consensus {
    * Applies a change to the list. Before its election, a candidate may record which voters have left, but the list
    * keeps its old term, so that it does not outrank the lists of elected leaders.
    */
-  #change({ voters, copies, chosenBy }: Membership): VoterList {
+  #change({ voters, copies, chosenBy, services, mark }: Membership): VoterList {
     const { list, term } = this;
-    const next = { ...list, voters, copies, chosenBy, index: list.index + 1 };
+    const next = { ...list, voters, copies, chosenBy, services, mark, index: list.index + 1 };
     if (this.phase !== "elected") return this.#setList(next);
     if (isBinding(list) && !isBinding(next)) this.#outgoing = list;
     const since = isBinding(list) ? list.since : Math.max(list.since, term);

@@ -4,8 +4,8 @@
  * If the members were simply the reachable replicas, two groups that can't see each other would both continue. So the
  * log stores the voters, and a list applies as soon as a replica has it.
  *
- * Waiting for a voter makes sense only if its copy comes back. So a list is *binding* only with three or more data
- * directories. Under any other list, any `copies` replicas may continue, which is an automatic recovery.
+ * Waiting for a voter makes sense only if its copy comes back. So a list becomes *binding* only once three data
+ * directories store the queue. Under any other list, any `copies` replicas may continue, which is an automatic recovery.
  */
 
 /** Where a copy is kept. A `temporary` one is in memory, or in a file that is going out of use. */
@@ -23,6 +23,25 @@ export interface Voter {
   readonly address: string;
   /** Set if its absence needs no warning, because it has drained or has been reported. Never set in a binding list. */
   readonly isExcused?: boolean | undefined;
+  /** When a leader first missed it, by the queue's clock. Only in a binding list. */
+  readonly absentSince?: number | undefined;
+  /** Set if it is a directory whose application has opened the queue, before or while it had this seat. */
+  readonly hasOpened?: boolean | undefined;
+  /** The services of its directory or process. */
+  readonly services?: readonly string[] | undefined;
+}
+
+/** Keeps a list binding while fewer than three of its voters are data directories. */
+export interface BindingMark {
+  /**
+   * The `since` of the marked list. Release 0.8 takes such a list as open, and copies the mark into its own lists. Those
+   * have a later `since`, as has the list from a recovery, so the mark does not apply to them.
+   */
+  readonly since: number;
+  /** In a list of fewer than three voters: since when a third is missing, by the queue's clock. */
+  readonly shortSince?: number | undefined;
+  /** The voter that the last change has removed to make way for a replacement. */
+  readonly replaced?: Voter | undefined;
 }
 
 /** What a leader may change. */
@@ -32,6 +51,10 @@ export interface Membership {
   readonly copies: number;
   /** Who has chosen `copies`, unless it is a default. An operator does so in a recovery. */
   readonly chosenBy?: "application" | "operator" | undefined;
+  /** The services that have opened the queue, oldest first. */
+  readonly services?: readonly string[] | undefined;
+  /** Read it with {@link markOf}. */
+  readonly mark?: BindingMark | undefined;
 }
 
 /** A membership and its version. Lists are ordered by `since`, then by `term`, and then by `index`. */
@@ -54,14 +77,30 @@ export interface VoterList extends Membership {
 /** The list of a copy that has never had one. */
 export const noVoters: VoterList = { lineage: "", since: 0, term: 0, index: 0, voters: [], copies: 0 };
 
-/** Whether nothing may continue without a majority of these voters. */
-export function isBinding({ voters }: Pick<Membership, "voters">): boolean {
+/** The mark of a list, if it has one that applies. */
+export function markOf({ mark, since }: Pick<VoterList, "mark" | "since">): BindingMark | undefined {
+  return mark?.since === since ? mark : undefined;
+}
+
+/** Whether these voters make a list binding without a mark. */
+export function hasThreeDirectories(voters: readonly Voter[]): boolean {
   return voters.filter(({ kind }) => kind === "directory").length >= 3;
+}
+
+/** Whether nothing may continue without a majority of these voters. */
+export function isBinding(list: Pick<VoterList, "voters" | "mark" | "since">): boolean {
+  return hasThreeDirectories(list.voters) || markOf(list) !== undefined;
 }
 
 /** The size of a majority of the voters. */
 export function majorityOf({ voters }: Pick<Membership, "voters">): number {
   return Math.floor(voters.length / 2) + 1;
+}
+
+/** Whether a copy's own list shows that other voters have continued the queue, as it does after a drain. */
+export function wasHandedOver({ voters }: Pick<Membership, "voters">, copyId: string | undefined): boolean {
+  const successors = voters.filter(({ isExcused }) => !isExcused);
+  return successors.length > 0 && successors.every(({ id }) => id !== copyId);
 }
 
 /** A list, and what its copy knows of earlier terms. */
@@ -71,22 +110,27 @@ export interface KnownList {
   hasSeen(term: number): boolean;
   /** Whether the state was deleted on purpose. The other voters may then have deleted their copies, and begun anew. */
   readonly isErased?: boolean | undefined;
+  /** Whether the copy has the whole state as of some term. A standby's and a half-filled one do not. */
+  readonly isComplete?: boolean | undefined;
 }
 
 /**
- * Whether the first list replaces the second. Two empty replicas may create a new queue before they meet a surviving
- * voter of the original queue. Their term is later, but that voter must keep waiting for its own majority. So a list
- * that is not binding replaces a binding one only if it descends from it.
+ * Whether the first list replaces the second. Empty replicas may create a new queue before they meet a surviving copy
+ * of the original queue. Their term is later, but that copy must keep waiting for its own majority. So a list of
+ * another lineage replaces a binding one only if it descends from it. If both are binding, that protects the earlier
+ * one, provided that its copy is complete: a standby may be left over from a queue that was deleted on purpose.
  */
 export function supersedes(one: KnownList, other: KnownList): boolean {
   const [a, b] = [one.list, other.list];
   const areStrangers = a.lineage !== b.lineage && a.lineage !== "" && b.lineage !== "";
   if (areStrangers && !one.isErased !== !other.isErased) return !one.isErased;
-  if (a.lineage !== b.lineage && isBinding(a) !== isBinding(b)) {
-    const [binding, open] = isBinding(a) ? [one, other] : [other, one];
-    if (!open.hasSeen(binding.list.term)) return binding === one;
-  }
-  return (a.since - b.since || a.term - b.term || a.index - b.index) > 0;
+  const isLater = (a.since - b.since || a.term - b.term || a.index - b.index) > 0;
+  const [earlier, later] = isLater ? [other, one] : [one, other];
+  if (a.lineage === b.lineage) return isLater;
+  const original = isBinding(later.list) && !isBinding(earlier.list) ? later : earlier;
+  const rival = original === one ? other : one;
+  const isProtected = isBinding(original.list) && (original.isComplete === true || !isBinding(rival.list));
+  return isProtected && !rival.hasSeen(original.list.term) ? original === one : isLater;
 }
 
 /** The list that replaces another without a majority. */

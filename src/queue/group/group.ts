@@ -28,6 +28,7 @@ import {
   type ReplicaTraits,
   replicasOf,
   reservedBytes,
+  rulesVersion,
 } from "./members.js";
 import { isRetired, RetiredMembers, whyRetired } from "./retired-members.js";
 import { StallDetector } from "./stall-detector.js";
@@ -217,6 +218,7 @@ export class Group {
       ...(change.replica && { replica: this.#completed(change.replica) }),
       name: this.self,
       format: latestFormat,
+      rules: rulesVersion,
       maxPayloadBytes: this.hooks.maxPayloadBytes,
     };
     this.#track(0);

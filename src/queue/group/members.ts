@@ -12,6 +12,12 @@ export { queuePrefix } from "../../api/outbound/queue-name-hints.js";
 export const reservedBytes = 8_192;
 
 /**
+ * The version of the rules for voters and stalls that this release follows. Some rules work only if all members follow
+ * them. Release 0.8 announces no version.
+ */
+export const rulesVersion = 1;
+
+/**
  * Why a replica stores its queue:
  *
  * - `opened`: its application has opened the queue.
@@ -47,6 +53,10 @@ export interface ReplicaTraits {
   readonly createdAt?: number | undefined;
   /** The services of the replica's data directory, or else that of its peer, sorted. Left out if there is none. */
   readonly services?: readonly string[] | undefined;
+  /** The services whose processes have the queue open, as far as the replica's data directory knows. */
+  readonly openedBy?: readonly string[] | undefined;
+  /** Whether the replica offers its seat to others, because its process may be about to exit without a drain. */
+  readonly isOffering?: boolean | undefined;
   /** Whether the replica is in a binding voter list, as far as it knows. */
   readonly isVoter?: boolean | undefined;
   /**
@@ -76,6 +86,8 @@ export interface Announcement {
   readonly maxPayloadBytes?: number | undefined;
   /** The newest format of records that the member knows. Release 0.5 leaves it out. */
   readonly format?: number | undefined;
+  /** See {@link rulesVersion}. */
+  readonly rules?: number | undefined;
   /** Whether the member wants the queue's events. */
   readonly listens?: boolean | undefined;
   readonly replica?: ReplicaTraits | undefined;
@@ -96,13 +108,14 @@ export type ReplicaMember = Member & { readonly replica: ReplicaTraits };
 /** Parses a presence entry. @returns undefined if the entry is not an announcement */
 export function memberOf(entry: Present): Member | undefined {
   try {
-    const { name, maxPayloadBytes, format, listens, replica, worker, stalled } = entry.json<Announcement>();
+    const { name, maxPayloadBytes, format, rules, listens, replica, worker, stalled } = entry.json<Announcement>();
     if (typeof name !== "string" || (replica !== undefined && !Number.isFinite(replica.rank))) return undefined;
     const { id, address } = entry.peer;
     return {
       name,
       maxPayloadBytes,
       format,
+      rules,
       listens,
       replica: replica && validated(replica),
       worker,
@@ -117,10 +130,24 @@ export function memberOf(entry: Present): Member | undefined {
 
 /** A replica with an invalid age or invalid names is still a member, like one of a release that announces neither. */
 function validated(replica: ReplicaTraits): ReplicaTraits {
-  const { kind, createdAt, services } = replica;
+  const { kind, createdAt, services, openedBy } = replica;
   const hasAge = kind === "directory" && Number.isFinite(createdAt);
-  const names = Array.isArray(services) ? services.slice(0, servicesMax).filter(isServiceName) : [];
-  return { ...replica, createdAt: hasAge ? createdAt : undefined, services: names.length > 0 ? names : undefined };
+  return {
+    ...replica,
+    createdAt: hasAge ? createdAt : undefined,
+    services: namesIn(services),
+    openedBy: namesIn(openedBy),
+  };
+}
+
+function namesIn(value: unknown): string[] | undefined {
+  const names = Array.isArray(value) ? value.slice(0, servicesMax).filter(isServiceName) : [];
+  return names.length > 0 ? names : undefined;
+}
+
+/** Whether a member runs release 0.8 or an earlier one. */
+export function followsOlderRules({ rules = 0 }: Member): boolean {
+  return rules < rulesVersion;
 }
 
 /** Whether a record fits a member's payload limit. The record may have been written before that member joined. */

@@ -9,7 +9,7 @@
  * All of this follows from the presence list. So a process that joins later agrees with the others, and the stalled one
  * learns of the reports when it resumes.
  */
-import { type Member, type ReplicaMember, replicasOf } from "./members.js";
+import { followsOlderRules, type Member, type ReplicaMember, replicasOf } from "./members.js";
 import { isRetired } from "./retired-members.js";
 
 /** Whether a replica has been reported as stalled, and has not taken a new rank since. */
@@ -23,7 +23,8 @@ export function isReportedStalled(
 /**
  * Whether the queue can continue without these replicas.
  *
- * - They must be fewer than `copies`, or they might be the only ones that have a confirmed change.
+ * - They must be fewer than `copies`, or they might be the only ones that have a confirmed change. Under a binding
+ *   list, any number may be left out while `copies` voters remain, because those are a majority.
  * - At least `copies` other replicas must remain, because fewer could confirm no change. Draining replicas don't count,
  *   because they would act as if they were the last ones.
  * - Every member must know the rule, or it would refuse the requests of the next leader.
@@ -31,10 +32,10 @@ export function isReportedStalled(
 export function canContinueWithout(absent: readonly ReplicaMember[], members: readonly Member[]): boolean {
   const replicas = replicasOf(members);
   const staying = replicas.filter((one) => !one.replica.isDraining && !absent.includes(one));
-  return (
-    replicas.every(({ replica: { copies } }) => absent.length < copies && staying.length >= copies) &&
-    !members.some(isRetired)
-  );
+  const voters = members.some(followsOlderRules) ? [] : staying.filter(({ replica }) => replica.isVoter);
+  const isEnough = (copies: number): boolean =>
+    (absent.length < copies || voters.length >= copies) && staying.length >= copies;
+  return replicas.every(({ replica }) => isEnough(replica.copies)) && !members.some(isRetired);
 }
 
 /** The replicas that are left out. If too many are reported, those that are first in line have precedence. */

@@ -17,6 +17,13 @@ export function describeShortage(
   queue: string,
   { voters, absent, failing }: VoterShortage,
 ): { readonly text: string; readonly remedy: string } {
+  const recover = `hearsay queue recover ${shellWord(queue)}`;
+  if (voters === 1 && absent.length === 1) {
+    return {
+      text: `waits for its only voter (last seen at ${absent[0]}), which stopped last and so has the latest jobs`,
+      remedy: `start that machine with its data directory, and check HEARSAY_PEERS or HEARSAY_SEEDS. If its data is gone for good, run: ${recover}`,
+    };
+  }
   const causes: string[] = [];
   const remedies: string[] = [];
   if (failing.length > 0) {
@@ -26,7 +33,7 @@ export function describeShortage(
   if (absent.length > 0) {
     causes.push(`${absent.length} ${absent.length === 1 ? "is" : "are"} missing (last seen at ${absent.join(", ")})`);
     remedies.push(
-      `start the other machines with their data directories, and check HEARSAY_PEERS or HEARSAY_SEEDS. If their data is gone for good, run: hearsay queue recover ${shellWord(queue)}`,
+      `start the other machines with their data directories, and check HEARSAY_PEERS or HEARSAY_SEEDS. If their data is gone for good, run: ${recover}`,
     );
   }
   const text = `waits for a majority of its ${voters} voters, because ${causes.join(" and ")}`;

@@ -67,7 +67,8 @@ export class DirectoryCopies implements ReplicaDirectory {
     this.#hasWarned = true;
     const { path } = hooks.dataDirectory!;
     const where = voters.map(({ address }) => address).join(", ");
-    const message = `the data directory ${path} is one of ${voters.length} that store the queue ${JSON.stringify(queue)} (last seen at ${where}), but has no seeds or peers, so its queues wait for the others. Set HEARSAY_PEERS or HEARSAY_SEEDS, HEARSAY_LISTEN and HEARSAY_SECRET as on the other machines. If those are gone for good, run: hearsay queue recover --copies 1`;
+    const role = voters.length < 3 ? "is one of several that have stored" : `is one of ${voters.length} that store`;
+    const message = `the data directory ${path} ${role} the queue ${JSON.stringify(queue)} (last seen at ${where}), but has no seeds or peers, so its queues wait for the others. Set HEARSAY_PEERS or HEARSAY_SEEDS, HEARSAY_LISTEN and HEARSAY_SECRET as on the other machines. If those are gone for good, run: hearsay queue recover --copies 1`;
     hooks.emit({ type: "storage", code: "peers-missing", path, message });
   }
 }

@@ -124,6 +124,19 @@ export class DirectoryStorage implements StoragePolicy {
     this.#requests.setTraits(this.#traits());
   }
 
+  /**
+   * Offers the directory's seats to other replicas, unless another of its processes stays. It is for a process that is
+   * probably about to exit without a drain, and resolves within seconds.
+   */
+  async offerSeats(): Promise<void> {
+    if (this.#needsHandover()) await Promise.all(this.#queues.replicas.map((replica) => replica.offerSeat()));
+  }
+
+  /** Undoes {@link offerSeats}, because the process has turned out to stay. */
+  withdrawOffers(): void {
+    for (const replica of this.#queues.replicas) replica.withdrawOffer();
+  }
+
   /** Reads a queue's file if this process is the holder. @throws HearsayError as a rejection: `storage`, `closed` */
   async store(name: string): Promise<void> {
     const holder = this.#holder;
@@ -179,7 +192,9 @@ export class DirectoryStorage implements StoragePolicy {
       local[name] ?? all[name] ?? (isRaised && (before[name] ?? 0) > defaultLimits[name] ? before[name] : undefined);
     const isOnlyCopy = !requests.some((request) => request.stored && !this.#isLocal(request));
     const staysSingle = !this.#hooks.hasContacts || (isOnlyCopy && before.copies === 1);
+    const services = requests.flatMap(({ use, service }) => (use === "wanted" && service) || []);
     return {
+      openedBy: services.length === 0 ? undefined : [...new Set(services)].sort(),
       copies: local.copies ?? all.copies ?? (staysSingle ? 1 : 2),
       asksForCopies: requests.some(({ id, copies }) => id === this.#peer.id && copies !== undefined),
       maxJobs: limit("maxJobs"),

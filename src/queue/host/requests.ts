@@ -23,6 +23,8 @@ const requestsKey = Symbol.for("hearsay.queues.requests");
 export type ReplicaOptions = Pick<QueueOptions, "copies" | "maxJobs" | "maxBytes" | "adoptFrom"> & {
   /** See `ReplicaSettings.asksForCopies`. It is not published. */
   readonly asksForCopies?: boolean | undefined;
+  /** See `ReplicaTraits.openedBy`. It is not published either. */
+  readonly openedBy?: readonly string[] | undefined;
 };
 
 /** What a process says about one queue. */
@@ -32,6 +34,8 @@ export interface QueueRequest extends ReplicaOptions {
    * it.
    */
   readonly use?: "wanted" | "declined" | undefined;
+  /** The service of a process that has the queue open. */
+  readonly service?: string | undefined;
   readonly isBullmq?: boolean | undefined;
   /** Set if the process stores the queue by itself. `erased`: the queue has been obliterated, and is still empty. */
   readonly stored?: "serving" | "erased" | undefined;
@@ -156,6 +160,7 @@ export class Requests {
     return {
       ...mergedOptions(parts),
       use,
+      service: first("service"),
       isBullmq: first("isBullmq"),
       stored: first("stored"),
       isDeleted: first("stored") ? undefined : first("isDeleted"),

@@ -223,7 +223,7 @@ export class StoredQueue {
   }
 
   #settings(file: StoredFile | undefined): ReplicaSettings {
-    const { asksForCopies, ...options } = this.#options;
+    const { asksForCopies, openedBy, ...options } = this.#options;
     const settings = replicaSettingsOf({ ...options, store: true, file }, () => file!)!;
     const limits = sharedLimitsOf(this.#options, HeapShare.of(this.#context.hooks.schedule).ownBytes);
     const { requests, needsHandover, directory, isInspected } = this.#context;
@@ -232,6 +232,7 @@ export class StoredQueue {
       ...settings,
       ...limits,
       asksForCopies,
+      openedBy,
       standing: this.standing,
       followsDeletion: this.#wasObliterated(),
       needsHandover,

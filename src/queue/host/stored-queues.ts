@@ -334,7 +334,7 @@ export class StoredQueues {
 }
 
 function areEqual(one: ReplicaOptions, other: ReplicaOptions): boolean {
-  return (["copies", "asksForCopies", "maxJobs", "maxBytes", "adoptFrom"] as const).every(
-    (name) => one[name] === other[name],
+  return (["copies", "asksForCopies", "openedBy", "maxJobs", "maxBytes", "adoptFrom"] as const).every(
+    (name) => JSON.stringify(one[name]) === JSON.stringify(other[name]),
   );
 }

@@ -226,6 +226,8 @@ export class Leader implements Term {
         return this.#commands.confirm(request);
       case "release":
         return this.handover.release(request.member);
+      case "offer":
+        return this.handover.takeOffer(request.member);
       case "recover":
         return this.#placement.recovery.respond(request);
       case "hello":

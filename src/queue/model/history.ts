@@ -35,6 +35,18 @@ export function compareHistories(one: History, other: History): number {
   return last.term - otherLast.term || last.position - otherLast.position;
 }
 
+/** Whether a copy has got only a part of its first snapshot. */
+export function isPartial(history: History): boolean {
+  return history.at(-1)?.term === 0;
+}
+
+/** Whether one copy has had every change that another has, confirmed or not. */
+export function containsAll(later: History, earlier: History): boolean {
+  const last = earlier.at(-1);
+  const same = later.find((span) => last !== undefined && isSameTerm(span, last));
+  return same !== undefined && !isPartial(earlier) && same.position >= last!.position;
+}
+
 function containsConfirmed(later: History, earlier: History): boolean {
   const confirmed = earlier.filter((span) => span.confirmed > 0);
   return confirmed.every((span) => {
@@ -55,7 +67,8 @@ export function knownListOf(copy: {
   const { voters: list, history, isErased } = copy;
   const droppedBelow = history.length === spansMax ? history[0]!.term : 0;
   const hasSeen = (term: number): boolean => term < droppedBelow || history.some((span) => span.term === term);
-  return { list: list ?? { ...noVoters, since: history.at(-1)?.term ?? 0 }, hasSeen, isErased };
+  const term = history.at(-1)?.term ?? 0;
+  return { list: list ?? { ...noVoters, since: term }, hasSeen, isErased, isComplete: term > 0 };
 }
 
 /**

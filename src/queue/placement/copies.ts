@@ -2,7 +2,7 @@
  * Decides a queue's `copies`. If each start took it from the environment, a missing variable or a short-lived script
  * would turn off replication. So it is stored with the voters.
  */
-import { isBinding, type Membership } from "../consensus/voter-list.js";
+import { isBinding, type Membership, type VoterList } from "../consensus/voter-list.js";
 import type { ReplicaTraits } from "../group/members.js";
 
 /** The `copies` that one reachable replica asks for. */
@@ -33,7 +33,7 @@ export function agreedCopies({ voters }: Membership, wishes: readonly Wish[]): n
  *
  * @param wishes - one for each replica, beginning with the leader
  */
-export function copiesInForce(stored: Membership, wishes: readonly Wish[]): number {
+export function copiesInForce(stored: VoterList, wishes: readonly Wish[]): number {
   // A directory that stores the queue only for another application must not override that application's choice with its
   // own default while the application restarts.
   const wantedBy = (wish: Wish): number =>

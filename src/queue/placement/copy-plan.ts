@@ -54,7 +54,7 @@ export class CopyPlan {
         if (this.#isComplete(link)) complete++;
       } else if (link.isStaying && link.isNewcomer && newcomers++ < copies) link.copyPlan = "hold";
       else if (link.isStaying && this.#lacksHeirs(link)) link.copyPlan = "hold";
-      else if (complete >= copies && link.isStaying) this.#drop(link);
+      else if (complete >= copies && link.isStaying && !link.member.replica.isOffering) this.#drop(link);
       else link.copyPlan = "keep";
     }
     this.#isFixed = links.length <= copies && links.every(({ isStaying }) => isStaying);
@@ -88,13 +88,15 @@ export class CopyPlan {
   }
 
   /**
-   * Whether the file of a leaving replica should be emptied. That file may return when its jobs have long been finished
-   * and forgotten. So it is emptied once `copies` replicas that stay have all its jobs in their own files. If the queue
-   * has never had a job, the file stays as it is, or its replica would later warn of jobs that it has left to others.
+   * Whether the file of a leaving replica should be emptied. A shutdown never empties it, because the disks of the
+   * replicas that stay may not last. But a file that goes out of use is emptied, once `copies` of those have all its
+   * jobs in their own files. If the queue has never had a job, the file stays as it is, or its replica would later warn
+   * of jobs that it has left to others.
    */
   #isFileObsolete({ member, position, isReconciled }: ReplicaLink): boolean {
     const { copy, group, replica, copies } = this.#term;
-    if (!member.replica.hasFile || !isReconciled || copy.store.isBlank) return false;
+    if (!member.replica.hasFile || member.replica.kind !== "temporary") return false;
+    if (!isReconciled || copy.store.isBlank) return false;
     const isOwnKept =
       replica.state === "serving" && copy.isOnDisk && this.#isMergeWritten() && mayReplace(group.leader!, member);
     const heirs = this.#replication.links.filter(

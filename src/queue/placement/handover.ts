@@ -119,7 +119,19 @@ export class Handover {
   /** Confirms that a draining replica may leave. A refusal makes it ask again. */
   async release(member: string): Promise<Reply<"release">> {
     if (this.#placement.voters.isMajorityLeaving) await this.#awaitHeirs();
-    if (member === this.#term.group.self) return this.#releaseSelf();
+    const reply = await (member === this.#term.group.self ? this.#releaseSelf() : this.#releaseOther(member));
+    if (!reply.ok || this.#replication.lacksReplicas) return reply;
+    return { ...reply, isMajorityLeaving: this.#placement.voters.isMajorityLeaving };
+  }
+
+  /** Confirms that the voters have changed as far as they can, after a replica has offered its seat. */
+  async takeOffer(member: string): Promise<Reply<"offer">> {
+    const { group, changes } = this.#term;
+    const isKnown = (): boolean => group.replicas.some(({ name, replica }) => name === member && replica.isOffering);
+    return (await changes.until(() => isKnown() && this.#placement.voters.isAtRest, holdMs)) ? { ok: true } : refusal;
+  }
+
+  async #releaseOther(member: string): Promise<Reply<"release">> {
     const reply = await (this.state === "staying" ? this.#releaseToStaying(member) : this.#releaseToLastLeader(member));
     // A leader that is not elected may not know all that the replica has confirmed.
     if (reply.ok && this.#replication.isElected) this.#replication.replicaCount.released(member);

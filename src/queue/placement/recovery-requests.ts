@@ -30,7 +30,7 @@ export class RecoveryRequests {
     if (changes.isEnded) return refusal;
     if (!isKnown() || copy.journal?.error !== undefined) return this.#unready;
     if (this.#last?.call !== call) {
-      if (!replication.lacksReplicas) return { ok: true };
+      if (!this.#voters.needsRecovery) return { ok: true };
       this.#last = { call, missing: this.#voters.status?.voters.filter(({ isPresent }) => !isPresent) ?? [] };
       this.#voters.recover(copies);
     }

@@ -1,32 +1,29 @@
 /** The leader's upkeep of the voters and of `copies`, so that users configure neither. */
-import { isBinding, type Membership, majorityOf, type Voter } from "../consensus/voter-list.js";
+import { type Membership, majorityOf, type Voter, type VoterList } from "../consensus/voter-list.js";
 import type { ReplicaMember } from "../group/members.js";
 import { isRetired } from "../group/retired-members.js";
-import { standingOf } from "../group/standing.js";
 import type { Replication, Seat } from "../replication/replication.js";
 import type { Term } from "../replication/term.js";
 import type { VoterStatus, VotingStatus } from "../types.js";
 import { agreedCopies, chooserOf, copiesInForce, type Wish } from "./copies.js";
-import { type Nominee, nextVoters, wantedVoters } from "./voter-plan.js";
+import { has, type Seating, seatingOf, servicesOf, voterOf } from "./nominees.js";
+import { firstBinding, nextMembership, withLastVotesPassed } from "./voter-changes.js";
+import { wantedVoters } from "./voter-plan.js";
 
 const defaultCopies = 2;
 
 const knowsNoVoters = (member: ReplicaMember): boolean => member.replica.kind === undefined && !isRetired(member);
 
-function voterOf({ member: { replica, address }, progress }: Seat): Voter {
-  return { id: progress.copyId!, kind: replica.kind!, address };
-}
-
-function textOf({ voters, copies, chosenBy }: Membership): string {
-  return JSON.stringify([voters.map((voter) => JSON.stringify(voter)).sort(), copies, chosenBy]);
+function textOf({ voters, copies, chosenBy, services, mark }: Membership): string {
+  return JSON.stringify([voters.map((voter) => JSON.stringify(voter)).sort(), copies, chosenBy, services, mark]);
 }
 
 /** Moves the stored list toward the wanted one, for one term. */
 export class Voters {
   readonly #term: Term;
   readonly #replication: Replication;
-  /** Undefined until the leader is elected and has a quorum. */
-  #wanted: readonly Voter[] | undefined;
+  /** The wanted voters that must be filled for their seats. Empty until the leader is elected and has a quorum. */
+  #wanted: readonly Voter[] = [];
   #isAsWanted = false;
   /** A change of a binding list that waits until the voters have answered this round. */
   #proposal: { readonly to: Membership; readonly round: number } | undefined;
@@ -36,19 +33,33 @@ export class Voters {
     this.#replication = replication;
   }
 
-  /** Whether a replica must hold a copy, because it is a directory that is or will be a voter. */
+  /** Whether a replica must hold a copy, because it is or will be a voter. */
   needsCopyAt(copyId: string | undefined): boolean {
     const { list, needsMajority } = this.#replication.consensus;
     if (needsMajority && list.voters.some(({ id }) => id === copyId)) return true;
-    return this.#wanted?.some(({ id, kind }) => id === copyId && kind === "directory") === true;
+    return this.#wanted.some(({ id }) => id === copyId);
   }
 
   /** Whether a draining replica has passed on its seat, or keeps it because no other replica can take it. */
   mayLeave(copyId: string | undefined): boolean {
+    const { isSettled, list } = this.#replication.consensus;
+    return this.isAtRest || (isSettled && !list.voters.some(({ id }) => id === copyId));
+  }
+
+  /** Whether the list has no change left that the leader could make. */
+  get isAtRest(): boolean {
     const { consensus, isReconciled, lacksReplicas } = this.#replication;
-    if (!consensus.needsMajority || lacksReplicas) return true;
-    const isVoter = consensus.list.voters.some(({ id }) => id === copyId);
-    return consensus.isSettled && (!isVoter || (isReconciled && this.#isAsWanted));
+    return !consensus.needsMajority || lacksReplicas || (consensus.isSettled && isReconciled && this.#isAsWanted);
+  }
+
+  /**
+   * Whether only a recovery lets the queue continue. A voter that has been given the last votes is a majority by
+   * itself, but accepts no job without `copies` replicas.
+   */
+  get needsRecovery(): boolean {
+    const { consensus, seats, lacksReplicas } = this.#replication;
+    const { needsMajority, list, copies } = consensus;
+    return lacksReplicas || (needsMajority && list.voters.length < copies && seats.length < copies);
   }
 
   /** Whether the queue stops when the draining replicas have left, although it works now. */
@@ -63,7 +74,7 @@ export class Voters {
     const { consensus, seats, lacksReplicas } = this.#replication;
     const { list, needsMajority, missingFollowers } = consensus;
     if (list.voters.length === 0) return undefined;
-    const voters = list.voters.map((voter) => this.#statusOf(voter));
+    const voters = list.voters.map((voter) => this.#statusOf(voter)).sort((a, b) => (a.address < b.address ? -1 : 1));
     const hasMajority = needsMajority
       ? !lacksReplicas
       : voters.filter(({ isPresent }) => isPresent).length >= majorityOf(list);
@@ -112,14 +123,17 @@ export class Voters {
     const replication = this.#replication;
     // A lone directory without seeds or peers could never get a second copy.
     const copies = asked ?? (replication.links.length === 0 && this.#term.settings.copies === 1 ? 1 : undefined);
-    const voters = [voterOf(replication.seats[0]!)];
-    replication.step({ type: "recover", to: { voters, ...(copies && { copies, chosenBy: "operator" }) } });
+    const voters = [voterOf(replication.seats[0]!, replication.consensus.list)];
+    replication.step({
+      type: "recover",
+      to: { voters, mark: undefined, ...(copies && { copies, chosenBy: "operator" }) },
+    });
     this.#term.write({ type: "replicaCount", count: replication.seats.length });
     this.#setCopies(copiesInForce(this.#stored, this.#wishes));
   }
 
   /** The stored membership. A queue without a list inherits `copies: 1` if its directory remembers that for others. */
-  get #stored(): Membership {
+  get #stored(): VoterList {
     const { list } = this.#replication.consensus;
     const copies = list.copies === 0 ? this.#term.settings.directory?.copies : undefined;
     return copies === 1 ? { ...list, copies, chosenBy: "operator" } : list;
@@ -133,25 +147,18 @@ export class Voters {
     }));
   }
 
-  get #nominees(): Nominee[] {
-    const { seats } = this.#replication;
+  /** @param voters - the stored voters, with any excuses */
+  #seating(voters: readonly Voter[], copies: number): Seating {
+    const { seats, consensus } = this.#replication;
     const known = seats.filter(({ progress }) => progress.copyId !== undefined);
-    return known
-      .filter(({ progress }) => this.#seatOf(progress.copyId!)!.progress === progress)
-      .map((seat) => {
-        const { member, progress } = seat;
-        const isFilled = progress.state === "following" && progress.isDurable;
-        // A directory can be chosen before it has a copy, and then gets one. Any other replica must have a copy
-        // already.
-        const isFit = isFilled || (member.replica.kind === "directory" && progress.state !== "unfit");
-        return {
-          voter: voterOf(seat),
-          isAvailable: isFit && progress.isDurable && !member.replica.isDraining,
-          isFilled,
-          isLeader: seat === seats[0],
-          isOwn: standingOf(member) === "opened",
-        };
-      });
+    const distinct = known.filter(({ progress }) => this.#seatOf(progress.copyId!)!.progress === progress);
+    const list = { ...consensus.list, voters, services: servicesOf(consensus.list, seats) };
+    return seatingOf(distinct, seats, list, copies);
+  }
+
+  #want(voters: readonly Voter[], { nominees }: Seating): void {
+    const lasting = nominees.filter(({ voter, isDedicated }) => isDedicated || voter.kind === "directory");
+    this.#wanted = lasting.map(({ voter }) => voter).filter((voter) => has(voters, voter));
   }
 
   /**
@@ -177,7 +184,7 @@ export class Voters {
    */
   #suspend(): void {
     const replication = this.#replication;
-    this.#wanted = undefined;
+    this.#wanted = [];
     if (replication.consensus.list.voters.length > 0) replication.step({ type: "recover", to: { voters: [] } });
     this.#setCopies(this.#wishes[0]!.wantedCopies);
   }
@@ -185,13 +192,14 @@ export class Voters {
   #reviewBinding(): void {
     const { list, isSettled, phase } = this.#replication.consensus;
     if (phase !== "elected") return;
-    const nominees = this.#nominees;
-    const copies = this.#copiesToStore;
-    this.#wanted = wantedVoters(list.voters, nominees, copies);
-    const voters = isSettled ? nextVoters(list.voters, this.#wanted, nominees) : undefined;
-    if (voters === undefined) return;
-    this.#isAsWanted = textOf({ voters, copies }) === textOf(list);
-    if (!this.#isAsWanted) this.#proposal = { to: { voters, copies }, round: this.#replication.ask() };
+    const { now } = this.#term.copy;
+    const seating = this.#seating(list.voters, this.#copiesToStore);
+    const wanted = withLastVotesPassed(seating, wantedVoters(seating), now);
+    this.#want(wanted, seating);
+    const to = isSettled ? nextMembership(seating, wanted, now) : undefined;
+    if (to === undefined) return;
+    this.#isAsWanted = textOf(to) === textOf(list);
+    if (!this.#isAsWanted) this.#proposal = { to, round: this.#replication.ask() };
   }
 
   #reviewOpen(): void {
@@ -208,14 +216,14 @@ export class Voters {
     const chosenBy = chooserOf(stored, copies, this.#wishes);
     const reported = this.#reportRecovery(stored, copies);
     const current = excusing(stored.voters, (voter) => reported.includes(voter));
-    const nominees = this.#nominees;
-    this.#wanted = wantedVoters(current, nominees, copies);
-    const filled = nominees.map((one) => ({ ...one, isAvailable: one.isAvailable && one.isFilled }));
-    const voters = wantedVoters(current, filled, copies);
-    if (!isBinding({ voters })) this.#change({ voters: excusing(voters, hasDrained), copies, chosenBy });
-    else if (consensus.isSettled)
-      this.#change({ voters: voters.map((one) => ({ ...one, isExcused: undefined })), copies });
-    else this.#change({ voters: current, copies, chosenBy });
+    const seating = this.#seating(current, copies);
+    const { services } = seating.list;
+    this.#want(wantedVoters(seating), seating);
+    const filled = seating.nominees.map((one) => ({ ...one, isAvailable: one.isAvailable && one.isFilled }));
+    const voters = wantedVoters({ ...seating, nominees: filled });
+    const binding = firstBinding(seating, voters);
+    if (binding === undefined) this.#change({ voters: excusing(voters, hasDrained), copies, chosenBy, services });
+    else this.#change(consensus.isSettled ? binding : { voters: current, copies, chosenBy, services });
   }
 
   /**

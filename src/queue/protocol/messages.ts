@@ -99,8 +99,13 @@ interface ToLeader {
   confirm: [StreamPosition, Nothing];
   hello: [{ member: string }, Nothing];
   report: [{ member: string; session: string }, Nothing];
-  /** `isAtRisk`: running jobs could crash all the replicas that stay, or find none to take their results. */
-  release: [{ member: string }, { isAtRisk: boolean }];
+  /**
+   * `isAtRisk`: running jobs could crash all the replicas that stay, or find none to take their results.
+   * `isMajorityLeaving`: the queue stops when the draining replicas have left. Undefined if it has stopped already.
+   */
+  release: [{ member: string }, { isAtRisk: boolean; isMajorityLeaving?: boolean | undefined }];
+  /** Sent by a replica that announces `isOffering`, and never to release 0.8. */
+  offer: [{ member: string }, Nothing];
   /** `call` is the same in a resend. The reply has no `result` if the queue needs no recovery. */
   recover: [{ call: string; copies: number | undefined }, { result?: RecoveryResult }];
 }

@@ -5,7 +5,7 @@
  * machines have started the queue without the old machine, and have never seen its jobs. So each copy lists the
  * *foundings* (independent starts of the queue) whose jobs it has, and its horizon applies only to their jobs.
  */
-import type { History } from "../model/history.js";
+import { type History, isPartial } from "../model/history.js";
 import type { Founding } from "../model/records.js";
 
 /** Where the jobs of a copy come from. A `Store` is one. */
@@ -29,6 +29,11 @@ const foundingsOf = ({ foundings }: Origin): readonly Founding[] => (foundings.l
 /** Whether a copy knows of any job, or has forgotten one. */
 export function hasPast({ isBlank, horizon }: Origin): boolean {
   return !isBlank || horizon >= 0;
+}
+
+/** Whether a new copy has got only some of the jobs: as a follower from a snapshot, or as a leader from a merge. */
+export function isHalfFilled({ history, foundings }: Origin): boolean {
+  return isPartial(history) || (history.length === 0 && foundings.some(({ partialAt }) => partialAt !== undefined));
 }
 
 /**

@@ -6,7 +6,8 @@
  */
 
 import { Queue } from "../../core/collections/queue.js";
-import { type History, type Relation, relationOf, unionOf } from "../model/history.js";
+import { wasHandedOver } from "../consensus/voter-list.js";
+import { containsAll, type History, type Relation, relationOf, unionOf } from "../model/history.js";
 import type { StoredJob } from "../model/job-index.js";
 import { stateOf } from "../model/job-life-cycle.js";
 import { JobRevisions, type JobSet } from "../model/job-marks.js";
@@ -57,6 +58,7 @@ export class Merge {
   readonly #history: History;
   readonly #foundings: readonly Founding[];
   readonly #isOneLog: boolean;
+  readonly #wasHandedOver: boolean;
   /** The jobs that the replica has. */
   readonly #held: JobSet;
   readonly #differing = new Map<StoredJob, JobSummary>();
@@ -75,12 +77,14 @@ export class Merge {
   readonly #doubts = { outdated: 0, duplicates: 0 };
 
   /** @param held - gets the jobs that the replica has */
-  constructor(term: MergeTarget, log: MergedLog, { history, voters, foundings = [] }: Vote, held: JobSet) {
+  constructor(term: MergeTarget, log: MergedLog, vote: Vote, held: JobSet) {
+    const { history, voters, copyId, foundings = [] } = vote;
     this.#term = term;
     this.#log = log;
     this.#history = history;
     this.#foundings = foundings;
     this.#isOneLog = log.isOneWith(voters);
+    this.#wasHandedOver = voters !== undefined && wasHandedOver(voters, copyId);
     this.#held = held;
   }
 
@@ -158,7 +162,7 @@ export class Merge {
       const job = store.get(record);
       if (job === undefined) return;
       this.#union?.moveJob(job);
-      if (record.addedAt <= horizon) this.#quarantine(job);
+      if (record.addedAt <= horizon) this.#settleForgotten(job, this.#isSpent("behind"));
       else if (isLate) this.#admitLate(job);
     });
   }
@@ -168,6 +172,7 @@ export class Merge {
     const term = this.#term;
     const { store } = term.copy;
     const { relation } = this;
+    const isSpent = this.#isSpent("ahead");
     term.atomically(() => {
       this.#begin();
       const horizon = horizonFor(this.#origin, store);
@@ -180,7 +185,7 @@ export class Merge {
       this.#mergeValues(relation);
       for (const job of unlisted) {
         if (job.list === undefined) continue;
-        if (job.record.addedAt <= horizon) this.#quarantine(job);
+        if (job.record.addedAt <= horizon) this.#settleForgotten(job, isSpent);
         else if (relation === "ahead") this.#admitLate(job);
       }
       for (const job of this.#lateRuns.splice(0)) this.#dropIfUnplanned(job);
@@ -311,10 +316,27 @@ export class Merge {
     if (!isPlanned && !isFinished(job.state)) this.#term.write(removal(record, now));
   }
 
-  /** Sets aside a job whose completion record may have expired. Running it and dropping it would both be guesses. */
-  #quarantine(job: StoredJob): void {
-    if (stateOf(job) !== "doubtful" && stateOf(job) !== "completed") this.#doubts.outdated++;
-    this.#term.write(quarantined(job, this.#term.copy.now));
+  /**
+   * Whether the older copy was handed over, and the later one has had all its jobs. A replica keeps its file when it
+   * drains, so such a copy may return long after those jobs have finished.
+   *
+   * @param relation - `behind` asks about the replica's copy, and `ahead` about the leader's
+   */
+  #isSpent(relation: "behind" | "ahead"): boolean {
+    if (this.relation !== relation) return false;
+    const { history } = this.#log;
+    if (relation === "ahead") return this.#log.wasHandedOver && (this.#isOneLog || containsAll(this.#history, history));
+    return this.#wasHandedOver && (this.#isOneLog || containsAll(history, this.#history));
+  }
+
+  /**
+   * Decides on a job that one copy does not know, and whose completion record may have expired there. Unless that copy
+   * is known to have had the job, running it and dropping it would both be guesses, so it is set aside.
+   */
+  #settleForgotten(job: StoredJob, hasFinished: boolean): void {
+    const { now } = this.#term.copy;
+    if (!hasFinished && stateOf(job) !== "doubtful" && stateOf(job) !== "completed") this.#doubts.outdated++;
+    this.#term.write(hasFinished ? removal(job.record, now) : quarantined(job, now));
   }
 
   /** Logs another leader's event. Listeners may already have passed its ID, and then it is repeated under a new one. */

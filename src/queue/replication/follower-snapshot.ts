@@ -44,8 +44,10 @@ export function followerSnapshot(
   // If the leader's copy was emptied, the follower is marked as emptied too. Otherwise it would look like a complete
   // copy, and suppress the warning that jobs are missing.
   const first: QueueRecord[] = store.isCleared ? [store.pause, { type: "clear" }] : [];
+  // A new copy learns the voters before any job. If it stays half-filled, it then waits for them, instead of founding the
+  // queue again with the part that it has.
   if (!hasCopy && store.history.length > 0 && !merge?.hadHistory)
-    first.push({ type: "history", spans: partialHistory });
+    first.push({ type: "voters", list: store.voters }, { type: "history", spans: partialHistory });
   const events = [...store.events.after(0)].filter((event) => !merge?.sharedEvents.has(event));
   const completions = store.completions();
   function* additions(): Iterable<QueueRecord> {

@@ -216,6 +216,7 @@ export class Follower {
       // and not as new.
       const heap = this.#allowance();
       if (!isPartial) session.hasSnapshot = position >= 0 && !isStandby;
+      if (session.hasSnapshot) copy.successorWait.end();
       return { ok: true, reason, claimedNow: copy.clock.claimed, heap, copyId };
     };
     return copy.journal === undefined ? confirm(true) : changes.until(copy.flush()).then(confirm);

@@ -17,6 +17,7 @@ import { mergedJob, recordsOfSummary, summaryOf } from "../recovery/merge-job.js
 import { nextRunsAfter } from "../schedules/next-runs.js";
 import { Holdings } from "./holdings.js";
 import { QueueClock } from "./queue-clock.js";
+import { SuccessorWait } from "./successor-wait.js";
 
 /** A smaller rise of the clock's skew is not worth a write to the file. */
 const skewStepMs = 100;
@@ -31,6 +32,7 @@ export class LocalCopy {
   readonly store = new Store();
   readonly holdings = new Holdings(this.store, () => this.dispensableRuns);
   readonly clock: QueueClock;
+  readonly successorWait: SuccessorWait = new SuccessorWait();
   readonly journal: Journal | undefined;
   readonly #group: Group;
   #isOpen = false;
@@ -157,6 +159,7 @@ export class LocalCopy {
     // difference is not saved, since the machine's clock may be right at the next start.
     this.clock.set(Math.max(this.#group.schedule.clockMs() + skewMs, this.store.horizon + 1, this.store.loadedUntil));
     this.#isOpen = true;
+    this.successorWait.opened(this.store, this.#group.schedule.now);
   }
 
   /** Sets the clock by that of another replica. */

@@ -12,7 +12,7 @@ import { Queue } from "../../core/collections/queue.js";
 import { broken } from "../../core/invariant.js";
 import type { Writable } from "../../core/writable.js";
 import type { Consensus } from "../consensus/consensus.js";
-import type { VoterList } from "../consensus/voter-list.js";
+import { type VoterList, wasHandedOver } from "../consensus/voter-list.js";
 import { bytesIn, type Change } from "../model/backlog.js";
 import { isForStandbys } from "../model/entries.js";
 import { type History, shareOneLog, unionOf } from "../model/history.js";
@@ -36,6 +36,7 @@ export class Log {
   readonly position: number = 0;
   /** The position of the record that has added this term to the history. Undefined until the leader is elected. */
   readonly begunAt: number | undefined;
+  readonly wasHandedOver: boolean;
   /** The position of the last record that standbys need too. */
   readonly forStandbysAt: number = 0;
   readonly #term: Term;
@@ -63,6 +64,7 @@ export class Log {
     this.#term = term;
     this.#consensus = consensus;
     this.#firstList = consensus.list;
+    this.wasHandedOver = wasHandedOver(consensus.list, consensus.self.copyId);
     this.#readers = readers;
     this.#onChange = onChange;
     for (const job of term.copy.store.removed) this.#removals.push({ position: 0, job, removal: job.removal! });

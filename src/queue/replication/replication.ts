@@ -7,19 +7,19 @@ import type { Progress } from "../consensus/progress.js";
 import { byPreference, type ReplicaMember } from "../group/members.js";
 import { compareHistories, knownListOf } from "../model/history.js";
 import type { StreamPosition } from "../protocol/messages.js";
+import { isHalfFilled } from "../recovery/foundings.js";
 import type { Merge } from "../recovery/merge.js";
 import { BootClocks } from "./boot-clocks.js";
 import { type Durability, type Followers, hasQuorum } from "./durability.js";
 import { Log } from "./log.js";
 import { ReplicaCount } from "./replica-count.js";
 import { type LinkOwner, ReplicaLink } from "./replica-link.js";
+import { startTogetherMs } from "./successor-wait.js";
 import type { Term } from "./term.js";
 import { Twins } from "./twins.js";
 
 /** Changes that no caller waits for are batched for this long: completions, and everything for the spare copy. */
 const lazyFlushMs = 50;
-/** Replicas that start together have all joined after this time. */
-const holdersAwaitedMs = 10_000;
 
 const always = (): boolean => true;
 
@@ -77,6 +77,8 @@ export class Replication implements Followers, LinkOwner {
     this.bootClocks = new BootClocks(term, this.consensus);
     store.renewIfCleared(copy.now);
     if (store.isCleared) void this.#reportIfStillEmpty();
+    const waitMs = copy.successorWait.leftMs(group.schedule.now);
+    if (waitMs > 0) void term.changes.until(() => false, waitMs).then(() => term.changes.isEnded || term.changed());
   }
 
   /** All reachable replicas, beginning with the leader. */
@@ -105,12 +107,14 @@ export class Replication implements Followers, LinkOwner {
 
   /**
    * Whether too few other replicas exist to continue the queue without this leader, and those that it sees have voted
-   * for it. It is false for a new data directory that is still alone, which can't know how many other replicas exist.
+   * for it. It is false for a new data directory that is still alone, which can't know how many other replicas exist,
+   * and for a half-filled copy, whose source has more jobs.
    */
   get isOnlySide(): boolean {
     const { settings, copy } = this.#term;
     const isNew = settings.directory !== undefined && copy.store.isBlank && copy.store.history.length === 0;
-    if (this.consensus.needsMajority || (isNew && this.links.length === 0)) return false;
+    if (this.consensus.needsMajority || isHalfFilled(copy.store)) return false;
+    if (isNew && this.links.length === 0) return false;
     return !this.replicaCount.allowsOtherSide && this.links.every((link) => link.state !== "voting");
   }
 
@@ -201,7 +205,7 @@ export class Replication implements Followers, LinkOwner {
     const { consensus } = this;
     const { group, replica } = this.#term;
     this.#reportFile();
-    if (consensus.phase === "voting" && this.isReconciled)
+    if (consensus.phase === "voting" && this.isReconciled && !this.#awaitsSuccessors)
       this.step({ type: "count", leases: replica.follower.leases(), hasLeft: (holder) => group.hasLeft(holder) });
     if (this.#isVoteWritten?.()) {
       this.#isVoteWritten = undefined;
@@ -369,6 +373,14 @@ export class Replication implements Followers, LinkOwner {
     }
   }
 
+  /** A command that only reads the file runs no job, so it need not wait. */
+  get #awaitsSuccessors(): boolean {
+    const { copy, group, settings } = this.#term;
+    const { list, needsMajority } = this.consensus;
+    const present = this.seats.map(({ progress }) => progress.copyId);
+    return !needsMajority && !settings.isInspected && copy.successorWait.isOpen(group.schedule.now, list, present);
+  }
+
   #spreadList(): void {
     this.step({ type: "stored", position: this.log.position });
     this.flush(this.links);
@@ -432,7 +444,7 @@ export class Replication implements Followers, LinkOwner {
    */
   async #reportIfStillEmpty(): Promise<void> {
     const { changes, copy, group, settings } = this.#term;
-    await changes.until(() => false, holdersAwaitedMs);
+    await changes.until(() => false, startTogetherMs);
     if (changes.isEnded || this.#hasMergedCopy) return;
     const message = `no running replica of the queue ${JSON.stringify(group.queue)} has its earlier jobs. This one had left them to other replicas, so start those with their files`;
     if (copy.journal !== undefined)

@@ -94,7 +94,10 @@ class Recovery {
     for (const status of await withProgress(this.#output, "waiting for the queues", Promise.all(names.map(read)))) {
       if (status === undefined) continue;
       const { name, voting, replicas, copies } = status;
-      if (voting?.needsMajority ? !voting.hasMajority : replicas.length < copies) {
+      // A voter that has been given the last votes is a majority by itself, but still needs its copies.
+      const needsOnlyMajority = voting?.needsMajority && voting.voters.length >= copies;
+      const lacksMajority = voting?.needsMajority && !voting.hasMajority;
+      if (lacksMajority || (!needsOnlyMajority && replicas.length < copies)) {
         waiting.push(status);
         continue;
       }

@@ -1,0 +1,148 @@
+/** Describes the reachable replicas as candidates for the voter list, and decides which directories belong to the queue. */
+import { isBinding, markOf, type Voter, type VoterList } from "../consensus/voter-list.js";
+import { followsOlderRules } from "../group/members.js";
+import { standingOf } from "../group/standing.js";
+import type { Seat } from "../replication/replication.js";
+
+/** A queue remembers this many services. Beyond that, it forgets the one that opened it first. */
+const servicesMax = 64;
+
+/** A replica, or an absent voter, as a candidate for the voter list. */
+export interface Nominee {
+  readonly voter: Voter;
+  readonly isPresent: boolean;
+  /** Whether it stays, and can store the queue. */
+  readonly isAvailable: boolean;
+  /** Whether it drains, or offers its seat because its process is about to exit. */
+  readonly isLeaving: boolean;
+  /** Whether it has a complete copy. */
+  readonly isFilled: boolean;
+  readonly isLeader: boolean;
+  /** Whether its application or its service has opened the queue, as opposed to lending it a copy. */
+  readonly isOwn: boolean;
+  /** Whether it is a replica with a `file` that its application has opened, and competes with directories. */
+  readonly isDedicated: boolean;
+  /** When its directory was created. */
+  readonly createdAt: number | undefined;
+}
+
+/** What the choice of the voters depends on. */
+export interface Seating {
+  readonly list: VoterList;
+  readonly copies: number;
+  /** Those that may vote, with distinct IDs: the replicas in order of preference, and then the absent voters. */
+  readonly nominees: readonly Nominee[];
+  /** Whether a replica runs release 0.8, which takes a marked list as open, and announces no age and no service. */
+  readonly hasOlderReplicas: boolean;
+}
+
+const isDirectory = ({ voter }: Nominee): boolean => voter.kind === "directory";
+
+/** Whether a voter is in a list. */
+export const has = (voters: readonly Voter[], { id }: Voter): boolean => voters.some((voter) => voter.id === id);
+
+/** The voters of a list, and the one whose replacement has not been added yet. */
+export function seatedIn(list: VoterList): readonly Voter[] {
+  const replaced = markOf(list)?.replaced;
+  return replaced === undefined ? list.voters : [...list.voters, replaced];
+}
+
+/** The list's entry for a replica. */
+export function voterOf({ member, progress }: Seat, { voters }: VoterList): Voter {
+  const { kind, services } = member.replica;
+  const id = progress.copyId!;
+  // A restarted application may open the queue much later. Until then, other services' directories must not outrank it.
+  const hasOpened = standingOf(member) === "opened" || voters.some((voter) => voter.id === id && voter.hasOpened);
+  return {
+    id,
+    kind: kind!,
+    address: member.address,
+    hasOpened: (kind === "directory" && hasOpened) || undefined,
+    services,
+  };
+}
+
+/** The services that a list records, and those that have the queue open now. */
+export function servicesOf({ services = [] }: VoterList, seats: readonly Seat[]): readonly string[] | undefined {
+  const current = seats.flatMap(({ member }) => [
+    ...(member.replica.openedBy ?? []),
+    ...((standingOf(member) === "opened" && member.replica.services) || []),
+  ]);
+  // If the names that are in use could be forgotten, they would be added again at once, without end.
+  const added = [...new Set(current)].sort().slice(0, servicesMax);
+  const all = [...new Set([...services, ...added])];
+  const forgotten = all.filter((name) => !added.includes(name)).slice(0, Math.max(0, all.length - servicesMax));
+  return all.length === 0 ? undefined : all.filter((name) => !forgotten.includes(name));
+}
+
+/**
+ * Collects the nominees.
+ *
+ * @param voted - the replicas that have voted, with distinct IDs
+ * @param seats - all replicas, beginning with the leader
+ * @param list - the stored list, with the services that it should record
+ */
+export function seatingOf(voted: readonly Seat[], seats: readonly Seat[], list: VoterList, copies: number): Seating {
+  const hasOlderReplicas = seats.some(({ member }) => followsOlderRules(member));
+  const hasDirectories = isBinding(list) || seats.some(({ member }) => member.replica.kind === "directory");
+  const present = voted.map((seat): Nominee => {
+    const { member, progress } = seat;
+    const voter = voterOf(seat, list);
+    const hasOpened = standingOf(member) === "opened";
+    const isDedicated = voter.kind === "file" && hasOpened && hasDirectories;
+    const isFilled = progress.state === "following" && progress.isDurable;
+    // These can be chosen before they have a copy, and then get one. Any other replica must have a copy already.
+    const isFit = isFilled || ((voter.kind === "directory" || isDedicated) && progress.state !== "unfit");
+    const isLeaving = member.replica.isDraining || member.replica.isOffering === true;
+    return {
+      voter,
+      isPresent: true,
+      isAvailable: isFit && progress.isDurable && !isLeaving,
+      isLeaving,
+      isFilled,
+      isLeader: progress === seats[0]!.progress,
+      isOwn: hasOpened || isOwnIn(list, voter),
+      isDedicated,
+      createdAt: hasOlderReplicas ? undefined : member.replica.createdAt,
+    };
+  });
+  const absent = seatedIn(list)
+    .filter(({ id }) => !present.some(({ voter }) => voter.id === id))
+    .map((voter) => absentNominee(voter, list));
+  const all = [...present, ...absent];
+  return {
+    list,
+    copies,
+    hasOlderReplicas,
+    nominees: hasOlderReplicas || copies === 1 ? all : withoutOtherServices(all, list),
+  };
+}
+
+function absentNominee(voter: Voter, list: VoterList): Nominee {
+  const state = { isPresent: false, isAvailable: false, isLeaving: false, isFilled: false, isLeader: false };
+  return { ...state, voter, isOwn: isOwnIn(list, voter), isDedicated: false, createdAt: undefined };
+}
+
+function isNamedIn({ services = [] }: VoterList, voter: Voter): boolean {
+  return voter.services?.some((name) => services.includes(name)) === true;
+}
+
+function isOwnIn(list: VoterList, voter: Voter): boolean {
+  return voter.hasOpened === true || isNamedIn(list, voter);
+}
+
+/**
+ * Leaves out the directories whose service does not use the queue, because that service may be stopped, or deployed onto
+ * empty disks, while the queue is down. This needs a voter or an available replica whose service is known to use it.
+ */
+function withoutOtherServices(nominees: readonly Nominee[], list: VoterList): readonly Nominee[] {
+  const isLent = (one: Nominee): boolean => isDirectory(one) && !one.isOwn;
+  const seated = nominees.filter(({ voter }) => has(list.voters, voter));
+  const lent = seated.filter(isLent);
+  // While lent directories have seats, the queue may depend on them until one of its own is there to take over.
+  const owners = [...nominees.filter(({ isAvailable }) => isAvailable), ...(lent.length === 0 ? seated : [])];
+  if (!owners.some(({ voter }) => voter.kind !== "temporary" && isNamedIn(list, voter))) return nominees;
+  // A voter without a name may belong to a service that is being given one, so it stays, and can be replaced as before.
+  const hasUnnamed = lent.some(({ voter }) => voter.services === undefined);
+  return nominees.filter((one) => !isLent(one) || (hasUnnamed && one.voter.services === undefined));
+}

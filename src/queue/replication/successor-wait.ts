@@ -1,0 +1,37 @@
+/**
+ * Holds back the election of a copy that was handed over, and now starts before its successors.
+ *
+ * A replica keeps its file when it drains, and the others may have finished those jobs since. Under an open list, that
+ * file can continue the queue without them. So it first waits for as long as replicas take that start together.
+ */
+import { type VoterList, wasHandedOver } from "../consensus/voter-list.js";
+import type { Store } from "../model/store.js";
+
+/** Replicas that start together have all joined after this time. */
+export const startTogetherMs = 10_000;
+
+/** The wait of one copy. Times are by `schedule.now`. */
+export class SuccessorWait {
+  #until = Number.NEGATIVE_INFINITY;
+
+  /** Called when the copy has been read from its file. */
+  opened(store: Store, now: number): void {
+    if (store.uncompleted > 0 && wasHandedOver(store.voters, store.vote.copyId)) this.#until = now + startTogetherMs;
+  }
+
+  /** Called when a leader has brought the copy up to date. */
+  end(): void {
+    this.#until = Number.NEGATIVE_INFINITY;
+  }
+
+  /** How much longer the copy waits at most. */
+  leftMs(now: number): number {
+    return Math.max(0, this.#until - now);
+  }
+
+  /** Whether the copy still waits, given the latest list and the IDs of the copies that have voted. */
+  isOpen(now: number, { voters }: VoterList, present: readonly (string | undefined)[]): boolean {
+    const successors = voters.filter(({ isExcused }) => !isExcused);
+    return now < this.#until && successors.length > 0 && !successors.some(({ id }) => present.includes(id));
+  }
+}
