@@ -1,5 +1,6 @@
 /** Connects the queues with the real disk. */
 
+import { join } from "node:path";
 import { queueStorage } from "../api/data-directory.js";
 import { type ExtensionHooks, extensionKey } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
@@ -8,9 +9,10 @@ import { heapBudget } from "./client/heap-budget.js";
 import { DiskFile } from "./file/disk-file.js";
 import { DiskFolder, type FolderOptions } from "./file/disk-folder.js";
 import { foreignMarksIn } from "./file/foreign-marks.js";
+import { nameListAt } from "./file/name-list.js";
+import type { FactoryFiles } from "./file/queue-folder.js";
 import { heapLimitOf, memoryFacts } from "./heap-limit.js";
 import { DirectoryStorage } from "./host/directory-storage.js";
-import type { FactoryFiles } from "./host/factory-storage.js";
 import { HeapShare } from "./model/heap-share.js";
 import { type OpenOptions, openQueue } from "./open-queue.js";
 import type { Queue, QueueOptions } from "./types.js";
@@ -57,11 +59,12 @@ export function leadsTo(path: string, directory: string | undefined): boolean {
 export function factoryFilesAt(peer: Peer, dataDir: string): FactoryFiles {
   const hooks: ExtensionHooks = Reflect.get(peer, extensionKey);
   const root = realPathOf(dataDir);
+  const report = (path: string, message: string): void =>
+    hooks.emit({ type: "storage", code: "file-unusable", path, message });
   return {
     folder: folderAt(peer, root, { prefersOlderNames: true }),
-    marks: foreignMarksIn(root, (path, message) =>
-      hooks.emit({ type: "storage", code: "file-unusable", path, message }),
-    ),
+    marks: foreignMarksIn(root, report),
+    obliteratedTerms: nameListAt(join(root, "hearsay.obliterated-terms"), report),
   };
 }
 

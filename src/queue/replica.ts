@@ -255,6 +255,17 @@ export class Replica implements OwnReplica, Tenant {
     hooks.emit({ type: "storage", code: "jobs-at-risk", path: this.settings.storage?.path ?? "", message });
   }
 
+  /**
+   * Merges a copy that has no replica, and resolves when the file has it. Like a replica that has retaken its file, this
+   * one leaves the group and joins again, so that the next session compares its copy with the others.
+   */
+  async merge(other: Store): Promise<void> {
+    this.#enter("displaced");
+    this.copy.absorb(other);
+    await this.copy.journal?.rewrite();
+    this.#fileProgressed();
+  }
+
   /** Stops serving, and closes the file. @throws HearsayError `storage` if jobs or results end with this replica */
   async end(): Promise<void> {
     const { state, copy } = this;

@@ -2,9 +2,11 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { extensionKey } from "../../src/api/extension.js";
 import { type BackendOptions, createBackendFactory } from "../../src/bullmq/index.js";
 import { createPeer, type Peer, type PeerOptions } from "../../src/index.js";
 import { DiskFile } from "../../src/queue/file/disk-file.js";
+import { Requests } from "../../src/queue/host/requests.js";
 import { localQueues, openQueue } from "../../src/queue/index.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { until } from "../support/patience.js";
@@ -112,4 +114,34 @@ test("a factory's folder records the queue of another service, until its own app
   await until(() => existsSync(mark), "the queue is marked");
   expect(await other.queue().getWaitingCount()).toBe(1);
   expect(existsSync(mark)).toBe(false);
+});
+
+test("a drain leaves a closed copy in the folder of a successor, and keeps its own file", async () => {
+  const [before, after] = [tempFolder(), tempFolder()];
+  const old = await startPeer();
+  await bullOf(old, { dataDir: before, copies: 1 }).queue().add("job", 1);
+  const peer = await startPeer({ peers: [old.address] });
+  const next = bullOf(peer, { dataDir: after, copies: 1 });
+  await next.queue("other").add("job", 2);
+  await until(() => Requests.of(old, old[extensionKey]).factories.length === 2, "the factories have met");
+  await old.drain();
+  expect([filesIn(before), filesIn(after).sort()]).toEqual([
+    ["bull%3amail.queue"],
+    ["bull%3amail.queue", "bull%3aother.queue"],
+  ]);
+  expect(localQueues(peer).map(({ name }) => name)).toEqual(["bull:other"]);
+  expect(await next.queue().getWaitingCount()).toBe(1);
+});
+
+test("a drain next to a successor on the same folder reports nothing", async () => {
+  const options = { dataDir: tempFolder(), copies: 1 };
+  const old = await startPeer();
+  const reports = [];
+  old.on("storage", (report) => reports.push(report));
+  const { queue } = bullOf(old, options);
+  const next = bullOf(await startPeer({ peers: [old.address] }), options);
+  await queue().add("job", 1);
+  await until(() => Requests.of(old, old[extensionKey]).factories.length === 2, "the factories have met");
+  await old.drain();
+  expect([await next.queue().getWaitingCount(), reports]).toEqual([1, []]);
 });

@@ -14,7 +14,9 @@ function virtualDisk() {
     const close = async () => (deletes ? void logs.delete(queue) : file.close());
     return { ...file, close, deleteOnClose: () => (deletes = true) };
   };
-  return { logs, folder: { queues: () => [...logs.keys()], fileOf }, marks: new Set<string>() };
+  let terms = [];
+  const obliteratedTerms = { read: () => terms, write: (names) => (terms = names) };
+  return { logs, folder: { queues: () => [...logs.keys()], fileOf }, marks: new Set<string>(), obliteratedTerms };
 }
 
 export async function serviceWorld(randomSeed = 1) {

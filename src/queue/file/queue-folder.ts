@@ -41,3 +41,11 @@ export interface ForeignMarks {
   add(queue: string): void;
   delete(queue: string): void;
 }
+
+/** What a factory with a folder keeps on disk. */
+export interface FactoryFiles {
+  readonly folder: QueueFolder;
+  readonly marks: ForeignMarks;
+  /** Recognizes the dormant copies that are older than an obliteration. Without it, only this process does. */
+  readonly obliteratedTerms?: NameList;
+}

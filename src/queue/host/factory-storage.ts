@@ -10,6 +10,7 @@
  *   files. So it gets fewer volunteers than a quorum, and they serve only while one of its own replicas does.
  * - A deployment may delete the old folders before the new processes have opened every queue. So when the last own
  *   replicas drain, a factory of the same application becomes their *heir*, and serves until the queue has its own again.
+ * - Any other factory may be a successor too, so it gets a *dormant* copy, which stays closed: see `dormant-copies.ts`.
  * - A volunteer without files would confirm jobs that are not on disk, so it does not join a queue that has had files.
  *   Nor does it start a queue that has no replicas, whose files may be about to return, unless its process opens no
  *   queues of its own.
@@ -18,12 +19,14 @@
 
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
-import type { ForeignMarks, QueueFolder } from "../file/queue-folder.js";
+import type { FactoryFiles } from "../file/queue-folder.js";
 import { memberOf, queuePrefix, type ReplicaMember, replicasOf, type Standing } from "../group/members.js";
 import { isSelfSufficient, standingOf } from "../group/standing.js";
+import { DormantCopies } from "./dormant-copies.js";
 import { isBullmqName, type ReplicaOptions, Requests } from "./requests.js";
 import type { StorageContext } from "./stored-queue.js";
 import { type Interest, needsReplicas, type QueueFacts, type StoragePolicy, StoredQueues } from "./stored-queues.js";
+import { Successors } from "./successors.js";
 
 /**
  * A service opens its queues soon after it has created its factory. Until then, it can't be told from a process whose
@@ -36,12 +39,6 @@ const startupMs = 5_000;
  */
 const firstOpenedMax = 100;
 
-/** What a factory with a folder keeps on disk. */
-export interface FactoryFiles {
-  readonly folder: QueueFolder;
-  readonly marks: ForeignMarks;
-}
-
 /** Begins to store BullMQ's queues. The replicas of native queues stay where the application has put them. */
 export function storeForFactory(
   peer: Peer,
@@ -50,8 +47,20 @@ export function storeForFactory(
   options: ReplicaOptions,
 ): StoredQueues {
   const context = { peer, hooks, requests: Requests.of(peer, hooks), folder: files?.folder, isBullmq: true };
-  const reviewAll = (): void => queues.changed([...context.requests.byQueue.keys()]);
-  const queues = new StoredQueues(context, new FactoryPolicy(context, options, files, reviewAll));
+  const { requests } = context;
+  const traits = { number: requests.nextFactory, hasFiles: files !== undefined, isLeaving: false };
+  requests.setFactory(traits);
+  peer.onDrain(() => requests.setFactory({ ...traits, isLeaving: true }));
+  const hasReplicas = (queue: string): boolean =>
+    !hooks.schedule.isEnded && announcedReplicasOf(peer, queue).length > 0;
+  const copies = files && new DormantCopies(context, files, traits.number, () => queues, hasReplicas);
+  const reviewAll = (): void => queues.changed([...requests.byQueue.keys()]);
+  const queues: StoredQueues = new StoredQueues(context, new FactoryPolicy(context, options, files, copies, reviewAll));
+  if (files !== undefined && copies !== undefined)
+    hooks.onClose(async () => {
+      if (hooks.hasDrainBegun) await new Successors(context, files.folder, copies).leaveCopies(queues);
+      await copies.stopReceiving();
+    });
   queues.start();
   // A replica that begins to drain frees a place for a volunteer, and announces that only in its queue's presence list.
   const changed = new Set<string>();
@@ -69,6 +78,16 @@ export function storeForFactory(
   return queues;
 }
 
+function announcedReplicasOf(peer: Peer, queue: string): ReplicaMember[] {
+  if (peer.isDraining) return [];
+  return replicasOf(
+    peer
+      .presence(queuePrefix + queue)
+      .list()
+      .flatMap((entry) => memberOf(entry) ?? []),
+  );
+}
+
 /**
  * Whether a replica is a factory's volunteer. Release 0.7 says so only in its request, which may arrive after its
  * announcement. By that alone, two new volunteers would take each other for owners, and both leave, again and again.
@@ -79,6 +98,7 @@ function volunteers(member: ReplicaMember, requests: QueueFacts["requests"]): bo
 }
 
 class FactoryPolicy implements StoragePolicy {
+  readonly closedFiles: DormantCopies | undefined;
   readonly #peer: Peer;
   readonly #context: StorageContext;
   readonly #options: ReplicaOptions;
@@ -101,8 +121,10 @@ class FactoryPolicy implements StoragePolicy {
     context: StorageContext,
     options: ReplicaOptions,
     files: FactoryFiles | undefined,
+    closedFiles: DormantCopies | undefined,
     reviewAll: () => void,
   ) {
+    this.closedFiles = closedFiles;
     this.#peer = context.peer;
     this.#context = context;
     this.#startedUpAt = context.hooks.schedule.now + startupMs;
@@ -114,13 +136,14 @@ class FactoryPolicy implements StoragePolicy {
   interestIn(queue: QueueFacts): Interest {
     const { name, requests, standing } = queue;
     const { id, isDraining } = this.#peer;
-    if (isDraining || !isBullmqName(name)) return "none";
+    if (isDraining) return this.closedFiles?.has(name) ? "suspended" : "none";
+    if (!isBullmqName(name)) return "none";
     if (standing !== "volunteer") return requests.some(needsReplicas) ? "wanted" : "none";
     if (requests.some((one) => one.isDeleted || one.stored === "erased") && !requests.some(needsReplicas)) {
       this.#forget(name);
       return "none";
     }
-    const replicas = this.#replicasOf(name);
+    const replicas = announcedReplicasOf(this.#peer, name);
     const isVolunteer = (other: ReplicaMember): boolean => volunteers(other, requests);
     const own = replicas.filter((one) => !one.replica.isDraining && !isVolunteer(one));
     if (isSelfSufficient(own)) this.#context.requests.set(name, this, undefined);
@@ -159,7 +182,7 @@ class FactoryPolicy implements StoragePolicy {
     const { copies = 2, maxJobs, maxBytes } = others.find(({ isVolunteer }) => !isVolunteer) ?? first;
     // A replica that no factory of this release runs publishes no options. Only its `copies` is known, from its
     // announcement.
-    const unlisted = this.#replicasOf(name).find(
+    const unlisted = announcedReplicasOf(this.#peer, name).find(
       (one) => one.id !== id && !others.some((other) => other.id === one.id && other.isBullmq),
     );
     return { copies: unlisted?.replica.copies ?? copies, maxJobs, maxBytes, adoptFrom: this.#options.adoptFrom };
@@ -245,15 +268,5 @@ class FactoryPolicy implements StoragePolicy {
     this.#ownerless.delete(queue);
     this.#context.requests.set(queue, this, undefined);
     this.#files?.marks.delete(queue);
-  }
-
-  #replicasOf(queue: string): ReplicaMember[] {
-    if (this.#peer.isDraining) return [];
-    return replicasOf(
-      this.#peer
-        .presence(queuePrefix + queue)
-        .list()
-        .flatMap((entry) => memberOf(entry) ?? []),
-    );
   }
 }

@@ -25,10 +25,14 @@ export class Obliterations {
     return this.#names.has(queue);
   }
 
-  add(queue: string): void {
-    if (this.has(queue)) return;
-    this.#names.add(queue);
-    if (this.#names.size > namesMax) this.#names.delete(this.#names.values().next().value!);
+  hasPrefix(prefix: string): boolean {
+    return [...this.#names].some((name) => name.startsWith(prefix));
+  }
+
+  add(...names: string[]): void {
+    if (names.every((name) => this.has(name))) return;
+    for (const name of names) this.#names.add(name);
+    while (this.#names.size > namesMax) this.#names.delete(this.#names.values().next().value!);
     this.#list?.write([...this.#names]);
   }
 

@@ -15,6 +15,7 @@ import type { QueueOptions } from "../types.js";
 
 const listName = "\u0001hearsay/storage";
 const processKey = "process";
+const factoryKeyPrefix = "factory/";
 const queueKeyPrefix = "queue/";
 /** The symbol is global, because a process may load several copies of this module. */
 const requestsKey = Symbol.for("hearsay.queues.requests");
@@ -49,6 +50,8 @@ export interface QueueRequest extends ReplicaOptions {
   readonly isOpening?: boolean | undefined;
   /** Whether the process has seen the queue with enough files of its own: see `isSelfSufficient`. */
   readonly wasSelfSufficient?: boolean | undefined;
+  /** The number of the process's factory that has a dormant copy of the queue. */
+  readonly dormantIn?: number | undefined;
   /** Why the process can't store the queue. */
   readonly error?: string | undefined;
 }
@@ -64,6 +67,18 @@ export interface ProcessTraits {
   /** The holder from which the process has last taken the lock, because that holder had ended or stalled. */
   readonly replaced?: string | undefined;
 }
+
+/** What a factory that stores jobs says about itself. Releases before 0.9 say nothing. */
+export interface FactoryTraits {
+  /** Counts the factories of its peer from 1. */
+  readonly number: number;
+  readonly hasFiles: boolean;
+  /** Whether its peer drains. */
+  readonly isLeaving: boolean;
+}
+
+/** A factory of any process. */
+export type PublishedFactory = Published<FactoryTraits>;
 
 /** Who has published a value: the id of its peer, and its name in a data directory. */
 export type Published<Value> = Value & { readonly id: string; readonly process: string };
@@ -89,6 +104,9 @@ export class Requests {
   /** Whether the requests from before this peer's start are known. */
   readonly isReady: boolean = false;
   readonly processes: readonly Published<ProcessTraits>[] = [];
+  /** By process and key, including this peer's. */
+  readonly #factories = new Map<string, PublishedFactory>();
+  readonly #ownFactories = new Map<string, FactoryTraits>();
   readonly #byQueue = new Map<string, readonly Published<QueueRequest>[]>();
   /** By queue, including this peer's. */
   readonly byQueue: ReadonlyMap<string, readonly Published<QueueRequest>[]> = this.#byQueue;
@@ -151,6 +169,21 @@ export class Requests {
     this.#refreshSoon();
   }
 
+  get factories(): PublishedFactory[] {
+    return [...this.#factories.values()];
+  }
+
+  /** The number for this peer's next factory. */
+  get nextFactory(): number {
+    return this.#ownFactories.size + 1;
+  }
+
+  setFactory(traits: FactoryTraits): void {
+    this.#ownFactories.set(factoryKeyPrefix + traits.number, traits);
+    this.#unpublished.add(factoryKeyPrefix + traits.number);
+    this.#refreshSoon();
+  }
+
   /** This peer's request for a queue, which it may not have published yet. */
   own(queue: string): QueueRequest {
     const parts = [...(this.#own.get(queue)?.values() ?? [])];
@@ -168,6 +201,7 @@ export class Requests {
       isHeir: first("isHeir"),
       isOpening: first("isOpening"),
       wasSelfSufficient: first("wasSelfSufficient"),
+      dormantIn: first("dormantIn"),
       error: first("error"),
     };
   }
@@ -205,6 +239,11 @@ export class Requests {
       ...(value === undefined ? [] : [{ ...value, ...publisher } as Published<Value>]),
     ];
     if (key === processKey) this.#writable.processes = replace(this.processes);
+    if (key.startsWith(factoryKeyPrefix)) {
+      const name = `${publisher.process} ${key}`;
+      if (value === undefined) this.#factories.delete(name);
+      else this.#factories.set(name, { ...value, ...publisher } as PublishedFactory);
+    }
     if (!key.startsWith(queueKeyPrefix)) return;
     const queue = key.slice(queueKeyPrefix.length);
     const requests = replace(this.#byQueue.get(queue) ?? []);
@@ -233,10 +272,15 @@ export class Requests {
     else this.#changed = changed;
   }
 
-  #publish(key: string): void {
+  #ownValue(key: string): object | undefined {
+    if (key === processKey) return this.#traits;
+    if (key.startsWith(factoryKeyPrefix)) return this.#ownFactories.get(key);
     const queue = key.slice(queueKeyPrefix.length);
-    const request = key !== processKey && this.#own.has(queue) ? this.own(queue) : undefined;
-    const value = key === processKey ? this.#traits : this.#hasDirectories || isBullmqName(queue) ? request : undefined;
+    return this.#own.has(queue) && (this.#hasDirectories || isBullmqName(queue)) ? this.own(queue) : undefined;
+  }
+
+  #publish(key: string): void {
+    const value = this.#ownValue(key);
     const text = JSON.stringify(value);
     if (text !== this.#published.get(key)) {
       if (value === undefined) this.#presence.untrack(key);

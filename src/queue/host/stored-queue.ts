@@ -112,6 +112,12 @@ export class StoredQueue {
     return group?.replicas.filter(({ name }) => name !== group.self).length ?? 0;
   }
 
+  /** Whether a leader that stays has merged this replica's copy. */
+  get isKeptElsewhere(): boolean {
+    const leader = this.#running?.endpoint.group.leader;
+    return leader?.replica.isDraining === false && this.replica!.follower.hasSnapshot;
+  }
+
   /**
    * Starts the replica, or gives it other options. It does nothing if a handle of this peer has a replica of its own.
    *

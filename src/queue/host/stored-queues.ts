@@ -3,6 +3,7 @@
 import { lruSet } from "../../core/collections/lru.js";
 import { isBinding } from "../consensus/voter-list.js";
 import type { Standing } from "../group/members.js";
+import type { History } from "../model/history.js";
 import { Obliterations } from "./obliterations.js";
 import type { HostedReplica } from "./replica-slot.js";
 import type { Published, QueueRequest, ReplicaOptions } from "./requests.js";
@@ -31,8 +32,21 @@ export interface QueueFacts {
  */
 export type Interest = "wanted" | "none" | "declined" | "suspended";
 
+/** Works on a folder's files while no replica has them open. */
+export interface ClosedFiles {
+  /** Called for a file that stays closed, because its queue is suspended. */
+  suspended(queue: string): void;
+  /** Whether a replica may start now. If not, this is asked again later. */
+  mayOpen(queue: string): boolean;
+  /** What must be done before the application opens a queue. Undefined if there is nothing. Never rejects. */
+  prepare(queue: string, hasFile: boolean): Promise<void> | undefined;
+  /** Called before the file of an obliterated queue is deleted. */
+  obliterated(queue: string, history: History): void;
+}
+
 /** Decides which queues are stored, and how. */
 export interface StoragePolicy {
+  readonly closedFiles?: ClosedFiles | undefined;
   interestIn(queue: QueueFacts): Interest;
   optionsOf(queue: QueueFacts): ReplicaOptions;
   /** The standing of a file that is there at the start. Undefined if it is opened only when a process asks for it. */
@@ -93,6 +107,16 @@ export class StoredQueues {
     return [...this.#queues.values()].flatMap(({ replica }) => replica ?? []);
   }
 
+  get(name: string): StoredQueue | undefined {
+    return this.#queues.get(name);
+  }
+
+  /** Notes that the policy has created or deleted the closed file of a queue. */
+  fileChanged(name: string, exists: boolean): void {
+    if (exists) this.#kept.add(name);
+    else this.#kept.delete(name);
+  }
+
   /** Whether a file lacks what its replica has in memory. */
   get hasUnsavedJobs(): boolean {
     return [...this.#queues.values()].some(({ replica }) => replica?.copy.isOnDisk === false);
@@ -135,6 +159,10 @@ export class StoredQueues {
 
   /** Stores a queue for the application. @throws HearsayError as a rejection: see `openQueue` */
   async store(name: string): Promise<void> {
+    const known = this.#queues.get(name);
+    const isClosed = this.#isRunning && known?.replica === undefined && !known?.isBusy;
+    const preparing = isClosed ? this.#policy.closedFiles?.prepare(name, this.#kept.has(name)) : undefined;
+    if (preparing !== undefined) await preparing;
     if (!this.#isRunning) return;
     const { requests, peer } = this.#context;
     const queue = this.#queueOf(name);
@@ -212,12 +240,14 @@ export class StoredQueues {
       const facts = this.#factsOf(name);
       const interest = this.#policy.interestIn(facts);
       this.#reviewObliteration(facts, interest);
+      if (known?.replica === undefined && interest === "suspended" && this.#kept.has(name))
+        this.#policy.closedFiles?.suspended(name);
       if (known?.replica !== undefined) this.#reviewRunning(known, facts, interest);
       else if (interest === "wanted" || (this.#kept.has(name) && interest !== "suspended")) {
         const queue = this.#queueOf(name);
         const options = this.#policy.optionsOf(facts);
         const isDue = (queue.retryAt ?? 0) <= hooks.schedule.now || !areEqual(options, queue.options);
-        if (!isDue) this.#reviewLater();
+        if (!isDue || this.#policy.closedFiles?.mayOpen(name) === false) this.#reviewLater();
         else void this.#start(queue, options).then(() => queue.retryAt !== undefined && this.#reviewLater());
       } else if (known?.retryAt !== undefined) void known.stop();
       else this.#forget(facts);
@@ -277,6 +307,7 @@ export class StoredQueues {
       // A factory that is the only replica need not remember the deletion: no other replica will ask about it, and no
       // successor sees its requests.
       if (others > 0 || !this.#context.isBullmq) this.#obliterations.add(queue.name);
+      this.#policy.closedFiles?.obliterated(queue.name, queue.replica?.store.history ?? []);
       this.#announceDeletion(queue.name);
       await this.#drop(queue, isUnused);
     }

@@ -1,0 +1,99 @@
+/** Reads a queue's file that no replica has open. */
+import type { Schedule } from "../../api/scheduling/schedule.js";
+import type { History } from "../model/history.js";
+import type { QueueRecord } from "../model/records.js";
+import { Store } from "../model/store.js";
+import { asFileBytes, type FileBytes } from "./file-bytes.js";
+import { blockOf } from "./format.js";
+import { load, recordsInPage } from "./load.js";
+import type { OwnStorage } from "./locked-storage.js";
+import type { StoredFile } from "./queue-folder.js";
+import { readHead } from "./read-head.js";
+import { readPages } from "./read-pages.js";
+
+/** What decides whether one copy of a queue can replace another. */
+export interface CopySummary {
+  readonly history: History;
+  readonly horizon: number;
+}
+
+/** A file's summary, and what is needed to copy it. */
+export interface FileSummary extends CopySummary {
+  /** See {@link hasContent}. */
+  readonly hasContent: boolean;
+  /**
+   * The bytes that a copy of the file must end with. They give up the file's ID, because a copy is not the voter that
+   * the original is. Undefined if the file is torn or damaged, so that nothing can be appended.
+   */
+  readonly ending: Uint8Array | undefined;
+}
+
+/** Whether the queue has anything that its application would miss: a job that is not completed, a pause or a setting. */
+export function isNeeded(store: Store): boolean {
+  return store.uncompleted > 0 || store.pause.isPaused || store.entries.values("setting").length > 0;
+}
+
+/** Whether a copy says anything about its queue. One without jobs may still say that they have been finished. */
+export function hasContent(store: Store, hasHadJobs = !store.isBlank): boolean {
+  return !store.isCleared && (hasHadJobs || isNeeded(store));
+}
+
+/**
+ * Locks a file as a spare one, and closes it after `use`.
+ *
+ * @throws Error with `inUseMessage` if another process has it open; the errors of the disk
+ */
+export async function withClosedFile<Result>(
+  file: StoredFile & OwnStorage,
+  use: (content: FileBytes) => Promise<Result>,
+): Promise<Result> {
+  file.setSpare?.(true);
+  const content = asFileBytes(await (file.openInPieces?.() ?? file.open()));
+  try {
+    return await use(content);
+  } finally {
+    await content.close();
+    await file.close();
+  }
+}
+
+/** Reads a file without keeping its jobs. It may come from another service, whose heap is much larger. */
+export async function summaryOf(content: FileBytes, schedule: Schedule): Promise<FileSummary> {
+  const store = new Store();
+  let hasHadJobs = false;
+  const take = (record: QueueRecord): void => {
+    if ("producer" in record) hasHadJobs = true;
+    else store.apply(record);
+  };
+  const head = await readHead(content);
+  const condition = await readPages(pausing(content, schedule), head.marker, (page) =>
+    recordsInPage(page, head).forEach(take),
+  );
+  if (condition === "damaged") store.markIncomplete();
+  const isIntact = condition === "intact" && head.marker !== undefined;
+  return {
+    history: store.history,
+    horizon: store.horizon,
+    hasContent: condition === "damaged" || hasContent(store, hasHadJobs),
+    ending: isIntact ? blockOf([{ ...store.vote, copyId: "" }], head.marker!) : undefined,
+  };
+}
+
+/** Reads a file with its jobs. */
+export async function storeOf(content: FileBytes, schedule: Schedule): Promise<Store> {
+  const store = new Store();
+  await load(pausing(content, schedule), await readHead(content), store, () => schedule.slices.turnIfOver());
+  return store;
+}
+
+function pausing(content: FileBytes, { slices }: Schedule): FileBytes {
+  return {
+    size: content.size,
+    async read(start, minBytes) {
+      await slices.turnIfOver();
+      return content.read(start, minBytes);
+    },
+    chunks: () => content.chunks(),
+    close: () => content.close(),
+  };
+}

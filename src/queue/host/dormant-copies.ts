@@ -1,0 +1,328 @@
+/**
+ * The *dormant* copies of a factory: files of foreign queues, which stay closed while the queue has no replica of its
+ * own. They let a draining factory leave its jobs with a process that may be its successor, or may be unrelated.
+ *
+ * A dormant copy ages while the queue continues elsewhere. A merge would set its finished jobs aside as doubtful once
+ * their completion records have expired, and would restore those of an obliterated queue. So before such a file is
+ * opened, its history is compared with those of the other factories, and it is deleted or replaced if it is outdated.
+ *
+ * Specification: docs/internals/protocol/data-directory.md, "Dormant copies".
+ */
+import { type CopySummary, storeOf, summaryOf, withClosedFile } from "../file/closed-file.js";
+import { asFileBytes } from "../file/file-bytes.js";
+import { type FactoryFiles, inUseMessage } from "../file/queue-folder.js";
+import { Condition } from "../group/condition.js";
+import { containsAll, type History } from "../model/history.js";
+import type { TermSpan } from "../model/records.js";
+import { checkName } from "../options.js";
+import { answerFactories, askFactory, type CopyReply, type CopyRequest, copyStepMs } from "./copy-messages.js";
+import { IncomingFile, type Offer, sendFile } from "./copy-transfer.js";
+import { Obliterations } from "./obliterations.js";
+import { isBullmqName, type PublishedFactory } from "./requests.js";
+import type { StorageContext, StoredQueue } from "./stored-queue.js";
+import type { ClosedFiles, StoredQueues } from "./stored-queues.js";
+
+/** How long an opening waits for the requests of others, or for their opinion. A merge makes up for a late answer. */
+const checkMs = 2_000;
+/** How long an opening waits for a copy to arrive. This is the default timeout of the sender's drain. */
+const fetchMs = 25_000;
+
+type OfferRequest = Extract<CopyRequest, { op: "offer" }>;
+
+const kept: CopyReply = { outcome: "kept" };
+const obsolete: CopyReply = { outcome: "obsolete" };
+const busy: CopyReply = { outcome: "busy" };
+const refused = (why: string): CopyReply => ({ outcome: "refused", why });
+
+const termKeyPrefix = (queue: string): string => `${JSON.stringify(queue)} `;
+const termKey = (queue: string, { term, leader }: TermSpan): string => `${termKeyPrefix(queue)}${term} ${leader}`;
+
+/** Receives, checks, fetches and offers the closed files of one factory's folder. */
+export class DormantCopies implements ClosedFiles {
+  readonly #context: StorageContext;
+  readonly #files: FactoryFiles;
+  readonly #number: number;
+  readonly #queues: () => StoredQueues;
+  readonly #hasReplicas: (queue: string) => boolean;
+  /** Notified when the requests change, or a file has arrived. */
+  readonly #changes: Condition;
+  readonly #dormant = new Set<string>();
+  /** The terms of obliterated queues in which a copy may have been left with another factory. */
+  readonly #obliteratedTerms: Obliterations;
+  /** By queue, the processes that were asked to check a copy that may be older than its obliteration. */
+  readonly #notified = new Map<string, readonly string[]>();
+  /** By queue, the last of the operations on its closed file, which run one after the other. */
+  readonly #operations = new Map<string, Promise<unknown>>();
+  readonly #incoming = new Map<string, IncomingFile>();
+  /** The queues that the application is about to open. */
+  readonly #preparing = new Map<string, Promise<void>>();
+
+  /**
+   * @param number - tells this factory from the others of its peer
+   * @param hasReplicas - whether any replica of a queue is announced
+   */
+  constructor(
+    context: StorageContext,
+    files: FactoryFiles,
+    number: number,
+    queues: () => StoredQueues,
+    hasReplicas: (queue: string) => boolean,
+  ) {
+    const { hooks, requests } = context;
+    this.#context = context;
+    this.#files = files;
+    this.#number = number;
+    this.#queues = queues;
+    this.#hasReplicas = hasReplicas;
+    this.#changes = new Condition(hooks.schedule);
+    this.#obliteratedTerms = new Obliterations(files.obliteratedTerms);
+    for (const queue of files.folder.queues()) if (files.marks.has(queue)) this.#dormant.add(queue);
+    answerFactories(hooks, number, (request, from, bytes) => this.#respond(request, from, bytes));
+    requests.onChange((names) => {
+      this.#changes.notify();
+      for (const name of names) this.#notifyHolders(name);
+    });
+    hooks.schedule.whenEnded(() => void this.stopReceiving());
+  }
+
+  has(queue: string): boolean {
+    return this.#dormant.has(queue);
+  }
+
+  suspended(queue: string): void {
+    this.#dormant.add(queue);
+    // `wasSelfSufficient` keeps a new volunteer, also one of release 0.8, from starting the queue without its jobs.
+    this.#context.requests.set(queue, this, { dormantIn: this.#number, wasSelfSufficient: true });
+  }
+
+  mayOpen(queue: string): boolean {
+    if (this.#operations.has(queue) || this.#preparing.has(queue)) return false;
+    if (!this.#dormant.has(queue)) return true;
+    void this.#check(queue).then(() => {
+      if (!this.#operations.has(queue) && !this.#context.peer.isDraining) this.#wake(queue);
+      this.#review(queue);
+    });
+    return false;
+  }
+
+  prepare(queue: string, hasFile: boolean): Promise<void> | undefined {
+    const { requests } = this.#context;
+    const isKnown = hasFile || (requests.isReady && this.#holdersOf(queue).length === 0 && !this.#isOnItsWay(queue));
+    if (isKnown && !this.#dormant.has(queue) && !this.#operations.has(queue)) return this.#preparing.get(queue);
+    if (!this.#preparing.has(queue))
+      this.#preparing.set(
+        queue,
+        this.#prepare(queue).finally(() => this.#preparing.delete(queue)),
+      );
+    return this.#preparing.get(queue);
+  }
+
+  /** A copy is left only when a replica ends, so none can be from the last term. */
+  obliterated(queue: string, history: History): void {
+    this.#obliteratedTerms.add(...history.slice(0, -1).map((span) => termKey(queue, span)));
+    this.#notifyHolders(queue);
+  }
+
+  /**
+   * Offers a closed file to other factories. A dormant one is deleted if it turns out to be obsolete.
+   *
+   * @returns their replies, or undefined if there is no file with any content
+   * @throws Error as a rejection, if the file can't be read
+   */
+  offer(offer: Offer): Promise<CopyReply[] | undefined> {
+    const { hooks } = this.#context;
+    const { queue } = offer;
+    return this.#inTurn(queue, async () => {
+      if (offer.reason !== "drain" && !this.#dormant.has(queue)) return undefined;
+      const file = this.#files.folder.fileOf(queue);
+      return withClosedFile(file, async (content) => {
+        const summary = await summaryOf(content, hooks.schedule);
+        const replies = summary.hasContent ? await sendFile(hooks, offer, content, summary) : undefined;
+        if (this.#dormant.has(queue) && replies?.some(({ outcome }) => outcome === "obsolete")) {
+          file.deleteOnClose();
+          this.#wake(queue);
+          this.#queues().fileChanged(queue, false);
+        }
+        return replies;
+      });
+    });
+  }
+
+  /** Gives up the files that are still arriving, and resolves when no file is open. */
+  async stopReceiving(): Promise<void> {
+    this.#changes.end();
+    for (const incoming of this.#incoming.values()) incoming.abort();
+    await Promise.all(this.#operations.values());
+  }
+
+  /**
+   * Gets the latest copy before the first replica starts. The holders would also join that replica, but until they were
+   * merged, it would answer from an empty or outdated file.
+   */
+  async #prepare(queue: string): Promise<void> {
+    const { hooks, requests } = this.#context;
+    await this.#changes.until(() => requests.isReady, checkMs);
+    const hasArrived = (): boolean => this.#dormant.has(queue) || this.#hasReplicas(queue) || !this.#isOnItsWay(queue);
+    await this.#changes.until(hasArrived, fetchMs);
+    if (this.#dormant.has(queue)) await this.#check(queue);
+    const request = { op: "send", queue, reason: "fetch", to: this.#number } as const;
+    for (const holder of this.#holdersOf(queue))
+      if (!this.#changes.isEnded && !this.#hasReplicas(queue) && hooks.peer(holder.id)?.status === "alive")
+        await askFactory(hooks, holder, request, copyStepMs);
+    while (this.#operations.has(queue)) await this.#operations.get(queue);
+    this.#wake(queue);
+  }
+
+  /** An unreadable file is reported by the replica that opens it next. */
+  async #check(queue: string): Promise<void> {
+    if (this.#changes.isEnded) return;
+    const to = this.#otherFactories.filter(({ hasFiles, isLeaving }) => hasFiles && !isLeaving);
+    const deadline = this.#context.hooks.schedule.now + checkMs;
+    if (to.length > 0) await this.offer({ queue, reason: "check", to, deadline }).catch(() => {});
+  }
+
+  #review(queue: string): void {
+    if (!this.#context.hooks.schedule.isEnded) this.#queues().changed([queue]);
+  }
+
+  #wake(queue: string): void {
+    this.#dormant.delete(queue);
+    this.#context.requests.set(queue, this, undefined);
+  }
+
+  get #otherFactories(): PublishedFactory[] {
+    const { requests, peer } = this.#context;
+    return requests.factories.filter(({ id }) => id !== peer.id);
+  }
+
+  #holdersOf(queue: string): PublishedFactory[] {
+    const requests = (this.#context.requests.byQueue.get(queue) ?? []).filter(({ dormantIn }) => dormantIn);
+    if (requests.length === 0) return [];
+    return this.#otherFactories.filter(({ process, number }) =>
+      requests.some((one) => one.process === process && one.dormantIn === number),
+    );
+  }
+
+  /** Whether a draining factory has ended its replica of the queue, and so is passing its file on. */
+  #isOnItsWay(queue: string): boolean {
+    const requests = (this.#context.requests.byQueue.get(queue) ?? []).filter(({ stored }) => stored === "serving");
+    const isSender = ({ process, hasFiles, isLeaving }: PublishedFactory): boolean =>
+      hasFiles && isLeaving && requests.some((one) => one.process === process);
+    return requests.length > 0 && this.#otherFactories.some(isSender) && !this.#hasReplicas(queue);
+  }
+
+  /** Makes the holders of an obliterated queue's copies check them, because this folder may be gone when they are opened. */
+  #notifyHolders(queue: string): void {
+    const holders = this.#holdersOf(queue);
+    const before = this.#notified.get(queue) ?? [];
+    this.#notified.delete(queue);
+    if (holders.length === 0 || !this.#obliteratedTerms.hasPrefix(termKeyPrefix(queue))) return;
+    this.#notified.set(
+      queue,
+      holders.map(({ process }) => process),
+    );
+    const request = { op: "send", queue, reason: "check", to: this.#number } as const;
+    for (const holder of holders)
+      if (!before.includes(holder.process)) void askFactory(this.#context.hooks, holder, request, copyStepMs);
+  }
+
+  async #respond(request: CopyRequest, from: string, bytes: Buffer): Promise<CopyReply> {
+    const { queue } = request;
+    if (request.op === "part") {
+      const incoming = this.#incoming.get(queue);
+      return incoming?.from === from ? incoming.take(request.offset, bytes) : refused("has given up on the copy");
+    }
+    if (request.op === "offer") return this.#consider(request, from);
+    if (request.op !== "send") return refused("does not know the request");
+    const to = [{ id: from, number: request.to }];
+    const deadline = this.#context.hooks.schedule.now + fetchMs;
+    return (await this.offer({ queue, reason: request.reason, to, deadline }))?.[0] ?? kept;
+  }
+
+  async #consider(offer: OfferRequest, from: string): Promise<CopyReply> {
+    const { queue, reason } = offer;
+    checkName(queue);
+    if (!isBullmqName(queue)) return refused("stores only the queues of BullMQ");
+    if (this.#context.peer.isDraining) return { outcome: "leaving" };
+    const last = offer.history.at(-1);
+    if (last !== undefined && this.#obliteratedTerms.has(termKey(queue, last))) return obsolete;
+    const stored = this.#queues().get(queue);
+    if (stored?.replica?.copy.isOnDisk && containsAll(stored.replica.store.history, offer.history))
+      return this.#makesObsolete(stored, offer) ? obsolete : kept;
+    if (reason === "check") return refused("lacks some of its changes");
+    if (stored?.isBusy || this.#operations.has(queue)) return busy;
+    if (stored?.replica !== undefined && (reason !== "drain" || stored.replica.state !== "serving")) return busy;
+    const incoming = new IncomingFile(this.#context.hooks, from, offer.size);
+    this.#incoming.set(queue, incoming);
+    return incoming.begin((chunks) =>
+      this.#inTurn(queue, () => (stored?.replica ? this.#merge(stored, chunks) : this.#store(offer, chunks))).finally(
+        () => {
+          this.#incoming.delete(queue);
+          this.#changes.notify();
+          this.#review(queue);
+        },
+      ),
+    );
+  }
+
+  /**
+   * Whether a running replica, which contains the offered copy, has no use for it. A queue that is short of replicas
+   * needs it as one, unless a merge could make its jobs doubtful.
+   */
+  #makesObsolete({ replica, otherReplicas }: StoredQueue, { horizon }: CopySummary): boolean {
+    const { state, settings, store } = replica!;
+    return state === "serving" && (otherReplicas + 1 >= settings.copies || store.horizon > horizon);
+  }
+
+  /** Takes the file of a draining factory into a replica that has started too late to meet that factory's replica. */
+  async #merge(stored: StoredQueue, chunks: AsyncIterable<Uint8Array>): Promise<CopyReply> {
+    const parts: Uint8Array[] = [];
+    for await (const chunk of chunks) parts.push(chunk);
+    const other = await storeOf(asFileBytes(Buffer.concat(parts.splice(0))), this.#context.hooks.schedule);
+    const { replica } = stored;
+    if (replica?.state !== "serving") return busy;
+    await replica.merge(other);
+    return replica.copy.isOnDisk ? kept : refused("cannot write its file");
+  }
+
+  async #store({ queue, reason, history }: OfferRequest, chunks: AsyncIterable<Uint8Array>): Promise<CopyReply> {
+    const { folder, marks } = this.#files;
+    const file = folder.fileOf(queue);
+    try {
+      return await withClosedFile(file, async (content) => {
+        const own = await summaryOf(content, this.#context.hooks.schedule);
+        const isFurther = containsAll(history, own.history);
+        // A leader that has lost its quorum still takes results, so of two equal histories the last replica's is better.
+        if (own.hasContent && containsAll(own.history, history) && !(isFurther && reason === "drain")) return kept;
+        if (own.hasContent && !isFurther)
+          return refused("has another copy of the queue, with changes that this one lacks");
+        // The mark comes first, or a restart would take the file for one of its own. An earlier file keeps its standing.
+        if (content.size === 0) marks.add(queue);
+        if (content.size === 0 && !marks.has(queue)) return refused("cannot write to its folder");
+        await content.close();
+        await file.replace(chunks).catch((error) => {
+          if (content.size === 0) file.deleteOnClose();
+          throw error;
+        });
+        if (marks.has(queue)) {
+          this.suspended(queue);
+          this.#queues().fileChanged(queue, true);
+        }
+        return kept;
+      });
+    } catch (error) {
+      // The sender has its file open, so the two share a folder.
+      if ((error as Error).message === inUseMessage) return kept;
+      throw error;
+    }
+  }
+
+  #inTurn<Result>(queue: string, run: () => Promise<Result>): Promise<Result> {
+    const result = (this.#operations.get(queue) ?? Promise.resolve()).then(run).finally(() => {
+      if (this.#operations.get(queue) === last) this.#operations.delete(queue);
+    });
+    const last: Promise<unknown> = result.catch(() => {});
+    this.#operations.set(queue, last);
+    return result;
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * The last step of a factory's drain. A deployment deletes the folder next, perhaps before the new processes have opened
+ * every queue. So each queue that no staying replica has is left with other factories as a dormant copy, and the drain
+ * reports the jobs that none of them could take.
+ */
+import { hasContent, isNeeded, storeOf, withClosedFile } from "../file/closed-file.js";
+import { inUseMessage, type QueueFolder } from "../file/queue-folder.js";
+import { type CopyReply, copyStepMs, noAnswer } from "./copy-messages.js";
+import type { DormantCopies } from "./dormant-copies.js";
+import { isBullmqName, type PublishedFactory } from "./requests.js";
+import type { StorageContext } from "./stored-queue.js";
+import type { StoredQueues } from "./stored-queues.js";
+
+/** The youngest factory may be unrelated, or may be removed again, so this many get a copy. */
+const successorsMax = 3;
+const concurrentQueuesMax = 8;
+/** A slow job may use up the drain's timeout, and the copies then still get this long. */
+const graceMs = 2_000;
+const busyPauseMs = 100;
+
+/** Leaves the files of one draining factory with the factories that stay. */
+export class Successors {
+  readonly #context: StorageContext;
+  readonly #folder: QueueFolder;
+  readonly #copies: DormantCopies;
+  /** The factories that can take a copy, youngest first. */
+  readonly #able: PublishedFactory[];
+  /** The factories that can take no copy of any queue, with the reason. */
+  readonly #unable = new Map<string, string>();
+
+  constructor(context: StorageContext, folder: QueueFolder, copies: DormantCopies) {
+    const { peer, hooks, requests } = context;
+    this.#context = context;
+    this.#folder = folder;
+    this.#copies = copies;
+    const staying = requests.factories.filter(({ id, isLeaving }) => id !== peer.id && !isLeaving);
+    const startOf = ({ id }: PublishedFactory): number => hooks.peer(id)?.epoch ?? 0;
+    this.#able = staying.filter(({ hasFiles }) => hasFiles).sort((one, other) => startOf(other) - startOf(one));
+    for (const { id, hasFiles } of staying) if (!hasFiles) this.#unable.set(id, "has no dataDir");
+    const listed = new Set([...requests.factories, ...requests.processes].map(({ process }) => process));
+    for (const { id, process, stored, isBullmq } of [...requests.byQueue.values()].flat())
+      if (stored && isBullmq && !listed.has(process)) this.#unable.set(id, "runs a release before 0.9");
+  }
+
+  /** It must be called while the replicas still run, and waits for their files to be closed. Never rejects. */
+  async leaveCopies(queues: StoredQueues): Promise<void> {
+    const { hooks } = this.#context;
+    if (this.#able.length + this.#unable.size === 0) return;
+    const names = this.#folder.queues().filter((name) => isBullmqName(name) && this.#staysBehind(name, queues));
+    await Promise.all([queues.close(), this.#copies.stopReceiving()]);
+    if (hooks.schedule.isEnded) return;
+    const deadline = Math.max(hooks.drainDeadline, hooks.schedule.now + graceMs);
+    const work = async (): Promise<void> => {
+      for (let name = names.pop(); name !== undefined && !hooks.schedule.isEnded; name = names.pop()) {
+        const why = await this.#leaveCopy(name, deadline).catch(({ message }: Error) =>
+          // A process that shares the folder has taken the file.
+          message === inUseMessage ? undefined : message,
+        );
+        if (why !== undefined && !hooks.schedule.isEnded) await this.#report(name, why);
+      }
+    };
+    await Promise.all(Array.from({ length: concurrentQueuesMax }, work));
+  }
+
+  #staysBehind(name: string, queues: StoredQueues): boolean {
+    const { requests, peer } = this.#context;
+    const others = (requests.byQueue.get(name) ?? []).filter(({ id }) => id !== peer.id);
+    // That process waits for this very file.
+    if (others.some(({ error }) => error?.endsWith(inUseMessage))) return false;
+    const queue = queues.get(name);
+    if (queue?.replica === undefined) return this.#copies.has(name) || !others.some(({ stored }) => stored);
+    return hasContent(queue.replica.store) && !queue.isErased && !queue.isKeptElsewhere;
+  }
+
+  /** @returns why no factory has taken the copy. Undefined if one has, or if none stays */
+  async #leaveCopy(queue: string, deadline: number): Promise<string | undefined> {
+    const { schedule } = this.#context.hooks;
+    const replies = new Map<PublishedFactory, CopyReply>();
+    const count = (...outcomes: CopyReply["outcome"][]): number =>
+      [...replies.values()].filter(({ outcome }) => outcomes.includes(outcome)).length;
+    const busyUntil = Math.min(deadline, schedule.now + copyStepMs);
+    const isOpen = (one: PublishedFactory): boolean =>
+      !replies.has(one) || (replies.get(one)!.outcome === "busy" && schedule.now < busyUntil);
+    while (count("obsolete") === 0 && !schedule.isEnded) {
+      const to = this.#able.filter(isOpen).slice(0, successorsMax - count("kept"));
+      if (to.length === 0) break;
+      const answers = await this.#copies.offer({ queue, reason: "drain", to, deadline });
+      if (answers === undefined) return undefined;
+      for (const [index, one] of to.entries()) {
+        replies.set(one, answers[index]!);
+        if (answers[index] === noAnswer) this.#giveUp(one, noAnswer.why);
+      }
+      if (answers.some(({ outcome }) => outcome === "busy")) await this.#pause();
+    }
+    if (count("kept", "obsolete") > 0) return undefined;
+    const refusals = [...replies].flatMap(([{ id }, reply]): [string, string][] =>
+      reply.outcome === "leaving"
+        ? []
+        : [[id, reply.outcome === "refused" ? reply.why : "is busy with the queue's file"]],
+    );
+    const [id, why] = [...refusals, ...this.#unable][0] ?? [];
+    return id === undefined ? undefined : `the factory at ${this.#context.hooks.peer(id)?.address} ${why}`;
+  }
+
+  /** Stops asking a factory, because each further queue would wait for it again. */
+  #giveUp(factory: PublishedFactory, why: string): void {
+    if (this.#able.includes(factory)) this.#able.splice(this.#able.indexOf(factory), 1);
+    this.#unable.set(factory.id, why);
+  }
+
+  #pause(): Promise<void> {
+    return new Promise((resolve) => this.#context.hooks.schedule.after(busyPauseMs, resolve));
+  }
+
+  async #report(queue: string, why: string): Promise<void> {
+    const { hooks } = this.#context;
+    const file = this.#folder.fileOf(queue);
+    const store = await withClosedFile(file, (content) => storeOf(content, hooks.schedule)).catch(() => undefined);
+    if (store !== undefined && !isNeeded(store)) return;
+    const count = store?.uncompleted;
+    const jobs = count === undefined ? "" : ` with its ${count} ${count === 1 ? "job" : "jobs"}`;
+    const message = `the queue ${JSON.stringify(queue)} stays behind${jobs} in ${file.path}, because no other process has taken a copy: ${why}. Keep that file, and start a factory on its folder again`;
+    hooks.emit({ type: "storage", code: "jobs-left-behind", path: file.path, message });
+  }
+}

@@ -1,0 +1,247 @@
+/** A draining factory leaves its queues with factories that may be its successors, and those don't serve them. */
+import { expect, test } from "vitest";
+import { extensionKey } from "../../src/api/extension.js";
+import { Requests } from "../../src/queue/host/requests.js";
+import { completionsMaxAgeMs } from "../../src/queue/model/store.js";
+import { serviceWorld } from "./services.js";
+import { jobsOf } from "./virtual-world.js";
+
+const one = { copies: 1 };
+const codesOf = (...processes) => processes.flatMap(({ warnings }) => warnings.map(({ code }) => code));
+
+async function world() {
+  const world = await serviceWorld();
+  const { until } = world;
+  /** Runs calls on a queue that the process's application opens, and closes the handle again. */
+  async function use(process, name, calls) {
+    await process.open(name);
+    const queue = process.queue(name);
+    const result = await until(calls(queue));
+    await until(queue.close());
+    return result;
+  }
+  const fill = (process, name, count = 3, data: unknown = 0) =>
+    use(process, name, (queue) => queue.addBulk(jobsOf(count, data)));
+  const count = (process, name) => use(process, name, (queue) => queue.count());
+  /** A process with three jobs in the queue "ann". */
+  async function owner(disk = "old") {
+    const process = await world.service(disk, undefined, one);
+    await fill(process, "ann");
+    return process;
+  }
+  /** A process that has no queue in common with any other. */
+  const stranger = (disk, options = one) => world.service(disk, `own-${disk}`, options);
+  return { ...world, use, fill, count, owner, stranger };
+}
+
+test.each([
+  { copies: 1, olds: 1, news: 1, stop: "in turn" },
+  { copies: 1, olds: 2, news: 5, stop: "in turn" },
+  { copies: 1, olds: 3, news: 2, stop: "together" },
+  { copies: 2, olds: 2, news: 2, stop: "in turn" },
+  { copies: 2, olds: 2, news: 5, stop: "together" },
+  { copies: 2, olds: 3, news: 3, stop: "in turn" },
+])("any new machine has the jobs of a queue that it opens after the deployment: %j", async (plan) => {
+  const { service, stranger, fill, count, until, network } = await world();
+  const options = { copies: plan.copies };
+  const tenants = Array.from({ length: 5 }, (_, index) => `tenant${index}`);
+  const [olds, news] = [[], []];
+  for (let index = 0; index < plan.olds; index++) olds.push(await service(`old${index}`, undefined, options));
+  for (const [index, tenant] of tenants.entries()) {
+    for (let copy = 0; copy < plan.copies; copy++) await olds[(index + copy) % plan.olds].open(tenant);
+    await fill(olds[index % plan.olds], tenant, 1 + index);
+  }
+  for (let index = 0; index < plan.news; index++) news.push(await stranger(`new${index}`, options));
+  if (plan.stop === "together") await until(Promise.all(olds.map(({ peer }) => peer.drain())));
+  else for (const old of olds) await old.drain();
+  await network.advance(5_000);
+  expect(tenants.filter((tenant) => news.some(({ stores }) => stores(tenant)))).toEqual([]);
+  for (const [index, tenant] of tenants.entries()) expect(await count(news[index % plan.news], tenant)).toBe(1 + index);
+  expect(codesOf(...olds, ...news)).toEqual([]);
+});
+
+test("a dormant copy serves no client, even after a restart or next to a new volunteer", async () => {
+  const { owner, stranger, service, start, count, until } = await world();
+  const old = await owner();
+  const next = await stranger("next");
+  await old.drain();
+  await next.drain();
+  const restarted = await stranger("next");
+  await service("store", undefined, one);
+  await expect(until((await start()).queue("ann").add("job", 0))).rejects.toMatchObject({ code: "timeout" });
+  expect(await count(restarted, "ann")).toBe(3);
+  expect(codesOf(old, next, restarted)).toEqual([]);
+});
+
+test("the drained factory keeps its own file", async () => {
+  const { owner, stranger, count, network } = await world();
+  const old = await owner();
+  const next = await stranger("next");
+  await old.drain();
+  network.crash(next.peer);
+  expect(await count(await stranger("old"), "ann")).toBe(3);
+});
+
+test("a copy that is never opened is passed on by each deployment, with its pause", async () => {
+  const { owner, stranger, use } = await world();
+  let running = await owner();
+  await use(running, "ann", (queue) => queue.pause());
+  for (const disk of "abc") {
+    const next = await stranger(disk);
+    await running.drain();
+    expect(codesOf(running)).toEqual([]);
+    running = next;
+  }
+  expect(await use(running, "ann", (queue) => Promise.all([queue.count(), queue.isPaused()]))).toEqual([3, true]);
+});
+
+test("a file that is larger than a message is copied whole", async () => {
+  const { owner, stranger, fill, count } = await world();
+  const old = await owner();
+  for (let round = 0; round < 6; round++) await fill(old, "ann", 10, "x".repeat(50_000));
+  const next = await stranger("next");
+  await old.drain();
+  expect(await count(next, "ann")).toBe(63);
+});
+
+test("a queue that is opened at any moment of the drain gets its jobs", async () => {
+  for (let delayMs = 1_990; delayMs < 2_050; delayMs += 3) {
+    const { owner, stranger, count, network, until } = await world();
+    const old = await owner();
+    const next = await stranger("next");
+    const draining = old.peer.drain();
+    await network.advance(delayMs);
+    await next.open("ann");
+    await until(draining);
+    expect([delayMs, await count(next, "ann"), codesOf(old)]).toEqual([delayMs, 3, []]);
+  }
+});
+
+test("a job that outlasts the drain's timeout does not keep the others on the old disk", async () => {
+  const { owner, stranger, use, until } = await world();
+  const old = await owner();
+  const next = await stranger("next");
+  old.peer.onDrain(() => new Promise(() => {}));
+  await expect(until(old.peer.drain())).rejects.toMatchObject({ code: "timeout" });
+  expect(await use(next, "ann", (queue) => queue.count())).toBe(3);
+});
+
+test("a factory in memory hands its jobs to a successor that has not opened the queue", async () => {
+  const { start, stranger, count, until } = await world();
+  const old = await start({ store: true, ...one });
+  await until(old.queue("ann").addBulk(jobsOf(3)));
+  const next = await stranger("next");
+  await until(old.peer.drain());
+  expect([await count(next, "ann"), codesOf(old)]).toEqual([3, []]);
+});
+
+test("a dormant copy is deleted when its owner returns", async () => {
+  const { owner, stranger, service, network } = await world();
+  const old = await owner();
+  const mail = await stranger("mail");
+  await old.drain();
+  expect(mail.disk.folder.queues()).toContain("bull:ann");
+  await service("old", undefined, one);
+  await network.advance(3_000);
+  expect([mail.disk.folder.queues(), mail.stores("ann")]).toEqual([["bull:own-mail"], false]);
+});
+
+/** A copy at "mail", which is down while the owner returns and changes the queue. */
+async function staleCopy(change) {
+  const all = await world();
+  const old = await all.owner();
+  const mail = await all.stranger("mail");
+  await old.drain();
+  await mail.drain();
+  const returned = await all.stranger("old");
+  await all.use(returned, "ann", change);
+  await all.network.advance(5_000);
+  return { ...all, returned };
+}
+const allJobs = (queue) => queue.getJobs().then((jobs) => jobs.map(({ data }) => data));
+
+test("a stale copy brings back no job whose completion the owner has forgotten", async () => {
+  const { returned, stranger, use, network } = await staleCopy((queue) => queue.drain());
+  await network.advance(completionsMaxAgeMs + 3_600_000);
+  await use(returned, "ann", (queue) => queue.add("job", "new"));
+  const mail = await stranger("mail");
+  expect([await use(mail, "ann", allJobs), codesOf(returned, mail)]).toEqual([["new"], []]);
+});
+
+test.each(["the stale copy", "no copy"])("the latest copy wins if the queue is opened next to %s", async (where) => {
+  const { returned, stranger, use } = await staleCopy((queue) => queue.drain());
+  await stranger("next");
+  await returned.drain();
+  const mail = await stranger("mail");
+  expect(await use(where === "no copy" ? await stranger("third") : mail, "ann", allJobs)).toEqual([]);
+});
+
+test("a stale copy does not replace a later one", async () => {
+  const { returned, stranger, use } = await staleCopy((queue) => queue.drain());
+  const next = await stranger("next");
+  await returned.drain();
+  await (await stranger("mail")).drain();
+  expect(await use(next, "ann", allJobs)).toEqual([]);
+});
+
+test.each(["keeps running", "restarts", "uses the name again"])(
+  "a stale copy of an obliterated queue is deleted if the owner %s",
+  async (then) => {
+    const { returned, stranger, use, network } = await staleCopy((queue) => queue.obliterate());
+    expect(returned.disk.folder.queues()).not.toContain("bull:ann");
+    const running = then === "restarts" ? await returned.drain().then(() => stranger("old")) : returned;
+    if (then === "uses the name again") await use(running, "ann", (queue) => queue.isPaused());
+    const mail = await stranger("mail");
+    network.crash(running.peer);
+    await network.advance(10_000);
+    expect(await use(mail, "ann", allJobs)).toEqual([]);
+  },
+);
+
+test("an obliterated queue is not copied", async () => {
+  const { owner, stranger, until } = await world();
+  const old = await owner();
+  const next = await stranger("next");
+  await until(old.queue("ann").obliterate());
+  await old.drain();
+  expect(next.disk.folder.queues()).toEqual(["bull:own-next"]);
+});
+
+test.each(["has no dataDir", "runs a release before 0.9", "cannot store it: the disk is full", "has not answered"])(
+  "the drain names the jobs that stay behind if the other factory %s",
+  async (why) => {
+    const { owner, stranger, start, use, network } = await world();
+    const old = await owner();
+    await use(old, "finished", (queue) => queue.add("job", 0).then((job) => job.remove()));
+    if (why === "has no dataDir") await start({ store: true });
+    else if (why.includes("0.9")) {
+      const { peer } = await start();
+      Requests.of(peer, peer[extensionKey]).set("bull:bob", {}, { stored: "serving", isBullmq: true });
+    } else {
+      const { folder } = (await stranger("next")).disk;
+      const { fileOf } = folder;
+      const hang = new Promise(() => {});
+      const replace = () => (why.includes("full") ? Promise.reject(new Error("the disk is full")) : hang);
+      folder.fileOf = (queue) => ({ ...fileOf(queue), replace });
+    }
+    await network.advance(1_000);
+    await old.drain();
+    expect(old.warnings).toEqual([
+      expect.objectContaining({
+        code: "jobs-left-behind",
+        path: "bull:ann",
+        message: expect.stringMatching(`"bull:ann" stays behind with its 3 jobs .* ${why}`),
+      }),
+    ]);
+  },
+);
+
+test("a drain next to clients, or together with all other factories, reports nothing", async () => {
+  const { owner, stranger, start, until } = await world();
+  const old = await owner();
+  await until((await start()).queue("ann").count());
+  await old.drain();
+  const both = [await stranger("old"), await stranger("mail")];
+  await until(Promise.all(both.map(({ peer }) => peer.drain())));
+  expect(codesOf(old, ...both)).toEqual([]);
+});
