@@ -1,6 +1,6 @@
 /** The steps of docs/operate/machines.md, in real processes under load. */
 import { beforeAll, describe, expect, test } from "vitest";
-import { buildRelease, hasRelease, releases } from "../../tools/build/release.js";
+import { buildRelease, hasRelease, releases, releasesSince } from "../../tools/build/release.js";
 import { tempFolder } from "../support/cleanup.js";
 import { Fleet } from "./fleet.js";
 
@@ -100,3 +100,29 @@ describe.runIf(process.env.CI || hasRelease(releases["0.7"]))("without a recover
     expect(await fleet.command("c", "add", "new")).toHaveLength(1);
   });
 });
+
+for (const earlier of releasesSince("0.8")) {
+  describe.runIf(process.env.CI || hasRelease(earlier))(`release ${earlier.version}`, () => {
+    test("keeps three voters through an upgrade and a rollback, and a mixed majority continues", async () => {
+      const release = await buildRelease(earlier, tempFolder());
+      const fleet = await Fleet.create();
+      await fleet.start("abc", { release });
+      await fleet.settles(3);
+      const steps = [
+        ["abc", undefined],
+        ["abc", release],
+        ["b", undefined],
+      ] as const;
+      for (const [machines, to] of steps) {
+        for (const machine of machines) {
+          await fleet.end(machine);
+          await fleet.start(machine, { release: to });
+          await fleet.settles(3);
+        }
+      }
+      await fleet.end("a", "kill");
+      await fleet.works();
+      await fleet.expectNoLoss("b");
+    });
+  });
+}

@@ -1,15 +1,17 @@
-/** Processes of release 0.7 and of this one in one data directory. */
+/** Processes of an earlier release and of this one in one data directory. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { beforeAll, describe, expect, test, vi } from "vitest";
 import * as today from "../../src/index.js";
-import { buildRelease, hasRelease, releases } from "../../tools/build/release.js";
+import { buildRelease, hasRelease, releasesSince } from "../../tools/build/release.js";
 import { atEnd, closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { until } from "../support/patience.js";
 import { Application, memberProgram } from "./application.js";
 
-describe.runIf(process.env.CI === "true" || hasRelease(releases["0.7"]))("with release 0.7", () => {
+const earlier = releasesSince("0.7");
+
+describe.runIf(process.env.CI || earlier.every(hasRelease)).each(earlier)("with release $version", (release) => {
   const libraries = { old: today, new: today };
   const programs = { old: "", new: memberProgram };
   const orders = [
@@ -18,7 +20,7 @@ describe.runIf(process.env.CI === "true" || hasRelease(releases["0.7"]))("with r
   ] as const;
 
   beforeAll(async () => {
-    const library = await buildRelease(releases["0.7"], tempFolder());
+    const library = await buildRelease(release, tempFolder());
     libraries.old = await import(pathToFileURL(library).href);
     programs.old = join(dirname(library), "member.mjs");
     const code = readFileSync(memberProgram, "utf8");
@@ -34,7 +36,8 @@ describe.runIf(process.env.CI === "true" || hasRelease(releases["0.7"]))("with r
     expect(app.holder()).toBe(await api.started());
     // Release 0.7 would report a lasting hidden entry as a process that does not answer.
     const files = () => readdirSync(join(app.dataDir, "processes"));
-    await until(() => !files().some((file) => /^\..*\.json$/.test(file)), "only plain entries");
+    if (release.version === "0.7")
+      await until(() => !files().some((file) => /^\..*\.json$/.test(file)), "only plain entries");
     await api.kill();
     const workerId = await worker.started();
     await until(() => app.holder() === workerId, "the takeover");

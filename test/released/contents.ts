@@ -20,6 +20,9 @@ export const queueSettings = {
   keepFailed: { count: 20, ageMs: longDelayMs },
 };
 
+/** The queues of the three voters. */
+export const voterQueues = ["reports", "bull:orders", "mail"];
+
 /** Values that were set. Together they are larger than one frame of entries. */
 export const values: ReadonlyMap<string, Buffer> = new Map([
   ["color", Buffer.from("green")],

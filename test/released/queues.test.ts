@@ -2,11 +2,9 @@
  * Queue files, exports and data directories, as releases wrote them with `write-files.ts`. `released-files.system.test.ts` has the file
  * of format 1. No release writes exports of version 1, so `0.6/mail.jsonl` is from the last commit that did, 0ab8fcec.
  */
-import { chmodSync, copyFileSync, cpSync, existsSync, readFileSync } from "node:fs";
+import { copyFileSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { Queue as BullQueue } from "bullmq";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { createBackendFactory } from "../../src/bullmq/index.js";
 import { ExportReader } from "../../src/cli/commands/queue/export-reader.js";
 import { Transfer } from "../../src/queue/client/transfer.js";
 import { openQueue } from "../../src/queue/index.js";
@@ -14,16 +12,13 @@ import { releases } from "../../tools/build/release.js";
 import { failedOf } from "../queue/world.js";
 import { startTestPeer } from "../support/api/loopback.js";
 import { tempFolder } from "../support/cleanup.js";
-import { everyByte, longDelayMs, queueSettings, writtenAt } from "./contents.js";
+import { everyByte } from "./contents.js";
+import { expectOrders, expectReports } from "./expected-queues.js";
+import { restoreDirectory } from "./restore-directory.js";
 
 /** Opens a copy of a queue's file or directory, or imports its export into an empty queue. No job may be skipped. */
 async function restore(path: string, name: string) {
-  const dataDir = path.endsWith("/data") ? tempFolder() : undefined;
-  if (dataDir !== undefined) {
-    cpSync(path, dataDir, { recursive: true });
-    // Git does not keep the mode.
-    chmodSync(join(dataDir, "secret"), 0o600);
-  }
+  const dataDir = path.endsWith("/data") ? restoreDirectory(path) : undefined;
   const peer = await startTestPeer({ dataDir, network: dataDir ? "shop" : "hearsay", listen: { host: "127.0.0.1" } });
   const troubles: string[] = [];
   peer.on("storage", ({ message }) => troubles.push(message));
@@ -72,27 +67,7 @@ describe.each(versions)("queues of release %s", (version) => {
     "%s has its keys, results, settings and schedules",
     async (name) => {
       const { queue } = await restore(`test/released/${version}/${name}`, "reports");
-      expect((await queue.status()).isPaused).toBe(!name.endsWith(".jsonl"));
-      expect(await queue.settings()).toEqual(queueSettings);
-      expect(await queue.schedules()).toMatchObject([
-        { name: "hourly", everyMs: 3_600_000 },
-        { name: "nightly", cron: "0 3 * * *", timeZone: "Europe/Berlin" },
-      ]);
-      expect(await Promise.all(["completed", "failed", "clé", "delayed"].map((key) => queue.get(key)))).toMatchObject([
-        { state: "completed", attempts: 1, progress: { percent: 50 }, result: { pages: 3 } },
-        { state: "failed", attempts: 1, progress: { percent: 50 }, error: "out of paper" },
-        { state: "waiting", payload: everyByte, priority: -5 },
-        { state: "delayed", headers: { tenant: "ü" } },
-      ]);
-      for (const key of ["completed", "failed"]) expect(await queue.logs(key)).toEqual(["begun", "für Zoë"]);
-      expect(new Date((await queue.get("delayed"))!.dueAt! - longDelayMs).setUTCHours(0, 0, 0, 0)).toBe(writtenAt);
-
-      // Each overdue schedule runs once, and then has a next run.
-      const runs: string[] = [];
-      queue.work((job) => void runs.push(job.payload.toString("latin1")));
-      await queue.resume();
-      await expect.poll(() => queue.counts()).toEqual({ waiting: 0, delayed: 3, running: 0, failed: 1 });
-      expect(runs).toEqual([everyByte.toString("latin1"), "each hour", "at night"]);
+      await expectReports(queue, { isPaused: !name.endsWith(".jsonl") });
     },
   );
 
@@ -100,28 +75,7 @@ describe.each(versions)("queues of release %s", (version) => {
     "BullMQ finds its jobs and its scheduler in %s",
     async (name) => {
       const { peer } = await restore(`test/released/${version}/${name}`, "bull:orders");
-      const queue = new BullQueue("orders", { connection: {} }, createBackendFactory(peer));
-      onTestFinished(() => queue.close());
-      const ids = ["completed", "failed", "prioritized", "delayed"];
-      expect(await Promise.all(ids.map((id) => queue.getJobState(id)))).toEqual(ids);
-      expect(await Promise.all(ids.map((id) => queue.getJob(id)))).toMatchObject([
-        { name: "charge", data: { cents: 250 }, progress: 50, returnvalue: { charged: 250 } },
-        { name: "refund", attemptsMade: 2, failedReason: "no such card", stacktrace: ["at the bank", "at the bank"] },
-        { name: "ship", data: { to: "Zoë" }, opts: { priority: 7, backoff: { type: "fixed", delay: 500 } } },
-        { name: "remind", delay: longDelayMs },
-      ]);
-      expect(await queue.getJobLogs("completed")).toEqual({ logs: ["für Zoë"], count: 1 });
-      expect(await queue.getDeduplicationJobId("reminder")).toBe("delayed");
-      expect(await queue.getGlobalConcurrency()).toBe(3);
-      expect(await queue.getJobSchedulers()).toMatchObject([
-        {
-          key: "nightly",
-          name: "settle",
-          pattern: "0 3 * * *",
-          tz: "Europe/Berlin",
-          template: { data: { all: true } },
-        },
-      ]);
+      await expectOrders(peer);
     },
   );
 });

@@ -9,9 +9,14 @@ export async function writeDataDirectory(checkout: string, target: string): Prom
   const { createPeer }: typeof import("../../src/index.js") = await import(resolve(checkout, "lib/index.js"));
   const dataDir = mkdtempSync(join(tmpdir(), "hearsay-released-"));
   const peer = await createPeer({ dataDir, network: "shop", listen: { host: "127.0.0.1" } });
-  await fillReports(checkout, peer);
-  await fillOrders(checkout, peer);
-  cpSync(dataDir, target, { recursive: true, filter: (path) => !statSync(path).isSocket() });
+  await fillReports(checkout, peer, { copies: 1 });
+  await fillOrders(checkout, peer, { copies: 1 });
+  copyRunningDirectory(dataDir, target);
   await peer.close();
   rmSync(dataDir, { recursive: true });
+}
+
+/** Copies all but the sockets. The copy has its own `.gitignore`, so it needs `git add --force`. */
+export function copyRunningDirectory(dataDir: string, target: string): void {
+  cpSync(dataDir, target, { recursive: true, filter: (path) => !statSync(path).isSocket() });
 }

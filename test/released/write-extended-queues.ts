@@ -4,7 +4,9 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Queue, Worker } from "bullmq";
+import type { BackendOptions } from "../../src/bullmq/index.js";
 import type { Peer } from "../../src/index.js";
+import type { QueueOptions } from "../../src/queue/index.js";
 import { everyByte, longDelayMs, queueSettings } from "./contents.js";
 import { exportQueue } from "./export-queue.js";
 
@@ -15,11 +17,11 @@ export async function writeExtendedQueues(checkout: string, target: string): Pro
   const peer = await createPeer({ listen: { host: "127.0.0.1" } });
   const cli = resolve(checkout, "lib/cli/main.js");
 
-  await fillReports(checkout, peer, join(folder, "reports.queue"));
+  await fillReports(checkout, peer, { copies: 1, file: join(folder, "reports.queue") });
   copyFileSync(join(folder, "reports.queue"), join(target, "reports.queue"));
   await exportQueue(cli, peer, "reports", join(target, "reports.jsonl"));
 
-  await fillOrders(checkout, peer, folder);
+  await fillOrders(checkout, peer, { copies: 1, dataDir: folder });
   const orders = readdirSync(folder).find((name) => name.endsWith("orders.queue"))!;
   copyFileSync(join(folder, orders), join(target, "orders.queue"));
   await exportQueue(cli, peer, "bull:orders", join(target, "orders.jsonl"));
@@ -29,11 +31,11 @@ export async function writeExtendedQueues(checkout: string, target: string): Pro
 }
 
 /** The queue is opened twice, so that both the snapshot and the changes after it have records of format 2. */
-export async function fillReports(checkout: string, peer: Peer, file?: string): Promise<void> {
+export async function fillReports(checkout: string, peer: Peer, options: QueueOptions): Promise<void> {
   const { openQueue }: typeof import("../../src/queue/index.js") = await import(
     resolve(checkout, "lib/queue/index.js")
   );
-  const before = await openQueue(peer, "reports", { copies: 1, file });
+  const before = await openQueue(peer, "reports", options);
   await before.configure(queueSettings);
   const stop = before.work(async (job) => {
     await job.progress({ percent: 50 });
@@ -50,7 +52,7 @@ export async function fillReports(checkout: string, peer: Peer, file?: string): 
   await before.add("replaced", { key: "clé" });
   await before.close();
 
-  const queue = await openQueue(peer, "reports", { copies: 1, file });
+  const queue = await openQueue(peer, "reports", options);
   await queue.update("clé", { payload: everyByte, priority: -5 });
   await queue.add("delayed", { key: "delayed", delayMs: longDelayMs, headers: { tenant: "ü" } });
   await queue.schedule("hourly", "each hour", { everyMs: 3_600_000 });
@@ -59,11 +61,11 @@ export async function fillReports(checkout: string, peer: Peer, file?: string): 
 }
 
 /** Stores BullMQ jobs in every state, in a folder of the factory or else in the data directory of the peer. */
-export async function fillOrders(checkout: string, peer: Peer, dataDir?: string): Promise<void> {
+export async function fillOrders(checkout: string, peer: Peer, options: BackendOptions): Promise<void> {
   const { createBackendFactory }: typeof import("../../src/bullmq/index.js") = await import(
     resolve(checkout, "lib/bullmq/index.js")
   );
-  const backend = createBackendFactory(peer, { copies: 1, dataDir });
+  const backend = createBackendFactory(peer, options);
   const queue = new Queue("orders", { connection: {} }, backend);
   const worker = new Worker(
     "orders",

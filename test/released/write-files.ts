@@ -7,6 +7,7 @@ import { secret, values, writtenAt } from "./contents.js";
 import { writeDataDirectory } from "./write-data-directory.js";
 import { writeExtendedQueues } from "./write-extended-queues.js";
 import { writeQueue } from "./write-queue.js";
+import { writeVoters } from "./write-voters.js";
 
 const [checkout, folder] = process.argv.slice(2) as [string, string];
 mkdirSync(folder, { recursive: true });
@@ -39,6 +40,7 @@ const queues = resolve(checkout, "lib/queue/index.js");
 if (existsSync(queues)) await writeQueue(hearsay, await import(queues), join(folder, "mail.queue"));
 if (existsSync(resolve(checkout, "lib/bullmq"))) await writeExtendedQueues(checkout, folder);
 if (existsSync(resolve(checkout, "lib/bullmq/register"))) await writeDataDirectory(checkout, join(folder, "data"));
+if (existsSync(queues) && "recoverQueue" in (await import(queues))) await writeVoters(checkout, join(folder, "voters"));
 
 const scenario = sim.scenario({
   peers: 4,

@@ -32,6 +32,12 @@ export const compatibleReleases: readonly Release[] = Object.values(releases).fi
   (release) => !retiredReleases.includes(release),
 );
 
+/** A release, and all later ones. */
+export function releasesSince(version: keyof typeof releases): Release[] {
+  const all: Release[] = Object.values(releases);
+  return all.slice(all.indexOf(releases[version]));
+}
+
 /** The newest of the {@link releases}. */
 export const lastRelease: Release = releases["0.8"];
 

@@ -2,12 +2,12 @@ import { execFileSync } from "node:child_process";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, describe, expect, test } from "vitest";
-import { buildRelease, compatibleReleases, hasRelease, releases } from "../../../tools/build/release.js";
+import { buildRelease, hasRelease, releases, releasesSince } from "../../../tools/build/release.js";
 import { expectPlainCalls, start } from "../../queue/two-releases.js";
 import { tempFolder } from "../../support/cleanup.js";
 
-for (const release of compatibleReleases.slice(compatibleReleases.indexOf(releases["0.7"]))) {
-  describe.runIf(hasRelease(release))(`with a process of release ${release.version}`, () => {
+for (const release of releasesSince("0.7")) {
+  describe.runIf(process.env.CI || hasRelease(release))(`with a process of release ${release.version}`, () => {
     let library: string;
     beforeAll(async () => {
       library = await buildRelease(release, tempFolder());
