@@ -1,8 +1,8 @@
-/** Measures what stored jobs cost at a restart, in a compaction and when a replica rejoins, compared with the last release. */
+/** Measures what stored jobs cost at a restart, in a compaction and when a replica rejoins, compared with release 0.7. */
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { buildRelease, hasRelease, lastRelease } from "../tools/build/release.js";
+import { buildRelease, hasRelease, releases } from "../tools/build/release.js";
 import { columns } from "./figures.js";
 import { Application, machinesIn } from "./harness/application.js";
 import { orderOf } from "./harness/rounds.js";
@@ -22,7 +22,7 @@ export interface RestartOptions {
   readonly queues: number;
   readonly stallJobs: number;
   readonly rounds: number;
-  /** Whether the last release takes turns with this checkout. */
+  /** Whether release 0.7 takes turns with this checkout. */
   readonly release: boolean;
   readonly progress: (line: string) => void;
 }
@@ -48,6 +48,8 @@ interface Past {
 }
 
 const program = new URL("restart/application.mjs", import.meta.url);
+/** The goal for the time of a restart is a share of this release's, so the baseline does not follow new releases. */
+const baselineRelease = releases["0.7"];
 const smallJobBytes = 200;
 const largeJobBytes = 40_000;
 const largeHeap = ["--max-old-space-size=2048"];
@@ -59,9 +61,9 @@ export function benchRestart(options: RestartOptions): Promise<QueueRow[]> {
   return inWorkspace(async (folder, signal) => {
     const builds = [buildAt("hearsay", new URL("../lib/index.js", import.meta.url), "queue/index.js")];
     if (options.release) {
-      if (!hasRelease(lastRelease))
-        throw new BenchError(`this clone lacks release ${lastRelease.version}: run git fetch --unshallow`);
-      const index = await buildRelease(lastRelease, join(folder, "release"));
+      if (!hasRelease(baselineRelease))
+        throw new BenchError(`this clone lacks release ${baselineRelease.version}: run git fetch --unshallow`);
+      const index = await buildRelease(baselineRelease, join(folder, "release"));
       builds.push(buildAt("baseline", pathToFileURL(index), "queue.js"));
     }
     const run = new Run(options, folder, signal);
@@ -87,7 +89,7 @@ export function restartTable(rows: readonly QueueRow[]): string {
     goal ?? "",
     met === null ? "" : met ? "met" : "MISSED",
   ]);
-  return columns(["figure", "value", `baseline (${lastRelease.version})`, "× baseline", "goal", ""], cells);
+  return columns(["figure", "value", `baseline (${baselineRelease.version})`, "× baseline", "goal", ""], cells);
 }
 
 function buildAt(system: Build["system"], index: URL, queue: string): Build {
