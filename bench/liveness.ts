@@ -141,6 +141,9 @@ async function saturated(crowd: Crowd, options: LivenessBenchOptions, values: Va
     await watched(crowd, options, values, "saturated", async (isOver) => {
       while (!isOver()) await pause(500);
     });
+    // The figures would be those of an idle machine.
+    if (busy.some(({ exitCode, signalCode }) => exitCode || signalCode))
+      throw new Error("a program that should saturate the machine has failed");
   } finally {
     for (const child of busy) child.kill("SIGKILL");
   }

@@ -93,5 +93,6 @@ podman stop --time 60 $api $worker
 echo "A bind mount that belongs to root is refused with the remedy"
 mkdir -m 755 "$work/of-root"
 refusal=$(podman run --rm "${limits[@]}" --volume "$work/of-root:/data" --env HEARSAY_DATA_DIR=/data \
-  --entrypoint node "$image" example/shop.mjs worker 2>&1 || true)
+  --entrypoint node "$image" example/shop.mjs worker 2>&1) && code=0 || code=$?
+[ "$code" -ne 0 ]
 grep "chown 1000" <<< "$refusal"

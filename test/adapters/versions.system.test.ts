@@ -1,7 +1,7 @@
 /**
  * The adapters in real processes with a secret: with other versions of their libraries, and together with each release.
  */
-import { fork, spawnSync } from "node:child_process";
+import { fork } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -11,6 +11,7 @@ import { isPackage } from "../../tools/build/packages.js";
 import { buildRelease, compatibleReleases, hasRelease } from "../../tools/build/release.js";
 import { hasNoOthers, others } from "../environments/runtimes.js";
 import { killedAtEnd, tempFolder } from "../support/cleanup.js";
+import { runToEnd } from "../support/exit-codes.js";
 import { until } from "../support/patience.js";
 import { libraryNames } from "./libraries.js";
 import type { Order } from "./program.js";
@@ -105,7 +106,9 @@ describe("other versions of the libraries", () => {
   ])("with a %s that is too old, the startup error names the required version", async (library, start, words) => {
     const file = await bundle(`src/adapters/${library}.ts`, folderOf("unsupported"));
     const code = `const adapter = await import("./${file}"); ${start}`;
-    expect(spawnSync(process.execPath, ["--input-type=module", "-e", code]).stderr.toString()).toContain(words);
+    const result = await runToEnd(process.execPath, ["--input-type=module", "-e", code]);
+    const isWarning = words.startsWith("HearsayWarning");
+    expect(result).toMatchObject({ code: isWarning ? 0 : 1, stderr: expect.stringContaining(words) });
   });
 });
 

@@ -18,6 +18,8 @@ function run(cwd: string, ...args: string[]): { status: number | null; stdout: s
   return spawnSync(process.execPath, args, { cwd, encoding: "utf8", timeout: patienceMs, killSignal: "SIGKILL" });
 }
 
+const refusal = (entryPoint: string) => ({ status: 1, stderr: expect.stringContaining(message(entryPoint)) });
+
 const factories = {
   "hearsay/bullmq": `const peer = await require("hearsay").createPeer({ listen: { host: "127.0.0.1" } });
     peer.unref();
@@ -34,12 +36,12 @@ const message = (entryPoint: string): string => `${entryPoint} needs BullMQ 6 or
 describe.runIf(isInstalled).each(Object.entries(factories))("%s", (entryPoint, makeFactory) => {
   test("reports the required and the found version when the factory is created", () => {
     const code = `const bullmq = require("bullmq"); ${makeFactory} bullmq.setDefaultBackendFactory(factory);`;
-    expect(run(bullProject({ "app.js": main(code) }, old), "app.js").stderr).toContain(message(entryPoint));
+    expect(run(bullProject({ "app.js": main(code) }, old), "app.js")).toMatchObject(refusal(entryPoint));
   });
 
   test("reports both versions when a queue gets the factory, if BullMQ is loaded only then", () => {
     const project = bullProject({ "app.js": main(makeFactory + addJob) }, old);
-    expect(run(project, "app.js").stderr).toContain(message(entryPoint));
+    expect(run(project, "app.js")).toMatchObject(refusal(entryPoint));
   });
 
   test("works if only another package has loaded BullMQ 5", () => {
@@ -62,9 +64,8 @@ describe.runIf(isInstalled)("hearsay/bullmq/register", () => {
   const register = "hearsay/bullmq/register";
 
   test.each(["--import", "--require"])("reports both versions with %s, and the application does not start", (flag) => {
-    const { stdout, stderr } = run(bullProject({ "app.js": 'console.log("started")' }, old), flag, register, "app.js");
-    expect(stderr).toContain(message(register));
-    expect(stdout).toBe("");
+    const result = run(bullProject({ "app.js": 'console.log("started")' }, old), flag, register, "app.js");
+    expect(result).toMatchObject({ ...refusal(register), stdout: "" });
   });
 
   test("checks the application's copy of BullMQ, if Hearsay resolves another one in a workspace", () => {
@@ -77,6 +78,6 @@ describe.runIf(isInstalled)("hearsay/bullmq/register", () => {
       return run(project, "--import", register, "api/app.js");
     };
     expect(runWith(old, "node_modules")).toMatchObject({ status: 0, stdout: "true\n" });
-    expect(runWith("node_modules", old).stderr).toContain(message(register));
+    expect(runWith("node_modules", old)).toMatchObject(refusal(register));
   });
 });

@@ -54,7 +54,7 @@ describe("copies of BullMQ", () => {
   test("registerBackend rejects an argument that is not BullMQ", () => {
     const body = `import { registerBackend } from "hearsay/bullmq/register";
       try { registerBackend({ dataDir: "data" }); } catch ({ code }) { console.log(code); }`;
-    expect(runProgram(body).stdout).toBe("bad-option\n");
+    expect(runProgram(body)).toMatchObject({ status: 0, stdout: "bad-option\n" });
   });
 
   test("a warning names a bundle that the flag misses, both in a short script and if a server loads it late", () => {
@@ -131,7 +131,9 @@ describe("failing jobs", () => {
       process.exit();`);
 
   test("a worker without a listener warns once, without the job's data", () => {
-    expect(failThree("").warnings).toEqual([
+    const { status, warnings } = failThree("");
+    expect(status).toBe(0);
+    expect(warnings).toEqual([
       expect.stringMatching(/"bull:mail" has failed.*no mailbox for \[payload\].*worker.on\("failed"\)/),
     ]);
   });
@@ -167,11 +169,11 @@ describe("failing jobs", () => {
   });
 
   test("a logger gets a failure once", () => {
-    const { stdout, warnings } = runProgram(`${native("{ logger: new console.Console(process.stdout) }")}
+    const { status, stdout, warnings } = runProgram(`${native("{ logger: new console.Console(process.stdout) }")}
       queue.work(() => { throw new Error("no mailbox"); });
       await queue.add("", { attempts: 1 });
       while ((await queue.counts()).failed === 0) await new Promise((resolve) => setTimeout(resolve, 20));
       await peer.drain();`);
-    expect([stdout.match(/no mailbox/g), warnings]).toEqual([["no mailbox"], []]);
+    expect([status, stdout.match(/no mailbox/g), warnings]).toEqual([0, ["no mailbox"], []]);
   });
 });

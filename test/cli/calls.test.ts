@@ -9,7 +9,7 @@ async function service() {
   const workshop = new Workshop();
   const run = async (words: string[], input?: string) => {
     const running = workshop.run([...words, "--peer", peer.address], input);
-    return { code: await running.exit(), stdout: running.stdout(), stderr: running.stderr() };
+    return running.result();
   };
   return { peer, run };
 }

@@ -22,6 +22,6 @@ test("a seed with certificates answers a client with certificates from flags or 
   expect(await ask([], { HEARSAY_TLS_CERT: cert, ...keyAndAuthority })).toEqual(answered);
   expect(await ask(["--tls-cert", cert], keyAndAuthority)).toEqual(answered);
   const refused = await ask([]);
-  expect(refused.code).not.toBe(0);
+  expect(refused.code).toBe(9);
   expect(refused.said).toContain("has a secret or certificate, and this program has none");
 });

@@ -16,6 +16,9 @@ export async function diagnosisOf(doctor: Running): Promise<Diagnosis> {
   expect(doctor.stderr()).toBe("");
   const findings = doctor.events().filter(({ event }) => event === "finding");
   const faults = findings.filter(({ status }) => status === "problem" || status === "warning");
+  // A command that crashes without a word reports no problems either.
+  expect(findings).not.toEqual([]);
+  expect(exitCode).toBe(faults.some(({ status }) => status === "problem") ? 1 : 0);
   for (const { remedy } of faults) expect(remedy).toMatch(/\w+ \w+/);
   return {
     exitCode,

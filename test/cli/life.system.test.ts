@@ -157,7 +157,7 @@ describe("seeds and classic peers as processes", () => {
   test("hearsay up does not crash when its stdout is closed", async () => {
     const up = workshop.run(["up", "--for", "500ms", "--seeds", "1", "--peers", "2"]);
     up.child.stdout.destroy();
-    expect(await up.exit()).not.toBeNull();
+    expect(await up.exit(), up.stderr()).toBe(0);
     expect(up.stderr()).not.toMatch(/ at .*\(|EPIPE/);
   });
 });

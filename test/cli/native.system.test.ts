@@ -82,7 +82,7 @@ describe("hearsay get and hearsay set", () => {
   test("set and delete values of a shared map, which later commands read", async () => {
     const run = async (...args: string[]) => {
       const running = workshop.run([...args, "--seed", seedAddress]);
-      return { code: await running.exit(), stdout: running.stdout(), stderr: running.stderr() };
+      return running.result();
     };
     expect(await run("set", "config", "color", "green")).toMatchObject({ code: 0, stdout: "" });
     expect(await run("set", "config", "size", "3")).toMatchObject({ code: 0 });
@@ -230,7 +230,8 @@ test("short-lived commands join as observers, and a single peer does not warn wh
     const tool = workshop.run([...words, "--peer", peer.address]);
     expect((await joined).peer.isObserver, words[0]).toBe(true);
     tool.child.kill("SIGTERM");
-    await Promise.all([tool.exit(), alone]);
+    expect([0, 130], tool.stderr()).toContain(await tool.exit());
+    await alone;
   }
   expect(warnings).toEqual([]);
 });

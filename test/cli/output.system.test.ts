@@ -116,7 +116,7 @@ describe("the text of other peers", () => {
   }
 
   /** What a terminal shows of a command. With `last`, the user types Ctrl-C when that has appeared. */
-  async function onTerminal(words: string, env: NodeJS.ProcessEnv, last?: string): Promise<string> {
+  async function onTerminal(words: string, env: NodeJS.ProcessEnv, code: number, last?: string): Promise<string> {
     const paths = { NODE: process.execPath, CLI: resolve("lib/cli/main.js") };
     const options = { cwd: workshop.folder, env: { ...process.env, ...paths, ...env, TERM: "xterm" } };
     const child = killedAtEnd(
@@ -131,7 +131,7 @@ describe("the text of other peers", () => {
       await expect.poll(() => shown).toContain(last);
       child.stdin.write("\u0003");
     }
-    await closed;
+    expect(await closed, words).toEqual([code, null]);
     return shown;
   }
 
@@ -139,21 +139,21 @@ describe("the text of other peers", () => {
     const env = await talkingPeer();
     const line = { at: 0, peer: 1, event: escapes, text: escapes };
     writeFileSync(join(workshop.folder, "trace.ndjson"), `${JSON.stringify(line)}\n`);
-    const commands: readonly (readonly [words: string, last?: string])[] = [
-      ['get map "$KEY"'],
-      ["get map"],
-      ["get map --json"],
-      ["ask fine"],
-      ["ask failing"],
-      ["subscribe --count 1"],
-      ["peers --watch", "1 alive"],
-      ["peers --network other"],
-      ["publish t x --network other"],
-      ["sim replay trace.ndjson --no-keys"],
-      ["peer --subscribe 'topic*' --log-level debug --log-dir .", "[topic"],
+    const commands: readonly (readonly [words: string, code: number, last?: string])[] = [
+      ['get map "$KEY"', 0],
+      ["get map", 0],
+      ["get map --json", 0],
+      ["ask fine", 0],
+      ["ask failing", 8],
+      ["subscribe --count 1", 0],
+      ["peers --watch", 0, "1 alive"],
+      ["peers --network other", 9],
+      ["publish t x --network other", 9],
+      ["sim replay trace.ndjson --no-keys", 0],
+      ["peer --subscribe 'topic*' --log-level debug --log-dir .", 0, "[topic"],
     ];
-    for (const [words, last] of commands) {
-      const shown = await onTerminal(words, env, last);
+    for (const [words, code, last] of commands) {
+      const shown = await onTerminal(words, env, code, last);
       expect(shown, words).toMatch(/\\x1b]0;title|\\u001b]0;title/);
       for (const part of ["\u001b]", "\u0007", "\u009b", "\u202e"]) expect(shown, words).not.toContain(part);
     }

@@ -110,7 +110,8 @@ describe("hearsay peers", () => {
       .split("\n")
       .filter((line) => line.includes(`:${leaver!.port} `));
     expect(told.map((line) => line.split(" ")[0])).toEqual(["alive", "left"]);
-    const { stdout } = await peers(address);
+    const { code, stdout } = await peers(address);
+    expect(code).toBe(0);
     expect(stdout()).toMatch(/^2 alive, 1 dead, 1 left$/m);
     expect(stdout()).toMatch(new RegExp(`^127.0.0.1:${victim!.port} .* dead +– +(now|\\d+s ago) {2}guest=one$`, "m"));
   });

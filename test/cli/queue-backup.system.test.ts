@@ -19,7 +19,7 @@ async function service(options: QueueOptions = {}) {
     queue: await openQueue(peer, "renamed", { store: true, copies: 1, ...options }),
     async run(command: string, words: string[], input?: string) {
       const running = workshop.run(["queue", command, "renamed", ...words, "--peer", peer.address], input);
-      return { code: await running.exit(), stdout: running.stdout(), stderr: running.stderr(), lines: running.events };
+      return Object.assign(await running.result(), { lines: running.events });
     },
   };
 }

@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import { openQueue } from "../../src/queue/index.js";
 import { startTestPeer } from "../support/api/loopback.js";
 import { addCompletedJob, addFailedJobs } from "../support/api/queues.js";
+import { zeroUnlessRead } from "../support/exit-codes.js";
 import { until, Workshop } from "./running.js";
 
 async function service() {
@@ -16,14 +17,18 @@ async function service() {
     workshop,
     async run(words: string[], input?: string) {
       const running = start(words, input);
-      return { code: await running.exit(), stdout: running.stdout(), stderr: running.stderr(), lines: running.events };
+      return Object.assign(await running.result(), { lines: running.events });
     },
     async replica(...words: string[]) {
       const running = start(["replica", ...words, "--copies", "1"]);
       await until(() => running.stderr().includes("Storing the queue"), "the replica has opened its queue", running);
       return async (signal: NodeJS.Signals) => {
         running.child.kill(signal);
-        return { code: await running.exit(), stderr: running.stderr() };
+        return zeroUnlessRead(
+          { code: await running.exit(), stderr: running.stderr() },
+          "the replica",
+          running.stderr(),
+        );
       };
     },
   };
@@ -100,7 +105,7 @@ test("a replica with a data directory keeps its jobs across a kill, whatever the
   const kill = await replica(...words);
   const queue = await openQueue(peer, "../Mail");
   await queue.add("ann");
-  await kill("SIGKILL");
+  expect(await kill("SIGKILL")).toMatchObject({ code: null });
   const stop = await replica(...words);
   expect(await queue.counts()).toMatchObject({ waiting: 1 });
   expect(await stop("SIGTERM")).toMatchObject({ code: 0 });
@@ -184,7 +189,8 @@ test("a job that retries is shown with its error and stack as text, edited, and 
   expect((await run(["show", "mail", "k", "--json"])).lines()).toMatchObject([
     { worker: peer.id, startedAt: expect.any(Number), stack: expect.stringContaining("refused") },
   ]);
-  expect((await run(["update", "mail", "typo", "", "--json"])).lines()).toMatchObject([{ error: "no-job" }]);
+  const refused = await run(["update", "mail", "typo", "", "--json"]);
+  expect([refused.code, refused.lines()]).toMatchObject([1, [{ error: "no-job" }]]);
   release();
 });
 

@@ -17,7 +17,7 @@ const contentOf = (folder: string) =>
 
 async function hearsay(line: string, folder: string) {
   const command = run(line, folder);
-  return { code: await command.exit(), stdout: command.stdout(), stderr: command.stderr() };
+  return command.result();
 }
 
 async function waitingJobs(folder: string, flags = "") {

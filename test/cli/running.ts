@@ -4,8 +4,9 @@ import { once } from "node:events";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { atEnd, tempFolder } from "../support/cleanup.js";
-import { patienceMs, until as untilTrue } from "../support/patience.js";
+import { atEnd, expectNoCrash, tempFolder } from "../support/cleanup.js";
+import { type Ended, zeroUnlessRead } from "../support/exit-codes.js";
+import { inTime, until as untilTrue } from "../support/patience.js";
 
 const commandLine = fileURLToPath(new URL("../../lib/cli/main.js", import.meta.url));
 
@@ -16,8 +17,13 @@ export interface Running {
   stderr(): string;
   /** The parsed lines of `--json`. */
   events(): Record<string, unknown>[];
-  /** Resolves with the exit code; SIGKILL ends whatever takes too long. */
+  /**
+   * Resolves with the exit code, or with null if the test has killed the command. Rejects after any other signal, and if
+   * the command takes too long. Without a call of this, a command that fails also fails the test.
+   */
   exit(): Promise<number | null>;
+  /** Like `exit`, with the output. The exit code must be 0 unless the test reads it. */
+  result(): Promise<Ended>;
 }
 
 /** A folder and the commands running in it. */
@@ -58,6 +64,23 @@ export class Workshop {
       stderr += text;
     });
     const closed = once(child, "close");
+    const command = args.join(" ");
+    let isAwaited = false;
+    expectNoCrash(
+      child,
+      () => isAwaited,
+      () => stderr,
+    );
+    const exit = async () => {
+      isAwaited = true;
+      await inTime(closed, `the end of ${command}`).catch((error: Error) => {
+        child.kill("SIGKILL");
+        throw new Error(`${error.message}\n${stderr}`);
+      });
+      if (child.signalCode !== null && !child.killed)
+        throw new Error(`${command} has ended with ${child.signalCode}:\n${stderr}`);
+      return child.exitCode;
+    };
     return {
       child,
       stdout: () => stdout,
@@ -67,12 +90,8 @@ export class Workshop {
           .split("\n")
           .slice(0, -1)
           .map((line) => JSON.parse(line) as Record<string, unknown>),
-      exit: async () => {
-        const limit = setTimeout(() => child.kill("SIGKILL"), patienceMs);
-        await closed;
-        clearTimeout(limit);
-        return child.exitCode;
-      },
+      exit,
+      result: async () => zeroUnlessRead({ code: await exit(), stdout, stderr }, command, stderr),
     };
   }
 

@@ -3,6 +3,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { advertiseValue, countValue, durationValue, interfaceValue, portValue } from "../../src/cli/options/values.js";
+import { zeroUnlessRead } from "../support/exit-codes.js";
 import { refused } from "./refused.js";
 import { Workshop } from "./running.js";
 
@@ -26,8 +27,7 @@ describe("a usage error prints one line on stderr, and has a documented exit cod
 
   const run = async (words: readonly string[], input: string) => {
     const running = workshop.run(words, input);
-    const code = await running.exit();
-    return { code, stderr: running.stderr() };
+    return zeroUnlessRead({ code: await running.exit(), stderr: running.stderr() }, words.join(" "), running.stderr());
   };
   /** The error for using other machines without a secret. It must name flags, and not the library's options. */
   const exposed = (cause: string) =>

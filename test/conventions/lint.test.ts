@@ -67,7 +67,9 @@ beforeAll(() => {
     writeFileSync(join(folder, path), code);
   }
   const lint = [resolve("node_modules/@biomejs/biome/bin/biome"), "lint", "--reporter=json", "--max-diagnostics=none"];
-  complaints = JSON.parse(spawnSync(process.execPath, lint, { cwd: folder, encoding: "utf8" }).stdout).diagnostics;
+  const { status, stdout, stderr } = spawnSync(process.execPath, lint, { cwd: folder, encoding: "utf8" });
+  expect(status, stderr).toBe(1);
+  complaints = JSON.parse(stdout).diagnostics;
 });
 
 function rulesBrokenBy(path: string): string[] {

@@ -61,12 +61,16 @@ export class Application {
     const child: ChildProcess =
       role.container?.start(...inOwnPidNamespace, process.execPath, ...args) ??
       killedAtEnd(spawn(process.execPath, args, { stdio: ["ignore", "inherit", "inherit"] }));
-    const exited = once(child, "exit");
+    // Listening from the start would hide a crash from `killedAtEnd`.
+    const exited = async () =>
+      (child.exitCode ?? child.signalCode) === null ? once(child, "exit") : [child.exitCode, child.signalCode];
     const count = (what: string) => this.lines(what).filter((line) => line.name === name).length;
     return {
       name,
       child,
-      exited,
+      get exited() {
+        return exited();
+      },
       started: async () => {
         await until(() => count("started") > 0, `the start of ${name}`);
         return this.lines("started").find((line) => line.name === name)!.value;
@@ -82,13 +86,13 @@ export class Application {
       kill: async () => {
         this.markKilled(name);
         child.kill("SIGKILL");
-        await exited;
+        expect(await exited(), `the end of ${name}`).toEqual([null, "SIGKILL"]);
         // A child that `unshare` has only just forked has not yet arranged to die with it.
         if (role.container !== undefined) killGroup(child.pid!);
       },
       stop: async () => {
         child.kill("SIGTERM");
-        expect(await exited).toEqual([0, null]);
+        expect(await exited()).toEqual([0, null]);
       },
     };
   }

@@ -15,7 +15,7 @@ const workshop = new Workshop();
 /** The commands name no network: they take the directory's. */
 async function hearsay(dataDir: string, args: string[], input?: string) {
   const command = workshop.run(args, input, { HEARSAY_DATA_DIR: dataDir, HEARSAY_NETWORK: "" });
-  return { code: await command.exit(), stdout: command.stdout(), stderr: command.stderr() };
+  return command.result();
 }
 
 test("a backup is made with and without the application, and is restored into a new directory", async () => {
@@ -44,7 +44,10 @@ test("a mistyped directory or queue is an error, and creates nothing", async () 
     stderr: expect.stringContaining("there is no data directory"),
   });
   expect(existsSync(missing)).toBe(false);
-  expect((await hearsay(dataDir, ["queue", "status", "mial"])).stderr).toContain('no replica of the queue "mial"');
+  expect(await hearsay(dataDir, ["queue", "status", "mial"])).toMatchObject({
+    code: 7,
+    stderr: expect.stringContaining('no replica of the queue "mial"'),
+  });
   expect(readdirSync(dataDir).filter((file) => file.includes("queue"))).toEqual([]);
 });
 
@@ -117,7 +120,10 @@ test("reading the damaged file of a stopped replica warns, and changes nothing",
     stdout: expect.stringContaining("readable"),
     stderr: expect.stringContaining("is damaged, and was left as it is"),
   });
-  expect((await hearsay(folder, ["doctor"])).stdout).toContain("has a damaged file");
+  expect(await hearsay(folder, ["doctor"])).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining("has a damaged file"),
+  });
   expect([readdirSync(folder), readFileSync(file)]).toEqual([["mail.queue"], bytes]);
 });
 
@@ -248,7 +254,8 @@ test("the command in the error of a renamed network makes the queue open again",
   const { dataDir, network } = await stoppedShop();
   const manifest = join(dataDir, "hearsay.json");
   writeFileSync(manifest, readFileSync(manifest, "utf8").replace(network, `${network}-2`));
-  const { stderr } = await hearsay(dataDir, ["queue", "status", "bull:mail"]);
+  const { code, stderr } = await hearsay(dataDir, ["queue", "status", "bull:mail"]);
+  expect(code).toBe(1);
   const words = /run hearsay (.*) once/.exec(stderr)![1]!.split(" ");
   const replica = workshop.run([...words, "--data-dir", dataDir], undefined, { HEARSAY_NETWORK: "" });
   await until(() => replica.stderr().includes("Storing the queue bull:mail"), "its start", replica);

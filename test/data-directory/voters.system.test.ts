@@ -22,7 +22,7 @@ async function operated() {
     workshop.run([...line.split(" "), "--host", "127.0.0.1", "--timeout", "60s"], "", { ...env, ...more });
   async function run(line: string) {
     const command = start(line);
-    return { code: await command.exit(), stdout: command.stdout(), stderr: command.stderr() };
+    return command.result();
   }
   const causes = async () => (await diagnosisOf(start("doctor --json"))).causes.filter((one) => one.includes("queues"));
   return { ...three, dataDir, start, run, causes };

@@ -8,6 +8,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { promisify } from "node:util";
 import { atEnd, tempFolder } from "../support/cleanup.js";
+import { runToEnd } from "../support/exit-codes.js";
 import { patienceMs, until } from "../support/patience.js";
 import { type Steps, scriptOf } from "./dockerfile.js";
 
@@ -71,7 +72,9 @@ export class RunningContainer {
     const header = token === undefined ? [] : ["-H", `Authorization: Bearer ${token}`];
     const flags = ["-s", "--noproxy", "*", "-o", "/dev/null", "-w", "%{http_code}", "-X", method, ...header];
     const words = [`--target=${this.#pid}`, "--net", "curl", ...flags, `http://127.0.0.1:${port}${path}`];
-    const { stdout } = await run("nsenter", words, { timeout: patienceMs }).catch((failure) => failure);
+    const { code, stdout, stderr } = await runToEnd("nsenter", words, { timeout: patienceMs });
+    // If nothing answers, curl fails and prints 000.
+    if (!/^\d{3}$/.test(stdout)) throw new Error(`curl has ended with ${code}:\n${stderr}`);
     return Number(stdout);
   }
 

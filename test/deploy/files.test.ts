@@ -10,6 +10,7 @@ import packageJson from "../../package.json" with { type: "json" };
 import { jobsMax, jobsMaxBytes } from "../../src/api/calls/caller.js";
 import { peerDefaults } from "../../src/index.js";
 import { tempFolder } from "../support/cleanup.js";
+import { compilerErrors } from "../support/compiler.js";
 import { objectsIn } from "./shipped.js";
 
 const folder = tempFolder();
@@ -37,7 +38,7 @@ describe("deploy/kubernetes", () => {
   });
 
   /** The compiler's errors when the manifests are checked against types generated from the Kubernetes API. */
-  function faultsOf(manifests: readonly Manifest[]): string {
+  function faultsOf(manifests: readonly Manifest[]): Promise<string> {
     const lines = manifests.map((manifest, index) => {
       const [group, version] = manifest.apiVersion.includes("/") ? manifest.apiVersion.split("/") : ["core", "v1"];
       const type = `import("kubernetes-types/${group}/${version}").${manifest.kind}`;
@@ -46,7 +47,7 @@ describe("deploy/kubernetes", () => {
     const file = join(folder, "manifests.ts");
     writeFileSync(file, lines.join("\n"));
     const options = ["--ignoreConfig", "--noEmit", "--strict", "--skipLibCheck", "--types", "", "--module", "preserve"];
-    return spawnSync("node_modules/.bin/tsc", [...options, file], { encoding: "utf8" }).stdout;
+    return compilerErrors([...options, file]);
   }
 
   test("has headless services that name pods before they are ready", () => {
@@ -62,7 +63,7 @@ describe("deploy/kubernetes", () => {
     expect(names).toEqual(Array(3).fill("example-$(NAMESPACE)"));
   });
 
-  test("is valid for the Kubernetes API", () => {
+  test("is valid for the Kubernetes API", async () => {
     symlinkSync(resolve("node_modules"), join(folder, "node_modules"));
     expect(manifests.map(({ kind }) => kind).sort()).toEqual([
       "Deployment",
@@ -70,9 +71,9 @@ describe("deploy/kubernetes", () => {
       ...Array(2).fill("Service"),
       ...Array(2).fill("StatefulSet"),
     ]);
-    expect(faultsOf([...manifests, ...objectsIn<Manifest>("deploy/app/kubernetes.yaml")])).toBe("");
+    expect(await faultsOf([...manifests, ...objectsIn<Manifest>("deploy/app/kubernetes.yaml")])).toBe("");
     const [first, ...others] = manifests;
-    expect(faultsOf([{ ...first!, spce: {} } as Manifest, ...others])).toContain(`'"spce"' does not exist`);
+    expect(await faultsOf([{ ...first!, spce: {} } as Manifest, ...others])).toContain(`'"spce"' does not exist`);
   });
 });
 

@@ -88,7 +88,7 @@ describe.skipIf(hasNoMachines)("hearsay doctor on other machines (needs Linux, r
     expect(await doctor(3, env)).toMatchObject({ exitCode: 1, causes: ["problem way-back undialable"] });
     const listed = async () => {
       const peers = run(1, ["peers"], env);
-      await peers.exit();
+      expect(await peers.exit(), peers.stderr()).toBe(0);
       return peers.stdout();
     };
     await expect.poll(listed).toMatch(/:7947 .*\(can't be dialed\)/);

@@ -2,13 +2,13 @@
  * Peers of releases 0.2 and 0.3 are refused, and both sides say how to upgrade. Only CI requires them to be in the Git
  * history.
  */
-import { execFile } from "node:child_process";
 import { pathToFileURL } from "node:url";
 import { beforeAll, describe, expect, test } from "vitest";
 import * as today from "../../src/index.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { buildRelease, hasRelease, releases, retiredReleases } from "../../tools/build/release.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
+import { runToEnd } from "../support/exit-codes.js";
 import { until } from "../support/patience.js";
 
 const listen = { host: "127.0.0.1" };
@@ -96,12 +96,9 @@ for (const release of retiredReleases) {
 
     test("hearsay doctor names an old peer and the upgrade path", async () => {
       const { address } = closedAtEnd(await old.createPeer({ listen }));
-      const output = await new Promise<string>((resolve) =>
-        execFile(process.execPath, ["lib/cli/main.js", "doctor", "--peer", address], (_error, stdout, stderr) =>
-          resolve(stdout + stderr),
-        ),
-      );
-      expect(output.replace(/\s+/g, " ")).toMatch(/runs Hearsay 0\.2 or 0\.3.*upgrade through 0\.6/);
+      const { code, stdout } = await runToEnd(process.execPath, ["lib/cli/main.js", "doctor", "--peer", address]);
+      expect(code).toBe(1);
+      expect(stdout.replace(/\s+/g, " ")).toMatch(/runs Hearsay 0\.2 or 0\.3.*upgrade through 0\.6/);
     });
   });
 }

@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type Address, joinAddress } from "../../src/core/model/address.js";
-import { atEnd, tempFolder } from "../support/cleanup.js";
+import { atEnd, expectNoCrash, tempFolder } from "../support/cleanup.js";
 import { patienceMs, until } from "../support/patience.js";
 
 const loopback = "127.0.0.1";
@@ -178,6 +178,8 @@ export class Programs {
     });
     const program = new Program(make, kind, port, child, folder);
     this.all.push(program);
+    // The originals crash on some input, and so do their stand-ins.
+    if (make === "ours") expectNoCrash(child, undefined, () => program.complaints().join("\n"));
     const listens = () =>
       make === "ours"
         ? program.told("listening").length > 0

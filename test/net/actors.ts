@@ -8,7 +8,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { atEnd, atFileEnd } from "../support/cleanup.js";
+import { atEnd, atFileEnd, expectNoCrash } from "../support/cleanup.js";
 import { freePort } from "../support/ports.js";
 import {
   Actor,
@@ -124,6 +124,7 @@ export class Actors {
       isOver = true;
     };
     atEnd(kill);
+    expectNoCrash(child, () => false);
     return {
       tell: (command, argument) => (actor[command] as (argument: unknown) => Promise<never>).call(actor, argument),
       kill,
@@ -146,6 +147,7 @@ export class Actors {
       await exited;
     };
     atEnd(kill);
+    expectNoCrash(child, () => false);
     return { tell: tellerOf(child), kill, signal: (signal) => void child.kill(signal) };
   }
 }

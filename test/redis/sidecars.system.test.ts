@@ -1,5 +1,5 @@
 /** The files in deploy/redis: what Kubernetes and Compose take, and what their commands do. */
-import { spawn, spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
 import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Ajv2019 } from "ajv/dist/2019.js";
@@ -10,6 +10,7 @@ import packageJson from "../../package.json" with { type: "json" };
 import { until, Workshop } from "../cli/running.js";
 import { variablesOf } from "../deploy/shipped.js";
 import { killedAtEnd, tempFolder } from "../support/cleanup.js";
+import { compilerErrors } from "../support/compiler.js";
 import { freePorts } from "../support/ports.js";
 import { isInstalled } from "./redis-server.js";
 import { secret } from "./wire-client.js";
@@ -18,7 +19,7 @@ const composed = parse(readFileSync("deploy/redis/compose.yaml", "utf8"), { merg
 const deployment = parseAllDocuments(readFileSync("deploy/redis/kubernetes.yaml", "utf8"))[0]!.toJS();
 const [sidecar] = deployment.spec.template.spec.initContainers;
 
-test("the deployment is valid for the Kubernetes API", () => {
+test("the deployment is valid for the Kubernetes API", async () => {
   const folder = tempFolder();
   const file = join(folder, "manifest.ts");
   symlinkSync(resolve("node_modules"), join(folder, "node_modules"));
@@ -28,10 +29,7 @@ test("the deployment is valid for the Kubernetes API", () => {
     `export const it: import("kubernetes-types/apps/v1").Deployment = ${JSON.stringify(deployment)};`,
   );
   const options = ["--ignoreConfig", "--noEmit", "--strict", "--skipLibCheck", "--types", "", "--module", "preserve"];
-  expect(spawnSync("node_modules/.bin/tsc", [...options, file], { encoding: "utf8" })).toMatchObject({
-    stdout: "",
-    status: 0,
-  });
+  expect(await compilerErrors([...options, file])).toBe("");
 });
 
 test("the Compose file conforms to the Compose specification", () => {

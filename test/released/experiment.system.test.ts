@@ -15,6 +15,7 @@ test("in a clone, sim experiment prints what the lab prints", () => {
   expect(result.stdout).toContain('"peers":50');
   const { status, stdout } = run("dist/lab/main.js", ...words);
   expect(result).toMatchObject({ status, stdout });
+  expect(status).toBe(0);
 });
 
 test("without the lab, sim experiment says where it is", () => {

@@ -13,11 +13,18 @@ type Ending = () => unknown;
 
 const ofTest: Ending[] = [];
 const ofFile: Ending[] = [];
+const checks = new WeakSet<Ending>();
 
 export function atEnd(ending: Ending): void {
   const isInTest = TestRunner.getCurrentTest() !== undefined;
   if (isInTest && ofTest.length === 0) onTestFinished(() => runAll(ofTest));
   (isInTest ? ofTest : ofFile).push(ending);
+}
+
+/** Like {@link atEnd}, but before all cleanups, which could make a program fail. A check that throws fails the test. */
+export function checkAtEnd(check: Ending): void {
+  checks.add(check);
+  atEnd(check);
 }
 
 /** Registers a cleanup for something that later tests of the same file also use. */
@@ -33,6 +40,7 @@ export function endFile(): Promise<void> {
 /** Runs all cleanups, even if some fail. */
 async function runAll(endings: Ending[]): Promise<void> {
   const errors: unknown[] = [];
+  endings.sort((one, other) => Number(checks.has(one)) - Number(checks.has(other)));
   while (endings.length > 0) {
     try {
       await endings.pop()!();
@@ -48,8 +56,30 @@ export function closedAtEnd<Open extends { close(): unknown }>(open: Open): Open
   return open;
 }
 
-/** Kills the child during cleanup, and waits for its exit so that its ports and files are free. */
+/**
+ * Fails the test at its end if the child has failed by itself, and the test has not waited for that. A test that expects
+ * something not to happen would otherwise pass because of the crash.
+ *
+ * @param isAwaited - default: whether anything listened for the child's end when it came
+ */
+export function expectNoCrash(child: ChildProcess, isAwaited?: () => boolean, stderr = () => ""): void {
+  let hadListener = false;
+  child.prependOnceListener("exit", () => {
+    hadListener = child.listenerCount("exit") + child.listenerCount("close") > 0;
+  });
+  checkAtEnd(() => {
+    const end = child.exitCode ?? (child.killed ? null : child.signalCode);
+    if (end === null || end === 0 || (isAwaited?.() ?? hadListener)) return;
+    throw new Error(`the test ignores that ${child.spawnargs.join(" ")} has ended with ${end}:\n${stderr()}`);
+  });
+}
+
+/**
+ * Kills the child during cleanup, and waits for its exit so that its ports and files are free. Until then,
+ * {@link expectNoCrash} applies.
+ */
 export function killedAtEnd<Child extends ChildProcess>(child: Child): Child {
+  expectNoCrash(child);
   atEnd(() => child.kill("SIGKILL") && once(child, "exit"));
   return child;
 }

@@ -27,6 +27,12 @@ test.each([
   ["a run without a report", "step test true", "0 passed, 1 failed"],
   ["an earlier step", `step lint false\n${testStep("true", "passed")}`, "1 passed, 1 failed"],
   ["a step in the background", "step site sh -c 'sleep 0.2; false' &", "0 passed, 1 failed"],
+  ["a killed installation", "bash() { kill -KILL $BASHPID; }; npm() { true; }; install_all", "0 passed, 1 failed"],
+  [
+    "a killed series of steps",
+    'step() { [ "$1" != site ] || kill -KILL $BASHPID; }; check_sources_and_fixed_seeds',
+    "0 passed, 1 failed",
+  ],
   ["the script itself", "false", "0 passed, 1 failed"],
 ])("a failure of %s fails the script", (_what, lines, summary) => {
   const { status, lastLine } = runScript(lines);

@@ -1,12 +1,8 @@
-import { execFile } from "node:child_process";
 import { cp, mkdir, mkdtemp, symlink, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
-import { promisify } from "node:util";
 import { beforeAll, describe, expect, test } from "vitest";
 import { tempFolder } from "../support/cleanup.js";
-
-const run = promisify(execFile);
-const compiler = resolve("node_modules/.bin/tsc");
+import { compilerErrors } from "../support/compiler.js";
 
 /** Programs of users. What must not compile shows that the types are there, and are no `any`. */
 const programs = {
@@ -75,8 +71,7 @@ async function complaints(
   await writeFile(join(own, "package.json"), '{ "type": "module" }');
   await writeFile(join(own, "tsconfig.json"), JSON.stringify({ compilerOptions, files }));
   for (const [at, file] of files.entries()) await writeFile(join(own, file), programs[names[at]!]);
-  const { stdout } = await run(compiler, ["-p", own]).catch((error: { readonly stdout: string }) => error);
-  return stdout;
+  return compilerErrors(["-p", own]);
 }
 
 describe("a user's program, checked by the compiler", () => {
@@ -92,6 +87,10 @@ describe("a user's program, checked by the compiler", () => {
   test.each(["nodenext", "node16"])("may be CommonJS, with %s", async (module) => {
     const options = { module, moduleResolution: module };
     expect(await complaints(["hearsay", "hearsay/sim"], options, ".cts")).toBe("");
+  });
+
+  test("is refused if its library is too old for the declarations", async () => {
+    expect(await complaints(["hearsay"], { lib: ["es5"] })).toMatch(/error TS\d+/);
   });
 
   test("may go through a bundler", async () => {

@@ -74,6 +74,6 @@ test.skipIf(!hasBrowser())("the first page names a damaged file, and one that ca
   await expect.poll(text).toMatch(/“mail” has had a damaged file .*mail\.queue\.damaged/);
   await expect.poll(text).toMatch(/“orders” is not stored: .*other/);
   const list = new Workshop().run(["queue", "list", "--data-dir", dataDir]);
-  await list.exit();
+  expect(await list.exit()).toBe(0);
   expect(list.stderr()).toContain('"mail" has had a damaged file');
 });

@@ -110,7 +110,9 @@ async function measured(
         else progress.show(`${task.name}: ${news.progress}`);
       });
       worker.on("error", reject);
-      worker.on("exit", () => resolve(true));
+      worker.on("exit", (code) =>
+        code === 0 ? resolve(true) : reject(new Error(`the thread of ${task.name} has ended with ${code}`)),
+      );
       shutdown.requested.then(() => resolve(false));
     });
   } finally {

@@ -1,19 +1,11 @@
 /** Compiles what users read and write against the built package: the pages' code, the examples, and `test/types/programs/`. */
-import { execFile } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { hasNoOthers, within } from "../../environments/runtimes.js";
+import { compilerErrors } from "../../support/compiler.js";
 
-/** The compiler's errors for a project. Empty if there are none. */
-async function complaintsOf(project: string, compiler = "node_modules/.bin/tsc"): Promise<string> {
-  const compiling = promisify(execFile)(compiler, ["-p", project]);
-  const { stdout } = await compiling.catch((error: Error & { readonly stdout: string }) => ({
-    stdout: error.stdout || error.message,
-  }));
-  return stdout;
-}
+const complaintsOf = (project: string, compiler?: string) => compilerErrors(["-p", project], compiler);
 
 test("natural code and code for each release compile, and wrong topics and payloads do not", async () => {
   expect(readdirSync("test/types/programs")).toContain("topics.ts");

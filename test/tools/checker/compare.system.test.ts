@@ -15,7 +15,7 @@ function fileOf(plan: Plan): string {
   return file;
 }
 
-describe.runIf(hasRelease(releases["0.5"]))("a comparison", () => {
+describe.runIf(process.env.CI || hasRelease(releases["0.5"]))("a comparison", () => {
   test("counts harm in both releases even if a partition excuses it, and writes both histories", async () => {
     const plan = fileOf({
       ...deployment,

@@ -1,4 +1,3 @@
-import { execFile } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -8,19 +7,16 @@ import { Explorer, type Failure } from "../../../tools/checker/explore/explorer.
 import { targets } from "../../../tools/checker/explore/targets.js";
 import { savedFailures } from "../../../tools/search/commands.js";
 import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
+import { runToEnd } from "../../support/exit-codes.js";
 
 interface Result {
   readonly code: unknown;
   readonly events: (Failure & { readonly event: string; readonly firstSeed: number })[];
 }
 
-function run(file: string, ...words: string[]): Promise<Result> {
-  return new Promise((resolve) => {
-    execFile(file, words, (error, stdout) => {
-      const events = stdout.split("\n").flatMap((line) => (line.startsWith("{") ? JSON.parse(line) : []));
-      resolve({ code: error?.code ?? 0, events });
-    });
-  });
+async function run(file: string, ...words: string[]): Promise<Result> {
+  const { code, stdout } = await runToEnd(file, words);
+  return { code, events: stdout.split("\n").flatMap((line) => (line.startsWith("{") ? JSON.parse(line) : [])) };
 }
 
 const explore = (...words: string[]) =>
@@ -46,6 +42,7 @@ test("each start draws a fresh seed, and prints it", async () => {
   // The outcome of these runs is unknown, and is not checked.
   const start = () => explore("--for", "1ms", "--workload", "queues", "--shrink-for", "0ms", "--out", tempFolder());
   const [one, other] = [await start(), await start()];
+  for (const { events } of [one, other]) expect(events.at(-1)).toMatchObject({ event: "summary" });
   expect(one.events[0]!.firstSeed).toBeGreaterThanOrEqual(1_000_000);
   expect(one.events[0]!.firstSeed).not.toBe(other.events[0]!.firstSeed);
 });
