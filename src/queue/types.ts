@@ -294,7 +294,7 @@ export interface VoterStatus {
 /** Who votes in a queue, and how safe that makes it. */
 export interface VotingStatus {
   readonly voters: readonly VoterStatus[];
-  /** Whether the queue waits without a majority. That is so if three or more of its voters are data directories. */
+  /** Whether the queue waits without a majority. That is so once three data directories have stored it. */
   readonly needsMajority: boolean;
   readonly hasMajority: boolean;
   /** How many more replicas can fail at once without stopping the queue. */
