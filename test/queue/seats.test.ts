@@ -148,6 +148,18 @@ describe("two machines that once had a third", () => {
     expect(await count("a")).toBe(2);
   });
 
+  test("start no job after a hand-over until a second machine runs", async () => {
+    const { network, start, drain, at } = await shrunk();
+    const runs = [];
+    await network.until(at("a").add("soon", { delayMs: 5_000 }));
+    at("a").work((job) => void runs.push(job.text()));
+    await drain("b");
+    await network.advance(10_000);
+    expect(runs).toEqual([]);
+    await start("d");
+    expect(runs).toEqual(["soon"]);
+  });
+
   test("do not continue with an empty machine after their leader's crash, because the list stays binding", async () => {
     const { start, drain, crash, count } = await shrunk();
     await drain("b");

@@ -279,6 +279,8 @@ export class Scheduler implements Work {
       index.nextDueAt > now &&
       !pause.isPaused &&
       this.#replication.isReplicated &&
+      // A lone voter is a majority, but only its own disk would have the results.
+      !this.#replication.isShortOfCopies &&
       this.#auditAt > now
     );
   }

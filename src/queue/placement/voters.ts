@@ -57,9 +57,8 @@ export class Voters {
    * itself, but accepts no job without `copies` replicas.
    */
   get needsRecovery(): boolean {
-    const { consensus, seats, lacksReplicas } = this.#replication;
-    const { needsMajority, list, copies } = consensus;
-    return lacksReplicas || (needsMajority && list.voters.length < copies && seats.length < copies);
+    const { consensus, seats, lacksReplicas, isShortOfCopies } = this.#replication;
+    return lacksReplicas || (isShortOfCopies && seats.length < consensus.copies);
   }
 
   /** Whether the queue stops when the draining replicas have left, although it works now. */

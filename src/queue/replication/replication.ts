@@ -130,6 +130,12 @@ export class Replication implements Followers, LinkOwner {
     return (this.isElected && this.consensus.missingFollowers <= 0) || this.#term.isStranded;
   }
 
+  /** Whether the last votes were passed to fewer voters than `copies`, and no other replica makes up for that yet. */
+  get isShortOfCopies(): boolean {
+    const { needsMajority, list, copies } = this.consensus;
+    return needsMajority && list.voters.length < copies && this.missingCopies > 0;
+  }
+
   /** Whether no other leader can have been elected by now. Nothing renews the lease while the queue is idle. */
   get holdsLease(): boolean {
     return this.consensus.isSolo || this.consensus.holdsLease(this.#term.group.schedule.now);
