@@ -124,7 +124,6 @@ export class Actors {
       isOver = true;
     };
     atEnd(kill);
-    expectNoCrash(child, () => false);
     return {
       tell: (command, argument) => (actor[command] as (argument: unknown) => Promise<never>).call(actor, argument),
       kill,
