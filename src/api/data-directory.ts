@@ -75,6 +75,8 @@ export interface DataDirectory {
   readonly hasUnreachableElders?: boolean;
   /** Whether older processes are still running, and all have been too busy to let this one join. */
   readonly hasUnmetElders?: boolean;
+  /** Whether a process reads all that has reached its kernel from this one, even if this one has ended by then. */
+  readsToEnd(process: string): boolean;
   /** The pause, if any, that this process must await before its next job, so that new processes can join it. */
   pauseBeforeJob?(): Promise<void> | undefined;
   /** Calls the listener every few seconds, after the directory has been checked and, if it was deleted, restored. */

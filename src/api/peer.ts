@@ -757,11 +757,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    */
   close(options: CloseOptions = {}): Promise<void> {
     try {
-      this.#closing ??= new GracefulShutdown(this.#services, closeLimitOf(options), this.#isWholeDeployment).close(
-        () => {
-          this.#refusesCalls = true;
-        },
-      );
+      this.#closing ??= new GracefulShutdown(this.#services, closeLimitOf(options), this.#loneDirectory).close(() => {
+        this.#refusesCalls = true;
+      });
     } catch (error) {
       return Promise.reject(error);
     }
@@ -781,7 +779,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
       this.#draining ??=
         this.#closing ??
         watchedPromise(
-          new GracefulShutdown(this.#services, closeLimitOf(options) ?? drainTimeoutMs, this.#isWholeDeployment).drain(
+          new GracefulShutdown(this.#services, closeLimitOf(options) ?? drainTimeoutMs, this.#loneDirectory).drain(
             this,
           ),
           () => this.#services.drainHooks.awaited(),
@@ -872,6 +870,10 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /** Whether it is normal for this peer to be alone: it has a data directory, and no seeds or peers to look for. */
   get #isWholeDeployment(): boolean {
     return this.#traits.dataDirectory !== undefined && !this.#traits.hasContacts;
+  }
+
+  get #loneDirectory(): DataDirectory | undefined {
+    return this.#isWholeDeployment ? this.#traits.dataDirectory : undefined;
   }
 
   get #isDirectoryKnown(): boolean {

@@ -66,6 +66,11 @@ export interface Effects<Message, Event> {
    */
   isConnecting?(link: LinkId): boolean;
   /**
+   * Whether the other side's kernel has all that was sent on a link, so that it stays readable after this process has
+   * ended. False if the driver can't tell. The call may be slow.
+   */
+  hasArrived?(link: LinkId): boolean;
+  /**
    * How long the bytes of the current input may have waited unread, because this process was stalled. A driver needs to
    * measure that only while bulk data moves.
    */

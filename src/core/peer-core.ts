@@ -191,7 +191,10 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   /**
    * Direct fan-out, to change subscriptions and drain batches. Methods with `now` may set timers, but emit no events.
    */
-  get fanout(): Pick<DirectFanout, "subscribed" | "unsubscribed" | "propagateInterest" | "drain" | "hasUnconfirmed"> {
+  get fanout(): Pick<
+    DirectFanout,
+    "subscribed" | "unsubscribed" | "propagateInterest" | "drain" | "depositUnconfirmed"
+  > {
     return this.#components.fanout;
   }
 

@@ -7,6 +7,7 @@ import { type Address, isLoopback, splitAddress } from "../core/model/address.js
 import type { Contact } from "../core/model/identity.js";
 import type { PeerCore } from "../core/peer-core.js";
 import { onSharedNetwork } from "../net/addresses/shared-network.js";
+import { canReadToEnd } from "../net/connections/read-to-end.js";
 import { machineId, networkNamespace } from "../net/platform/machine.js";
 import type { Security } from "../net/security/security.js";
 import { DiskDirectory } from "../storage/data-directory/directory.js";
@@ -50,6 +51,7 @@ export class DirectoryPeers {
     this.directory = new DiskDirectory(open.processes, processName({ id: contact.id, epoch }), {
       network,
       secret: open.secret,
+      isDialedDirectly: this.#isDialedDirectly,
       profileKeeper: open.profileKeeper,
       entry: () => this.#entry(),
       knows: (name) => this.#knows(name),
@@ -147,6 +149,10 @@ export class DirectoryPeers {
     }
   }
 
+  get #isDialedDirectly(): boolean {
+    return this.#open.options.advertise === undefined;
+  }
+
   #entry(): ProcessEntry {
     const { core, security } = this.#peer;
     const { secrets = [] } = security ?? {};
@@ -161,6 +167,7 @@ export class DirectoryPeers {
       machine: machineId(),
       ips: this.#peer.ips(),
       isObserver: this.#open.options.observer === true,
+      readsToEnd: canReadToEnd && this.#isDialedDirectly,
     };
   }
 

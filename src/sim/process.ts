@@ -563,6 +563,15 @@ class ProcessEffects<Message, C extends Core<Message>, Event> implements Effects
     return end?.socket === "opening" && end.hasSentSyn;
   }
 
+  hasArrived(link: LinkId): boolean {
+    const { links, queue } = this.#world.tcp;
+    const end = links.get(link);
+    // The output of such a process may not have reached its own kernel yet.
+    if (end === undefined || this.#process.blocked || this.#process.work !== undefined) return false;
+    const isOpen = end.socket === "open" && end.other?.socket === "open";
+    return isOpen && end.unacknowledged === undefined && end.waitingBytes === 0 && end.lastArrival <= queue.now;
+  }
+
   stalledMs(): number {
     return this.#process.stalledMs;
   }

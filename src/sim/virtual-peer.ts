@@ -119,6 +119,7 @@ function effectsOn(
     close: (link) => effects.close(link),
     notify: (event) => effects.notify(event),
     isConnecting: (link) => effects.isConnecting!(link),
+    hasArrived: (link) => effects.hasArrived!(link),
     stalledMs: () => effects.stalledMs!(),
     meetings: effects.meetings,
     fragments: effects.fragments,

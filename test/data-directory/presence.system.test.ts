@@ -81,18 +81,21 @@ describe.runIf(process.platform !== "win32")("a busy service", () => {
     await prints("changed");
   });
 
-  test.each(["prices", "unread"])("fails a short drain only if it reads the topic: %s", async (topic) => {
-    const { dataDir, child } = await startService();
-    const script = closedAtEnd(await createPeer({ dataDir }));
-    await script.request("price", "");
-    child.kill("SIGSTOP");
-    await script.publish(topic, "changed");
-    const outcome = await script.drain({ timeoutMs: 1_000 }).then(
-      () => "resolved",
-      ({ message }) => message,
-    );
-    expect(outcome).toContain(topic === "prices" ? "they may be lost" : "resolved");
-  });
+  test.each(["prices", "unread"])(
+    "fails the short drain of a large backlog only if it reads the topic: %s",
+    async (topic) => {
+      const { dataDir, child } = await startService();
+      const script = closedAtEnd(await createPeer({ dataDir }));
+      await script.request("price", "");
+      child.kill("SIGSTOP");
+      await Promise.all(Array.from({ length: 16 }, () => script.publish(topic, new Uint8Array(500_000))));
+      const outcome = await script.drain({ timeoutMs: 1_000 }).then(
+        () => "resolved",
+        ({ message }) => message,
+      );
+      expect(outcome).toContain(topic === "prices" ? "they may be lost" : "resolved");
+    },
+  );
 
   test("that exceeds its maxPauseMs loses its queues, and messages are rejected until it has ended", async () => {
     const { dataDir, child } = await startService(1_000);

@@ -37,6 +37,32 @@ describe("a test peer with a dataDir", () => {
     expect(existsSync("virtual-data")).toBe(false);
   });
 
+  test("drains before its timeout while a frozen subscriber has yet to read its last message", async () => {
+    const network = await start({ peers: 2, dataDir: "data" });
+    const [api, worker] = network.peers as [Peer, Peer];
+    const heard: string[] = [];
+    worker.listen("news", (message) => void heard.push(message.text()));
+    await network.advance(1_000);
+    network.freeze(worker);
+    await network.until(api.publish("news", "last"));
+    const begunAt = network.now;
+    await network.until(api.drain({ timeoutMs: 20_000 }));
+    expect(network.now - begunAt).toBeLessThan(10_000);
+    network.thaw(worker);
+    await network.advance(5_000);
+    expect(heard).toEqual(["last"]);
+  });
+
+  test("fails its drain if the last message has not reached the subscriber", async () => {
+    const network = await start({ peers: 2, dataDir: "data" });
+    const [api, worker] = network.peers as [Peer, Peer];
+    worker.listen("news", () => {});
+    await network.advance(1_000);
+    network.partition([api], [worker]);
+    api.publish("news", "last").catch(() => {});
+    await expect(network.until(api.drain({ timeoutMs: 1_000 }))).rejects.toThrow("they may be lost");
+  });
+
   test("publishes while it is alone", async () => {
     const network = await start({ peers: 1, dataDir: "data" });
     const heard: string[] = [];

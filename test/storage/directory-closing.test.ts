@@ -72,6 +72,7 @@ test("a directory that is closed while it is being restored leaves no socket and
     entry: () => ({ name: "self" }) as ProcessEntry,
     knows: () => false,
     isLinkedTo: () => false,
+    isDialedDirectly: true,
     hasUnmetElders: () => false,
     meet() {},
     connect() {},

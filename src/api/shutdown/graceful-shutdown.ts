@@ -1,5 +1,7 @@
 /** The steps of `drain` and `close`: what a peer waits for before it leaves. */
 
+import type { PeerProcess } from "../../core/session/remote-process.js";
+import { type DataDirectory, processName } from "../data-directory.js";
 import { HearsayError } from "../errors.js";
 import type { CloseOptions } from "../options/call-options.js";
 import type { PeerServices } from "../peer-services.js";
@@ -17,6 +19,12 @@ const callersTimeoutMs = 5_000;
 
 /** A backlog may never empty, so the drain moves on if it has not shrunk for this long. */
 const stallMaxMs = 3_000;
+
+/**
+ * The time for the last messages to reach the kernel of a busy subscriber, even if the timeout is used up. Linux delays
+ * a TCP acknowledgement by up to 200 ms.
+ */
+const depositMinMs = 250;
 
 /** How often a long drain tells the logger what it is waiting for. */
 const reportIntervalMs = 5_000;
@@ -38,11 +46,11 @@ export class GracefulShutdown {
   readonly #services: PeerServices;
   /** What remains of the caller's timeout. Undefined if none was given, and each step then uses its own default. */
   #remainingMs: number | undefined;
-  readonly #isWholeDeployment: boolean;
+  readonly #loneDirectory: DataDirectory | undefined;
 
-  /** @param isWholeDeployment - whether the only other peers are the processes of a data directory */
-  constructor(services: PeerServices, limitMs: number | undefined, isWholeDeployment: boolean) {
-    this.#isWholeDeployment = isWholeDeployment;
+  /** @param loneDirectory - the peer's data directory, if its processes are the only other peers */
+  constructor(services: PeerServices, limitMs: number | undefined, loneDirectory: DataDirectory | undefined) {
+    this.#loneDirectory = loneDirectory;
     this.#runner = services.schedule.runner;
     this.#services = services;
     this.#remainingMs = limitMs;
@@ -121,7 +129,7 @@ export class GracefulShutdown {
         // No default timeout is needed here, because a map flush times out by itself.
         if (maps.isUsed) await maps.close((isDone) => this.#waitUntil(isDone, Number.POSITIVE_INFINITY));
         if (this.#unacked > 0) await this.#flushMessages();
-        if (this.#hasStrandedMessages) await this.#awaitBusySubscribers();
+        if (this.#loneDirectory !== undefined) await this.#awaitBusySubscribers(this.#loneDirectory);
         // Deliver the replies that have already arrived, or their calls would be rejected with `closed`.
         if (schedule.queue.isBehind) await this.#finishListeners();
       }
@@ -245,22 +253,19 @@ export class GracefulShutdown {
   }
 
   /**
-   * Whether published messages exist only in this process, and would be lost when it ends. With a data directory,
-   * `publish` resolves even while all other processes are too busy to acknowledge, so that a stalled worker does not
-   * make an API server fail.
+   * With a data directory, `publish` resolves even while all other processes are too busy to acknowledge, so that a
+   * stalled worker does not make an API server fail. Such messages must not end with this process. So this waits until
+   * they are acknowledged, or are in the receive buffers of subscribers that are certain to read them.
    */
-  get #hasStrandedMessages(): boolean {
-    return (
-      this.#isWholeDeployment &&
-      !this.#services.schedule.isEnded &&
-      this.#runner.call((core) => core.fanout.hasUnconfirmed)
-    );
-  }
-
-  async #awaitBusySubscribers(): Promise<void> {
-    const { drainHooks } = this.#services;
-    await this.#waitUntil(() => !this.#hasStrandedMessages, stepTimeoutMs);
-    if (!this.#hasStrandedMessages) return;
+  async #awaitBusySubscribers(directory: DataDirectory): Promise<void> {
+    const { drainHooks, schedule } = this.#services;
+    const readsToEnd = (process: PeerProcess): boolean => directory.readsToEnd(processName(process));
+    const areSafe = (): boolean =>
+      schedule.isEnded || this.#runner.call((core) => core.fanout.depositUnconfirmed(readsToEnd));
+    if (areSafe()) return;
+    if (this.#remainingMs !== undefined) this.#remainingMs = Math.max(this.#remainingMs, depositMinMs);
+    await this.#waitUntil(areSafe, stepTimeoutMs);
+    if (areSafe()) return;
     if (drainHooks.phase === "finished") drainHooks.fail(new HearsayError("timeout", strandedMessage));
     else this.#services.warn(strandedMessage);
   }

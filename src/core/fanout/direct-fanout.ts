@@ -11,7 +11,8 @@ import type { Batch, EpochId } from "../model/batch.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
 import { smallNetworkMax } from "../model/members.js";
 import type { Hello, InventoryList, Want } from "../model/message.js";
-import type { BroadcastSender } from "../session/broadcast-sender.js";
+import type { BroadcastSender, OutboundBatch } from "../session/broadcast-sender.js";
+import type { PeerProcess } from "../session/remote-process.js";
 import type { Session, SessionContext } from "../session/session.js";
 import type { SessionTable } from "../session/session-table.js";
 import type { Timer } from "../timing/timers.js";
@@ -155,13 +156,20 @@ export class DirectFanout {
     return count;
   }
 
-  /** Whether a batch without any ack is still queued for a subscriber, even a stalled one. */
-  get hasUnconfirmed(): boolean {
-    return [...this.#table.all].some(
-      ({ isPresent, broadcastOut, filter }) =>
-        isPresent &&
-        broadcastOut.queue.toArray().some(({ isAcked, frame }) => !isAcked && filter.reads(frame.batch.topics, true)),
-    );
+  /**
+   * Leaves the batches without any ack in the receive buffers of their subscribers, even of stalled ones.
+   *
+   * @param readsToEnd - whether a process reads its receive buffer even after the sender has ended
+   * @returns false if a subscriber would miss such a batch if this process ended now
+   */
+  depositUnconfirmed(readsToEnd: (process: PeerProcess) => boolean): boolean {
+    let areSafe = true;
+    for (const { isPresent, process, broadcastOut, filter } of this.#table.all) {
+      const isOwed = ({ isAcked, frame }: OutboundBatch): boolean => !isAcked && filter.reads(frame.batch.topics, true);
+      if (!isPresent || !broadcastOut.queue.toArray().some(isOwed)) continue;
+      if (!readsToEnd(process) || !broadcastOut.deposit()) areSafe = false;
+    }
+    return areSafe;
   }
 
   leave(now: number): void {

@@ -226,6 +226,20 @@ export class ConnectionPool {
     return connection !== undefined && this.#effects.isConnecting?.(connection.link) === true;
   }
 
+  /**
+   * Writes all queued frames of a connection, because a busy process sends no acks that would open the window.
+   *
+   * @returns whether they are in that process's receive buffer: see {@link Effects.hasArrived}
+   */
+  deposit({ link }: Pick<PooledConnection, "link">): boolean {
+    const connection = this.#connections.get(link);
+    // A connection with an undialable side may be relayed, and its bytes would only have reached the relay.
+    if (connection === undefined || this.isUndialable || connection.hello!.capabilities & undialableBit) return false;
+    connection.queue.flush(this.#clock.now);
+    if (connection.isCongested !== connection.wasCongested) this.#tendTimer.setBy(this.#clock.now);
+    return this.#effects.hasArrived?.(link) === true;
+  }
+
   /** See {@link Effects.stalledMs}. */
   get stalledMs(): number {
     return this.#effects.stalledMs?.() ?? 0;

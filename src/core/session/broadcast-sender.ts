@@ -127,6 +127,13 @@ export class BroadcastSender {
    */
   #unsureUpTo = 0;
   #askedUpTo = 0;
+  /** The last frame that is known to be in the reader's receive buffer. */
+  #depositedUpTo = 0;
+  /**
+   * Whether the reader has this process's record, or finds it ahead of the batches: it has acknowledged a batch, or has
+   * been a neighbor. Without that record, it discards the batches when the connection closes.
+   */
+  #isIntroduced = false;
   /** Unretained messages that were acknowledged or dropped. */
   #settledCount = 0;
   /** The unacknowledged `dropped` frame, and whether it was written on the current connection. */
@@ -252,6 +259,7 @@ export class BroadcastSender {
         this.#interest.request(now);
       if (!isRetained && !this.filter.isInterestKnown) this.#unsureUpTo = number;
     }
+    this.#isIntroduced ||= this.#context.io.neighbors.some(({ contact }) => contact.id === this.remote.process.id);
     const mayHold = !isDue && this.#knowsPublisher;
     if (isRetained) this.#knowsPublisher = true;
     else this.#lastUnretained = number;
@@ -309,6 +317,15 @@ export class BroadcastSender {
       const isShared = ageMs === 0 && heard === 0 && !wantsReceipt;
       this.#context.links.sendOnConnection(link, isShared ? frame : { ...frame, heard, ageMs, wantsReceipt });
     }
+  }
+
+  /** Pushes the queue into the reader's receive buffer, where it outlasts this process. @returns whether it is there */
+  deposit(): boolean {
+    const { link } = this.remote;
+    if (this.#depositedUpTo < this.#lastNumber && link !== undefined && this.#isIntroduced) {
+      if (this.#context.links.deposit(link) && this.queue.next === undefined) this.#depositedUpTo = this.#lastNumber;
+    }
+    return this.#depositedUpTo === this.#lastNumber;
   }
 
   /** Drops queued batches that the reader already has. With a backlog here, it may have fetched them elsewhere. */
@@ -407,6 +424,7 @@ export class BroadcastSender {
       if (!outbound.frame.isRetained) this.#settledCount += outbound.frame.batch.count;
       if (!outbound.isAcked) this.#context.observer.acked(now, outbound, this);
     }
+    this.#isIntroduced ||= queue.size < before;
     if (queue.size < before || knowsDrop) this.progressed(now);
   }
 

@@ -18,6 +18,8 @@ import type { StallWatch } from "../pacing/stall-watch.js";
 import { now } from "../platform/clock.js";
 import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.js";
 import { Fragmenter } from "./fragmenter.js";
+import type { KernelQueues } from "./kernel-queues.js";
+import { readToEnd } from "./read-to-end.js";
 import { answerToRetired, type Greeter, isRetiredPeer } from "./retired-releases.js";
 
 /** With this many bytes, messages are written at once, so that the kernel can begin to send. */
@@ -137,6 +139,7 @@ export class NativeConnection extends Connection {
     super(owner, socket, link, remote, isInbound);
     this.#owner = owner;
     this.#limits = limits;
+    readToEnd(socket);
     this.#writer.hasNoteFields = true;
     const fragments = {
       received: () => {
@@ -160,6 +163,11 @@ export class NativeConnection extends Connection {
 
   get queuedBytes(): number {
     return this.#writer.bytes + this.socket.writableLength;
+  }
+
+  /** See `Effects.hasArrived`. */
+  hasArrived(queues: KernelQueues): boolean {
+    return this.isOpen && this.queuedBytes === 0 && queues.hasArrived(this.socket);
   }
 
   /** Whether {@link isCongested} has changed since the last call. If so, the core must be notified. */

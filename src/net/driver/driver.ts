@@ -17,6 +17,7 @@ import { listen } from "../addresses/listen.js";
 import { OwnIp } from "../addresses/own-ip.js";
 import { remoteAddress } from "../addresses/socket-address.js";
 import type { AnyMessage, Connection } from "../connections/connection.js";
+import { KernelQueues } from "../connections/kernel-queues.js";
 import type { Refusal } from "../connections/refusals.js";
 import { RelaySockets } from "../connections/relay-sockets.js";
 import { FaultInjection, type FaultTarget } from "../faults/fault-injection.js";
@@ -261,6 +262,7 @@ export class Driver<C extends Core<AnyMessage>, Event> {
 
   #effects(): Effects<AnyMessage, Event> {
     const own: Dialect = this.#options.dialects?.includes("native") ? "native" : "classic";
+    const queues = new KernelQueues();
     return {
       dial: (address, dialect = own) => this.#dialer.dial(address, dialect),
       send: (link, message) => this.#table.byLink.get(link)?.send(message),
@@ -274,6 +276,7 @@ export class Driver<C extends Core<AnyMessage>, Event> {
       },
       notify: (event) => this.#owner.event(event),
       isConnecting: (link) => this.#table.byLink.get(link)?.isConnecting === true,
+      hasArrived: (link) => this.#table.native(link)?.hasArrived(queues) === true,
       stalledMs: () => this.#links.stalls.stalledMs,
       timingAcks: () => this.#links.stalls.timingAcks(),
       fragments: {

@@ -95,6 +95,10 @@ export class VirtualDirectory implements DataDirectory {
     return this.#volume.processes.get(process)?.maxPauseMs;
   }
 
+  readsToEnd(process: string): boolean {
+    return this.#volume.processes.has(process);
+  }
+
   connect(process: string, listener: ProcessListener): () => void {
     let isWanted = true;
     const later = (code: () => void): void => void this.#user.systemCall(1).then(() => isWanted && code());

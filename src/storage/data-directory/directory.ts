@@ -24,6 +24,8 @@ export interface DirectoryUser {
   /** The generated secret, if the peer uses it. */
   readonly secret: string | undefined;
   readonly profileKeeper: ProfileKeeper;
+  /** False if the peer advertises an address, where a proxy may accept its connections. */
+  readonly isDialedDirectly: boolean;
   /** The peer's entry. Its address and its secrets may change while it runs. */
   entry(): ProcessEntry;
   /** Whether the peer knows a process as a member of its network. */
@@ -156,6 +158,10 @@ export class DiskDirectory implements DataDirectory {
 
   get hasUnmetElders(): boolean {
     return this.#user.hasUnmetElders();
+  }
+
+  readsToEnd(process: string): boolean {
+    return this.#user.isDialedDirectly && this.#list.entryOf(process)?.readsToEnd === true;
   }
 
   pauseBeforeJob(): Promise<void> | undefined {

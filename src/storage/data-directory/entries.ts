@@ -28,6 +28,8 @@ export interface ProcessEntry extends Contact {
   readonly ips?: readonly string[];
   /** Whether the process is a tool, such as a CLI command. Release 0.7 leaves this out. */
   readonly isObserver?: boolean;
+  /** Whether it reads what a process has sent before it ended: see `readToEnd`. Releases up to 0.8 may lose that. */
+  readonly readsToEnd?: boolean;
 }
 
 /** The name of a process as its hidden entry spells it. */
