@@ -9,9 +9,9 @@ import { journalOf } from "../observe/peer-journal.js";
 import type { StartedPeer } from "../runtime/create-peer.js";
 import { exitAlone, exitInterrupted } from "./exit-codes.js";
 import { Failure } from "./failure.js";
-import { type ContactOptions, type Contacts, contactsText } from "./options/contacts.js";
+import { type ContactOptions, type Contacts, contactsText, type VisitorContacts } from "./options/contacts.js";
 import { type NativeOptions, startNative } from "./options/native-start.js";
-import { readVisitorContacts, type VisitorContacts } from "./options/visitor-contacts.js";
+import { readVisitorContacts } from "./options/visitor-contacts.js";
 import { type Output, type OutputOptions, withProgress } from "./terminal/output.js";
 import { type ShutdownSignal, takeTerminal } from "./terminal/shutdown-signal.js";
 

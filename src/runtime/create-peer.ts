@@ -22,7 +22,7 @@ import { batchPace } from "../net/pacing/batch-pace.js";
 import { isolated } from "../net/platform/async-context.js";
 import { now } from "../net/platform/clock.js";
 import { warnOfFakeTimers } from "../net/platform/fake-timers.js";
-import { nextTurn } from "../net/platform/next-turn.js";
+import { inNextTurn, nextTurn } from "../net/platform/next-turn.js";
 import { systemRandom } from "../net/platform/random.js";
 import { isConfined } from "../net/security/exposure.js";
 import { createIdentity, type Identity } from "../net/security/keys.js";
@@ -45,6 +45,7 @@ import { Joining } from "./joining.js";
 import { loadQueues } from "./load-queues.js";
 import { pauseWarning } from "./pause-warning.js";
 import { advertised, type PeerOptions, settingsOf, withEnvironment } from "./peer-options.js";
+import type { Placeholder } from "./placeholder.js";
 import { warnOfMisspelledVariables, warnOfOverriddenDirectory } from "./setup-warnings.js";
 
 const classicSide = bridgeWith((bytes) => createHash("sha256").update(bytes).digest("hex"));
@@ -97,12 +98,14 @@ export interface StartedPeer {
  *
  * @param watching - for code that watches the peer from outside of its application
  * @param isResident - whether the peer belongs to its data directory, as opposed to a tool that only visits it
+ * @param placeholder - has stood in for this peer in its data directory, and is withdrawn once the peer has joined
  * @throws HearsayError `bad-option`; {@link IdentityError}; {@link ListenError}
  */
 export async function startPeer(
   given: PeerOptions = {},
   watching: WatchOptions = {},
   isResident: boolean = !given.observer,
+  placeholder?: Placeholder,
 ): Promise<StartedPeer> {
   const open = given.dataDir === undefined ? undefined : await openDirectory(given.dataDir, given, isResident);
   const options = open?.options ?? given;
@@ -260,10 +263,12 @@ export async function startPeer(
     services,
   );
   const isOverloaded = now() - setupBegunAt > setupMaxMs;
+  if (placeholder !== undefined) services.schedule.whenEnded(placeholder.withdraw);
   const join = async () => {
+    const begunAt = performance.now();
     try {
       if (dataDirectory !== undefined) await dataDirectory.listen();
-      const contacts = directoryPeers && { contacts: directoryPeers.enter() };
+      const contacts = directoryPeers && { contacts: directoryPeers.enter(placeholder !== undefined) };
       const outcome = joining.wait(joinTimeoutMs, signal);
       driver.core.topics.hold();
       driver.call((core, at) => core.start(at, { seeds, peers, isOverloaded, ...contacts }));
@@ -276,7 +281,12 @@ export async function startPeer(
         if (holdsQueues) queueStorage.start?.(peer);
         await directoryPeers.awaitBusyElders();
       }
-      driver.callLater((core, at) => core.topics.release(at));
+      if (directoryPeers !== undefined) await directoryPeers.awaitPlaceholders(begunAt);
+      driver.callLater((core, at) => {
+        core.topics.release(at);
+        // An unretained message goes only to known subscribers, so the placeholder stays until they are known.
+        if (placeholder !== undefined) core.fanout.propagateInterest(at, () => inNextTurn(placeholder.withdraw));
+      });
       if (holdsQueues) queueStorage.start?.(peer);
     } catch (error) {
       await peer.close();

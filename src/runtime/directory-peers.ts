@@ -22,6 +22,8 @@ import type { OpenDirectory } from "./directory-options.js";
 const reportAtCheck = 4;
 const pollMs = 20;
 const redialMs = 1_000;
+/** A tool that runs but can't join must not keep the application from starting. */
+const placeholderMaxMs = 30_000;
 
 /** What {@link DirectoryPeers} needs from the local peer. */
 export interface DirectoryPeer {
@@ -43,6 +45,8 @@ export class DirectoryPeers {
   #strangers = new Map<string, number>();
   /** The running processes that started before this one, called its *elders*. Empty once this peer has joined them. */
   #unmet: readonly ProcessEntry[] = [];
+  /** The placeholders that this peer has found at its start. */
+  #placeholders: readonly ProcessEntry[] = [];
 
   constructor(open: OpenDirectory, peer: DirectoryPeer) {
     const { contact, epoch, network } = peer.core.self;
@@ -66,11 +70,13 @@ export class DirectoryPeers {
   /**
    * Lists this peer in the directory. Call it right before the core starts, which refuses connections until then.
    *
+   * @param hasPlaceholder - whether this peer has one itself. Two such peers must not wait for each other
    * @returns the peers to join through
    * @throws HearsayError `storage`; `bad-option` or `wrong-secret` if it can never reach the others
    */
-  enter(): Contact[] {
-    const others = this.directory.enter();
+  enter(hasPlaceholder: boolean): Contact[] {
+    const others = this.directory.enter().filter(({ isPlaceholder }) => !(isPlaceholder && hasPlaceholder));
+    this.#placeholders = others.filter(({ isPlaceholder }) => isPlaceholder);
     const { isLocal, options } = this.#open;
     // A tool without seeds or peers has nobody else to ask, and would only time out.
     const mustReachThem = isLocal || (options.observer === true && !options.seeds?.length && !options.peers?.length);
@@ -123,6 +129,24 @@ export class DirectoryPeers {
       if (performance.now() < dialAt) continue;
       dialAt = performance.now() + redialMs;
       if (await this.hasBusyElders()) for (const elder of this.#unmet) this.#connect(elder);
+    }
+  }
+
+  /**
+   * Waits until the tools behind the placeholders have joined. On an overloaded machine, that can take longer than the
+   * dials of the join. A tool that is suspended or killed stops renewing its heartbeat, which ends the wait too.
+   *
+   * @param begunAt - when the join has begun, by `performance.now()`
+   * @throws HearsayError `aborted` as a rejection
+   */
+  async awaitPlaceholders(begunAt: number): Promise<void> {
+    const { processes, options } = this.#open;
+    const isComing = (one: ProcessEntry): boolean =>
+      processes.entryOf(one.name) !== undefined && processes.remainingPauseMsOf(one) > 0;
+    const endsAt = begunAt + Math.min(placeholderMaxMs, options.joinTimeoutMs ?? placeholderMaxMs);
+    while (this.#placeholders.some(isComing) && performance.now() < endsAt) {
+      if (options.signal?.aborted) throw abortError(options.signal);
+      await sleep(pollMs);
     }
   }
 
@@ -199,6 +223,7 @@ export class DirectoryPeers {
   }
 
   #obstacleTo(other: ProcessEntry): HearsayError | undefined {
+    if (other.isPlaceholder) return undefined;
     const own = this.#entry();
     const isApart = own.namespace !== "" && other.namespace !== "" && own.namespace !== other.namespace;
     if (isApart && [own, other].some(({ address }) => isLoopback(splitAddress(address).ip))) {

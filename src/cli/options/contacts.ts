@@ -2,6 +2,7 @@
 import { existsSync, statSync } from "node:fs";
 import type { Address } from "../../core/model/address.js";
 import { environment } from "../../runtime/environment.js";
+import type { Placeholder } from "../../runtime/placeholder.js";
 import { usageFailure } from "../failure.js";
 
 /** Options that name seeds and peers. */
@@ -19,6 +20,14 @@ export interface Contacts {
   readonly peers: readonly Address[];
   /** The processes of this data directory are contacts too. */
   readonly dataDir?: string;
+}
+
+/** Where a visitor joins. */
+export interface VisitorContacts extends Contacts {
+  /** The network that the files of a replica's folder name, unless the user has named one. */
+  readonly network?: string | undefined;
+  /** Keeps the directory's first processes waiting until the visitor has joined them. */
+  readonly placeholder?: Placeholder | undefined;
 }
 
 const usualConfig = "config.txt";

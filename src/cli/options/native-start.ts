@@ -7,8 +7,8 @@ import { environment } from "../../runtime/environment.js";
 import { given } from "../../runtime/option-checks.js";
 import type { PeerOptions } from "../../runtime/peer-options.js";
 import { warnOfMisspelledVariables } from "../../runtime/setup-warnings.js";
+import type { VisitorContacts } from "./contacts.js";
 import { type SecretOptions, secretOf } from "./security.js";
-import type { VisitorContacts } from "./visitor-contacts.js";
 
 /** Options for the address and the settings of a peer. */
 export interface NativeOptions extends SecretOptions {
@@ -28,11 +28,17 @@ export interface NativeOptions extends SecretOptions {
 
 /** Starts to listen, and does not join yet. Throws like {@link startPeer}. */
 export function startNative(
-  contacts: VisitorContacts,
+  { placeholder, ...contacts }: VisitorContacts,
   options: NativeOptions,
   more: PeerOptions = {},
   isResident?: boolean,
 ): Promise<StartedPeer> {
+  warnOfMisspelledVariables(secretOf(options));
+  return startPeer({ ...peerOptionsOf(contacts, options), ...more }, {}, isResident, placeholder);
+}
+
+/** The options of a command's peer. */
+export function peerOptionsOf(contacts: Omit<VisitorContacts, "placeholder">, options: NativeOptions): PeerOptions {
   const { port, lastPort, advertise, network, service, history, tag: tags, observer, identity, preset } = options;
   const { maxPause: maxPauseMs = environment.maxPauseMs } = options;
   // With a data directory, a peer listens on loopback by default, where the directory's processes in other containers
@@ -40,8 +46,7 @@ export function startNative(
   const { host = contacts.dataDir === undefined ? undefined : environment.listen?.host } = options;
   const listen = given({ port, lastPort, host });
   const traits = given({ advertise, network, service, history, tags, observer, identity, preset, maxPauseMs });
-  warnOfMisspelledVariables(secretOf(options));
-  return startPeer({ ...given(contacts), listen, ...traits, ...secretOf(options), ...more }, {}, isResident);
+  return { ...given(contacts), listen, ...traits, ...secretOf(options) };
 }
 
 export { eventFields } from "../../observe/event-fields.js";

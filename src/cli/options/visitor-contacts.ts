@@ -3,29 +3,33 @@
  *
  * Starting a peer with `dataDir` makes that folder a data directory of the peer's network. A visiting command may have
  * the wrong network name, and the application that owns the folder could then no longer start. So a visitor joins only
- * a folder that already is a data directory.
+ * a folder that already is a data directory. Until then, it lists a {@link Placeholder} there.
  */
+import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { now } from "../../net/platform/clock.js";
 import { readVariable } from "../../net/platform/read-variable.js";
 import { DiskFolder } from "../../queue/internal.js";
+import type { PeerOptions } from "../../runtime/peer-options.js";
+import { Placeholder } from "../../runtime/placeholder.js";
 import { isDataDirectory } from "../../storage/data-directory/layout.js";
 import { exitAlone, exitInterrupted } from "../exit-codes.js";
 import { Failure, usageFailure } from "../failure.js";
 import { type Output, withProgress } from "../terminal/output.js";
 import type { ShutdownSignal } from "../terminal/shutdown-signal.js";
-import { type ContactOptions, type Contacts, hasAddresses, readAddresses, readSomeContacts } from "./contacts.js";
+import {
+  type ContactOptions,
+  hasAddresses,
+  readAddresses,
+  readSomeContacts,
+  type VisitorContacts,
+} from "./contacts.js";
+import { type NativeOptions, peerOptionsOf } from "./native-start.js";
 
 const pollIntervalMs = 100;
 
-/** Where a visitor joins. */
-export interface VisitorContacts extends Contacts {
-  /** The network that the files of a replica's folder name, unless the user has named one. */
-  readonly network?: string | undefined;
-}
-
 /** The flags that say where a visitor joins. */
-export type VisitorOptions = ContactOptions & { readonly network?: string };
+export type VisitorOptions = ContactOptions & NativeOptions;
 
 /** How a command treats a folder that no process has used yet. */
 export interface Visit {
@@ -45,9 +49,12 @@ export async function readVisitorContacts(options: VisitorOptions, visit: Visit)
   const folder = new DiskFolder(dataDir, { report() {} });
   if (folder.queues().length > 0) return replicaContacts(dataDir, folder, options);
   if (hasAddresses(addresses)) return addresses;
-  if (!visit.creates)
-    await withProgress(visit.output, `waiting for a process to use ${dataDir}`, firstUse(dataDir, visit));
-  return contacts;
+  if (visit.creates) return contacts;
+  const waiting = firstUse(dataDir, peerOptionsOf(contacts, options), visit);
+  return {
+    ...contacts,
+    placeholder: await withProgress(visit.output, `waiting for a process to use ${dataDir}`, waiting),
+  };
 }
 
 /** The contacts through which the replica of a folder has probably joined. @throws Failure if there are none */
@@ -70,9 +77,22 @@ export async function networkFor(folder: DiskFolder, { network }: VisitorOptions
   return network ?? (readVariable("HEARSAY_NETWORK")?.trim() ? undefined : await folder.network());
 }
 
-async function firstUse(path: string, { shutdown, waitMs }: Visit): Promise<void> {
-  for (const deadline = now() + waitMs; !isDataDirectory(path); await sleep(pollIntervalMs)) {
+/** Waits until a process uses the folder. @returns the placeholder that keeps that process waiting, if there is one */
+async function firstUse(
+  path: string,
+  options: PeerOptions,
+  { shutdown, waitMs }: Visit,
+): Promise<Placeholder | undefined> {
+  const deadline = now() + waitMs;
+  let placeholder = await Placeholder.list(path, options);
+  while (!isDataDirectory(path) || (placeholder?.isListed && !placeholder.hasCompany)) {
     if (shutdown.isRequested) throw new Failure(`stopped before a process had used ${path}`, exitInterrupted);
     if (now() >= deadline) throw new Failure(`no process uses the data directory ${path}`, exitAlone);
+    if (placeholder?.isListed === false && existsSync(path)) {
+      placeholder.withdraw();
+      placeholder = await Placeholder.list(path, options);
+    }
+    await sleep(pollIntervalMs);
   }
+  return placeholder;
 }

@@ -28,6 +28,8 @@ export interface ProcessEntry extends Contact {
   readonly ips?: readonly string[];
   /** Whether the process is a tool, such as a CLI command. Release 0.7 leaves this out. */
   readonly isObserver?: boolean;
+  /** Whether the entry stands in for a tool that has no peer yet: see `Placeholder`. */
+  readonly isPlaceholder?: boolean;
   /** Whether it reads what a process has sent before it ended: see `readToEnd`. Releases up to 0.8 may lose that. */
   readonly readsToEnd?: boolean;
 }

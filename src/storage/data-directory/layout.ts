@@ -112,6 +112,17 @@ export function mustOwn(path: string, subject: string, mayBeRoots: boolean): voi
   );
 }
 
+/**
+ * Whether a folder exists, and its application presumably runs as this process's user. A volume that belongs to root
+ * and that others may write to is meant for one of them.
+ */
+export function isOwnFolder(directory: string): boolean {
+  const [owner, user] = [ownerOf(directory), currentUser()];
+  if (owner === undefined || user === undefined) return owner !== undefined;
+  if (user !== 0) return owner === user || owner === 0;
+  return owner === 0 && ((statSync(directory, { throwIfNoEntry: false })?.mode ?? 0) & 0o022) === 0;
+}
+
 function ownerOf(path: string): number | undefined {
   try {
     return statSync(path).uid;

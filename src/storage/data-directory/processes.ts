@@ -71,7 +71,10 @@ export class ProcessList {
     for (const file of filesOf(name)) removeIfPossible(join(this.folder, file));
   }
 
-  /** The entries of the named processes that run on this machine. Entries of ended processes are removed. */
+  /**
+   * The entries of the named processes that run on this machine, without placeholders. Entries of ended processes are
+   * removed.
+   */
   async running(names: readonly string[] = this.names()): Promise<ProcessEntry[]> {
     const entries = await Promise.all(
       names.map(async (name) => {
@@ -80,7 +83,7 @@ export class ProcessList {
         return verdict === "ended" || verdict === "elsewhere" ? undefined : this.entryOf(name);
       }),
     );
-    return entries.filter((entry) => entry !== undefined);
+    return entries.filter((entry): entry is ProcessEntry => entry !== undefined && !entry.isPlaceholder);
   }
 
   /**
