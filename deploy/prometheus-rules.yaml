@@ -15,8 +15,8 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} is not part of its network"
-          description: "/readyz tells why: it has not found its network, is draining, or has an expired certificate."
+          summary: "{{ $labels.instance }} is not ready"
+          description: "/readyz tells why: it has not found its network, is becoming a voter, is draining, or has an expired certificate."
       - alert: HearsayMessagesLost
         # increase() does not see what a new peer has lost before its first scrape.
         expr: >-
@@ -67,19 +67,35 @@ groups:
           summary: "A neighbor of {{ $labels.instance }} reads too slowly"
       # The leader of a queue reports its state. Dropping the instance keeps an alert firing when the leader changes.
       - alert: HearsayQueueUnavailable
+        # The last part is for a queue that no target reports any more. Unlike a deleted queue, it has vanished together
+        # with its leader's process. That shows only for two minutes, so the alert then keeps itself active, for a week.
         expr: >-
           max by (job, queue) (hearsay_queue_missing_copies) > 0
           or min by (job, queue) (hearsay_queue_has_leader) == 0
+          or label_replace(
+            max by (job, queue) (
+              (hearsay_queue_voters offset 2m unless on (job, instance) hearsay_build_info)
+              or ALERTS{alertname="HearsayQueueUnavailable", cause="vanished"}
+            ) and on (job, queue) last_over_time(hearsay_queue_voters[7d])
+            unless on (job, queue) hearsay_queue_has_leader,
+            "cause", "vanished", "", ""
+          )
         for: 2m
         labels: { severity: critical }
         annotations:
           summary: "The queue {{ $labels.queue }} has too few replicas to accept jobs"
       - alert: HearsayQueueVoterMissing
-        expr: max by (job, queue) (hearsay_queue_missing_voters and hearsay_queue_needs_majority == 1) > 0
+        # A voter that has left for good may be dropped from the list, and is then no longer counted as missing.
+        expr: >-
+          max by (job, queue) (
+            (hearsay_queue_missing_voters > 0 or hearsay_queue_failures_tolerated == 0)
+            and hearsay_queue_needs_majority == 1
+          )
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The queue {{ $labels.queue }} lacks {{ $value }} of its voters"
+          summary: "The queue {{ $labels.queue }} has lost a voter"
+          description: "hearsay queue status shows how many more failures it survives."
       - alert: HearsayQueueBacklog
         expr: >-
           max by (job, queue) (hearsay_queue_oldest_waiting_seconds) > 600

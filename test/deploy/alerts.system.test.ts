@@ -57,6 +57,22 @@ const healthy: Series = {
   'up{job="other",instance="a"}': always(0),
 };
 
+/** Kubernetes removes the target of a deleted pod, so not even `up` is left of it. */
+const leaderVanishes: Series = {
+  [of("a", "up")]: ending,
+  [of("a", "hearsay_build_info", ',kind="peer"')]: ending,
+  [queue("has_leader")]: ending,
+  [queue("missing_copies")]: "0+0x9 stale",
+  [queue("voters")]: "3+0x9 stale",
+};
+const ledByB = (missingVoters: number): Series => ({
+  [queue("has_leader", "b")]: always(1),
+  [queue("voters", "b")]: "_x10 3+0x180",
+  [queue("needs_majority", "b")]: "_x10 1+0x180",
+  [queue("missing_voters", "b")]: `_x10 ${always(missingVoters)}`,
+  [queue("failures_tolerated", "b")]: `_x10 ${always(1 - missingVoters)}`,
+});
+
 /** What differs from a healthy network, and the only alert that fires at these minutes. */
 const cases: readonly (readonly [
   name: string,
@@ -136,6 +152,42 @@ const cases: readonly (readonly [
     { [queue("missing_voters")]: always(1), [queue("needs_majority")]: always(1) },
     "HearsayQueueVoterMissing",
     [10, 20],
+  ],
+  [
+    "the list of voters has shrunk",
+    {
+      [queue("missing_voters")]: always(0),
+      [queue("failures_tolerated")]: always(0),
+      [queue("needs_majority")]: always(1),
+    },
+    "HearsayQueueVoterMissing",
+    [10, 20],
+  ],
+  [
+    "one machine is the whole deployment",
+    { [queue("voters")]: always(1), [queue("failures_tolerated")]: always(0), [queue("needs_majority")]: always(0) },
+    undefined,
+    [20],
+  ],
+  [
+    "the leader's target vanishes, and its voter stays away",
+    { ...leaderVanishes, ...ledByB(1) },
+    "HearsayQueueVoterMissing",
+    [20, 180],
+  ],
+  ["the leader's target vanishes in a rollout", { ...leaderVanishes, ...ledByB(0) }, undefined, [11, 13, 30]],
+  ["the targets of all voters vanish", leaderVanishes, "HearsayQueueUnavailable", [13, 30, 180]],
+  [
+    "all voters come back as other targets",
+    { ...leaderVanishes, [queue("has_leader", "b")]: "_x20 1+0x20" },
+    undefined,
+    [20, 30],
+  ],
+  [
+    "a queue is deleted, and its leader's target vanishes later",
+    { ...leaderVanishes, [of("a", "hearsay_build_info", ',kind="peer"')]: "1+0x19 stale" },
+    undefined,
+    [13, 23, 180],
   ],
   [
     "a voter reboots",
