@@ -14,6 +14,7 @@ import { peerEvents, peerMessages } from "./peer-events.js";
 import { countsOf, type NameOf, pagesOf, peerRefOf } from "./peer-pages.js";
 import { RequestFailure } from "./request-failure.js";
 import type { AnswersAnswer, AskRequest, PublishedAnswer, PublishRequest } from "./schemas.js";
+import { SeatReadiness } from "./seat-readiness.js";
 import { certificateFaults, type Subject, type WriteRequest } from "./subject.js";
 
 /** Before a write, the peer waits at most this long for the current entries of the map. */
@@ -21,10 +22,24 @@ const readyMaxMs = 5_000;
 /** The timeout for a report. It is long because busy machines answer late, and their reports matter. */
 const reportMaxMs = 15_000;
 
-/** Adapts a peer to the interface that the admin endpoint serves. */
-export function peerSubject({ peer, watch }: Pick<StartedPeer, "peer" | "watch">): Subject {
+/**
+ * Adapts a peer to the interface that the admin endpoint serves.
+ *
+ * @param notStarted - the reasons why the program around the peer is not ready yet
+ */
+export function peerSubject(
+  { peer, watch }: Pick<StartedPeer, "peer" | "watch">,
+  notStarted: () => string[] = () => [],
+): Subject {
   const pages = pagesOf(peer, watch);
   const customMetrics = customMetricsOf(peer);
+  const seats = SeatReadiness.of(peer);
+  const notReady = (): string[] => {
+    const reasons = [...notInNetwork(peer, watch), ...notStarted()];
+    return reasons.length > 0 ? reasons : seats.notReady();
+  };
+  // The wait for a seat begins now if it can, so that a scrape need not begin it.
+  notReady();
   return {
     kind: "peer",
     customMetrics,
@@ -39,17 +54,9 @@ export function peerSubject({ peer, watch }: Pick<StartedPeer, "peer" | "watch">
       startedAt: watch.epoch,
       actions: ["publish", "ask", "set", "delete"],
     }),
-    notReady() {
-      if (watch.isEnded) return ["it is closed"];
-      if (peer.isDraining) return ["it is draining"];
-      const faults = certificateFaults(watch.certificateExpiresAt);
-      if (!watch.isJoined) return [...faults, "it has not joined yet"];
-      // A peer that is alone may be the last running instance, so it stays ready. But a peer that has never reached its
-      // configured contacts is misconfigured.
-      const { hasContacts }: ExtensionHooks = Reflect.get(peer, extensionKey);
-      return hasContacts && peer.isAlone && !watch.inspection.hasFoundNetwork
-        ? [...faults, "no other peer can be reached"]
-        : faults;
+    notReady,
+    async settleReadiness() {
+      if (notReady().length > 0) await seats.settle();
     },
     counters() {
       const { messages, bytes } = watch.inspection.kept;
@@ -81,6 +88,19 @@ export function peerSubject({ peer, watch }: Pick<StartedPeer, "peer" | "watch">
     listen: (emit) => peerEvents(peer, watch, pages.who, emit),
     listenToMessages: (emit) => peerMessages(peer, pages.who, emit),
   };
+}
+
+function notInNetwork(peer: Peer, watch: StartedPeer["watch"]): string[] {
+  if (watch.isEnded) return ["it is closed"];
+  if (peer.isDraining) return ["it is draining"];
+  const faults = certificateFaults(watch.certificateExpiresAt);
+  if (!watch.isJoined) return [...faults, "it has not joined yet"];
+  // A peer that is alone may be the last running instance, so it stays ready. But a peer that has never reached its
+  // configured contacts is misconfigured.
+  const { hasContacts }: ExtensionHooks = Reflect.get(peer, extensionKey);
+  return hasContacts && peer.isAlone && !watch.inspection.hasFoundNetwork
+    ? [...faults, "no other peer can be reached"]
+    : faults;
 }
 
 /**

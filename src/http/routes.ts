@@ -34,7 +34,8 @@ const health: readonly Route[] = [
     summary: "Whether it is ready: 200, or 503 with the reasons. Needs no token.",
     answer: schemas.readinessSchema,
     statuses: [503],
-    run({ services }) {
+    async run({ services }) {
+      await services.subject.settleReadiness?.();
       const reasons = services.subject.notReady();
       const isReady = reasons.length === 0;
       return { status: isReady ? 200 : 503, body: { isReady, reasons } };
@@ -52,7 +53,8 @@ const readings: readonly Route[] = [
     kinds: everybody,
     summary: "The peer, seed or network of this endpoint, and its state.",
     answer: schemas.selfSchema,
-    run({ services: { subject, version } }) {
+    async run({ services: { subject, version } }) {
+      await subject.settleReadiness?.();
       const notReady = subject.notReady();
       const isReady = notReady.length === 0;
       return { kind: subject.kind, version, ...subject.self(), now: now(), isReady, notReady };

@@ -111,6 +111,8 @@ export interface Subject {
   self(): Omit<SelfAnswer, "version" | "now" | "isReady" | "notReady" | "kind">;
   /** The reasons why the subject is not ready. Empty if it is ready. */
   notReady(): string[];
+  /** Resolves when {@link notReady} is worth reading. It takes less than a second. */
+  settleReadiness?(): Promise<void>;
   counters(): CountersAnswer;
   /** The living native peers, in order of start; frozen ones come last. */
   peers(): PeerPages[];

@@ -19,6 +19,12 @@ export function addressesOf(voters: readonly Pick<VoterStatus, "address">[]): st
     .join(", ");
 }
 
+/** Names services, as in `services "api", "worker"`. Undefined if there are none. */
+export function servicesText(services: readonly string[] = []): string | undefined {
+  if (services.length === 0) return undefined;
+  return `${services.length === 1 ? "service" : "services"} ${services.map((name) => JSON.stringify(name)).join(", ")}`;
+}
+
 /** How many more failures a queue tolerates, as text that completes "the queue survives …". */
 export function toleranceText({ failuresTolerated }: VotingStatus): string {
   return failuresTolerated === 0 ? "no further failure" : counted(failuresTolerated, "more failure");
@@ -33,18 +39,28 @@ export function lostMajorityText({ name, voting }: QueueStatus): string | undefi
 }
 
 /**
- * Reports a queue that has a majority, but not all of its voters. Queues that need no majority are never reported:
+ * Reports a queue that has a majority, but has lost a voter. Queues that need no majority are never reported:
  * their replicas may have been scaled down on purpose, and the report would then never clear.
  */
 export function missingVoterOf({ voting }: QueueStatus): Trouble<"missing-voter"> | undefined {
   if (!voting?.needsMajority || !voting.hasMajority) return undefined;
   const missing = missingVoters(voting);
-  if (missing.length === 0) return undefined;
+  if (missing.length === 0) return shrunkListOf(voting);
   return {
     cause: "missing-voter",
     text: `runs without ${missing.length} of its ${voting.voters.length} voters (last seen at ${addressesOf(missing)}), and survives ${toleranceText(voting)}`,
     remedy: missing.some(({ isPresent }) => isPresent)
       ? "look for full disks in the voters' logs, and start any machine that is down"
       : "start each missing machine again, or start a new one with an empty data directory, which takes its place",
+  };
+}
+
+/** A voter that has left for good is dropped from the list, and so no longer shows as missing. */
+function shrunkListOf({ voters }: VotingStatus): Trouble<"missing-voter"> | undefined {
+  if (voters.length >= 3) return undefined;
+  return {
+    cause: "missing-voter",
+    text: `has only ${counted(voters.length, "voter")} left (at ${addressesOf(voters)}), and survives no further failure`,
+    remedy: "start more machines with data directories, until there are three",
   };
 }

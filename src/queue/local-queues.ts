@@ -13,6 +13,8 @@ export interface Registry<Entry> {
   /** Whether this process has ever run jobs, or offered to. */
   hasWorked: boolean;
   onFirstWorker?: () => void;
+  /** Set if the peer stores the queues of a data directory: see `DirectoryStorage.awaitSeats`. */
+  awaitSeats?: () => Promise<void> | undefined;
 }
 
 /** The open queues of a peer. The first call creates the registry. */

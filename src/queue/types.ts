@@ -278,6 +278,13 @@ export interface ReplicaStatus {
    * Each is listed until it is moved or deleted.
    */
   readonly damagedFiles?: readonly string[] | undefined;
+  /** The services of its data directory, or else that of its peer, sorted. Left out if there is none. */
+  readonly services?: readonly string[] | undefined;
+  /**
+   * Set for a data directory that is about to count as a voter: it is being filled or added, or the leader has yet to
+   * decide whether it needs it.
+   */
+  readonly awaitsSeat?: boolean | undefined;
 }
 
 /** A copy whose vote counts. */
@@ -289,6 +296,8 @@ export interface VoterStatus {
   readonly isPresent: boolean;
   /** Why it can't store the queue, although it runs. */
   readonly error?: string | undefined;
+  /** See {@link ReplicaStatus.services}. Left out while it is missing. */
+  readonly services?: readonly string[] | undefined;
 }
 
 /** Who votes in a queue, and how safe that makes it. */

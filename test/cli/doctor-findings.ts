@@ -15,7 +15,10 @@ export async function diagnosisOf(doctor: Running): Promise<Diagnosis> {
   const exitCode = await doctor.exit();
   expect(doctor.stderr()).toBe("");
   const findings = doctor.events().filter(({ event }) => event === "finding");
-  const faults = findings.filter(({ status }) => status === "problem" || status === "warning");
+  const faults = findings
+    .filter(({ status }) => status === "problem" || status === "warning")
+    // Whether the tests' temporary folders are on a lasting disk depends on the machine. `text` has that warning.
+    .filter(({ cause }) => cause !== "temporary-directory");
   // A command that crashes without a word reports no problems either.
   expect(findings).not.toEqual([]);
   expect(exitCode).toBe(faults.some(({ status }) => status === "problem") ? 1 : 0);

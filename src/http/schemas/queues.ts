@@ -19,11 +19,14 @@ const state = z.enum(["waiting", "delayed", "running", "completed", "failed", "d
 const queue = boundedName.describe("name of the queue");
 const perS = z.number().min(0).nullable();
 
+const servicesSchema = z.array(z.string()).readonly().optional();
+
 const voterSchema = z.object({
   id: z.string().describe("id of the copy, which outlasts restarts and changes of address"),
   address: z.string().describe("where it runs, or was last seen"),
   isPresent: z.boolean(),
   error: z.string().optional().describe("why it can't store the queue, although it runs"),
+  services: servicesSchema.describe("the services that it belongs to, if it is present and has any"),
 });
 
 const votingSchema = z.object({
@@ -65,6 +68,8 @@ export const queueStatusSchema = z
           .readonly()
           .optional()
           .describe("the copies of its file that were set aside as damaged"),
+        services: servicesSchema.describe("the services of its data directory, or else that of its peer"),
+        awaitsSeat: z.boolean().optional().describe("it is a data directory that is about to count as a voter"),
       }),
     ),
   })

@@ -1,6 +1,6 @@
 /** The queues of a peer's data directory: which ones it stores, with which options, and who holds their files. */
 
-import type { DataDirectory } from "../../api/data-directory.js";
+import { type DataDirectory, processName } from "../../api/data-directory.js";
 import { closedError, HearsayError } from "../../api/errors.js";
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
@@ -13,6 +13,7 @@ import { defaultLimits } from "../options.js";
 import { DirectoryCopies } from "./directory-copies.js";
 import { Holder } from "./holder.js";
 import { mergedOptions, type ProcessTraits, type Published, type ReplicaOptions, Requests } from "./requests.js";
+import { awaitSeat } from "./seat-wait.js";
 import { type Interest, needsReplicas, type QueueFacts, type StoragePolicy, StoredQueues } from "./stored-queues.js";
 
 /** A process that has run for this long is assumed to be a service, and not a short-lived script. */
@@ -22,6 +23,9 @@ const settledMs = 5_000;
  * that are known.
  */
 const openMaxMs = 30_000;
+/** How long readiness waits to learn which queues the network has. */
+const requestsMaxMs = 10_000;
+const lateRequestsMaxMs = 3_000;
 /** The symbol is global, because a process may load several copies of this module. */
 const storageKey = Symbol.for("hearsay.queues.directory");
 const optOutKey = Symbol.for("hearsay.queues.directory.opted-out");
@@ -45,6 +49,8 @@ export class DirectoryStorage implements StoragePolicy {
   /** The replaced holders that are still members, and that this process has checked. */
   #checked = new Set<string>();
   #isSettled = false;
+  /** Whether the peer had found no other when it first read the requests. */
+  #wasAlone: boolean | undefined;
 
   /** @returns undefined if the peer has no directory, or has not begun to store its queues */
   static of(peer: Peer): DirectoryStorage | undefined {
@@ -101,9 +107,13 @@ export class DirectoryStorage implements StoragePolicy {
     const publish = (): void => this.publishTraits();
     publish();
     registryOf(peer).onFirstWorker = publish;
+    registryOf(peer).awaitSeats = () => this.awaitSeats();
     peer.onDrain(publish);
     requests.onChange((queues) => this.#passErrorsOn(queues));
     requests.onChange(() => this.#checkReplacedHolders());
+    requests.onChange(() => {
+      this.#wasAlone ??= peer.isAlone;
+    });
     if (hooks.peer(peer.id)!.isObserver) return;
     hooks.schedule.after(settledMs, () => {
       this.#isSettled = true;
@@ -161,6 +171,41 @@ export class DirectoryStorage implements StoragePolicy {
     return !holder.changes.isEnded;
   }
 
+  /**
+   * Waits until the directory votes in each working queue that wants it as a voter. Never rejects.
+   *
+   * @returns undefined for a peer without seeds or peers, which joins no other machine
+   */
+  awaitSeats(): Promise<void> | undefined {
+    return this.#hooks.hasContacts ? this.#awaitSeats() : undefined;
+  }
+
+  async #awaitSeats(): Promise<void> {
+    const [peer, hooks, requests] = [this.#peer, this.#hooks, this.#requests];
+    const requestsOf = (queue: string): QueueFacts["requests"] => requests.byQueue.get(queue) ?? [];
+    const directory = {
+      stores: (queue: string): boolean =>
+        this.interestIn({ requests: requestsOf(queue) }) === "wanted" && this.errorOf(queue) === undefined,
+      hasPeer: (id: string): boolean => {
+        const state = hooks.peer(id);
+        return state !== undefined && this.#isLocal({ id, process: processName(state) });
+      },
+    };
+    const awaited = new Set<string>();
+    const others = (): string[] =>
+      [...requests.byQueue.keys()].filter((queue) => !awaited.has(queue) && this.#isUsedElsewhere(requestsOf(queue)));
+    const { changes } = this.#holder;
+    await changes.until(() => requests.isReady, requestsMaxMs);
+    // The initial sync ends when a peer finds itself alone, so nothing tells a late joiner when it has all requests.
+    if (this.#wasAlone && !peer.isAlone) await changes.until(() => others().length > 0, lateRequestsMaxMs);
+    // More requests may arrive meanwhile, but an application may also never stop creating queues.
+    for (let pass = 0; pass < 2 && !changes.isEnded; pass++) {
+      const queues = others();
+      for (const queue of queues) awaited.add(queue);
+      await Promise.all(queues.map((queue) => awaitSeat(peer, hooks, queue, directory)));
+    }
+  }
+
   /** Whether the directory has a file for a queue, even if no process has it open now. */
   hasFile(queue: string): boolean {
     return this.#folder.queues().includes(queue);
@@ -172,7 +217,7 @@ export class DirectoryStorage implements StoragePolicy {
     return this.#holder.failure ?? requests.find((request) => request.error && this.#isLocal(request))?.error;
   }
 
-  interestIn({ requests }: QueueFacts): Interest {
+  interestIn({ requests }: Pick<QueueFacts, "requests">): Interest {
     const uses = requests.filter((request) => this.#isLocal(request)).map(({ use }) => use);
     if (uses.includes("wanted")) return "wanted";
     if (uses.includes("declined")) return "declined";
@@ -238,6 +283,11 @@ export class DirectoryStorage implements StoragePolicy {
     return this.#isListed.get(process)!;
   }
 
+  /** Whether a process outside the directory stores a queue, or has it open. */
+  #isUsedElsewhere(requests: QueueFacts["requests"]): boolean {
+    return requests.some((request) => needsReplicas(request) && !this.#isLocal(request));
+  }
+
   #siblings(): Published<ProcessTraits>[] {
     return this.#requests.processes.filter((one) => one.id !== this.#peer.id && this.#isLocal(one));
   }
@@ -250,6 +300,8 @@ export class DirectoryStorage implements StoragePolicy {
   #needsHandover(): boolean {
     const siblings = this.#siblings();
     if (siblings.some(({ isLeaving }) => !isLeaving)) return false;
+    // Dedicated replicas are observers, and so are found only by their requests.
+    for (const requests of this.#requests.byQueue.values()) if (this.#isUsedElsewhere(requests)) return true;
     const present = this.#peer.peers({ where: { status: ["alive", "suspect"], dialect: "native", isObserver: false } });
     return present.some(({ isSelf, id }) => !isSelf && !siblings.some((sibling) => sibling.id === id));
   }

@@ -31,6 +31,7 @@ import { Ranges } from "./commands/ranges.js";
 import { EventSource } from "./event-source.js";
 import { JobWriter } from "./job-writer.js";
 import { Limits } from "./limits.js";
+import { awaitsSeat, withServices } from "./replica-status.js";
 import { Retainer } from "./retention.js";
 import { Scheduler } from "./scheduler.js";
 
@@ -253,11 +254,13 @@ export class Leader implements Term {
     const { evicted, ...totals } = this.totals;
     const replicas = this.group.replicas.map(({ name, id, address, replica }): ReplicaStatus => {
       const link = this.#replication.linkTo(name);
-      const { hasFile, damagedFiles } = replica;
+      const { hasFile, damagedFiles, services } = replica;
       const isDraining = link === undefined ? this.replica.state !== "serving" : replica.isDraining;
       const role = link === undefined ? "leader" : link.isSynced || link.copyPlan === "hold" ? "follower" : "standby";
       const isSynced = link?.isHealthy ?? journal?.error === undefined;
-      return { id, address, role, hasFile, isSynced, isDraining, ...(damagedFiles && { damagedFiles }) };
+      const isAwaiting = link !== undefined && awaitsSeat(link, this.#replication, this.#placement.voters);
+      const optional = { ...(damagedFiles && { damagedFiles }), ...(services && { services }) };
+      return { id, address, role, hasFile, isSynced, isDraining, ...optional, ...(isAwaiting && { awaitsSeat: true }) };
     });
     return {
       name: this.group.queue,
@@ -276,7 +279,7 @@ export class Leader implements Term {
       copies,
       missingCopies: this.#replication.missingCopies,
       replicas,
-      ...(voting && { voting }),
+      ...(voting && { voting: withServices(voting, this.#replication) }),
       workers: this.#scheduler.workers.length,
     };
   }

@@ -13,7 +13,7 @@ import { PeerLink } from "./peer-link.js";
 import { QueueChart } from "./queue-chart.js";
 import { isCurrent, leaderOf, localNameOf, type QueueProps, queues, queuesAnswer } from "./queue-state.js";
 import { QueueTroubles } from "./queue-troubles.js";
-import { QueueVoters } from "./queue-voters.js";
+import { QueueVoters, servicesSuffix } from "./queue-voters.js";
 import { QueueWarnings } from "./queue-warnings.js";
 
 /** One queue: its figures, its chart, its replicas and its jobs. */
@@ -128,11 +128,13 @@ function Replicas({ status, actionClient }: QueueProps & { readonly status: Queu
         <li>
           {counted(status.replicas.length, "replica")}, {status.copies} required:
         </li>
-        {status.replicas.map(({ peer, role, hasFile, isSynced, isDraining }) => (
+        {status.replicas.map(({ peer, role, hasFile, isSynced, isDraining, awaitsSeat, services }) => (
           <li key={keyOf(peer)}>
             <PeerLink peer={peer} /> {role}, {hasFile ? "file" : "memory"}
             {isDraining ? ", draining" : ""}
             {isSynced || role === "standby" ? null : <span class="bad">, not synced</span>}
+            {awaitsSeat ? ", awaits a seat" : ""}
+            {servicesSuffix(services)}
           </li>
         ))}
       </ul>

@@ -10,6 +10,12 @@ export function missingVoterCount({ voting }: QueueStatusAnswer): number {
   return voting.voters.filter(({ isPresent, error }) => !isPresent || error !== undefined).length;
 }
 
+/** The services of a replica or voter, as the end of its line. */
+export function servicesSuffix(services: readonly string[] = []): string {
+  if (services.length === 0) return "";
+  return ` (${services.length === 1 ? "service" : "services"} ${services.map((name) => printableText(name)).join(", ")})`;
+}
+
 /** Who votes, who is missing, and how many more failures the queue survives. */
 export function QueueVoters({ voting }: { readonly voting: Voting }) {
   return (
@@ -18,9 +24,10 @@ export function QueueVoters({ voting }: { readonly voting: Voting }) {
         <li>
           {counted(voting.voters.length, "voter")}, {marginOf(voting)}:
         </li>
-        {voting.voters.map(({ id, address, isPresent, error }) => (
+        {voting.voters.map(({ id, address, isPresent, error, services }) => (
           <li key={id} class={isPresent && error === undefined ? undefined : "bad"}>
             {printableText(address)} {isPresent ? "present" : "missing"}
+            {servicesSuffix(services)}
             {error === undefined ? "" : `, but failing: ${printableText(error)}`}
           </li>
         ))}

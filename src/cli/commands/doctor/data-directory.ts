@@ -1,13 +1,16 @@
 /** The data directory of the service that `hearsay doctor` examines. */
 import { counted } from "../../../observe/format.js";
+import { servicesText } from "../../../observe/queue-voters.js";
 import { environment } from "../../../runtime/environment.js";
 import { isDataDirectory } from "../../../storage/data-directory/layout.js";
+import { readProfile } from "../../../storage/data-directory/profile.js";
 import { failureOf } from "../../failure.js";
 import { readContacts } from "../../options/contacts.js";
 import { directoryContacts } from "../../options/directory-contacts.js";
 import { checkFiles } from "./files.js";
 import type { Findings } from "./findings.js";
 import type { DoctorOptions } from "./service.js";
+import { checkVolume } from "./volume.js";
 
 /**
  * Checks the data directory, if the service has one.
@@ -22,9 +25,11 @@ export async function checkDirectory(options: DoctorOptions, findings: Findings)
     // A single replica's folder has no process list, so `directoryContacts` will report an error. Check its files
     // first.
     const isShared = isDataDirectory(path);
+    checkVolume(path, findings);
     if (!isShared) await checkFiles(path, { isRunning: false, isAlone: false }, findings);
     const { peer, ...access } = await directoryContacts(path, options);
     findings.ok("settings", `the data directory ${path} has ${counted(peer.length, "running peer")}`);
+    if (isShared) reportServices(path, findings);
     const contacts = [...new Set([...peers, ...peer])];
     const isAlone = seeds.length + contacts.length === 0;
     if (isShared) await checkFiles(path, { isRunning: peer.length > 0, isAlone }, findings);
@@ -35,4 +40,9 @@ export async function checkDirectory(options: DoctorOptions, findings: Findings)
     findings.problem("settings", { cause: "bad-setting", text: failureOf(error).message, remedy });
   }
   return undefined;
+}
+
+function reportServices(path: string, findings: Findings): void {
+  const recorded = servicesText([...readProfile(path).services].sort());
+  if (recorded !== undefined) findings.ok("settings", `the data directory belongs to the ${recorded}`);
 }

@@ -23,6 +23,7 @@ export type Cause =
   | "ambiguous-line"
   | "misread-line"
   | "no-contacts"
+  | "temporary-directory"
   | "no-such-interface"
   | "no-secret"
   | "bad-credentials"

@@ -4,7 +4,7 @@ import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
 import { counted } from "../../../observe/format.js";
 import { confirmationMs, knownQueues, surveyedTroubles, surveyQueue } from "../../../observe/queue-survey.js";
-import { addressesOf, missingVoters, toleranceText } from "../../../observe/queue-voters.js";
+import { addressesOf, missingVoters, servicesText, toleranceText } from "../../../observe/queue-voters.js";
 import type { QueueListing, VotingStatus } from "../../../queue/index.js";
 import type { Findings } from "./findings.js";
 import { gapAtLeader, reportGap } from "./gaps.js";
@@ -61,7 +61,9 @@ function reportVoters(votings: readonly VotingStatus[], findings: Findings): voi
   const counts = new Map<string, number>();
   for (const voting of votings) {
     if (voting.voters.length < 2 || missingVoters(voting).length > 0) continue;
-    const text = `can survive ${toleranceText(voting)}, with voters at ${addressesOf(voting.voters)}`;
+    const services = servicesText([...new Set(voting.voters.flatMap((voter) => voter.services ?? []))].sort());
+    const owners = services === undefined ? "" : ` (${services})`;
+    const text = `can survive ${toleranceText(voting)}, with voters at ${addressesOf(voting.voters)}${owners}`;
     counts.set(text, (counts.get(text) ?? 0) + 1);
   }
   for (const [text, count] of counts) findings.ok("queues", `${counted(count, "queue")} ${text}`);

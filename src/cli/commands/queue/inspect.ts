@@ -3,7 +3,7 @@
 import { counted, printable } from "../../../observe/format.js";
 import { settingsAtLeader } from "../../../observe/queue-pages.js";
 import { knownQueues, surveyQueue, usageOf } from "../../../observe/queue-survey.js";
-import { lostMajorityText, missingVoterOf, toleranceText } from "../../../observe/queue-voters.js";
+import { lostMajorityText, missingVoterOf, servicesText, toleranceText } from "../../../observe/queue-voters.js";
 import type {
   QueueSettings,
   QueueStatus,
@@ -118,11 +118,17 @@ function ageText(ms: number): string {
   return seconds < 6_000 ? `${Math.round(seconds / 60)}m` : `${Math.round(seconds / 3_600)}h`;
 }
 
-function replicaText({ address, role, hasFile, isSynced, isDraining }: ReplicaStatus): string {
+function replicaText({ address, role, hasFile, isSynced, isDraining, awaitsSeat, services }: ReplicaStatus): string {
   const traits = [role, hasFile ? "file" : "memory"];
   if (!isSynced && role !== "standby") traits.push("not synced");
   if (isDraining) traits.push("draining");
-  return printable(`${address}  ${traits.join(", ")}`);
+  if (awaitsSeat) traits.push("awaits a seat");
+  return printable(`${address}  ${traits.join(", ")}${servicesSuffix(services)}`);
+}
+
+function servicesSuffix(services: readonly string[] | undefined): string {
+  const text = servicesText(services);
+  return text === undefined ? "" : `, ${text}`;
 }
 
 function votingText(voting: VotingStatus): string {
@@ -131,9 +137,9 @@ function votingText(voting: VotingStatus): string {
   return `${voters.filter(({ isPresent }) => isPresent).length} of ${voters.length} present, ${margin}`;
 }
 
-function voterText({ address, isPresent, error }: VoterStatus): string {
+function voterText({ address, isPresent, error, services }: VoterStatus): string {
   const failure = error === undefined ? "" : `, but failing: ${error}`;
-  return printable(`${address}  ${isPresent ? "present" : "missing"}${failure}`);
+  return printable(`${address}  ${isPresent ? "present" : "missing"}${servicesSuffix(services)}${failure}`);
 }
 
 function warnOfVoters(status: QueueStatus, output: Output): void {

@@ -60,8 +60,8 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
 
   let isOpen = false;
   const endpoint = await openEndpoint(place, output, async () => {
-    const subject = (await import("../../../http/peer-subject.js")).peerSubject(started);
-    return { ...subject, notReady: () => [...subject.notReady(), ...(isOpen ? [] : ["it is opening its queues"])] };
+    const { peerSubject } = await import("../../../http/peer-subject.js");
+    return peerSubject(started, () => (isOpen ? [] : ["it is opening its queues"]));
   });
   printEndpoint(endpoint, output);
   try {

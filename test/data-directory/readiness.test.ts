@@ -1,0 +1,117 @@
+/** How long a process that has just started waits for its directory's seat before it is ready. */
+import { expect, test } from "vitest";
+import { SeatReadiness } from "../../src/http/seat-readiness.js";
+import { createTestNetwork, type Peer, type TestPeerOptions } from "../../src/index.js";
+import { openQueue } from "../../src/queue/index.js";
+
+/** Three machines with a backlog that takes many round trips to copy. */
+async function fleet() {
+  const network = await createTestNetwork({ dataDir: ["a", "b", "c"], service: "shop", latencyMs: [20, 30] });
+  const [a, b, c] = network.peers as [Peer, Peer, Peer];
+  const [mail] = await network.until(Promise.all([a, b, c].map((peer) => openQueue(peer, "mail"))));
+  await network.until(Promise.all(Array.from({ length: 400 }, () => mail!.add("x".repeat(10_000)))));
+  await network.advance(2_000);
+  const isReady = (peer: Peer) => SeatReadiness.of(peer).notReady().length === 0;
+  /** @returns how long the peer has been unready since it joined */
+  async function readyAfterMs(peer: Peer): Promise<number> {
+    await network.until(peer.ready());
+    const joinedAt = network.now;
+    await network.until(() => isReady(peer), { limitMs: 400_000 });
+    return network.now - joinedAt;
+  }
+  const start = (dataDir: string, options?: TestPeerOptions) => network.addPeer({ dataDir, ...options });
+  return { network, a, b, c, isReady, readyAfterMs, start, status: () => network.until(mail!.status()) };
+}
+
+test.each(["drains", "crashes"])("the replacement of a voter that %s is ready once it adds a failure", async (how) => {
+  const { network, c, readyAfterMs, start, status } = await fleet();
+  if (how === "drains") await network.until(c.drain());
+  else network.crash(c);
+  await network.advance(40_000);
+  // The application has opened no queue yet, and its directory stores them all the same.
+  await readyAfterMs(start("d"));
+  const { voting, replicas } = await status();
+  expect([voting!.failuresTolerated, voting!.voters.length]).toEqual([1, 3]);
+  expect(replicas.filter(({ awaitsSeat }) => awaitsSeat)).toEqual([]);
+});
+
+test("a replacement that finds its network late waits for its seat too", async () => {
+  const { network, a, b, c, isReady, start, status } = await fleet();
+  await network.until(c.drain());
+  const d = start("d");
+  network.partition([a, b], [d]);
+  await network.advance(20_000);
+  network.heal();
+  await network.until(() => !d.isAlone, { limitMs: 120_000 });
+  await network.until(() => isReady(d));
+  expect((await status()).voting!.failuresTolerated).toBe(1);
+});
+
+test("a voter that restarts is ready once it has caught up, and so is a second process on its directory", async () => {
+  const { network, c, isReady, readyAfterMs, start, status } = await fleet();
+  await network.until(c.drain());
+  const [first, second] = [start("c"), start("c")];
+  await readyAfterMs(second);
+  expect((await status()).voting!.failuresTolerated).toBe(1);
+  expect(await readyAfterMs(first)).toBeLessThan(1_000);
+  expect(isReady(second)).toBe(true);
+});
+
+test.each([{}, { service: "billing" }])("a directory that gets no seat is ready at once: %j", async (options) => {
+  const { readyAfterMs, start, status } = await fleet();
+  const standby = start("d", options);
+  expect(await readyAfterMs(standby)).toBeLessThan(2_000);
+  expect((await status()).voting!.voters.map(({ address }) => address)).not.toContain(standby.address);
+});
+
+test("no process waits for a majority", async () => {
+  const { network, b, c, readyAfterMs, start } = await fleet();
+  for (const peer of [b, c]) network.crash(peer);
+  await network.advance(40_000);
+  expect(await readyAfterMs(start("d"))).toBeLessThan(2_000);
+});
+
+test("the first machine of a cold start is ready without the others", async () => {
+  const { network, a, b, c, readyAfterMs, start } = await fleet();
+  start("tool", { observer: true });
+  await network.advance(2_000);
+  for (const peer of [a, b, c]) network.crash(peer);
+  await network.advance(40_000);
+  expect(await readyAfterMs(start("b"))).toBeLessThan(2_000);
+});
+
+test("a queue that gets stuck while it fills the directory is not awaited", async () => {
+  const { network, a, b, c, isReady, readyAfterMs, start } = await fleet();
+  await network.until(c.drain());
+  const d = start("d");
+  await network.until(d.ready());
+  expect(isReady(d)).toBe(false);
+  await network.advance(300);
+  for (const peer of [a, b]) network.freeze(peer);
+  expect(isReady(d)).toBe(false);
+  expect(await readyAfterMs(d)).toBeLessThan(25_000);
+});
+
+test("a standby that is ready stays so while it is filled for a seat", async () => {
+  const { network, c, isReady, readyAfterMs, start, status } = await fleet();
+  const d = start("d");
+  await readyAfterMs(d);
+  await network.advance(700_000);
+  let wasUnready = false;
+  network.crash(c);
+  for (let step = 0; step < 400; step++) {
+    await network.advance(100);
+    wasUnready ||= !isReady(d);
+  }
+  expect((await status()).voting!.voters.map(({ address }) => address)).toContain(d.address);
+  expect(wasUnready).toBe(false);
+});
+
+test("the status names the services of the replicas, and of the voters that are present", async () => {
+  const { network, c, status } = await fleet();
+  network.crash(c);
+  await network.advance(40_000);
+  const { replicas, voting } = await status();
+  expect(replicas.map(({ services }) => services)).toEqual([["shop"], ["shop"]]);
+  for (const { isPresent, services } of voting!.voters) expect(services).toEqual(isPresent ? ["shop"] : undefined);
+});
