@@ -32,7 +32,7 @@ install -d -m 700 /etc/hearsay
 for file in secret http-token; do hearsay secret | install -m 600 /dev/stdin "/etc/hearsay/$file.txt"; done
 printf 'HEARSAY_NETWORK=shop-production\nHEARSAY_SEEDS=127.0.0.1:5001\n' > /etc/hearsay/environment
 # The second replica would be on another host.
-sed 's/7948/7949/; s/8082/8083/; s/=hearsay-queue/=hearsay-second/' /etc/systemd/system/hearsay-queue.service \
+sed 's/7948/7949/; s/8082/8083/; s/hearsay-queue$/hearsay-second/' /etc/systemd/system/hearsay-queue.service \
   > /etc/systemd/system/hearsay-second.service
 systemctl daemon-reload
 systemctl start hearsay-{seed,peer,queue,second}

@@ -34,10 +34,10 @@ spec:
   # Each pod is a replica of every queue, and a job needs two of them. Never autoscale this: four can split a queue.
   replicas: 3
   serviceName: shop-peers
-  # Otherwise the second pod would wait for the first, which is not ready alone. Updates still go one by one.
+  # Otherwise the second pod would wait for the first, which is not ready alone.
+  # Updates go one by one, but may not wait for a pod that was down before: see docs/operate/queues.md.
   podManagementPolicy: Parallel
-  # A restarted pod catches up in this time, before the next one stops.
-  # Kubernetes before 1.34 ignores it with `Parallel`: see docs/operate/queues.md.
+  # A pod that crashes soon after its start stops the rollout. Kubernetes before 1.34 ignores this with `Parallel`.
   minReadySeconds: 15
   selector:
     matchLabels: { app: shop }

@@ -1,4 +1,4 @@
-# Three replicas of the queue `mail`, each with its own volume. They store jobs and run none.
+# Three replicas of the queue `mail`, each with a data directory on its own volume. They store jobs and run none.
 # They are for an application that autoscales or has no volumes. Any other stores its own queues: ../app/kubernetes.yaml.
 # See docs/operate/queues.md.
 apiVersion: v1
@@ -22,10 +22,10 @@ spec:
   # One more than --copies, so that the queue stays available while a pod restarts.
   replicas: 3
   serviceName: hearsay-queue
-  # After an outage, any of the files may be the newest, so all pods start together. Updates still go one by one.
+  # After an outage, any of the files may be the newest, so all pods start together.
+  # Updates go one by one, but may not wait for a pod that was down before: see docs/operate/queues.md.
   podManagementPolicy: Parallel
-  # A restarted replica catches up in this time, before the next one stops.
-  # Kubernetes before 1.34 ignores it with `Parallel`: see docs/operate/queues.md.
+  # A replica that crashes soon after its start stops the rollout. Kubernetes before 1.34 ignores this with `Parallel`.
   minReadySeconds: 15
   selector:
     matchLabels: { app: hearsay-queue }
@@ -63,10 +63,9 @@ spec:
           args:
             - queue
             - replica
-            # List every queue of your application. BullMQ's have a prefix, as in bull:mail.
+            # It also stores any other queue that the network uses. BullMQ's have a prefix, as in bull:mail.
             - mail
             - --copies=2
-            - --data-dir=/var/lib/hearsay
             - --drain-timeout=60s
             - --http=0.0.0.0:8080
           env:
@@ -76,6 +75,8 @@ spec:
                 fieldRef: { fieldPath: metadata.namespace }
             - name: HEARSAY_NETWORK
               value: example-$(NAMESPACE)
+            # Not the flag --data-dir: only a data directory makes the queues wait for a majority.
+            - { name: HEARSAY_DATA_DIR, value: /var/lib/hearsay }
             - name: HEARSAY_SEEDS
               value: hearsay-seed-0.hearsay-seed:5001,hearsay-seed-1.hearsay-seed:5001,hearsay-seed-2.hearsay-seed:5001
             # Variables instead of flags, so that `kubectl exec` can run `hearsay doctor` and the other commands.
@@ -98,12 +99,14 @@ spec:
           livenessProbe:
             httpGet: { path: /healthz, port: http }
             timeoutSeconds: 5
+            # Longer than the 30 s that a peer with a data directory may stall.
+            failureThreshold: 6
           readinessProbe:
             httpGet: { path: /readyz, port: http }
             periodSeconds: 5
           resources:
             requests: { cpu: 100m, memory: 256Mi }
-            # A replica keeps all jobs in memory. Raise this with --max-jobs, --max-bytes and the number of queues.
+            # A replica keeps all jobs in memory. Its queues share about 40% of the heap, so raise this with your backlog.
             limits: { memory: 768Mi }
           securityContext:
             allowPrivilegeEscalation: false

@@ -1,6 +1,6 @@
 /** Runs the manual's queue programs as printed, with the variables of each deployment, on loopback. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { resolve } from "node:path";
+import { join, resolve } from "node:path";
 import type { StatefulSet } from "kubernetes-types/apps/v1.js";
 import { afterAll, describe, expect, test } from "vitest";
 import { createSecret } from "../../src/net/security/secret.js";
@@ -62,8 +62,7 @@ async function deploy({ HEARSAY_DATA_DIR, HEARSAY_SEEDS, HEARSAY_PEERS }: Variab
       .args!.filter((word) => !word.startsWith("--http"))
       .flatMap((word) => (word === "mail" ? queues : word));
     for (const volume of ["a", "b", "c"]) {
-      const words = args.map((word) => word.replace("/var/lib/hearsay", volume));
-      const replica = servers.run(words, "", common);
+      const replica = servers.run(args, "", { ...common, HEARSAY_DATA_DIR: join(servers.folder, volume) });
       await until(() => replica.stderr().match(/Storing/g)?.length === queues.length, "the replica is up", replica);
     }
   }

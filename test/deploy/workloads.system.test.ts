@@ -9,6 +9,7 @@ import { localQueues, openQueue } from "../../src/queue/index.js";
 import { until, Workshop } from "../cli/running.js";
 import { startTestPeer } from "../support/api/loopback.js";
 import { tempFolder } from "../support/cleanup.js";
+import { variablesOf } from "./shipped.js";
 
 const folder = tempFolder();
 const objects = [
@@ -35,9 +36,10 @@ test.each(workloads)("$metadata.name is spread over nodes, and loses one pod at 
   );
 });
 
-test("each replica in Kubernetes has its files on its own volume, and one replica is spare", () => {
-  const mount = container.volumeMounts!.find(({ mountPath }) => mountPath === flagOf("data-dir"));
-  expect(mount).toEqual({ name: replicas.volumeClaimTemplates![0]!.metadata!.name, mountPath: flagOf("data-dir") });
+test("each replica in Kubernetes has a data directory on its own volume, and one replica is spare", () => {
+  const dataDir = variablesOf(container, {}).HEARSAY_DATA_DIR;
+  const mount = container.volumeMounts!.find(({ mountPath }) => mountPath === dataDir);
+  expect(mount).toEqual({ name: replicas.volumeClaimTemplates![0]!.metadata!.name, mountPath: dataDir });
   expect(replicas.replicas).toBe(Number(flagOf("copies")) + 1);
 });
 
@@ -46,32 +48,32 @@ test("supervisors wait longer than a replica's handover may take", () => {
   expect(terminationGracePeriodSeconds).toBeGreaterThan(Number.parseInt(flagOf("drain-timeout"), 10));
   expect(Number(settingOf("TimeoutStopSec"))).toBeGreaterThan(Number(/--drain-timeout (\d+)s/.exec(unit)![1]));
   expect(settingOf("StateDirectory")).toBe("hearsay-queue");
+  expect(settingOf("Environment")).toBe("HEARSAY_DATA_DIR=/var/lib/hearsay-queue");
 });
 
 test.each([
   ["the StatefulSet", container.args!.join(" ")],
   ["the systemd unit", settingOf("ExecStart").replace("hearsay ", "")],
-])("the command of %s keeps a job across a restart of all replicas", async (_name, command) => {
+])("the command of %s needs a majority, and keeps a job across a restart of all replicas", async (_name, command) => {
   const workshop = new Workshop();
   const secret = createSecret();
   const peer = await startTestPeer({ listen: { host: "127.0.0.1" }, secret });
   const mail = await openQueue(peer, "mail");
   const start = async (directory: string) => {
-    const words = command
-      .replace(/\/var\/lib\/hearsay|\$\{STATE_DIRECTORY\}/, directory)
-      .replace(/ --(port|secret-file|http|http-token-file)[= ]\S+/g, "")
-      .split(" ");
+    const words = command.replace(/ --(port|secret-file|http|http-token-file)[= ]\S+/g, "").split(" ");
     const running = workshop.run([...words, "--peer", peer.address, "--host", "127.0.0.1"], "", {
       HEARSAY_SECRET: secret,
+      HEARSAY_DATA_DIR: directory,
     });
     await until(() => running.stderr().includes(directory), "the replica has opened its file", running);
     return running;
   };
-  const directories = ["a", "b"].map((name) => join(folder, `${command.length}${name}`));
+  const directories = ["a", "b", "c"].map((name) => join(folder, `${command.length}${name}`));
   const first = await Promise.all(directories.map(start));
   await mail.add("welcome");
+  await expect.poll(async () => (await mail.status()).voting).toMatchObject({ needsMajority: true });
   for (const { child } of first) child.kill("SIGTERM");
-  expect(await Promise.all(first.map((running) => running.exit()))).toEqual([0, 0]);
+  expect(await Promise.all(first.map((running) => running.exit()))).toEqual([0, 0, 0]);
   await until(() => localQueues(peer)[0]!.leader === undefined, "the replicas have left");
   await Promise.all(directories.map(start));
   await expect.poll(() => mail.counts()).toMatchObject({ waiting: 1 });

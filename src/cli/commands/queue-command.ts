@@ -142,7 +142,8 @@ function jobsCommand(name: "retry" | "remove", summary: string): Command {
 }
 
 function replicaCommand(): Command {
-  const dataDirText = "directory for this replica's files, created if needed (default: memory only)";
+  const dataDirText =
+    "directory for this replica's files, created if needed (default: the data directory in HEARSAY_DATA_DIR, or else memory only)";
   return contactOptions(new Command("replica"), dataDirText)
     .summary("run a dedicated replica, which stores jobs and runs none")
     .description("Stores the jobs of these queues until you stop it. On SIGTERM or Ctrl-C, it hands them over first.")
@@ -183,4 +184,4 @@ Examples:
   hearsay queue export mail mail.jsonl
   hearsay queue import newsletter mail.jsonl
   hearsay queue recover --copies 1 --data-dir data
-  hearsay queue replica mail reports --data-dir /var/lib/hearsay`;
+  HEARSAY_DATA_DIR=/var/lib/hearsay hearsay queue replica mail reports`;

@@ -1,0 +1,74 @@
+/** The volumes of release 0.8's dedicated replicas, which were plain folders, under today's manifest. */
+import { dirname, join } from "node:path";
+import { pathToFileURL } from "node:url";
+import type { StatefulSet } from "kubernetes-types/apps/v1.js";
+import { expect, test } from "vitest";
+import { createSecret } from "../../src/net/security/secret.js";
+import { openQueue } from "../../src/queue/index.js";
+import { isDataDirectory } from "../../src/storage/data-directory/layout.js";
+import { buildRelease, hasRelease, releases } from "../../tools/build/release.js";
+import { until, Workshop } from "../cli/running.js";
+import { startTestPeer } from "../support/api/loopback.js";
+import { closedAtEnd, tempFolder } from "../support/cleanup.js";
+import { objectsIn } from "./shipped.js";
+
+const set = objectsIn<StatefulSet>("deploy/kubernetes/queue.yaml").find(({ kind }) => kind === "StatefulSet")!;
+const args = set.spec!.template.spec!.containers[0]!.args!.map((word) => word.replace(/^--http=.*/, "--http=0"));
+
+test.runIf(process.env.CI === "true" || hasRelease(releases["0.8"]))(
+  "a rolling restart gives them the majority guarantee, and a rollback keeps their jobs",
+  async () => {
+    const library = await buildRelease(releases["0.8"], tempFolder());
+    const [old, oldQueues] = await Promise.all(
+      [library, join(dirname(library), "queue.js")].map((path) => import(pathToFileURL(path).href)),
+    );
+    const workshop = new Workshop();
+    const secret = createSecret();
+    const listen = { host: "127.0.0.1" };
+    const application = await startTestPeer({ listen, secret });
+    const mail = await openQueue(application, "mail");
+    const volumes = ["a", "b", "c"].map((name) => join(workshop.folder, name));
+
+    /** Does what `queue replica mail --data-dir` does in release 0.8. */
+    async function startOld(volume: string) {
+      const dataDir = isDataDirectory(volume) ? volume : undefined;
+      const peer = closedAtEnd(
+        await old.createPeer({ secret, listen, dataDir, peers: [application.address], observer: true }),
+      );
+      await oldQueues.openQueue(peer, "mail", {
+        store: true,
+        copies: 2,
+        file: dataDir ? undefined : join(volume, "mail.queue"),
+      });
+      return () => peer.drain();
+    }
+    async function startNew(volume: string) {
+      const env = { HEARSAY_SECRET: secret, HEARSAY_DATA_DIR: volume, HEARSAY_PEERS: application.address };
+      const replica = workshop.run([...args, "--host=127.0.0.1"], "", env);
+      const url = () => /http:\S+(?=\n)/.exec(replica.stdout() + replica.stderr())?.[0];
+      await until(() => url() !== undefined, "the endpoint", replica);
+      await expect.poll(async () => (await fetch(`${url()}readyz`)).status).toBe(200);
+      expect((await mail.status()).replicas.map(({ isSynced }) => isSynced)).toEqual([true, true, true]);
+      return async () => {
+        replica.child.kill("SIGTERM");
+        expect(await replica.exit(), replica.stderr()).toBe(0);
+      };
+    }
+    const voting = async () => (await mail.status()).voting;
+    const stops = await Promise.all(volumes.map(startOld));
+    let added = 0;
+    async function roll(start: (volume: string) => Promise<() => Promise<void>>) {
+      for (const index of [2, 1, 0]) {
+        await expect.poll(voting).toMatchObject({ failuresTolerated: 1 });
+        await Promise.all([stops[index]!(), mail.add(`job ${++added}`)]);
+        await mail.add(`job ${++added}`);
+        stops[index] = await start(volumes[index]!);
+      }
+      await expect.poll(voting).toMatchObject({ needsMajority: true, failuresTolerated: 1 });
+      expect(await mail.counts()).toMatchObject({ waiting: added });
+    }
+    await expect.poll(voting).toMatchObject({ needsMajority: false, failuresTolerated: 1 });
+    await roll(startNew);
+    await roll(startOld);
+  },
+);
