@@ -300,8 +300,6 @@ export class DirectoryStorage implements StoragePolicy {
   #needsHandover(): boolean {
     const siblings = this.#siblings();
     if (siblings.some(({ isLeaving }) => !isLeaving)) return false;
-    // Dedicated replicas are observers, and so are found only by their requests.
-    for (const requests of this.#requests.byQueue.values()) if (this.#isUsedElsewhere(requests)) return true;
     const present = this.#peer.peers({ where: { status: ["alive", "suspect"], dialect: "native", isObserver: false } });
     return present.some(({ isSelf, id }) => !isSelf && !siblings.some((sibling) => sibling.id === id));
   }

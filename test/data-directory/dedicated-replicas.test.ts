@@ -1,0 +1,24 @@
+/** Dedicated replicas with data directories, which are observers. */
+import { expect, test } from "vitest";
+import { createTestNetwork, type Peer } from "../../src/index.js";
+import { missingVoterOf } from "../../src/observe/queue-voters.js";
+import { openQueue } from "../../src/queue/index.js";
+
+test("without any application, a replica that drains still passes its vote to the one that stays", async () => {
+  const network = await createTestNetwork({ dataDir: ["a", "b", "c"], peers: 0, seeds: 1, latencyMs: [1, 2] });
+  const peers = ["a", "b", "c"].map((dataDir) => network.addPeer({ dataDir, observer: true }));
+  const [mail] = await network.until(Promise.all(peers.map((peer) => openQueue(peer, "mail"))));
+  await network.until(mail!.add("welcome"));
+  await network.advance(5_000);
+  const [, b, c] = peers as [Peer, Peer, Peer];
+  await network.until(c.drain());
+  await network.advance(660_000);
+  await network.until(b.drain());
+  await network.until(openQueue(network.addPeer({ dataDir: "d", observer: true }), "mail"));
+  await network.until(mail!.add("next", { waitMs: 30_000 }));
+  expect(await network.until(mail!.counts())).toMatchObject({ waiting: 2 });
+  // No voter is listed as missing now, so the tools must report the short list itself.
+  await network.advance(5_000);
+  const trouble = missingVoterOf(await network.until(mail!.status()));
+  expect(trouble?.text).toMatch(/^has only 2 voters left \(at .*\), and survives no further failure$/);
+});
