@@ -230,7 +230,7 @@ test.each(["has no dataDir", "runs a release before 0.9", "cannot store it: the 
       expect.objectContaining({
         code: "jobs-left-behind",
         path: "bull:ann",
-        message: expect.stringMatching(`"bull:ann" stays behind with its 3 jobs .* ${why}`),
+        message: expect.stringMatching(`"bull:ann" stays behind with its 3 jobs .* ${why}.*HEARSAY_SERVICE`),
       }),
     ]);
   },

@@ -2,6 +2,7 @@
 import { extensionKey } from "../../src/api/extension.js";
 import { memoryFile } from "../../src/queue/file/memory-file.js";
 import { storeForFactory } from "../../src/queue/host/factory-storage.js";
+import type { ReplicaOptions } from "../../src/queue/host/requests.js";
 import { localQueues, openQueue } from "../../src/queue/index.js";
 import { virtualWorld } from "./virtual-world.js";
 
@@ -19,16 +20,23 @@ function virtualDisk() {
   return { logs, folder: { queues: () => [...logs.keys()], fileOf }, marks: new Set<string>(), obliteratedTerms };
 }
 
+type Options = ReplicaOptions & { readonly service?: string };
+
 export async function serviceWorld(randomSeed = 1) {
   const world = await virtualWorld(randomSeed);
   const disks = new Map<string, ReturnType<typeof virtualDisk>>();
 
   /** Starts a process on a disk, whose application opens the queue `opens`. */
-  async function service(diskName: string, opens: string | undefined, options = {}, heapBytes?: number) {
+  async function service(
+    diskName: string,
+    opens: string | undefined,
+    { service, ...options }: Options = {},
+    heapBytes?: number,
+  ) {
     if (!disks.has(diskName)) disks.set(diskName, virtualDisk());
     const disk = disks.get(diskName)!;
     for (const log of disk.logs.values()) log.isOpen = false;
-    const started = await world.start({}, heapBytes);
+    const started = await world.start({ service }, heapBytes);
     const stored = storeForFactory(started.peer, started.peer[extensionKey], disk, options);
     const open = (name) => world.until(stored.store(`bull:${name}`));
     if (opens !== undefined) await open(opens);

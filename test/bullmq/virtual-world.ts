@@ -17,8 +17,8 @@ export async function virtualWorld(randomSeed = 1) {
   });
   const until = <Value>(promise: Promise<Value>) => network.until(promise, { limitMs: 600_000 });
 
-  async function start(options: BackendOptions = {}, heapBytes?: number) {
-    const peer = network.addPeer();
+  async function start({ service, ...options }: BackendOptions & { service?: string } = {}, heapBytes?: number) {
+    const peer = network.addPeer({ service });
     const heap = HeapShare.of(scheduleOf(peer));
     if (heapBytes !== undefined) heap.heapBytes = heapBytes;
     const warnings: StorageEvent[] = [];

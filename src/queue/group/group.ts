@@ -38,6 +38,9 @@ import { describeShortage } from "./voter-shortage.js";
 /** The timeout of a call. A call ends earlier if its receiver dies, or is a stalled leader that is replaced. */
 const callTimeoutMs = 30_000;
 const presenceKey = "member";
+/** For the queues of BullMQ, whose names have a prefix. */
+const sameServiceHint =
+  ". If a storing factory of BullMQ should create or inherit it, give both processes the same name with HEARSAY_SERVICE";
 
 const encodeReply = (reply: Reply): Uint8Array => encodeMessage(reply);
 
@@ -267,7 +270,7 @@ export class Group {
     if (this.leader === undefined && directory !== undefined)
       return `no process has opened its file in ${directory}. Check the storage events, and that store is not false`;
     if (this.leader === undefined)
-      return "it has no replica, so all copies are missing. Start the service that stores it. Otherwise open it in two processes with store: true, or give the peer a dataDir";
+      return `it has no replica, so all copies are missing. Start the service that stores it. Otherwise open it in two processes with store: true, or give the peer a dataDir${this.queue.includes(":") ? sameServiceHint : ""}`;
     const retired = this.replicas.find(isRetired);
     if (retired !== undefined) return whyRetired(retired);
     const { copies, shortage } = this.leader.replica;

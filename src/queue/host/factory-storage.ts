@@ -15,6 +15,9 @@
  *   Nor does it start a queue that has no replicas, whose files may be about to return, unless its process opens no
  *   queues of its own.
  * - A volunteer adopts the options of the existing replicas.
+ *
+ * Service names replace the guesses about who belongs to an application. Factories with equal names inherit and create
+ * each other's queues, and those with different names never do.
  */
 
 import type { ExtensionHooks } from "../../api/extension.js";
@@ -23,6 +26,7 @@ import type { FactoryFiles } from "../file/queue-folder.js";
 import { memberOf, queuePrefix, type ReplicaMember, replicasOf, type Standing } from "../group/members.js";
 import { isSelfSufficient, standingOf } from "../group/standing.js";
 import { DormantCopies } from "./dormant-copies.js";
+import { type Kinship, kinshipOf, type Named } from "./kinship.js";
 import { isBullmqName, type ReplicaOptions, Requests } from "./requests.js";
 import type { StorageContext } from "./stored-queue.js";
 import { type Interest, needsReplicas, type QueueFacts, type StoragePolicy, StoredQueues } from "./stored-queues.js";
@@ -48,7 +52,8 @@ export function storeForFactory(
 ): StoredQueues {
   const context = { peer, hooks, requests: Requests.of(peer, hooks), folder: files?.folder, isBullmq: true };
   const { requests } = context;
-  const traits = { number: requests.nextFactory, hasFiles: files !== undefined, isLeaving: false };
+  const services = hooks.serviceNames.length > 0 ? hooks.serviceNames : undefined;
+  const traits = { number: requests.nextFactory, hasFiles: files !== undefined, isLeaving: false, services };
   requests.setFactory(traits);
   peer.onDrain(() => requests.setFactory({ ...traits, isLeaving: true }));
   const hasReplicas = (queue: string): boolean =>
@@ -95,6 +100,11 @@ function announcedReplicasOf(peer: Peer, queue: string): ReplicaMember[] {
 function volunteers(member: ReplicaMember, requests: QueueFacts["requests"]): boolean {
   if (standingOf(member) === "volunteer" && member.replica.kind !== "directory") return true;
   return requests.some((one) => one.id === member.id && one.isVolunteer);
+}
+
+/** Whether a replica stands for the queue's application: it is one of the queue's own, or has inherited from one. */
+function isKeeper(member: ReplicaMember, requests: QueueFacts["requests"]): boolean {
+  return !volunteers(member, requests) || requests.some((one) => one.id === member.id && one.isHeir);
 }
 
 class FactoryPolicy implements StoragePolicy {
@@ -146,7 +156,7 @@ class FactoryPolicy implements StoragePolicy {
     const replicas = announcedReplicasOf(this.#peer, name);
     const isVolunteer = (other: ReplicaMember): boolean => volunteers(other, requests);
     const own = replicas.filter((one) => !one.replica.isDraining && !isVolunteer(one));
-    if (isSelfSufficient(own)) this.#context.requests.set(name, this, undefined);
+    if (isSelfSufficient(own) || this.#areOfOtherService(own)) this.#context.requests.set(name, this, undefined);
     let isForeign = this.#isForeign(queue, replicas);
     if (isForeign && own.length === 0) {
       if (!replicas.some((one) => this.#mayInheritFrom(one, queue))) return "suspended";
@@ -168,7 +178,8 @@ class FactoryPolicy implements StoragePolicy {
     const { copies = 2 } = this.optionsOf(queue);
     const isFull = ahead.length >= 2 * copies - 1 || (isForeign && ahead.filter(isVolunteer).length >= copies - 1);
     if (this.#onDisk.has(name) || isFull) return "declined";
-    if (!isUsed) return "none";
+    // Volunteers of another service have created the queue, and this one would be left with it when they drain.
+    if (!isUsed || (!isForeign && place < 0 && this.#areOfOtherService(replicas))) return "none";
     if (this.#files && !isForeign && replicas.every((one) => isVolunteer(one) || standingOf(one) === "found"))
       this.#ownerless.add(name);
     return "wanted";
@@ -205,14 +216,25 @@ class FactoryPolicy implements StoragePolicy {
     return this.#firstOpened.size === 0;
   }
 
+  #kinshipOf(others: readonly Named[]): Kinship {
+    return kinshipOf(this.#context.hooks.serviceNames, others);
+  }
+
+  #areOfOtherService(replicas: readonly ReplicaMember[]): boolean {
+    const others = replicas.filter(({ id }) => id !== this.#peer.id);
+    return this.#kinshipOf(others.map(({ replica }) => replica)) === "other";
+  }
+
   /**
-   * Whether a replica belongs to this factory's application: the two processes have opened a queue in common, or this
-   * process has opened none. A wrong guess loses no job, because a volunteer's copy never empties the owner's file.
+   * Whether a replica belongs to this factory's application. Without names, it does if the two processes have opened a
+   * queue in common, or this process has opened none. A wrong guess loses no job, because a volunteer's copy never empties
+   * the owner's file.
    */
   #mayInheritFrom(member: ReplicaMember, { requests }: QueueFacts): boolean {
     const { id } = member;
-    const isHeir = requests.some((one) => one.id === id && one.isHeir);
-    if (id === this.#peer.id || (volunteers(member, requests) && !isHeir)) return false;
+    if (id === this.#peer.id || !isKeeper(member, requests)) return false;
+    const kinship = this.#kinshipOf([member.replica]);
+    if (kinship !== "unknown") return kinship === "same";
     const isShared = (name: string): boolean =>
       (this.#context.requests.byQueue.get(name) ?? []).some((one) => one.id === id && one.stored && !one.isVolunteer);
     return this.#onlyStores || [...this.#firstOpened].some(isShared);
@@ -220,13 +242,18 @@ class FactoryPolicy implements StoragePolicy {
 
   /**
    * Whether this factory may be a queue's first replica. The queue may have an owner that has yet to start. A file keeps
-   * the jobs until that owner merges them. Memory may not, so it is used only by a process that has no other purpose.
+   * the jobs until that owner merges them. Memory may not, so it is used only for a client of the same service, or by a
+   * process that has no other purpose.
    */
   #mayCreate({ requests }: QueueFacts): boolean {
     const hasOwner = requests.some((one) => one.isOpening || one.use === "wanted" || (one.stored && !one.isVolunteer));
-    if (hasOwner) return false;
+    const users = requests
+      .filter(({ id, use }) => use !== undefined && id !== this.#peer.id)
+      .map(({ service }): Named => ({ services: service === undefined ? [] : [service] }));
+    if (hasOwner || users.every((one) => this.#kinshipOf([one]) === "other")) return false;
     if (this.#files !== undefined) return true;
-    return this.#onlyStores && !requests.some((one) => one.wasSelfSufficient) && this.#hasStartedUp();
+    if (requests.some((one) => one.wasSelfSufficient)) return false;
+    return this.#kinshipOf(users) === "same" || (this.#onlyStores && this.#hasStartedUp());
   }
 
   /** Whether the startup period is over. If it is not, this schedules a review of all queues for its end. */
@@ -243,9 +270,16 @@ class FactoryPolicy implements StoragePolicy {
   /** Decides whether a queue is foreign, and remembers it until it is obliterated, inherited or opened here. */
   #isForeign({ name, requests }: QueueFacts, replicas: readonly ReplicaMember[]): boolean {
     const local = replicas.find(({ id }) => id === this.#peer.id);
-    if (this.#files === undefined || (local && standingOf(local) === "opened")) return false;
+    if (local && standingOf(local) === "opened") return false;
+    const isOfOtherService = this.#areOfOtherService(replicas.filter((one) => isKeeper(one, requests)));
+    if (this.#files === undefined) {
+      // Without a file, there is nothing to keep closed once the queue has no replica.
+      if (isOfOtherService) this.#foreign.add(name);
+      else if (replicas.length === 0) this.#foreign.delete(name);
+      return this.#foreign.has(name);
+    }
     const { folder, marks } = this.#files;
-    const isEvident = isSelfSufficient(replicas) || requests.some((one) => one.wasSelfSufficient);
+    const isEvident = isOfOtherService || isSelfSufficient(replicas) || requests.some((one) => one.wasSelfSufficient);
     if (requests.some(({ stored }) => stored === "erased")) {
       this.#forget(name);
       return isEvident;

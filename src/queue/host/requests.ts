@@ -12,6 +12,7 @@ import type { Peer } from "../../api/peer.js";
 import type { Writable } from "../../core/writable.js";
 import { repeatDelayMs } from "../group/condition.js";
 import type { QueueOptions } from "../types.js";
+import type { Named } from "./kinship.js";
 
 const listName = "\u0001hearsay/storage";
 const processKey = "process";
@@ -69,7 +70,7 @@ export interface ProcessTraits {
 }
 
 /** What a factory that stores jobs says about itself. Releases before 0.9 say nothing. */
-export interface FactoryTraits {
+export interface FactoryTraits extends Named {
   /** Counts the factories of its peer from 1. */
   readonly number: number;
   readonly hasFiles: boolean;

@@ -338,7 +338,7 @@ export class StoredQueues {
     // A file that still has jobs stays. It is merged at the next start, like that of any replica that returns.
     const hasHeirs = queue.otherReplicas > 0;
     if (this.#isRunning) await this.#drop(queue, () => store.isBlank && (hasHeirs || returns));
-    if (returns && !store.isBlank) this.#kept.add(queue.name);
+    if (returns && !store.isBlank && this.#context.folder !== undefined) this.#kept.add(queue.name);
     this.#leaving.delete(queue.name);
   }
 

@@ -7,6 +7,7 @@ import { hasContent, isNeeded, storeOf, withClosedFile } from "../file/closed-fi
 import { inUseMessage, type QueueFolder } from "../file/queue-folder.js";
 import { type CopyReply, copyStepMs, noAnswer } from "./copy-messages.js";
 import type { DormantCopies } from "./dormant-copies.js";
+import { type Kinship, kinshipOf } from "./kinship.js";
 import { isBullmqName, type PublishedFactory } from "./requests.js";
 import type { StorageContext } from "./stored-queue.js";
 import type { StoredQueues } from "./stored-queues.js";
@@ -23,7 +24,7 @@ export class Successors {
   readonly #context: StorageContext;
   readonly #folder: QueueFolder;
   readonly #copies: DormantCopies;
-  /** The factories that can take a copy, youngest first. */
+  /** The factories that can take a copy: those of the same service, and then the unnamed ones, youngest first. */
   readonly #able: PublishedFactory[];
   /** The factories that can take no copy of any queue, with the reason. */
   readonly #unable = new Map<string, string>();
@@ -33,9 +34,15 @@ export class Successors {
     this.#context = context;
     this.#folder = folder;
     this.#copies = copies;
-    const staying = requests.factories.filter(({ id, isLeaving }) => id !== peer.id && !isLeaving);
+    const kinship = (one: PublishedFactory): Kinship => kinshipOf(hooks.serviceNames, [one]);
+    const staying = requests.factories.filter(
+      (one) => one.id !== peer.id && !one.isLeaving && kinship(one) !== "other",
+    );
+    const isSame = (one: PublishedFactory): number => Number(kinship(one) === "same");
     const startOf = ({ id }: PublishedFactory): number => hooks.peer(id)?.epoch ?? 0;
-    this.#able = staying.filter(({ hasFiles }) => hasFiles).sort((one, other) => startOf(other) - startOf(one));
+    this.#able = staying
+      .filter(({ hasFiles }) => hasFiles)
+      .sort((one, other) => isSame(other) - isSame(one) || startOf(other) - startOf(one));
     for (const { id, hasFiles } of staying) if (!hasFiles) this.#unable.set(id, "has no dataDir");
     const listed = new Set([...requests.factories, ...requests.processes].map(({ process }) => process));
     for (const { id, process, stored, isBullmq } of [...requests.byQueue.values()].flat())
@@ -119,7 +126,11 @@ export class Successors {
     if (store !== undefined && !isNeeded(store)) return;
     const count = store?.uncompleted;
     const jobs = count === undefined ? "" : ` with its ${count} ${count === 1 ? "job" : "jobs"}`;
-    const message = `the queue ${JSON.stringify(queue)} stays behind${jobs} in ${file.path}, because no other process has taken a copy: ${why}. Keep that file, and start a factory on its folder again`;
+    const advice =
+      hooks.serviceNames.length > 0
+        ? ""
+        : ". To tell successors from unrelated processes, name each service with HEARSAY_SERVICE";
+    const message = `the queue ${JSON.stringify(queue)} stays behind${jobs} in ${file.path}, because no other process has taken a copy: ${why}. Keep that file, and start a factory on its folder again${advice}`;
     hooks.emit({ type: "storage", code: "jobs-left-behind", path: file.path, message });
   }
 }
