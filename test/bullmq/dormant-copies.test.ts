@@ -176,6 +176,23 @@ test.each(["the stale copy", "no copy"])("the latest copy wins if the queue is o
   expect(await use(where === "no copy" ? await stranger("third") : mail, "ann", allJobs)).toEqual([]);
 });
 
+test.each(["opens", "finds"])(
+  "an earlier owner that %s its outdated file never shows its finished jobs",
+  async (how) => {
+    const { owner, stranger, service, start, use, until } = await world();
+    const old = await owner();
+    const next = await stranger("next");
+    await old.drain();
+    await use(next, "ann", (queue) => queue.drain());
+    await stranger("mail");
+    await next.drain();
+    const client = (await start()).queue("ann");
+    const counting = client.count();
+    await service("old", how === "opens" ? "ann" : undefined, one);
+    expect(await until(counting)).toBe(0);
+  },
+);
+
 test("a stale copy does not replace a later one", async () => {
   const { returned, stranger, use } = await staleCopy((queue) => queue.drain());
   const next = await stranger("next");

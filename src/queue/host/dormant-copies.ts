@@ -54,8 +54,10 @@ export class DormantCopies implements ClosedFiles {
   /** By queue, the last of the operations on its closed file, which run one after the other. */
   readonly #operations = new Map<string, Promise<unknown>>();
   readonly #incoming = new Map<string, IncomingFile>();
-  /** The queues that the application is about to open. */
+  /** The queues that are about to be opened. */
   readonly #preparing = new Map<string, Promise<void>>();
+  /** The queue whose preparation has just ended, for the one review that follows. */
+  #prepared: string | undefined;
 
   /**
    * @param number - tells this factory from the others of its peer
@@ -95,20 +97,27 @@ export class DormantCopies implements ClosedFiles {
     this.#context.requests.set(queue, this, { dormantIn: this.#number, wasSelfSufficient: true });
   }
 
-  mayOpen(queue: string): boolean {
-    if (this.#operations.has(queue) || this.#preparing.has(queue)) return false;
-    if (!this.#dormant.has(queue)) return true;
-    void this.#check(queue).then(() => {
-      if (!this.#operations.has(queue) && !this.#context.peer.isDraining) this.#wake(queue);
-      this.#review(queue);
-    });
-    return false;
+  /** Notes that a copy is no longer dormant. */
+  wake(queue: string): void {
+    this.#dormant.delete(queue);
+    this.#context.requests.set(queue, this, undefined);
   }
 
-  prepare(queue: string, hasFile: boolean): Promise<void> | undefined {
-    const { requests } = this.#context;
-    const isKnown = hasFile || (requests.isReady && this.#holdersOf(queue).length === 0 && !this.#isOnItsWay(queue));
-    if (isKnown && !this.#dormant.has(queue) && !this.#operations.has(queue)) return this.#preparing.get(queue);
+  mayOpen(queue: string): boolean {
+    if (this.#operations.has(queue) || this.#preparing.has(queue)) return false;
+    const preparing = queue === this.#prepared ? undefined : this.prepare(queue);
+    void preparing?.then(() => {
+      this.#prepared = queue;
+      this.#review(queue);
+      this.#prepared = undefined;
+    });
+    return preparing === undefined;
+  }
+
+  prepare(queue: string): Promise<void> | undefined {
+    const mayFetch = this.#holdersOf(queue).length > 0 ? !this.#hasReplicas(queue) : this.#isOnItsWay(queue);
+    const isSettled = this.#context.requests.isReady && !mayFetch && !this.#dormant.has(queue);
+    if (isSettled && !this.#operations.has(queue)) return this.#preparing.get(queue);
     if (!this.#preparing.has(queue))
       this.#preparing.set(
         queue,
@@ -140,7 +149,7 @@ export class DormantCopies implements ClosedFiles {
         const replies = summary.hasContent ? await sendFile(hooks, offer, content, summary) : undefined;
         if (this.#dormant.has(queue) && replies?.some(({ outcome }) => outcome === "obsolete")) {
           file.deleteOnClose();
-          this.#wake(queue);
+          this.wake(queue);
           this.#queues().fileChanged(queue, false);
         }
         return replies;
@@ -156,8 +165,8 @@ export class DormantCopies implements ClosedFiles {
   }
 
   /**
-   * Gets the latest copy before the first replica starts. The holders would also join that replica, but until they were
-   * merged, it would answer from an empty or outdated file.
+   * Checks a dormant copy, and gets the latest one before the first replica starts. The holders would also join that
+   * replica, but until they were merged, it would answer from an empty or outdated file.
    */
   async #prepare(queue: string): Promise<void> {
     const { hooks, requests } = this.#context;
@@ -170,7 +179,7 @@ export class DormantCopies implements ClosedFiles {
       if (!this.#changes.isEnded && !this.#hasReplicas(queue) && hooks.peer(holder.id)?.status === "alive")
         await askFactory(hooks, holder, request, copyStepMs);
     while (this.#operations.has(queue)) await this.#operations.get(queue);
-    this.#wake(queue);
+    if (!this.#context.peer.isDraining) this.wake(queue);
   }
 
   /** An unreadable file is reported by the replica that opens it next. */
@@ -183,11 +192,6 @@ export class DormantCopies implements ClosedFiles {
 
   #review(queue: string): void {
     if (!this.#context.hooks.schedule.isEnded) this.#queues().changed([queue]);
-  }
-
-  #wake(queue: string): void {
-    this.#dormant.delete(queue);
-    this.#context.requests.set(queue, this, undefined);
   }
 
   get #otherFactories(): PublishedFactory[] {

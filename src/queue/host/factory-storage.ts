@@ -209,6 +209,7 @@ class FactoryPolicy implements StoragePolicy {
 
   opened(queue: string): void {
     if (this.#firstOpened.size < firstOpenedMax) this.#firstOpened.add(queue);
+    this.closedFiles?.wake(queue);
     this.#forget(queue);
   }
 

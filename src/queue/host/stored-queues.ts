@@ -39,7 +39,7 @@ export interface ClosedFiles {
   /** Whether a replica may start now. If not, this is asked again later. */
   mayOpen(queue: string): boolean;
   /** What must be done before the application opens a queue. Undefined if there is nothing. Never rejects. */
-  prepare(queue: string, hasFile: boolean): Promise<void> | undefined;
+  prepare(queue: string): Promise<void> | undefined;
   /** Called before the file of an obliterated queue is deleted. */
   obliterated(queue: string, history: History): void;
 }
@@ -161,7 +161,7 @@ export class StoredQueues {
   async store(name: string): Promise<void> {
     const known = this.#queues.get(name);
     const isClosed = this.#isRunning && known?.replica === undefined && !known?.isBusy;
-    const preparing = isClosed ? this.#policy.closedFiles?.prepare(name, this.#kept.has(name)) : undefined;
+    const preparing = isClosed ? this.#policy.closedFiles?.prepare(name) : undefined;
     if (preparing !== undefined) await preparing;
     if (!this.#isRunning) return;
     const { requests, peer } = this.#context;

@@ -1,0 +1,46 @@
+/** The machines of a service are replaced and restarted at random, and each opens a tenant's queue only to use it. */
+import { expect } from "vitest";
+import { seededRandom } from "../../src/core/random.js";
+import { seededRuns } from "../support/seeded.js";
+import { serviceWorld } from "./services.js";
+
+seededRuns("graceful deployments neither lose a job nor restore a removed one", 8, async (randomSeed) => {
+  const random = seededRandom(randomSeed);
+  const { service, until, network } = await serviceWorld(randomSeed);
+  const copies = 1 + random.below(2);
+  const name = [undefined, undefined, "shop"][random.below(3)];
+  const reports = [];
+  let disks = 0;
+  const boot = async (disk = `disk${++disks}`) => ({
+    ...(await service(disk, `own-${disk}`, { copies, service: name })),
+    diskName: disk,
+  });
+  const running = [];
+  for (let count = copies + random.below(2); count > 0; count--) running.push(await boot());
+  const tenants = [0, 1, 2].map((index) => ({ name: `tenant${index}`, ids: [] }));
+
+  async function visit(tenant) {
+    const process = running[random.below(running.length)];
+    await process.open(tenant.name);
+    const queue = process.queue(tenant.name);
+    expect((await until(queue.getRanges(["waiting"], 0, -1, true))).sort()).toEqual(tenant.ids.toSorted());
+    if (tenant.ids.length > 0 && random.below(2) === 0) await until(queue.remove(tenant.ids.shift()));
+    tenant.ids.push((await until(queue.add("job", 0))).id);
+    await until(queue.close());
+  }
+
+  for (let step = 0; step < 14; step++) {
+    const action = ["visit", "visit", "replace", "replace all", "restart"][random.below(5)];
+    if (action === "visit") await visit(tenants[random.below(tenants.length)]);
+    else {
+      const old = action === "replace all" ? running.splice(0) : running.splice(random.below(running.length), 1);
+      if (action !== "restart") for (const _ of old) running.push(await boot());
+      await until(Promise.all(old.map(({ peer }) => peer.drain())));
+      reports.push(...old.flatMap(({ warnings }) => warnings));
+      if (action === "restart") running.push(await boot(old[0].diskName));
+    }
+    await network.advance([0, 100, 5_000][random.below(3)]);
+  }
+  for (const tenant of tenants) await visit(tenant);
+  expect([...reports, ...running.flatMap(({ warnings }) => warnings)].map(({ message }) => message)).toEqual([]);
+});
