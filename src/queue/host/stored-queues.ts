@@ -329,7 +329,9 @@ export class StoredQueues {
   async #leave(queue: StoredQueue, returns = false): Promise<void> {
     const { store } = queue.replica!.copy;
     this.#leaving.add(queue.name);
-    if (!store.isBlank || isBinding(store.voters)) await this.#handOver(queue, true);
+    // A voter that vanished without a handover would be reported as missing, even if the queue has never had a job.
+    const isSeated = store.voters.voters.some(({ id }) => id === store.vote.copyId);
+    if (!store.isBlank || isSeated || isBinding(store.voters)) await this.#handOver(queue, true);
     // The others may have gone meanwhile, and jobs in memory would end with this replica.
     while (this.#isRunning && queue.replica?.copy.isOnDisk === false && store.size > 0 && queue.otherReplicas === 0) {
       await this.#pause();
