@@ -62,6 +62,7 @@ check_sources_and_fixed_seeds() {
     step swarm node lib/cli/main.js sim --swarm 30 --random-seed 1
     step "runs repeat" runs_repeat
     step "machine checker" npm run -s checker -- --workload machines --runs 20 --random-seed 1
+    step stories npm run -s checker -- --workload stories --runs 30 --random-seed 1
   } &
   step lint npm run -s lint
   step types npm run -s types

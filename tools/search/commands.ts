@@ -1,6 +1,7 @@
-/** Runs Vitest, the explorer and the aging benchmark, and reads what they have found. */
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+/** Runs Vitest, the explorer, the stories and the aging benchmark, and reads what they have found. */
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
+import type { StoryEvent } from "../checker/stories/output.js";
 import { type Exit, runChild } from "./child.js";
 import type { Failure, Outcome } from "./job.js";
 import type { TestLine } from "./reporter.js";
@@ -48,6 +49,15 @@ export class Commands {
     return conclude(folder, exit, `npm run explore -- ${words.join(" ")}`, savedFailures(folder));
   }
 
+  async compareStories(firstSeed: number, runs: number, signal: AbortSignal): Promise<Outcome> {
+    const folder = mkdtempSync(join(this.#out, "stories-"));
+    const words = ["--workload", "stories", "--random-seed", `${firstSeed}`, "--runs", `${runs}`, "--threads", "1"];
+    const program = ["--import", "tsx", "tools/checker/main.ts"];
+    const exit = await runChild([...program, ...words, "--json"], { log: logIn(folder), signal });
+    const failures = worseStories(existsSync(logIn(folder)) ? readFileSync(logIn(folder), "utf8") : "");
+    return conclude(folder, exit, `npm run checker -- ${words.join(" ")}`, failures);
+  }
+
   async age(randomSeed: number, signal: AbortSignal): Promise<Outcome> {
     const folder = mkdtempSync(join(this.#out, "aging-"));
     const words = ["aging", "--random-seed", `${randomSeed}`];
@@ -76,6 +86,20 @@ export function savedFailures(folder: string): Failure[] {
       const [reproduce = "", , violation = ""] = readFileSync(join(folder, name), "utf8").split("\n");
       return { message: `${basename(name, ".txt")} ${violation}`, reproduce };
     });
+}
+
+/** Reads the checker's `--json`. The log also has its stderr, and may be cut off within a line. */
+export function worseStories(log: string): Failure[] {
+  return log
+    .split("\n")
+    .slice(0, -1)
+    .filter((line) => line.startsWith("{"))
+    .map((line): StoryEvent => JSON.parse(line))
+    .filter(({ event }) => event === "worse")
+    .map(({ randomSeed, faults, replay }) => ({
+      message: `story ${randomSeed} is worse than on the last release: it fails ${faults.changed}`,
+      reproduce: replay,
+    }));
 }
 
 function conclude(folder: string, exit: Exit, command: string, failures: readonly Failure[]): Outcome {

@@ -9,7 +9,7 @@ import { countValue, durationValue } from "../../src/cli/options/values.js";
 import { sample, seededRandom } from "../../src/core/random.js";
 import { Commands } from "./commands.js";
 import { runSchedule } from "./schedule.js";
-import { aging, exploring, freshRanges, wholeFiles } from "./sources.js";
+import { aging, exploring, freshRanges, stories, wholeFiles } from "./sources.js";
 import { Summary } from "./summary.js";
 import { randomizedFiles, testFiles } from "./test-files.js";
 
@@ -27,7 +27,7 @@ const shutdownMs = 2_000;
 
 const command = new Command("npm run search --")
   .description(
-    "Searches for bugs with the explorer, fresh seeds for the randomized tests, test/search/ and bench aging.",
+    "Searches for bugs with the explorer, fresh stories, fresh seeds for the randomized tests, test/search/ and bench aging.",
   )
   .argument("<time>", "time limit, such as 30m", durationValue(1_000, weekMs))
   .option(
@@ -62,6 +62,7 @@ const sources = [
   freshRanges(commands, randomizedFiles(testFiles("test")), random.below(randomSeedMax)),
   wholeFiles(commands, testFiles("test/search"), random.below(randomSeedMax)),
   aging(commands, endAt, random.below(randomSeedMax)),
+  stories(commands, random.below(randomSeedMax)),
 ];
 
 const end = new AbortController();

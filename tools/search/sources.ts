@@ -79,7 +79,7 @@ export function aging(commands: Commands, endAt: number, randomSeed: number): So
   };
 }
 
-/** A broken explorer fails at once each time, and would flood the report. */
+/** A broken explorer or checker fails at once each time, and would flood the report. */
 const failedTurnsMax = 10;
 /** A shorter period would be mostly start-up. */
 const exploreMinMs = 5_000;
@@ -106,6 +106,33 @@ export function exploring(commands: Commands, endAt: number, randomSeed: number)
         runsAlone: false,
         async run(signal) {
           const outcome = await commands.explore(first, forMs, signal);
+          if (outcome.failures.length > 0) failedTurns++;
+          return outcome;
+        },
+      };
+    },
+  };
+}
+
+/** These take about a turn. */
+const storiesPerJob = 30;
+
+/** Compares fresh stories with the last release, again and again. */
+export function stories(commands: Commands, randomSeed: number): Source {
+  const random = seededRandom(randomSeed);
+  let isReached = false;
+  let failedTurns = 0;
+  return {
+    notReached: () => (isReached ? [] : ["stories"]),
+    next() {
+      if (failedTurns >= failedTurnsMax) return undefined;
+      isReached = true;
+      const first = freshSeed(random);
+      return {
+        name: `stories from seed ${first}`,
+        runsAlone: false,
+        async run(signal) {
+          const outcome = await commands.compareStories(first, storiesPerJob, signal);
           if (outcome.failures.length > 0) failedTurns++;
           return outcome;
         },

@@ -44,10 +44,16 @@ test("an error outside any test is a failure, and its log is kept", async ({ sig
   expect(readFileSync(failures[0].message.split("see ")[1], "utf8")).toContain("No test files found");
 });
 
+test("a story that is not worse than on the last release passes, and leaves no files", async ({ signal }) => {
+  const out = tempFolder();
+  expect(await new Commands(out).compareStories(1, 1, signal)).toEqual({ isCutOff: false, failures: [] });
+  expect(readdirSync(out)).toEqual([]);
+});
+
 test("a search without time for any job lists its work as not reached", () => {
   const words = ["--import", "tsx", "tools/search/main.ts", "1s", "--json", "--out", tempFolder()];
   const { status, stdout } = spawnSync(process.execPath, words, { encoding: "utf8" });
-  const notReached = expect.arrayContaining(["explore", "test/search/planted/patches.test.ts"]);
+  const notReached = expect.arrayContaining(["explore", "stories", "test/search/planted/patches.test.ts"]);
   expect([status, JSON.parse(stdout)]).toMatchObject([8, { passed: [], failed: [], notReached }]);
 });
 

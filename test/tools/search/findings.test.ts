@@ -1,6 +1,6 @@
 /** Which tests the search finds, and how it reads their failures. */
 import { expect, test } from "vitest";
-import { failuresOfTests } from "../../../tools/search/commands.js";
+import { failuresOfTests, worseStories } from "../../../tools/search/commands.js";
 import { randomizedFiles, testFiles } from "../../../tools/search/test-files.js";
 import { repeatCommand, runSeeds } from "../../support/seeded.js";
 
@@ -28,4 +28,13 @@ test("a seeded failure is reproduced by its seed, and any other by the file's co
 test("a file whose tests were all skipped has not passed", () => {
   const tests = [{ name: "a", state: "skipped", message: "" }];
   expect(failuresOfTests(tests, 0, "file")).toEqual([{ message: "no test has run", reproduce: "file" }]);
+});
+
+test("a worse story is a failure even if its job was cut off, and an excused one is not", () => {
+  const line = (event: string) =>
+    JSON.stringify({ event, randomSeed: 7, faults: { changed: "early" }, replay: "again" });
+  const log = ["a warning", line("excused"), line("worse"), line("worse").slice(0, 30)].join("\n");
+  expect(worseStories(log)).toEqual([
+    { message: "story 7 is worse than on the last release: it fails early", reproduce: "again" },
+  ]);
 });

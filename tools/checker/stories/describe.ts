@@ -52,8 +52,8 @@ export function describeChapters({ chapters }: Story, fault?: Fault): string[] {
   return told.map(({ title }) => title);
 }
 
-/** What went wrong, and in which action. */
+/** Where a story has failed, and how. */
 export function describeFault({ chapters }: Story, { chapter, action, kind, message }: Fault): string {
-  if (kind === "thread") return message;
-  return `${describeAction(chapters[chapter]!.actions[action]!)}: ${kind}: ${message}`;
+  if (kind === "thread") return `at an unknown point: ${message}`;
+  return `in chapter ${chapter + 1}, ${describeAction(chapters[chapter]!.actions[action]!)}: ${kind}: ${message}`;
 }

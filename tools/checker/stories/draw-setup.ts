@@ -31,41 +31,53 @@ const plain: Service = {
   isLazy: false,
   shutdown: "drain",
 };
+const eager = { queues: plain.queues, isLazy: false };
 const lazy = { queues: ["ann", "bob", "eve"], isLazy: true };
 
-/** The kinds of deployment take turns, so that a short range of seeds has them all. */
+/** The kinds of deployment take turns, so that any twenty seeds in a row have them all. */
 const kinds: readonly ((dice: Dice) => Setup)[] = [
-  (dice) => alone(dice, directories(dice)),
-  (dice) => alone(dice, factories(dice, "folder", 1)),
-  (dice) => withNeighbor(dice, directories(dice)),
-  (dice) => alone(dice, factories(dice, "memory", dice.pick([1, 2]))),
-  dedicatedReplicas,
-  (dice) => withNeighbor(dice, factories(dice, dice.pick(["folder", "folder", "memory"]), dice.pick([1, 2]))),
-  (dice) => alone(dice, directories(dice)),
+  (dice) => alone(dice, directories(dice, eager)),
+  (dice) => alone(dice, factories(dice, "folder", 1, lazy)),
+  (dice) => withNeighbor(dice, directories(dice), "unnamed"),
+  (dice) => alone(dice, factories(dice, "memory", 1)),
+  (dice) => dedicatedReplicas(dice, "directory"),
+  (dice) => withNeighbor(dice, factories(dice, "folder", dice.pick([1, 2])), "unnamed"),
+  (dice) => alone(dice, directories(dice, lazy)),
   (dice) => alone(dice, factories(dice, "folder", 2)),
-  (dice) => withNeighbor(dice, directories(dice)),
+  (dice) => withNeighbor(dice, directories(dice), "named"),
   oneMachine,
+  (dice) => alone(dice, directories(dice, { api: "bullmq", shutdown: "exit" })),
+  (dice) => alone(dice, factories(dice, "folder", 1)),
+  (dice) => withNeighbor(dice, directories(dice), "unnamed"),
+  (dice) => alone(dice, factories(dice, "memory", 2)),
+  (dice) => dedicatedReplicas(dice, dice.pick(["directory", "none"])),
+  (dice) => withNeighbor(dice, factories(dice, "folder", dice.pick([1, 2])), "named"),
+  (dice) => alone(dice, directories(dice, { processesPerMachine: 2 })),
+  (dice) => withNeighbor(dice, factories(dice, "memory", dice.pick([1, 2])), dice.pick(["named", "unnamed"])),
+  (dice) => withNeighbor(dice, directories(dice), "named"),
+  (dice) => alone(dice, directories(dice)),
 ];
 
-/** Draws a deployment of the kind that the seed's last digit selects. */
+/** Draws a deployment of the kind whose turn it is. */
 export function drawSetup(dice: Dice, randomSeed: number): Setup {
   return kinds[randomSeed % kinds.length]!(dice);
 }
 
-function directories(dice: Dice): Role {
+function directories(dice: Dice, given: Partial<Service> = {}): Role {
   const service: Service = {
     ...plain,
-    ...(dice.oneIn(3) && { api: "bullmq", shutdown: dice.pick(["drain", "exit"]) }),
-    ...(dice.oneIn(4) && lazy),
+    ...(dice.oneIn(4) && { api: "bullmq", shutdown: dice.pick(["drain", "drain", "exit"]) }),
+    ...(dice.oneIn(5) && lazy),
     hasLastingDisks: !dice.oneIn(4),
-    processesPerMachine: dice.pick([1, 1, 1, 2]),
+    processesPerMachine: dice.oneIn(5) ? 2 : 1,
+    ...given,
   };
   return { service, machines: dice.pick([2, 3, 3]), isKeeper: true };
 }
 
-function factories(dice: Dice, storage: "folder" | "memory", copies: 1 | 2): Role {
+function factories(dice: Dice, storage: "folder" | "memory", copies: 1 | 2, opening = dice.pick([eager, lazy])): Role {
   const hasLastingDisks = storage === "folder" && !dice.oneIn(4);
-  const service: Service = { ...plain, ...(dice.oneIn(2) && lazy), api: "bullmq", storage, copies, hasLastingDisks };
+  const service: Service = { ...plain, ...opening, api: "bullmq", storage, copies, hasLastingDisks };
   return { service, machines: copies + dice.between(0, 1), isKeeper: true };
 }
 
@@ -82,10 +94,14 @@ function alone(dice: Dice, role: Role): Setup {
 }
 
 /** A second service stores jobs in the same way. It has a queue of its own, or uses those of the first. */
-function withNeighbor(dice: Dice, first: Role): Setup {
-  const isNamed = dice.oneIn(2);
+function withNeighbor(dice: Dice, first: Role, naming: "named" | "unnamed"): Setup {
+  const isNamed = naming === "named";
   const isRelated = dice.oneIn(3);
-  const hasLastingDisks = first.service.storage !== "memory" && dice.oneIn(3);
+  // A factory that opens a queue may be left with its only copy, so it needs the same care as the first service.
+  const mayInherit = isRelated && first.service.storage !== "directory";
+  const hasLastingDisks = mayInherit
+    ? first.service.hasLastingDisks
+    : first.service.storage !== "memory" && dice.oneIn(3);
   const service: Service = {
     ...first.service,
     ...(!isRelated && { queues: ["thumbnails"], isLazy: false }),
@@ -94,15 +110,15 @@ function withNeighbor(dice: Dice, first: Role): Setup {
     hasLastingDisks,
     processesPerMachine: 1,
   };
-  const neighbor = { service, machines: dice.pick([2, 3, 3]), isKeeper: hasLastingDisks && !isRelated };
+  const neighbor = { service, machines: dice.pick([2, 3, 3]), isKeeper: isRelated ? mayInherit : hasLastingDisks };
   const setup = alone(dice, { ...first, service: { ...first.service, isNamed } });
   return { ...setup, roles: [...setup.roles, neighbor] };
 }
 
 /** The application's pods may have a `dataDir` in their code, on no volume. */
-function dedicatedReplicas(dice: Dice): Setup {
+function dedicatedReplicas(dice: Dice, storage: "directory" | "none"): Setup {
   const replicas: Service = { ...plain, name: "replica", storage: "file" };
-  const pods: Service = { ...plain, storage: dice.pick(["directory", "directory", "none"]), hasLastingDisks: false };
+  const pods: Service = { ...plain, storage, hasLastingDisks: false };
   const setup = alone(dice, { service: replicas, machines: dice.pick([2, 3, 3]), isKeeper: true });
   return { ...setup, roles: [...setup.roles, { service: pods, machines: dice.pick([2, 3, 3]), isKeeper: false }] };
 }

@@ -51,6 +51,8 @@ function writeChecks(draft: Draft, { roles, client }: Setup, checksAll: boolean)
   draft.wait(settleMs);
   for (const [index, { service, isKeeper }] of roles.entries()) {
     if (!isKeeper) continue;
+    // Two factories with one copy that create a queue in the same instant each answer alone, until they have merged.
+    if (index > 0) draft.wait(1_000);
     const machines = draft.running((index === 0 && client) || service);
     for (const queue of service.queues) {
       if (service.isLazy && !checksAll && dice.oneIn(2)) continue;

@@ -32,8 +32,8 @@ export function eventOf({ story, base, changed, verdict }: Compared, replay: str
     services: describeServices(story),
     chapters: describeChapters(story, changed.fault),
     faults: {
-      base: base.fault && `in chapter ${base.fault.chapter + 1}, ${describeFault(story, base.fault)}`,
-      changed: changed.fault && `in chapter ${changed.fault.chapter + 1}, ${describeFault(story, changed.fault)}`,
+      base: base.fault && describeFault(story, base.fault),
+      changed: changed.fault && describeFault(story, changed.fault),
     },
     replay,
     ...(isVerbose && { logs: { base: base.log, changed: changed.log } }),

@@ -8,7 +8,7 @@ import type { Action, Ending, Fault, Story } from "./story.js";
 /** Far longer than every default timeout, so that a call which takes this long hangs. */
 const hangMs = 200_000;
 /** Release 0.7 lets time pass without a turn of the event loop, which the simulator would take for an endless loop. */
-const turnMs = 30_000;
+const turnMs = 5_000;
 const jobsPerCheck = 3;
 
 class WrongCount extends Error {

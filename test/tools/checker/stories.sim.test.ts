@@ -1,0 +1,50 @@
+/** `npm run checker -- --workload stories`, with real releases. `test/search/stories.sim.test.ts` has a longer run. */
+import { execFileSync, spawnSync } from "node:child_process";
+import { expect, test } from "vitest";
+import { lastRelease } from "../../../tools/build/release.js";
+import { tempFolder } from "../../support/cleanup.js";
+import { eventsOfChecker, runChecker } from "./run-checker.js";
+
+const oneStory = (randomSeed: number) => ["--workload", "stories", "--runs", "1", "--random-seed", `${randomSeed}`];
+
+test("0.8 is worse than 0.7 with a factory's lazy queue, and the printed command replays that", async () => {
+  const { code, stdout, stderr } = await runChecker(...oneStory(41), "--release", "0.8", "--compare", "0.7");
+  expect(stdout, stderr).toMatch(/^story 41 is worse on 0\.8\n.*factories with folders.*lazily\n/);
+  expect(stdout).toMatch(/0\.7 finishes\n +0\.8 fails in chapter \d, check \w+ in \S+: missing jobs/);
+  expect(stdout).toContain("of 1 story, 0.7 finishes 1, and 0.8 finishes 0: 0 better, 1 worse, 0 excused");
+  expect(code).toBe(1);
+
+  const replay = await runChecker(...stdout.match(/npm run checker -- (.*)/)![1].split(" "));
+  expect(replay.stdout).toMatch(/story 41 on 0\.7\n.*story 41 on 0\.8\n.* s {2}missing jobs: /s);
+  expect(replay.code).toBe(1);
+});
+
+test.each([
+  [7, "folders"],
+  [10, "BullMQ's workers"],
+])("story %i, with %s, runs the same each time", async (randomSeed) => {
+  const sides = ["--release", "0.8", "--compare", "0.8", "--threads", "1", "--verbose"];
+  const { code, events, stderr } = await eventsOfChecker(...oneStory(randomSeed), ...sides);
+  expect([code, events], stderr).toMatchObject([0, [{ event: "same" }, { event: "comparison", worse: [] }]]);
+  expect(events[0].logs.base.length).toBeGreaterThan(20);
+  expect(events[0].logs.changed).toEqual(events[0].logs.base);
+});
+
+test("a clone without the last release fails, and names its commit", () => {
+  const gitDir = tempFolder();
+  execFileSync("git", ["init", "--quiet", "--bare", gitDir]);
+  const words = ["--import", "tsx", "tools/checker/main.ts", ...oneStory(1)];
+  const result = spawnSync(process.execPath, words, { encoding: "utf8", env: { ...process.env, GIT_DIR: gitDir } });
+  const stderr = expect.stringContaining(`${lastRelease.commit}, which this clone lacks`);
+  expect(result).toMatchObject({ status: 2, stdout: "", stderr });
+});
+
+test.each([
+  [["--compare", "0.6"], "stories need release 0.7 or later"],
+  [["--shrink"], "the workload stories does not support"],
+])("%j is refused", async (words, message) => {
+  expect(await runChecker(...oneStory(1), ...words)).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining(message),
+  });
+});
