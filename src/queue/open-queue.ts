@@ -56,7 +56,9 @@ export async function openQueue<Value = unknown>(
   const asked = (directory ?? settings) && { copies, maxJobs, maxBytes, adoptFrom };
   const isBullmq = role === "bullmq" || undefined;
   const use = isDeclined ? "declined" : "wanted";
-  if (role !== "visitor") requests.set(name, owner, { ...asked, use, isBullmq, service: peer.service });
+  // An observer runs no application, so it stores a queue on request only as `hearsay queue replica` does.
+  const isDedicated = (store === true && hooks.peer(peer.id)?.isObserver) || undefined;
+  if (role !== "visitor") requests.set(name, owner, { ...asked, use, isBullmq, isDedicated, service: peer.service });
   try {
     if (directory !== undefined) await endpoint.holdDrain(directory.store(name));
     const hold = directory === undefined && settings !== undefined ? await endpoint.slot.hold(settings) : undefined;

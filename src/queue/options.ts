@@ -66,6 +66,8 @@ export interface ReplicaSettings {
   readonly isAwaited?: (() => boolean) | undefined;
   /** Default: `opened`. */
   readonly standing?: Standing | undefined;
+  /** See `ReplicaTraits.isDedicated`. */
+  readonly isDedicated?: boolean | undefined;
   /** See `ReplicaTraits.openedBy`. */
   readonly openedBy?: readonly string[] | undefined;
 }

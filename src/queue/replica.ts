@@ -174,10 +174,11 @@ export class Replica implements OwnReplica, Tenant {
 
   /** Changes the options that don't concern the file. If the limits change, a leader begins a new term. */
   configure(settings: ReplicaSettings): void {
-    const { copies, asksForCopies, maxJobs, maxBytes, sharesHeap, needsHandover, standing, openedBy } = settings;
+    const { copies, asksForCopies, maxJobs, maxBytes, sharesHeap, needsHandover } = settings;
     const before = this.settings;
     const limits = { maxJobs, maxBytes, sharesHeap };
-    this.#writable.settings = { ...before, ...limits, copies, asksForCopies, needsHandover, standing, openedBy };
+    const use = { standing: settings.standing, openedBy: settings.openedBy, isDedicated: settings.isDedicated };
+    this.#writable.settings = { ...before, ...limits, ...use, copies, asksForCopies, needsHandover };
     if (maxJobs !== before.maxJobs || maxBytes !== before.maxBytes || sharesHeap !== before.sharesHeap) this.#resign();
     else if (JSON.stringify(this.#traits) === JSON.stringify(this.#announced)) return;
     if (isMember(this.state)) this.#announce();
@@ -376,7 +377,7 @@ export class Replica implements OwnReplica, Tenant {
   }
 
   get #traits(): ReplicaTraits {
-    const { storage, directory, standing = "opened", asksForCopies = true, openedBy } = this.settings;
+    const { storage, directory, standing = "opened", asksForCopies = true, openedBy, isDedicated } = this.settings;
     const { voters, vote } = this.store;
     const isSeated = voters.voters.some(({ id }) => id === vote.copyId);
     const inherited = voters.copies === 0 && this.store.term === 0 && !asksForCopies ? directory?.copies : undefined;
@@ -389,6 +390,7 @@ export class Replica implements OwnReplica, Tenant {
       asksForCopies: asksForCopies || undefined,
       kind: this.#kind,
       openedBy,
+      isDedicated,
       isOffering: this.#offer.isOpen || undefined,
       isVoter: (isSeated && isBinding(voters)) || undefined,
       followsDeletion: (this.settings.followsDeletion && !isSeated) || undefined,

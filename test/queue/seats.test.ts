@@ -195,6 +195,16 @@ describe("dedicated replicas with files", () => {
   });
 });
 
+test("the directories of hearsay queue replica take the seats from an application's older ones", async () => {
+  const { network, status } = await machines("abc");
+  const replicas = [..."xyz"].map((dataDir) => network.addPeer({ dataDir, observer: true }));
+  for (const peer of replicas) await network.until(openQueue(peer, "mail", { store: true }));
+  await network.advance(2_000);
+  expect((await status("a")).voting!.voters.map(({ address }) => address)).toEqual(
+    replicas.map(({ address }) => address),
+  );
+});
+
 test("directories that switch to store: false can leave the queue to replicas in memory", async () => {
   const { network, start, drain, add, count } = await machines("abc");
   await add("a");
@@ -302,9 +312,24 @@ describe("only complete copies of voters count:", () => {
     await add("d");
     await start("c");
     await expect(count("d")).rejects.toThrow("majority of its 3 voters");
+    await crash("cd");
+    await start("d");
+    await expect(count("d")).rejects.toThrow("majority of its 3 voters");
     await network.until(recoverQueue(at("d")));
     await start("a");
     expect(await count("a")).toBe(2);
+  });
+
+  test("a disk that had passed its seat on adds its jobs to a later founding, with a warning", async () => {
+    const { start, drain, add, count, warnings } = await machines("abc");
+    await add("a");
+    await start("def");
+    for (const names of ["abc", "def"]) await drain(names);
+    warnings.length = 0;
+    await start("xyz");
+    await add("x");
+    await start("a");
+    expect([await count("x"), codesOf(warnings)]).toEqual([2, ["queue-recovered"]]);
   });
 
   test("stalled standbys do not keep the voters from replacing their stalled leader", async () => {

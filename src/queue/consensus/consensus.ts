@@ -200,7 +200,10 @@ export class Consensus {
     // Unless one of the lists is binding, the quorum does not depend on them, so a later list is no reason to resign.
     const matters = this.phase === "voting" || this.needsMajority || isBinding(known.list);
     const isLater = matters && supersedes(known, this.#known);
-    if (isLater) this.#known = known;
+    const [latest, other] = isLater ? [known, this.#known] : [this.#known, known];
+    // One voter speaks for its lineage, in whichever order the votes arrive.
+    const isFromVoter = latest.isFromVoter || (other.isFromVoter && other.list.lineage === latest.list.lineage);
+    this.#known = { ...latest, isFromVoter };
     this.#revise();
     if (!isLater) return none;
     const store: Effect = { type: "store", list: known.list };
@@ -263,7 +266,7 @@ export class Consensus {
   }
 
   #setList(list: VoterList): VoterList {
-    this.#known = { list, hasSeen: this.#known.hasSeen };
+    this.#known = { list, hasSeen: this.#known.hasSeen, isFromVoter: this.#known.isFromVoter };
     this.#changedAt = notYet;
     this.#revise();
     return list;

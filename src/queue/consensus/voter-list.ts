@@ -110,15 +110,17 @@ export interface KnownList {
   hasSeen(term: number): boolean;
   /** Whether the state was deleted on purpose. The other voters may then have deleted their copies, and begun anew. */
   readonly isErased?: boolean | undefined;
-  /** Whether the copy has the whole state as of some term. A standby's and a half-filled one do not. */
-  readonly isComplete?: boolean | undefined;
+  /** Whether the list was read from a complete copy of one of its voters. */
+  readonly isFromVoter?: boolean | undefined;
 }
 
 /**
- * Whether the first list replaces the second. Empty replicas may create a new queue before they meet a surviving copy
- * of the original queue. Their term is later, but that copy must keep waiting for its own majority. So a list of
- * another lineage replaces a binding one only if it descends from it. If both are binding, that protects the earlier
- * one, provided that its copy is complete: a standby may be left over from a queue that was deleted on purpose.
+ * Whether the first list replaces the second. Empty replicas may create a new queue before they meet a surviving voter
+ * of the original queue. Their term is later, but that voter must keep waiting for its own majority. So a list of
+ * another lineage replaces a binding one only if it descends from it.
+ *
+ * If both are binding, this protects the earlier one only on a voter's copy, or once it has prevailed. Any other copy
+ * may be left over from a queue that was deleted on purpose, and must not stop one that works.
  */
 export function supersedes(one: KnownList, other: KnownList): boolean {
   const [a, b] = [one.list, other.list];
@@ -129,7 +131,8 @@ export function supersedes(one: KnownList, other: KnownList): boolean {
   if (a.lineage === b.lineage) return isLater;
   const original = isBinding(later.list) && !isBinding(earlier.list) ? later : earlier;
   const rival = original === one ? other : one;
-  const isProtected = isBinding(original.list) && (original.isComplete === true || !isBinding(rival.list));
+  const isAttested = original.isFromVoter === true || original.hasSeen(rival.list.term);
+  const isProtected = isBinding(original.list) && (isAttested || !isBinding(rival.list));
   return isProtected && !rival.hasSeen(original.list.term) ? original === one : isLater;
 }
 

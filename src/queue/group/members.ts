@@ -55,6 +55,8 @@ export interface ReplicaTraits {
   readonly services?: readonly string[] | undefined;
   /** The services whose processes have the queue open, as far as the replica's data directory knows. */
   readonly openedBy?: readonly string[] | undefined;
+  /** Whether a process of the replica's data directory runs only to store the queue. */
+  readonly isDedicated?: boolean | undefined;
   /** Whether the replica offers its seat to others, because its process may be about to exit without a drain. */
   readonly isOffering?: boolean | undefined;
   /** Whether the replica is in a binding voter list, as far as it knows. */

@@ -239,6 +239,7 @@ export class DirectoryStorage implements StoragePolicy {
     const staysSingle = !this.#hooks.hasContacts || (isOnlyCopy && before.copies === 1);
     const services = requests.flatMap(({ use, service }) => (use === "wanted" && service) || []);
     return {
+      isDedicated: requests.some((request) => request.isDedicated && this.#isLocal(request)) || undefined,
       openedBy: services.length === 0 ? undefined : [...new Set(services)].sort(),
       copies: local.copies ?? all.copies ?? (staysSingle ? 1 : 2),
       asksForCopies: requests.some(({ id, copies }) => id === this.#peer.id && copies !== undefined),

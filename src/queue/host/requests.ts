@@ -27,6 +27,8 @@ export type ReplicaOptions = Pick<QueueOptions, "copies" | "maxJobs" | "maxBytes
   readonly asksForCopies?: boolean | undefined;
   /** See `ReplicaTraits.openedBy`. It is not published either. */
   readonly openedBy?: readonly string[] | undefined;
+  /** Whether the process runs only to store the queue. */
+  readonly isDedicated?: boolean | undefined;
 };
 
 /** What a process says about one queue. */
@@ -195,6 +197,7 @@ export class Requests {
       ...mergedOptions(parts),
       use,
       service: first("service"),
+      isDedicated: first("isDedicated"),
       isBullmq: first("isBullmq"),
       stored: first("stored"),
       isDeleted: first("stored") ? undefined : first("isDeleted"),

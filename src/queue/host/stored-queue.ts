@@ -229,7 +229,7 @@ export class StoredQueue {
   }
 
   #settings(file: StoredFile | undefined): ReplicaSettings {
-    const { asksForCopies, openedBy, ...options } = this.#options;
+    const { asksForCopies, openedBy, isDedicated, ...options } = this.#options;
     const settings = replicaSettingsOf({ ...options, store: true, file }, () => file!)!;
     const limits = sharedLimitsOf(this.#options, HeapShare.of(this.#context.hooks.schedule).ownBytes);
     const { requests, needsHandover, directory, isInspected } = this.#context;
@@ -239,6 +239,7 @@ export class StoredQueue {
       ...limits,
       asksForCopies,
       openedBy,
+      isDedicated,
       standing: this.standing,
       followsDeletion: this.#wasObliterated(),
       needsHandover,

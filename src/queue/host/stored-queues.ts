@@ -367,7 +367,7 @@ export class StoredQueues {
 }
 
 function areEqual(one: ReplicaOptions, other: ReplicaOptions): boolean {
-  return (["copies", "asksForCopies", "openedBy", "maxJobs", "maxBytes", "adoptFrom"] as const).every(
+  return (["copies", "asksForCopies", "openedBy", "isDedicated", "maxJobs", "maxBytes", "adoptFrom"] as const).every(
     (name) => JSON.stringify(one[name]) === JSON.stringify(other[name]),
   );
 }

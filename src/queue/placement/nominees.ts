@@ -20,7 +20,10 @@ export interface Nominee {
   readonly isLeader: boolean;
   /** Whether its application or its service has opened the queue, as opposed to lending it a copy. */
   readonly isOwn: boolean;
-  /** Whether it is a replica with a `file` that its application has opened, and competes with directories. */
+  /**
+   * Whether it has been given a disk for this queue: it is a replica with a `file` that its application has opened, and
+   * competes with directories, or it is the directory of `hearsay queue replica`.
+   */
   readonly isDedicated: boolean;
   /** When its directory was created. */
   readonly createdAt: number | undefined;
@@ -89,7 +92,10 @@ export function seatingOf(voted: readonly Seat[], seats: readonly Seat[], list: 
     const { member, progress } = seat;
     const voter = voterOf(seat, list);
     const hasOpened = standingOf(member) === "opened";
-    const isDedicated = voter.kind === "file" && hasOpened && hasDirectories;
+    const isDedicated =
+      voter.kind === "file"
+        ? hasOpened && hasDirectories
+        : voter.kind === "directory" && member.replica.isDedicated === true;
     const isFilled = progress.state === "following" && progress.isDurable;
     // These can be chosen before they have a copy, and then get one. Any other replica must have a copy already.
     const isFit = isFilled || ((voter.kind === "directory" || isDedicated) && progress.state !== "unfit");

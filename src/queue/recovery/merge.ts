@@ -6,7 +6,7 @@
  */
 
 import { Queue } from "../../core/collections/queue.js";
-import { wasHandedOver } from "../consensus/voter-list.js";
+import { type VoterList, wasHandedOver } from "../consensus/voter-list.js";
 import { containsAll, type History, type Relation, relationOf, unionOf } from "../model/history.js";
 import type { StoredJob } from "../model/job-index.js";
 import { stateOf } from "../model/job-life-cycle.js";
@@ -47,6 +47,8 @@ function isFurtherRun(record: QueueRecord, other: QueueRecord | undefined): bool
 
 /** Compares one replica's listing with the leader's copy, and writes the outcome to the log. */
 export class Merge {
+  /** The other copy's list. */
+  readonly voters: VoterList | undefined;
   /** The jobs that the leader lacks, in the order of the listing. */
   readonly wanted = new Queue<ListedJob>();
   /** The jobs on which the copies agree, each with the leader's revision at that time. */
@@ -84,6 +86,7 @@ export class Merge {
     this.#history = history;
     this.#foundings = foundings;
     this.#isOneLog = log.isOneWith(voters);
+    this.voters = voters;
     this.#wasHandedOver = voters !== undefined && wasHandedOver(voters, copyId);
     this.#held = held;
   }

@@ -259,7 +259,7 @@ export class LocalCopy {
    */
   #votesWith(other: Store): QueueRecord[] {
     const own = this.store;
-    const isLater = supersedes(knownListOf(other), knownListOf(own));
+    const isLater = supersedes(knownListOf(other, other.vote.copyId), knownListOf(own, own.vote.copyId));
     const list = isLater ? other.voters : own.voters;
     const seated = [own, other].find(({ vote }) => list.voters.some(({ id }) => id === vote.copyId));
     return [

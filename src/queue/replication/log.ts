@@ -36,12 +36,13 @@ export class Log {
   readonly position: number = 0;
   /** The position of the record that has added this term to the history. Undefined until the leader is elected. */
   readonly begunAt: number | undefined;
+  /** The list of the leader's own copy when the term was proposed. */
+  readonly firstList: VoterList;
   readonly wasHandedOver: boolean;
   /** The position of the last record that standbys need too. */
   readonly forStandbysAt: number = 0;
   readonly #term: Term;
   readonly #consensus: Consensus;
-  readonly #firstList: VoterList;
   readonly #readers: () => readonly LogReader[];
   readonly #onChange: () => void;
   /** Set while a group is being written. */
@@ -63,7 +64,7 @@ export class Log {
   constructor(term: Term, consensus: Consensus, readers: () => readonly LogReader[], onChange: () => void) {
     this.#term = term;
     this.#consensus = consensus;
-    this.#firstList = consensus.list;
+    this.firstList = consensus.list;
     this.wasHandedOver = wasHandedOver(consensus.list, consensus.self.copyId);
     this.#readers = readers;
     this.#onChange = onChange;
@@ -95,7 +96,7 @@ export class Log {
    * merged the copy that the list came from, so until it is elected, its original list is checked too.
    */
   isOneWith(list: VoterList | undefined): boolean {
-    const isOwn = this.begunAt !== undefined || shareOneLog(this.#firstList, list);
+    const isOwn = this.begunAt !== undefined || shareOneLog(this.firstList, list);
     return isOwn && shareOneLog(this.#consensus.list, list);
   }
 

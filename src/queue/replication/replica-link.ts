@@ -192,7 +192,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
     try {
       const vote = await this.call("vote", { term: this.term.number });
       const { copyId, leases, reason } = vote;
-      const known = knownListOf(vote);
+      const known = knownListOf(vote, copyId);
       this.#writable.vote = vote;
       this.#writable.fileError = reason;
       this.#step({ type: "vote", from: this.member.name, copyId, isDurable: reason === undefined, known, leases });

@@ -12,6 +12,7 @@ import type { Merge } from "../recovery/merge.js";
 import { BootClocks } from "./boot-clocks.js";
 import { type Durability, type Followers, hasQuorum } from "./durability.js";
 import { Log } from "./log.js";
+import { reportOverruledVoters } from "./overruled-voters.js";
 import { ReplicaCount } from "./replica-count.js";
 import { type LinkOwner, ReplicaLink } from "./replica-link.js";
 import { startTogetherMs } from "./successor-wait.js";
@@ -64,7 +65,7 @@ export class Replication implements Followers, LinkOwner {
       name: group.self,
       copyId: copy.ensureId(),
       term: number,
-      known: knownListOf(store),
+      known: knownListOf(store, store.vote.copyId),
       copies: settings.copies,
     });
     this.log = new Log(
@@ -200,6 +201,8 @@ export class Replication implements Followers, LinkOwner {
     // The times of the other founding have been converted to this clock. The clock becomes final, so that absent voters
     // can't change it when they return.
     if (merge.isUnion) this.#term.copy.finishClock();
+    if (merge.isUnion)
+      reportOverruledVoters(this.#term, this.consensus.list, [merge.voters, this.log.firstList], this.#copyIds);
     this.#hasMergedCopy ||= hasCopy;
     // The count of a copy that is behind is ignored, because it may include replicas that have been released since.
     if (relation !== "behind") this.replicaCount.raise(merge.replicaCount);
@@ -222,7 +225,7 @@ export class Replication implements Followers, LinkOwner {
     if (this.#revision !== consensus.revision) {
       this.#revision = consensus.revision;
       this.#twins.find(consensus.self, this.links, () => this.ask());
-      this.bootClocks.finishUnlessAwaiting(this.seats.map(({ progress }) => progress.copyId));
+      this.bootClocks.finishUnlessAwaiting(this.#copyIds);
     }
     this.#twins.separate();
   }
@@ -379,12 +382,17 @@ export class Replication implements Followers, LinkOwner {
     }
   }
 
+  get #copyIds(): (string | undefined)[] {
+    return this.seats.map(({ progress }) => progress.copyId);
+  }
+
   /** A command that only reads the file runs no job, so it need not wait. */
   get #awaitsSuccessors(): boolean {
     const { copy, group, settings } = this.#term;
     const { list, needsMajority } = this.consensus;
-    const present = this.seats.map(({ progress }) => progress.copyId);
-    return !needsMajority && !settings.isInspected && copy.successorWait.isOpen(group.schedule.now, list, present);
+    return (
+      !needsMajority && !settings.isInspected && copy.successorWait.isOpen(group.schedule.now, list, this.#copyIds)
+    );
   }
 
   #spreadList(): void {

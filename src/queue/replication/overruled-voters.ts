@@ -1,0 +1,24 @@
+/** Reports a merge after which the queue continues without voters that it used to wait for. */
+import { isBinding, type VoterList } from "../consensus/voter-list.js";
+import type { Term } from "./term.js";
+
+/**
+ * Warns if new machines have founded the queue again, and their list has replaced the binding one of an older copy.
+ *
+ * @param merged - the lists that the two copies had before the merge
+ * @param present - the IDs of the copies that have voted
+ */
+export function reportOverruledVoters(
+  { group, settings }: Term,
+  current: VoterList,
+  merged: readonly (VoterList | undefined)[],
+  present: readonly (string | undefined)[],
+): void {
+  const isOverruled = (list: VoterList | undefined): boolean =>
+    list !== undefined && isBinding(list) && list.lineage !== current.lineage && list.since < current.since;
+  const absent = merged.find(isOverruled)?.voters.filter(({ id }) => !present.includes(id)) ?? [];
+  if (absent.length === 0 || settings.isInspected) return;
+  const where = absent.map(({ address }) => address).join(", ");
+  const message = `the queue ${JSON.stringify(group.queue)} was created again on new machines, and continues with the jobs of an older disk, but without ${absent.length} of its earlier voters (last seen at ${where}). If they have changes that this disk lacks, jobs may be missing or run again`;
+  group.hooks.emit({ type: "storage", code: "queue-recovered", path: settings.storage?.path ?? "", message });
+}
