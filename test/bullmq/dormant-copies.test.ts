@@ -117,6 +117,22 @@ test("a queue that is opened at any moment of the drain gets its jobs", async ()
   }
 });
 
+test("a queue that is opened while its copy is on the way does not appear empty", async () => {
+  const { owner, stranger, count, network, until } = await world();
+  const old = await owner();
+  const next = await stranger("next");
+  const { fileOf } = old.disk.folder;
+  old.disk.folder.fileOf = (queue) => {
+    const file = fileOf(queue);
+    const pause = new Promise((resolve) => old.peer[extensionKey].schedule.after(3_000, resolve));
+    return { ...file, open: () => pause.then(file.open) };
+  };
+  const draining = old.peer.drain();
+  await network.advance(3_000);
+  expect(await count(next, "ann")).toBe(3);
+  await until(draining);
+});
+
 test("a job that outlasts the drain's timeout does not keep the others on the old disk", async () => {
   const { owner, stranger, use, until } = await world();
   const old = await owner();
@@ -252,6 +268,16 @@ test.each(["has no dataDir", "runs a release before 0.9", "cannot store it: the 
     ]);
   },
 );
+
+test("the drain names a dormant copy that a data directory does not take", async () => {
+  const { owner, stranger, directory } = await world();
+  const old = await owner();
+  const holder = await stranger("next");
+  await old.drain();
+  await directory("new", "reports");
+  await holder.drain();
+  expect(holder.warnings.map(({ code, path }) => [code, path])).toEqual([["jobs-left-behind", "bull:ann"]]);
+});
 
 test("a drain next to clients, or together with all other factories, reports nothing", async () => {
   const { owner, stranger, start, until } = await world();

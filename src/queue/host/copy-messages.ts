@@ -38,7 +38,7 @@ export type CopyRequest = { readonly queue: string } & (
  * - `obsolete`: the queue has moved on or was obliterated, so the copy is of no further use.
  * - `busy`: it is opening or closing its own file. The offer may be repeated.
  * - `leaving`: it drains too.
- * - `refused`: it can't take the copy. `why` continues "the factory at that address …".
+ * - `refused`: it can't take the copy. `why` continues "the process at that address …".
  */
 export type CopyReply =
   | { readonly outcome: "more"; readonly partBytes: number }

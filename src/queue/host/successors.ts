@@ -26,7 +26,7 @@ export class Successors {
   readonly #copies: DormantCopies;
   /** The factories that can take a copy: those of the same service, and then the unnamed ones, youngest first. */
   readonly #able: PublishedFactory[];
-  /** The factories that can take no copy of any queue, with the reason. */
+  /** The processes that can take no copy of any queue, with the reason. */
   readonly #unable = new Map<string, string>();
 
   constructor(context: StorageContext, folder: QueueFolder, copies: DormantCopies) {
@@ -44,6 +44,10 @@ export class Successors {
       .filter(({ hasFiles }) => hasFiles)
       .sort((one, other) => isSame(other) - isSame(one) || startOf(other) - startOf(one));
     for (const { id, hasFiles } of staying) if (!hasFiles) this.#unable.set(id, "has no dataDir");
+    // A data directory stores each queue that runs, but has no dormant copies.
+    for (const { id, isLeaving } of requests.processes)
+      if (id !== peer.id && !isLeaving)
+        this.#unable.set(id, "has a data directory, which takes only queues that are open");
     const listed = new Set([...requests.factories, ...requests.processes].map(({ process }) => process));
     for (const { id, process, stored, isBullmq } of [...requests.byQueue.values()].flat())
       if (stored && isBullmq && !listed.has(process)) this.#unable.set(id, "runs a release before 0.9");
@@ -106,7 +110,7 @@ export class Successors {
         : [[id, reply.outcome === "refused" ? reply.why : "is busy with the queue's file"]],
     );
     const [id, why] = [...refusals, ...this.#unable][0] ?? [];
-    return id === undefined ? undefined : `the factory at ${this.#context.hooks.peer(id)?.address} ${why}`;
+    return id === undefined ? undefined : `the process at ${this.#context.hooks.peer(id)?.address} ${why}`;
   }
 
   /** Stops asking a factory, because each further queue would wait for it again. */
