@@ -313,6 +313,20 @@ describe("a file that was handed over", () => {
     expect([(await counts()).waiting, events.map(({ code }) => code)]).toEqual([2, ["queue-recovered"]]);
   });
 
+  test.each([
+    ["was in memory", undefined],
+    ["could not confirm a job alone", new TestDisk()],
+  ])("does not wait for a successor that %s", async (_why, other) => {
+    const { network, replica, add } = await queueWorld();
+    const file = new TestDisk();
+    const stopped = [await replica({ file }), await replica(other && { file: other })];
+    await add(["old"]);
+    for (const { peer } of stopped) await network.until(peer.drain().catch(() => {}));
+    const [{ queue }] = [await replica({ file }), await replica()];
+    await network.until(queue.add("new", { waitMs: 3_000 }));
+    expect(await network.until(queue.count("waiting"))).toBe(2);
+  });
+
   test.each(["leads", "follows"])("brings back no job that was finished and forgotten, if it %s", async (role) => {
     const { network, restart, runs, events, counts, doubtful } = await handedOver();
     const laterMs = 2 * 86_400_000;

@@ -3,6 +3,9 @@
  *
  * A replica keeps its file when it drains, and the others may have finished those jobs since. Under an open list, that
  * file can continue the queue without them. So it first waits for as long as replicas take that start together.
+ *
+ * That is worth a delay only if `copies` successors have files. One in memory never returns, and fewer files could not
+ * have gone on by themselves, so this is an ordinary restart.
  */
 import { type VoterList, wasHandedOver } from "../consensus/voter-list.js";
 import type { Store } from "../model/store.js";
@@ -30,8 +33,9 @@ export class SuccessorWait {
   }
 
   /** Whether the copy still waits, given the latest list and the IDs of the copies that have voted. */
-  isOpen(now: number, { voters }: VoterList, present: readonly (string | undefined)[]): boolean {
+  isOpen(now: number, { voters, copies }: VoterList, present: readonly (string | undefined)[]): boolean {
     const successors = voters.filter(({ isExcused }) => !isExcused);
-    return now < this.#until && successors.length > 0 && !successors.some(({ id }) => present.includes(id));
+    const files = successors.filter(({ kind }) => kind !== "temporary").length;
+    return now < this.#until && files >= Math.max(1, copies) && !successors.some(({ id }) => present.includes(id));
   }
 }
