@@ -61,3 +61,10 @@ test("a directory keeps its seat while another of its processes stays", async ()
   await close(1);
   expect(await blueVoters()).toBe(1);
 });
+
+test("a process that has closed its workers and keeps running takes the seat of a voter that drains", async () => {
+  const { until, blue, green, blueVoters } = await blueAndGreen();
+  await until(Promise.all(green.flatMap(({ workers }) => workers.map((worker) => worker.close()))));
+  await until(Promise.all(blue.map(({ peer }) => peer.drain())));
+  expect([await until(green[0]!.queue.getDelayedCount()), await blueVoters()]).toEqual([1, 0]);
+});

@@ -11,9 +11,9 @@ const servicesMax = 64;
 export interface Nominee {
   readonly voter: Voter;
   readonly isPresent: boolean;
-  /** Whether it stays, and can store the queue. */
+  /** Whether it can store the queue, and does not drain. */
   readonly isAvailable: boolean;
-  /** Whether it drains, or offers its seat because its process is about to exit. */
+  /** Whether it drains, or offers its seat because its process may be about to exit. */
   readonly isLeaving: boolean;
   /** Whether it has a complete copy. */
   readonly isFilled: boolean;
@@ -39,7 +39,11 @@ export interface Seating {
   readonly hasOlderReplicas: boolean;
 }
 
-const isDirectory = ({ voter }: Nominee): boolean => voter.kind === "directory";
+/** Whether a nominee is a data directory. */
+export const isDirectory = ({ voter }: Nominee): boolean => voter.kind === "directory";
+
+/** Whether a nominee is available, and shows no sign of leaving. */
+export const stays = ({ isAvailable, isLeaving }: Nominee): boolean => isAvailable && !isLeaving;
 
 /** Whether a voter is in a list. */
 export const has = (voters: readonly Voter[], { id }: Voter): boolean => voters.some((voter) => voter.id === id);
@@ -99,12 +103,12 @@ export function seatingOf(voted: readonly Seat[], seats: readonly Seat[], list: 
     const isFilled = progress.state === "following" && progress.isDurable;
     // These can be chosen before they have a copy, and then get one. Any other replica must have a copy already.
     const isFit = isFilled || ((voter.kind === "directory" || isDedicated) && progress.state !== "unfit");
-    const isLeaving = member.replica.isDraining || member.replica.isOffering === true;
+    const { isDraining, isOffering = false } = member.replica;
     return {
       voter,
       isPresent: true,
-      isAvailable: isFit && progress.isDurable && !isLeaving,
-      isLeaving,
+      isAvailable: isFit && progress.isDurable && !isDraining,
+      isLeaving: isDraining || isOffering,
       isFilled,
       isLeader: progress === seats[0]!.progress,
       isOwn: hasOpened || isOwnIn(list, voter),

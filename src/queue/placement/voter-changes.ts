@@ -10,7 +10,7 @@ import {
   type Voter,
   type VoterList,
 } from "../consensus/voter-list.js";
-import { has, type Nominee, type Seating, seatedIn } from "./nominees.js";
+import { has, type Nominee, type Seating, seatedIn, stays } from "./nominees.js";
 
 /**
  * How long a voter must be missing before the next one that leaves passes its vote to those that stay.
@@ -44,7 +44,7 @@ export function hasShrunk(list: VoterList, now: number): boolean {
 /** The wanted voters, or only those that stay, if the others would take the majority of a shrunk list with them. */
 export function withLastVotesPassed(seating: Seating, wanted: readonly Voter[], now: number): readonly Voter[] {
   if (seating.hasOlderReplicas || !hasShrunk(seating.list, now)) return wanted;
-  const staying = wanted.filter((voter) => nomineeOf(seating, voter)!.isAvailable);
+  const staying = wanted.filter((voter) => stays(nomineeOf(seating, voter)!));
   const isLeaving = wanted.some((voter) => nomineeOf(seating, voter)!.isLeaving);
   return isLeaving && staying.length > 0 && staying.length < majorityOf({ voters: wanted }) ? staying : wanted;
 }

@@ -1,13 +1,12 @@
 /** Chooses the voters that a queue should have. `voter-changes.ts` finds the way there. */
 import { type Address, splitAddress } from "../../core/model/address.js";
 import { isBinding, markOf, type Voter } from "../consensus/voter-list.js";
-import { has, type Nominee, type Seating, seatedIn } from "./nominees.js";
+import { has, isDirectory, type Nominee, type Seating, seatedIn, stays } from "./nominees.js";
 
 /** Negative if the first nominee is the better voter, and 0 if the rule does not tell them apart. */
 type Rule = (one: Nominee, other: Nominee) => number;
 
 const hostOf = ({ address }: Voter): string => splitAddress(address as Address).ip;
-const isDirectory = ({ voter }: Nominee): boolean => voter.kind === "directory";
 
 function prefer(passes: (one: Nominee) => boolean): Rule {
   return (one, other) => Number(passes(other)) - Number(passes(one));
@@ -26,6 +25,8 @@ function rulesFor({ list, nominees, hasOlderReplicas }: Seating, chosen: readonl
     // Dedicated replicas have been given disks for this queue, whereas an application's directory may end with its pod.
     prefer((one) => one.isAvailable && one.isDedicated && !hasOlderReplicas),
     // Directories make the list binding. But a queue that has none of its own must not come to depend on others.
+    prefer((one) => stays(one) && isDirectory(one) && needsDirectories),
+    // A directory that offers its seat may yet keep running, unlike one that drains.
     prefer((one) => one.isAvailable && isDirectory(one) && needsDirectories),
     // A file comes back with its jobs, so it keeps its seat from replicas in memory, even while it is away.
     prefer(({ voter }) => voter.kind === "file"),
