@@ -80,6 +80,15 @@ export function shareOneLog(one: VoterList, other: VoterList = noVoters): boolea
 }
 
 /**
+ * Whether two histories show by themselves that they are not of one log: both are whole, and have no term in common. A
+ * list can't show that, because the copy of a queue that was founded again adopts the original's before it is merged.
+ */
+export function areUnrelated(one: History, other: History): boolean {
+  const isWhole = (history: History): boolean => history.length > 0 && history.length < spansMax && !isPartial(history);
+  return isWhole(one) && isWhole(other) && !one.some((span) => other.some((same) => isSameTerm(span, same)));
+}
+
+/**
  * Compares another replica's history with this replica's, to decide which copy wins a merge.
  *
  * @param isOneLog - see {@link shareOneLog}. It matters only if the histories have no term in common, for example after

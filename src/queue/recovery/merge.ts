@@ -7,7 +7,7 @@
 
 import { Queue } from "../../core/collections/queue.js";
 import { type VoterList, wasHandedOver } from "../consensus/voter-list.js";
-import { containsAll, type History, type Relation, relationOf, unionOf } from "../model/history.js";
+import { areUnrelated, containsAll, type History, type Relation, relationOf, unionOf } from "../model/history.js";
 import type { StoredJob } from "../model/job-index.js";
 import { stateOf } from "../model/job-life-cycle.js";
 import { JobRevisions, type JobSet } from "../model/job-marks.js";
@@ -59,7 +59,7 @@ export class Merge {
   readonly #log: MergedLog;
   readonly #history: History;
   readonly #foundings: readonly Founding[];
-  readonly #isOneLog: boolean;
+  readonly #sharesList: boolean;
   readonly #wasHandedOver: boolean;
   /** The jobs that the replica has. */
   readonly #held: JobSet;
@@ -85,7 +85,7 @@ export class Merge {
     this.#log = log;
     this.#history = history;
     this.#foundings = foundings;
-    this.#isOneLog = log.isOneWith(voters);
+    this.#sharesList = log.isOneWith(voters);
     this.voters = voters;
     this.#wasHandedOver = voters !== undefined && wasHandedOver(voters, copyId);
     this.#held = held;
@@ -209,6 +209,12 @@ export class Merge {
   release(): void {
     this.agreed.clear();
     this.sharedEvents.clear();
+  }
+
+  /** Whether a majority has decided every change from the older copy to the later one. */
+  get #isOneLog(): boolean {
+    if (!this.#sharesList || areUnrelated(this.#log.history, this.#history)) return false;
+    return !isStranger(this.#term.copy.store, this.#origin);
   }
 
   get #origin(): Origin {
