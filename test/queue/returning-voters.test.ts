@@ -16,3 +16,20 @@ test.each([
   await start("a");
   expect((await network.until(at("a").schedules())).map(({ name }) => name)).toEqual(["report"]);
 });
+
+test("a voter that has kept its seat through a drain brings no finished job back, even after days", async () => {
+  const { network, start, drain, at, warnings } = await machines("abc");
+  await network.until(at("a").add("job"));
+  await drain("c");
+  await network.until(new Promise((resolve) => at("a").work(resolve)));
+  await network.advance(1_000);
+  await drain("ab");
+  await network.advance(2 * 86_400_000);
+  await start("ab");
+  // Completion records expire when another job ends.
+  await network.until(at("a").add("new").then((id) => at("a").remove(id)));
+  await network.advance(5_000);
+  await start("c");
+  const counts = await network.until(Promise.all([at("c").count("waiting"), at("c").count("doubtful")]));
+  expect([counts, warnings]).toEqual([[0, 0], []]);
+});

@@ -326,16 +326,17 @@ export class Merge {
   }
 
   /**
-   * Whether the older copy was handed over, and the later one has had all its jobs. A replica keeps its file when it
-   * drains, so such a copy may return long after those jobs have finished.
+   * Whether the later copy has had all confirmed jobs of the older one: both are of one log, or the older one was handed
+   * over. A replica keeps its file when it drains, so such a copy may return long after those jobs have finished.
    *
    * @param relation - `behind` asks about the replica's copy, and `ahead` about the leader's
    */
   #isSpent(relation: "behind" | "ahead"): boolean {
     if (this.relation !== relation) return false;
+    if (this.#isOneLog) return true;
     const { history } = this.#log;
-    if (relation === "ahead") return this.#log.wasHandedOver && (this.#isOneLog || containsAll(this.#history, history));
-    return this.#wasHandedOver && (this.#isOneLog || containsAll(history, this.#history));
+    if (relation === "ahead") return this.#log.wasHandedOver && containsAll(this.#history, history);
+    return this.#wasHandedOver && containsAll(history, this.#history);
   }
 
   /**
