@@ -1,5 +1,6 @@
 /** What a merge keeps of a voter's copy when that returns after a long time. */
 import { expect, test } from "vitest";
+import { localQueues } from "../../src/queue/index.js";
 import { machines } from "./machines.js";
 
 test.each([
@@ -32,4 +33,24 @@ test("a voter that has kept its seat through a drain brings no finished job back
   await start("c");
   const counts = await network.until(Promise.all([at("c").count("waiting"), at("c").count("doubtful")]));
   expect([counts, warnings]).toEqual([[0, 0], []]);
+});
+
+test("a job keeps its due time although a stalled leader adds it again when it resumes, and later leads", async () => {
+  const { network, start, drain, add, at, peersOf } = await machines("abc");
+  const leads = (name: string): boolean => localQueues(peersOf(name)[0])[0]!.status !== undefined;
+  const old = [..."abc"].find(leads)!;
+  const others = [..."abc".replace(old, "")] as [string, string];
+  await add(others[0]);
+  network.freeze(peersOf(old)[0]);
+  const id = await add(others[0]);
+  const { dueAt } = (await network.until(at(others[0]).get(id)))!;
+  await network.advance(15_000);
+  network.thaw(peersOf(old)[0]);
+  await network.advance(5_000);
+  for (const name of others) {
+    await drain(name);
+    await start(name);
+  }
+  expect(leads(old)).toBe(true);
+  expect((await network.until(at(old).get(id)))!.dueAt).toBeCloseTo(dueAt!, -2);
 });

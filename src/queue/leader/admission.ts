@@ -14,7 +14,7 @@ import {
   type QueueRecord,
   settingsOf,
 } from "../model/records.js";
-import { requeued } from "../model/transitions.js";
+import { amended, requeued } from "../model/transitions.js";
 import type { AddVerdicts, BulkVerdicts } from "../protocol/commands.js";
 import type { Capacity } from "./capacity.js";
 import type { JobWriter } from "./job-writer.js";
@@ -26,6 +26,12 @@ interface Holder extends DedupeWindow {
 }
 
 type Verdict = "added" | "full" | { readonly duplicateOf: Holder; readonly isParked?: boolean };
+
+interface AdmitOptions {
+  readonly isResent: boolean;
+  readonly mayOverfill: boolean;
+  readonly hasEvents: boolean;
+}
 
 /**
  * Only this many jobs of a bulk get events. A bulk is added at once, so no listener reads in between, and more events
@@ -56,7 +62,7 @@ export class Admission {
     // `busy` guarantees that the job will not run, but an unreachable replica may have a resent job. So a resent job is
     // never refused as `busy`.
     for (const record of this.#unknown(records, isResent)) {
-      const verdict = this.#admit(record, { mayOverfill: isResent, hasEvents: true });
+      const verdict = this.#admit(record, { isResent, mayOverfill: isResent, hasEvents: true });
       if (verdict === "added") continue;
       verdicts ??= { refused: {}, duplicates: {}, reasons: {} };
       if (verdict === "full") {
@@ -76,7 +82,7 @@ export class Admission {
     const duplicates: [number, string, boolean][] = [];
     let left = records.length;
     for (const record of this.#unknown(records, isResent)) {
-      const verdict = this.#admit(record, { mayOverfill: true, hasEvents: left-- <= bulkEventsMax });
+      const verdict = this.#admit(record, { isResent, mayOverfill: true, hasEvents: left-- <= bulkEventsMax });
       if (typeof verdict === "object")
         duplicates.push([record.seq, verdict.duplicateOf.name, verdict.isParked === true]);
     }
@@ -142,7 +148,7 @@ export class Admission {
   }
 
   /** @param record - a copy whose `dueAt` is still its delay */
-  #admit(record: JobRecord, { mayOverfill, hasEvents }: { mayOverfill: boolean; hasEvents: boolean }): Verdict {
+  #admit(record: JobRecord, { isResent, mayOverfill, hasEvents }: AdmitOptions): Verdict {
     const writer = this.#writer;
     const { store } = writer.term.copy;
     const settings = record.key === undefined ? noSettings : settingsOf(record);
@@ -167,6 +173,8 @@ export class Admission {
     if (replaced?.list !== undefined) writer.remove(replaced);
     if (holder !== undefined && dedupe.replaces) this.#emitDuplicate(record.dedupeKey, nameOf(record), holder.name);
     writer.add(record, settings, hasEvents);
+    // An earlier leader may add a resent job too, at another time. A merge compares only states, so the due time gets one.
+    if (isResent && dueAt > now) writer.term.write(amended(store.get(record)!, {}));
     if (dedupe.windowMs !== undefined) {
       const job = store.get(record)!;
       this.#setWindow(
