@@ -28,7 +28,11 @@ test("a voter that has kept its seat through a drain brings no finished job back
   await network.advance(2 * 86_400_000);
   await start("ab");
   // Completion records expire when another job ends.
-  await network.until(at("a").add("new").then((id) => at("a").remove(id)));
+  await network.until(
+    at("a")
+      .add("new")
+      .then((id) => at("a").remove(id)),
+  );
   await network.advance(5_000);
   await start("c");
   const counts = await network.until(Promise.all([at("c").count("waiting"), at("c").count("doubtful")]));

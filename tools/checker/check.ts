@@ -32,6 +32,8 @@ export async function runChecks(
   const limits = new Map(limitNames.map((name) => [name, 0]));
   const total = { runs: 0, failed: 0, calls: 0, excusedCalls: 0 };
   const covered = { confirmed: 0, checked: 0 };
+  /** The number of runs in which a binding list has had so few voters. */
+  let short: { oneVoter: number; twoVoters: number } | undefined;
   let isFound = false;
   let hasExcuses = false;
   let allJobs: Outcome["jobs"];
@@ -43,7 +45,13 @@ export async function runChecks(
   }
   await pool.forEach(untilFound(), async (plan) => {
     if (++total.runs % 100 === 0) console.error(`run ${total.runs} of ${options.runs}`);
-    const { violations, calls, excusedCalls, exhausted, jobs, coverage } = await pool.run(plan, options.trace, library);
+    const outcome = await pool.run(plan, options.trace, library);
+    const { violations, calls, excusedCalls, exhausted, jobs, coverage, shortLists } = outcome;
+    if (shortLists !== undefined) {
+      short ??= { oneVoter: 0, twoVoters: 0 };
+      short.oneVoter += Number(shortLists.includes(1));
+      short.twoVoters += Number(shortLists.includes(2));
+    }
     allJobs = sumOfJobs(allJobs, jobs);
     addCoverage(covered, coverage);
     total.calls += calls;
@@ -64,6 +72,7 @@ export async function runChecks(
         excusedShare: excusedShare(total),
         jobs: allJobs,
         coverage: allJobs || covered.confirmed > 0 ? covered : undefined,
+        shortLists: short,
         exhausted,
       }),
     );
@@ -74,6 +83,7 @@ export async function runChecks(
       printExcused(total);
     }
     printCoverage(covered);
+    if (short) console.log(`${short.twoVoters} runs had a binding list of two voters, and ${short.oneVoter} of one`);
     console.log(`${total.runs} runs with ${total.calls} calls: ${total.failed} violated a guarantee`);
   }
   return total.failed === 0;

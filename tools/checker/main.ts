@@ -22,12 +22,11 @@ async function runPlans(): Promise<boolean> {
   const script = join(folder, "thread.mjs");
   const limits = await bundle("tools/checker/thread.ts", script, plantedBugs[options.plant ?? ""]?.edits);
   const release = options.release ?? options.upgradeFrom;
+  const names = ["DirectoryStorage", "VirtualDirectory", ...(release === "0.7" ? [] : ["recoverQueue"])];
   const base =
     release === undefined
       ? undefined
-      : await buildBase(release, folder, ["DirectoryStorage", "VirtualDirectory"]).catch((error: Error) =>
-          refuse(error.message),
-        );
+      : await buildBase(release, folder, names).catch((error: Error) => refuse(error.message));
   const library = base && { url: base.url, release, isUpgraded: options.upgradeFrom !== undefined };
   const pool = new SimulatorPool(script, options.threads);
   const isFine = await (options.compare === undefined

@@ -11,6 +11,9 @@ import { isMachinePlan } from "./machines/plan.js";
 import { plantedBugs } from "./planted-bugs.js";
 import { simulatedWorkloadOption, type Workload, workloads } from "./workloads.js";
 
+/** The releases that have data directories. */
+const machineReleases = ["0.7", "0.8"];
+
 /** The flags, by their names. */
 export interface Options {
   readonly workload: Workload | "stories";
@@ -51,8 +54,8 @@ export function parseOptions(): Options {
       new Option("--release <version>", "for machines and stories: run this release instead of the working tree"),
     )
     .addOption(
-      new Option("--upgrade-from <version>", "for machines: start with this release")
-        .choices(["0.7"])
+      new Option("--upgrade-from <version>", "for machines: start with this release, and from 0.8 on return to it")
+        .choices(machineReleases)
         .conflicts("release"),
     )
     .option("--shrink", "print a smaller plan for each run that fails")
@@ -72,7 +75,8 @@ export function parseOptions(): Options {
 function checkWorkload({ workload, plan, trace, shrink, upgradeFrom, release, plant, verbose }: Options): void {
   if (workload !== "stories") {
     if (verbose) refuse("--verbose needs the workload stories");
-    if (release !== undefined && release !== "0.7") refuse("--release must be 0.7, except for the workload stories");
+    if (release !== undefined && !machineReleases.includes(release))
+      refuse(`--release must be ${machineReleases.join(" or ")}, except for the workload stories`);
     return;
   }
   if (plan ?? trace ?? shrink ?? upgradeFrom)

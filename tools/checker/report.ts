@@ -23,6 +23,8 @@ export interface Outcome {
   readonly exhausted: readonly string[];
   readonly jobs?: JobTally | undefined;
   readonly coverage?: Coverage | undefined;
+  /** With machines: which of the sizes 1 and 2 a binding list of voters has had. */
+  readonly shortLists?: readonly number[] | undefined;
   /** Undefined if the run did not reach its end. */
   readonly harm?: Harm | undefined;
   /** For a story, unless it has hung or crashed its thread. */

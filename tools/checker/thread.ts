@@ -26,7 +26,7 @@ setInterval(() => Atomics.add(heartbeats, 0, 1), 100);
 async function run(
   plan: Plan,
   library: OtherLibrary | undefined,
-): Promise<Pick<SimulatedReport, "violations" | "history"> & Tally> {
+): Promise<Pick<SimulatedReport, "violations" | "history"> & Tally & Pick<Outcome, "shortLists">> {
   if (isBullPlan(plan)) return simulateBullmq(plan);
   if (isDirectoryPlan(plan)) return simulateDirectories(plan);
   const other = library && { ...(await import(library.url)), release: library.release };
@@ -35,12 +35,13 @@ async function run(
 
 parentPort!.on("message", async ({ plan, trace, library }: Task) => {
   exhausted.clear();
-  const { violations, history, jobs, coverage, excusedCalls } = await run(plan, library);
+  const { violations, history, jobs, coverage, shortLists, excusedCalls } = await run(plan, library);
   if (trace !== undefined) writeHistory(trace, history);
   parentPort!.postMessage({
     violations,
     jobs,
     coverage,
+    shortLists,
     excusedCalls,
     harm: isBullPlan(plan) || isDirectoryPlan(plan) || isMachinePlan(plan) ? undefined : harmOf(history),
     calls: history.calls.size,

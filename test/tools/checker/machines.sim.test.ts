@@ -6,8 +6,8 @@ import { simulateMachines } from "../../../tools/checker/machines/simulate.js";
 const plan = { ...drawMachinePlan(0), operations: [{ do: "restart", role: "leader", gapMs: 1_000 }] } as const;
 
 test("a rolling restart of three machines keeps all guarantees, and its saved plan repeats the run", async () => {
-  const { violations, history, coverage } = await simulateMachines(plan);
-  expect(violations).toEqual([]);
+  const { violations, history, coverage, shortLists } = await simulateMachines(plan);
+  expect([violations, shortLists]).toEqual([[], []]);
   expect(coverage.checked).toBeGreaterThan(0.9 * coverage.confirmed);
   expect((await simulateMachines(JSON.parse(JSON.stringify(plan)))).history.lines).toEqual(history.lines);
 });
@@ -30,4 +30,27 @@ test.each([
   expect(history.lines.some((line) => line.event === "note" && /excused.*(order|reads)/.test(line.text))).toBe(
     isExcused,
   );
+});
+
+const common = { role: "leader", gapMs: 50 } as const;
+const evict = { do: "evict", ...common, third: "drain", rounds: 2, keepsDisk: false, aim: "drain" } as const;
+const excusesIn = ({ lines }) =>
+  lines.flatMap((line) => /^excused from now on: (\w+)/.exec(line.text ?? "")?.[1] ?? []);
+
+test("evictions after a long absence reach lists of one and two voters, which excuse nothing", async () => {
+  const { violations, history, shortLists } = await simulateMachines({ ...plan, neighbors: 1, operations: [evict] });
+  expect([violations, shortLists, excusesIn(history)]).toEqual([[], [1, 2], []]);
+});
+
+test("a recovery from drained disks excuses only the loss of later jobs", async () => {
+  const comeback = { do: "comeback", ...common, successors: "gone", isDaysLater: false } as const;
+  const operations = [{ do: "blue-green", ...common }, comeback] as const;
+  expect((await simulateMachines({ ...plan, operations })).violations).toEqual([]);
+  const recoverQueue = async (queue) => {
+    const result = await ownMachineLibrary.recoverQueue!(queue);
+    await queue.remove("job-0");
+    return result;
+  };
+  const { violations } = await simulateMachines({ ...plan, operations }, { ...ownMachineLibrary, recoverQueue });
+  expect(violations).toMatchObject([{ promise: "no job lost", message: "job-0 is gone" }]);
 });

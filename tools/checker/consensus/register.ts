@@ -27,7 +27,7 @@ export class Register {
   /** The latest value that any leader has confirmed. */
   confirmed = "";
   now = 0;
-  readonly counts = { elections: 0, changes: 0, reads: 0 };
+  readonly counts = { elections: 0, changes: 0, reads: 0, oneVoter: 0, twoVoters: 0 };
   readonly #nodes: Map<string, Node>;
   #serial = 0;
   #timers: { at: number; fire(): void }[] = [];
@@ -106,12 +106,17 @@ export class Register {
     return this.confirmed;
   }
 
-  /** @returns whether the consensus has taken the change */
-  setVoters(name: string, voters: string): boolean {
+  /**
+   * @param isMarked - whether the list stays binding with fewer than three voters
+   * @returns whether the consensus has taken the change
+   */
+  setVoters(name: string, voters: string, isMarked = false): boolean {
     const before = this.of(name)?.list;
-    this.#step(this.#node(name), { type: "change", to: this.#membership(voters) });
+    const mark = isMarked && before !== undefined ? { since: before.since } : undefined;
+    this.#step(this.#node(name), { type: "change", to: { ...this.#membership(voters), mark } });
     const isTaken = this.of(name)?.list !== before;
     if (isTaken) this.counts.changes++;
+    if (isTaken && voters.length < 3) this.counts[voters.length === 1 ? "oneVoter" : "twoVoters"]++;
     return isTaken;
   }
 

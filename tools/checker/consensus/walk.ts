@@ -21,16 +21,31 @@ export function startedRegister(names: string, voters: string): Register {
 /** @returns the counts of successful operations @throws Error if a confirmed write is undone, or a read is stale */
 export function walk(randomSeed: number): Register["counts"] {
   const random = seededRandom(randomSeed);
-  const totals = { elections: 0, changes: 0, reads: 0 };
-  for (let count = 0; count < runsPerSeed; count++) {
-    for (const { counts } of [interleave(random), takeTurns(random)])
-      for (const key of ["elections", "changes", "reads"] as const) totals[key] += counts[key];
+  const totals = { elections: 0, changes: 0, reads: 0, oneVoter: 0, twoVoters: 0 };
+  for (const change of [keepThree, allowFewer]) {
+    for (let count = 0; count < runsPerSeed; count++) {
+      for (const { counts } of [interleave(random, change), takeTurns(random, change)])
+        for (const key of Object.keys(totals) as (keyof typeof totals)[]) totals[key] += counts[key];
+    }
   }
   return totals;
 }
 
+/** Makes a leader attempt a change of the voters. `drawn` is a list of three or four, which it may use. */
+type Change = (register: Register, name: string, drawn: string, random: Random) => void;
+
+const keepThree: Change = (register, name, drawn) => register.setVoters(name, drawn);
+
+/** Adds or removes one voter, down to a single one. A mark keeps the short lists binding. */
+const allowFewer: Change = (register, name, drawn, random) => {
+  const current = register.of(name)?.list.voters.map(({ address }) => address) ?? [];
+  const shrinks = current.length > 1 && random.below(5) > 0;
+  const voters = shrinks ? sample(random, current, current.length - 1) : [...new Set([...current, drawn[0]!])];
+  register.setVoters(name, voters.join(""), voters.length < 3);
+};
+
 /** Any replica does anything at any time. */
-function interleave(random: Random): Register {
+function interleave(random: Random, change: Change): Register {
   const names = [..."ABCDE".slice(0, 4 + random.below(2))];
   const register = startedRegister(names.join(""), "ABCD".slice(0, 3 + random.below(2)));
   const late: (() => void)[] = [];
@@ -45,7 +60,7 @@ function interleave(random: Random): Register {
     else if (kind < 10) register.restart(name);
     else if (kind < 11) register[random.below(3) === 0 ? "wipe" : "failDisk"](name);
     else if (kind < 13) register.collect(name, others);
-    else if (kind < 23) register.setVoters(name, sample(random, names, 3 + random.below(2)).join(""));
+    else if (kind < 23) change(register, name, sample(random, names, 3 + random.below(2)).join(""), random);
     else if (kind < 25) late.push(register.send(name, others[0]!));
     else if (kind < 27) late.shift()?.();
     else if (kind < 28) register.pass(random.below(leaseMs));
@@ -62,7 +77,7 @@ function interleave(random: Random): Register {
  * Leaders take short turns, in which they change the voters and reach only some of them. Two lists without a common
  * majority take several such turns in a row, which independent steps hardly ever produce.
  */
-function takeTurns(random: Random): Register {
+function takeTurns(random: Random, change: Change): Register {
   const names = [..."ABCD"];
   const register = startedRegister("ABCD", "ABCD".slice(0, 3 + random.below(2)));
   for (let turn = 0; turn < turnsPerRun; turn++) {
@@ -71,7 +86,7 @@ function takeTurns(random: Random): Register {
     if (!register.elect(name, side.join(""))) continue;
     for (let left = 1 + random.below(3); left > 0; left--) {
       const size = register.of(name)?.list.voters.length === 3 ? 4 : 3;
-      if (random.below(4) > 0) register.setVoters(name, sample(random, names, size).join(""));
+      if (random.below(4) > 0) change(register, name, sample(random, names, size).join(""), random);
       register.write(name);
       register.copy(name, sample(random, side, random.below(3)).join(""));
       for (const reader of names) register.read(reader);

@@ -2,12 +2,9 @@
 import { inTurn, recover } from "./changes.js";
 import type { Deployment } from "./deployment.js";
 import { playFaults, strike } from "./faults.js";
-import { expectHealth, expectService } from "./health.js";
+import { aloneMs, expectHealth, expectService, expectSilence } from "./health.js";
 import type { Machine } from "./machine.js";
 import type { Operation, OperationOf } from "./plan.js";
-
-/** Long enough for a machine to give up on the others, and for the load's delayed jobs to become due. */
-const aloneMs = 16_000;
 
 function breakDisk(deployment: Deployment, machine: Machine, how: "lose" | "damage"): void {
   deployment.note(`the disk of machine ${machine.slot} is ${how === "lose" ? "lost" : "damaged"}`);
@@ -97,19 +94,14 @@ export async function clock(deployment: Deployment, operation: OperationOf<"cloc
 
 /** Two of the three voters are lost and replaced. The queue must wait for the recovery. */
 export async function loseMajority(deployment: Deployment, operation: OperationOf<"lose-majority">): Promise<void> {
-  const { cluster, leaders, library } = deployment;
+  const { leaders } = deployment;
   const survivor = deployment.find(operation.role);
   const lost = deployment.machines.filter((one) => one !== survivor && leaders.voters.includes(one));
   await deployment.stop(lost, "power-loss");
   deployment.remove(lost);
   await deployment.wait(operation.gapMs);
   await deployment.boot(deployment.add(Math.max(0, 3 - deployment.machines.length)));
-  // A lease lets the leader answer reads for a little longer.
-  const fromMs = cluster.now + aloneMs / 2;
-  await deployment.wait(aloneMs);
-  const calls = [...cluster.history.calls.values()];
-  const answered = calls.find(({ called, settled }) => called.at >= fromMs && settled?.code === "resolved");
-  if (answered && library.recoverQueue) deployment.report("a minority waits", `${answered.name} has resolved`);
+  await expectSilence(deployment);
   await recover(deployment, survivor, {});
   if (!operation.returns) return;
   await expectHealth(deployment);

@@ -3,11 +3,12 @@ import type { Deployment } from "./deployment.js";
 import { playFaults } from "./faults.js";
 import { expectHealth } from "./health.js";
 import type { Machine } from "./machine.js";
-import type { Fault, Operation, OperationOf, Role } from "./plan.js";
+import type { Operation, OperationOf, Role } from "./plan.js";
 
-const weekendMs = 2 * 86_400_000;
+/** Longer than a queue keeps its completion records. */
+export const weekendMs: number = 2 * 86_400_000;
 /** How long a rollout lets a new machine run before it stops an old one, at least. */
-const readyMs = 1_000;
+export const readyMs = 1_000;
 
 /** All machines in a random order that begins with this role. */
 export function inTurn(deployment: Deployment, role: Role): Machine[] {
@@ -64,19 +65,28 @@ async function passWeekend(deployment: Deployment, added: readonly Machine[]): P
   await deployment.wait(8_000);
 }
 
-/** Drains machines for good. A fault may keep them from passing their votes on, so they then return and drain again. */
-async function retire(deployment: Deployment, leaving: readonly Machine[], faults?: readonly Fault[]): Promise<void> {
-  const all = deployment.machines;
+/** Stops machines for good. A fault may keep them from passing their votes on, so they then return and stop again. */
+export async function retire(
+  deployment: Deployment,
+  leaving: readonly Machine[],
+  { faults, offers }: Pick<Operation, "faults" | "offers"> = {},
+): Promise<void> {
+  const { machines: all, cluster, leaders } = deployment;
   if (faults?.length) {
     deployment.remove(leaving);
+    deployment.leaving = leaving;
     for (const machine of leaving) deployment.signal(machine, "drain");
     await playFaults(deployment, faults);
     await deployment.stop(leaving, "drain");
+    deployment.leaving = [];
     deployment.machines = all;
     await deployment.boot(leaving);
     await expectHealth(deployment);
   }
-  await deployment.stop(leaving, "drain");
+  const voters = leaving.filter((one) => leaders.voters.includes(one));
+  if (voters.length > 0)
+    deployment.retired = { machines: [...deployment.retired.machines, ...voters], atMs: cluster.now };
+  await (offers ? deployment.offerAndExit(leaving) : deployment.stop(leaving, "drain"));
   deployment.remove(leaving);
 }
 
@@ -85,7 +95,7 @@ export async function shrink(deployment: Deployment, { to, role, faults }: Opera
   for (const count of to < 3 ? [3, to] : [to]) {
     const surplus = deployment.machines.length - count;
     if (surplus <= 0) continue;
-    await retire(deployment, inTurn(deployment, role).slice(0, surplus), count >= 3 ? faults : []);
+    await retire(deployment, inTurn(deployment, role).slice(0, surplus), count >= 3 ? { faults } : {});
     if (count > to) await expectHealth(deployment);
     if (count > 1) continue;
     deployment.excuse("repeats", "the last machine has no majority");
@@ -95,11 +105,21 @@ export async function shrink(deployment: Deployment, { to, role, faults }: Opera
   }
 }
 
-/** Runs `recoverQueue`. Release 0.7 continues without it, at the same risk. */
-export async function recover(deployment: Deployment, machine: Machine, options: { copies?: number }): Promise<void> {
+/**
+ * Runs `recoverQueue`. Release 0.7 continues without it, at the same risk.
+ *
+ * @param lost - the time in which jobs were added that only the missing voters may have. Default: this operation
+ */
+export async function recover(
+  deployment: Deployment,
+  machine: Machine,
+  options: { copies?: number },
+  lost: readonly [fromMs: number, toMs?: number] = [deployment.healthy.atMs - readyMs],
+): Promise<void> {
+  deployment.retired = { machines: [], atMs: 0 };
   const { recoverQueue } = deployment.library;
   deployment.excuse("order", "of a recovery", recoverQueue ? undefined : deployment.healthy.atMs);
-  deployment.excuse("loss", "of a recovery", deployment.healthy.atMs - readyMs);
+  deployment.excuse("loss", "of a recovery", ...lost);
   if (recoverQueue === undefined) return;
   const result = await deployment.ask(machine, (queue) => recoverQueue(queue, options));
   deployment.note(`the recovery on machine ${machine.slot} gives ${JSON.stringify(result)}`);
@@ -107,33 +127,40 @@ export async function recover(deployment: Deployment, machine: Machine, options:
 
 /** Replaces each machine by an empty one. Like a rollout, it looks at the processes, and not at the voters. */
 export async function rolling(deployment: Deployment, operation: OperationOf<"rolling">): Promise<void> {
-  const { role, gapMs, stopsFirst, faults } = operation;
+  const { role, gapMs, stopsFirst, faults, offers } = operation;
   for (const [index, old] of inTurn(deployment, role).entries()) {
     // With a spare machine, the vote moves during the drain. Otherwise it moves when the new machine has started.
     const hasSpare = deployment.machines.length > 3;
-    if (stopsFirst) await retire(deployment, [old], index === 0 && hasSpare ? faults : []);
+    if (stopsFirst) await retire(deployment, [old], { faults: index === 0 && hasSpare ? faults : [], offers });
     await deployment.boot(deployment.add(1));
     if (stopsFirst && !hasSpare && index === 0 && faults?.length) {
       await playFaults(deployment, faults);
       await expectHealth(deployment);
     }
     await deployment.wait(readyMs + gapMs);
-    if (!stopsFirst) await retire(deployment, [old], index === 0 ? faults : []);
+    if (!stopsFirst) await retire(deployment, [old], { faults: index === 0 ? faults : [], offers });
   }
 }
 
-/** Starts an equal number of empty machines, and then drains all old ones at once. */
-export async function blueGreen(deployment: Deployment, { gapMs, faults }: Operation): Promise<void> {
-  const old = deployment.machines;
+/** Starts an equal number of empty machines, and then stops all old ones at once. Dedicated replicas stay. */
+export async function blueGreen(deployment: Deployment, operation: Operation): Promise<void> {
+  const old = deployment.machines.filter(({ kind }) => kind === "application");
   await deployment.boot(deployment.add(old.length));
-  await deployment.wait(readyMs + gapMs);
-  await retire(deployment, old, faults);
+  await deployment.wait(readyMs + operation.gapMs);
+  await retire(deployment, old, operation);
+}
+
+/** Adds three dedicated replicas, which must take the seats. */
+export async function dedicate(deployment: Deployment, { faults }: Operation): Promise<void> {
+  for (const machine of deployment.add(3, "dedicated")) deployment.start(machine);
+  await playFaults(deployment, faults);
 }
 
 /** Stops all machines, and copies each directory to a machine with another address. */
 export async function move(deployment: Deployment, { role, gapMs }: Operation): Promise<void> {
   const old = inTurn(deployment, role);
-  await retire(deployment, old);
+  await deployment.stop(old, "drain");
+  deployment.remove(old);
   for (const machine of old) deployment.add(1)[0]!.copyFrom(machine);
   await deployment.boot(deployment.machines, gapMs);
 }

@@ -1,18 +1,20 @@
 /** The simulator's back end for machines that an operator starts and stops. */
 import { processName } from "../../../src/api/data-directory.js";
 import type { Peer } from "../../../src/api/peer.js";
-import { defaultMaxPauseMs } from "../../../src/sim/data-directory/virtual-directory.js";
+import { defaultMaxPauseMs, type VirtualDirectoryUser } from "../../../src/sim/data-directory/virtual-directory.js";
 import type { Outage, Slot } from "../common/plan.js";
 import { addressOf, VirtualCluster } from "../common/virtual-cluster.js";
 import { VirtualHost, type VirtualHostOptions } from "../common/virtual-host.js";
 import { ephemeralPortMin, hooksOf } from "../directories/cluster.js";
 import { QueueApp } from "../queues/app.js";
 import { type MachineLibrary, ownMachineLibrary } from "./library.js";
-import { Machine, type MachineProcess } from "./machine.js";
+import { Machine, type MachineKind, type MachineProcess } from "./machine.js";
 import type { MachinePlan } from "./plan.js";
 
 /** The name and the interval of a schedule that the application declares at each start. */
 export const weekly = { name: "weekly", everyMs: 7 * 86_400_000 } as const;
+
+const serviceOf: Readonly<Record<MachineKind, string>> = { application: "shop", dedicated: "shop", neighbor: "blog" };
 
 /** The code and the environment with which a process starts. */
 export interface Launch {
@@ -29,6 +31,7 @@ export class MachineCluster extends VirtualCluster {
   /** All machines so far, including those that were removed. */
   readonly machines: Machine[] = [];
   readonly #slots: Slot[];
+  readonly #hasNames: boolean;
   readonly #launches: Launch[] = [];
   readonly #processes: MachineProcess[] = [];
   readonly #outages = new Set<Outage>();
@@ -37,10 +40,11 @@ export class MachineCluster extends VirtualCluster {
     const slots: Slot[] = [];
     super({ ...plan, slots, queue: { copies: 2 } }, ownMachineLibrary, (peer, host) => this.#startApp(peer, host));
     this.#slots = slots;
+    this.#hasNames = (plan.neighbors ?? 0) > 0;
   }
 
-  addMachine(syncMs: number): Machine {
-    this.machines.push(new Machine(this.#slots.push({ concurrency: 2, store: "file" }) - 1, syncMs));
+  addMachine(syncMs: number, kind: MachineKind): Machine {
+    this.machines.push(new Machine(this.#slots.push({ concurrency: 2, store: "file" }) - 1, syncMs, kind));
     return this.machines.at(-1)!;
   }
 
@@ -54,7 +58,7 @@ export class MachineCluster extends VirtualCluster {
   end({ host, directory }: MachineProcess, how: "crash" | "drain"): void {
     this.record(host.number, { event: "ending", how });
     if (how === "drain") this.sendCommand(host.number, { do: how });
-    else for (const part of [host, directory]) part.kill();
+    else for (const part of [host, directory]) part?.kill();
   }
 
   /** Begins an outage. @returns a function that ends it, and puts its actual length in the history */
@@ -76,57 +80,58 @@ export class MachineCluster extends VirtualCluster {
     const machine = this.machines[slot]!;
     const address = lacksPort ? addressOf(slot, ephemeralPortMin + number) : machine.address;
     const contact = { id: self.contact.id, address };
-    const directory = new library.VirtualDirectory(
-      machine.volume,
-      processName({ id: contact.id, epoch: self.epoch }),
-      { contact, maxPauseMs: defaultMaxPauseMs, secret: "given", startedAt: self.epoch },
-      {
-        sleep: (forMs) => host.sleep(forMs),
-        systemCall: (takesMs) => host.sleep(takesMs),
-        record: (event) => event.did === "write" && machine.noteSync(event.queue),
-        get process() {
-          return host.virtual.process;
-        },
+    const service = this.#hasNames ? serviceOf[machine.kind] : undefined;
+    const entry = { contact, maxPauseMs: defaultMaxPauseMs, secret: "given", startedAt: self.epoch, service };
+    const user: VirtualDirectoryUser = {
+      sleep: (forMs) => host.sleep(forMs),
+      systemCall: (takesMs) => host.sleep(takesMs),
+      record: (event) => event.did === "write" && machine.noteSync(event.queue),
+      get process() {
+        return host.virtual.process;
       },
-    );
+    };
+    const name = processName({ id: contact.id, epoch: self.epoch });
+    const directory = machine.file ? undefined : new library.VirtualDirectory(machine.volume, name, entry, user);
     const others = peers.map((peer) => peer.address).filter((other) => other !== address);
     const host: VirtualHost = new VirtualHost(this.network, {
       ...options,
       dataDirectory: directory,
       hasContacts: peers.length > 0,
       self: { ...self, contact, tags: library.ownTags({}, false, defaultMaxPauseMs) },
-      beginning: { seeds: [], peers: others, contacts: directory.enter() },
+      beginning: { seeds: [], peers: others, contacts: directory?.enter() ?? [] },
       startApp(peer, own) {
         options.onActivity();
-        library.DirectoryStorage.start(peer, hooksOf(peer), directory.folder);
+        if (directory) library.DirectoryStorage.start(peer, hooksOf(peer), directory.folder);
         return options.startApp(peer, own);
       },
     });
-    hooksOf(host.virtual.peer).schedule.whenEnded(() => directory.close());
-    void directory.watch();
+    hooksOf(host.virtual.peer).schedule.whenEnded(() => directory?.close());
+    void directory?.watch();
     this.#processes.push({ record: this.history.processes.at(-1)!, host, directory, library });
     return host;
   }
 
   #startApp(peer: Peer, host: VirtualHost): QueueApp<undefined> {
     const { library, isScript } = this.#launches[host.number - 1]!;
+    const { kind, file } = this.machines[host.slot]!;
     peer.on("queue-trouble", ({ message }) => host.record({ event: "storage", text: message, unsaved: [] }));
     peer.on("attempt-failed", () => {});
     const open = async (_peer: Peer, name: string) => {
-      const queue = await library.openQueue(peer, name, isScript ? { copies: 1 } : {});
+      const queue = await library.openQueue(peer, name, isScript ? { copies: 1 } : { file: file?.storageFor(host) });
       this.#processes[host.number - 1]!.queue = queue;
       // This times out on a machine that has no majority.
       queue.schedule(weekly.name, "", { everyMs: weekly.everyMs, waitMs: 10_000 }).catch(() => {});
       return queue;
     };
     const noOptions = { file: undefined, features: undefined };
-    return new QueueApp(peer, host, { concurrency: isScript ? 0 : 2 }, noOptions, { ...library, openQueue: open });
+    const slot = { concurrency: isScript ? 0 : 2, isBystander: kind === "neighbor" };
+    return new QueueApp(peer, host, slot, noOptions, { ...library, openQueue: open });
   }
 
   #applyOutages(): void {
     const outages = [...this.#outages];
-    for (const { slot, volume } of this.machines)
-      volume.isFull = outages.some((one) => one.do === "full-disk" && one.slot === slot);
+    for (const { slot, volume, file } of this.machines)
+      (file ?? volume).isFull = outages.some((one) => one.do === "full-disk" && one.slot === slot);
     this.setOutages(outages);
   }
 }

@@ -9,12 +9,14 @@ import { type Excused, Excuses } from "./excuses.js";
 import { Leaders } from "./leaders.js";
 import type { MachineLibrary } from "./library.js";
 import { Load } from "./load.js";
-import type { Machine } from "./machine.js";
+import type { Machine, MachineKind } from "./machine.js";
 import type { MachinePlan, Role } from "./plan.js";
 
 /** As in the other workloads, a wait fails after three minutes. */
 export const stallMs = 180_000;
 const pollMs = 250;
+
+const isOpening = ({ kind, process }: Machine): boolean => kind !== "neighbor" && !process!.queue;
 
 /** Ends a run that can't continue. Its violation or failure has been recorded. */
 export class Stalled extends Error {}
@@ -29,10 +31,18 @@ export class Deployment {
   readonly violations: Violation[] = [];
   /** The machines that should run. Each start gets their addresses as `peers`, unless there is only one. */
   machines: Machine[] = [];
+  /** The machines of another service. Each start gets their addresses too. */
+  neighbors: Machine[] = [];
+  /** The machines that are being removed. The last one that stays still has their addresses. */
+  leaving: readonly Machine[] = [];
+  /** The voters that were removed gracefully and still have their disks, and when the last of them began to stop. */
+  retired: { readonly machines: readonly Machine[]; readonly atMs: number } = { machines: [], atMs: 0 };
+  /** Whether a third machine has been missing for so long that a drain passes its vote to the one that stays. */
+  hasShrunk = false;
   /** The code of the next start. */
   library: MachineLibrary;
-  /** How many voters the queue had to have when it was last healthy, and when that was. */
-  healthy = { voters: 0, atMs: 0 };
+  /** How many voters the queue had to have when it was last healthy, whether they were binding, and when that was. */
+  healthy = { voters: 0, isBinding: false, atMs: 0 };
   hasLoad = true;
   readonly #syncMaxMs: number;
   #nextCallMs = 0;
@@ -50,20 +60,27 @@ export class Deployment {
 
   /**
    * Whether the guarantee for three machines applies. In a growing deployment, that is once three machines have stored
-   * the voter list.
+   * the voter list. It still applies when only two are left.
    */
-  get hasThreeVoters(): boolean {
-    return this.healthy.voters >= 3 || this.machines.filter(({ hasBindingList }) => hasBindingList).length >= 3;
+  get isBinding(): boolean {
+    return this.healthy.isBinding || this.machines.filter(({ hasBindingList }) => hasBindingList).length >= 3;
+  }
+
+  /** Whether no earlier release has had a say in the voters since the queue was last healthy. */
+  get followsSeatRules(): boolean {
+    const { atMs } = this.healthy;
+    const { processes } = this.cluster.history;
+    return processes.every(({ spawned, exited }) => spawned.release === undefined || (exited && exited.at < atMs));
   }
 
   note(text: string): void {
     this.cluster.record(0, { event: "note", text });
   }
 
-  excuse(what: Excused, why: string, fromMs: number = this.cluster.now): void {
+  excuse(what: Excused, why: string, fromMs: number = this.cluster.now, toMs?: number): void {
     if (this.excuses.isOpen(what)) return;
     this.note(`excused from now on: ${what}, because ${why}`);
-    this.excuses.begin(what, fromMs);
+    this.excuses.begin(what, fromMs, toMs);
   }
 
   report(guarantee: Guarantee, message: string): void {
@@ -73,9 +90,11 @@ export class Deployment {
   }
 
   /** Adds machines with empty disks, without starting them. */
-  add(count: number): Machine[] {
-    const added = Array.from({ length: count }, () => this.cluster.addMachine(this.dice.between(1, this.#syncMaxMs)));
-    this.machines = [...this.machines, ...added];
+  add(count: number, kind: MachineKind = "application"): Machine[] {
+    const { cluster, dice } = this;
+    const added = Array.from({ length: count }, () => cluster.addMachine(dice.between(1, this.#syncMaxMs), kind));
+    if (kind === "neighbor") this.neighbors = [...this.neighbors, ...added];
+    else this.machines = [...this.machines, ...added];
     return added;
   }
 
@@ -100,7 +119,8 @@ export class Deployment {
   }
 
   start(machine: Machine, launch: Partial<Launch> = {}): void {
-    const peers = launch.peers ?? (this.machines.length > 1 ? this.machines : []);
+    const all = [...this.machines, ...(this.machines.length > 1 ? [] : this.leaving), ...this.neighbors];
+    const peers = launch.peers ?? (all.length > 1 ? all : []);
     machine.process = this.cluster.launch(machine, { library: this.library, ...launch, peers });
     const { number } = machine.process.host;
     this.note(`machine ${machine.slot} starts as peer ${number}, and knows [${peers.map(({ slot }) => slot)}]`);
@@ -116,14 +136,14 @@ export class Deployment {
   }
 
   opened(machines: readonly Machine[]): Promise<void> {
-    return this.expect("calls settle", () => machines.some((one) => !one.process!.queue) && "openQueue hangs");
+    return this.expect("calls settle", () => machines.some(isOpening) && "openQueue hangs");
   }
 
   /** Begins to stop a machine. */
   signal(machine: Machine, how: "power-loss" | "drain"): void {
     if (machine.isDown || (how === "drain" && !machine.isUp)) return;
     this.note(`machine ${machine.slot} ${how === "drain" ? "drains" : "loses power"}`);
-    if (this.healthy.voters === 2 && !this.hasThreeVoters) this.excuse("reads", "one of two machines is missing");
+    if (this.healthy.voters === 2 && !this.isBinding) this.excuse("reads", "one of two machines is missing");
     this.cluster.end(machine.process!, how === "drain" ? how : "crash");
     if (how === "drain") return;
     this.excuse("repeats", "of a power loss");
@@ -136,6 +156,29 @@ export class Deployment {
     await this.wait(this.dice.between(0, 40));
     for (const machine of machines) this.signal(machine, how);
     await this.expect("calls settle", () => machines.some((one) => !one.isDown) && "a drain hangs");
+  }
+
+  /** Stops machines as BullMQ's usual shutdown does: each offers its seats, and then exits without a drain. */
+  async offerAndExit(machines: readonly Machine[]): Promise<void> {
+    this.burst();
+    await this.wait(this.dice.between(0, 40));
+    this.excuse("repeats", "of an exit without a drain");
+    for (const { slot, process } of machines.filter(({ isUp }) => isUp)) {
+      const { host, library } = process!;
+      this.note(`machine ${slot} offers its seats, and exits`);
+      void host
+        .sleep(0)
+        .then(() => library.DirectoryStorage.of(host.virtual.peer)?.offerSeats?.())
+        .then(() => this.cluster.end(process!, "crash"));
+    }
+    await this.expect("calls settle", () => machines.some((one) => !one.isDown) && "an offer hangs");
+  }
+
+  /** Lets time pass without load, which costs little CPU. */
+  async idle(forMs: number): Promise<void> {
+    this.hasLoad = false;
+    await this.wait(forMs);
+    this.hasLoad = true;
   }
 
   burst(): void {

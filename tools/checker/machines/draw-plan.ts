@@ -1,11 +1,23 @@
 /** Draws the plans of the workload `machines`. */
 import { Dice } from "../common/dice.js";
-import type { Fault, MachinePlan, Operation, Role } from "./plan.js";
+import { drawAimedFaults, drawCommon, drawRoutine, drawSplits } from "./draw-faults.js";
+import { drawSeatChanges } from "./draw-seats.js";
+import type { MachinePlan, Operation } from "./plan.js";
 
-/** A seed that ends in 0 is a control: three well-configured machines that only restart and meet single faults. */
+/**
+ * A seed that ends in 0 is a control: three well-configured machines that only restart and meet single faults. One that
+ * ends in 2, 5, 7 or 8 is about who gets a seat.
+ */
 export function drawMachinePlan(randomSeed: number): MachinePlan {
   const dice = new Dice(randomSeed * 811 + 5);
-  const isControl = randomSeed % 10 === 0;
+  const drawn = [2, 5, 7, 8].includes(randomSeed % 10)
+    ? drawSeatChanges(dice)
+    : drawChanges(dice, randomSeed % 10 === 0);
+  const [latencyMaxMs, syncMaxMs] = [dice.pick([1, 2, 10]), dice.pick([1, 5, 30])];
+  return { randomSeed, latencyMaxMs, seeds: 0, contacts: 0, slots: [], steps: [], syncMaxMs, ...drawn };
+}
+
+function drawChanges(dice: Dice, isControl: boolean): Pick<MachinePlan, "machines" | "operations"> {
   const machines = isControl ? 3 : dice.pick([1, 1, 1, 2, 3, 3, 3, 3, 3, 4, 4, 4, 5, 5, 7]);
   let count: number = machines;
   const operations = dice.repeat(1, machines < 4 ? 3 : 2, () => {
@@ -15,19 +27,7 @@ export function drawMachinePlan(randomSeed: number): MachinePlan {
     if ("to" in operation) count = operation.to;
     return operation;
   });
-  const [latencyMaxMs, syncMaxMs] = [dice.pick([1, 2, 10]), dice.pick([1, 5, 30])];
-  return { randomSeed, latencyMaxMs, seeds: 0, contacts: 0, slots: [], steps: [], machines, syncMaxMs, operations };
-}
-
-function drawCommon(dice: Dice): Pick<Operation, "gapMs" | "role"> {
-  return { gapMs: dice.pick([0, 50, 1_000, 8_000]), role: dice.pick(["leader", "follower"]) };
-}
-
-function drawRoutine(dice: Dice): Operation {
-  const common = drawCommon(dice);
-  if (dice.oneIn(4)) return { do: "restart", ...common };
-  const how = dice.pick(["partition", "cut", "freeze", "full-disk", "power-loss", "drain"]);
-  return { do: "faults", ...common, faults: [{ do: how, roles: [common.role], forMs: drawDurationMs(dice) }] };
+  return { machines, operations };
 }
 
 function drawOperation(dice: Dice, count: number): Operation {
@@ -60,49 +60,4 @@ function drawOperation(dice: Dice, count: number): Operation {
     );
   if (count > 3) weighted.push([12, { do: "faults", ...common, faults: drawSplits(dice) }]);
   return dice.pick(weighted.flatMap(([weight, operation]) => Array<Operation>(weight).fill(operation)));
-}
-
-/** Shorter than a lease, longer than it, or long enough for the two sides to declare each other dead. */
-function drawDurationMs(dice: Dice): number {
-  return dice.pick([500, 8_000, 20_000, 45_000]);
-}
-
-/** Faults that strike while a change of the voters, or the first entry of a term, has reached only some copies. */
-function drawAimedFaults(dice: Dice): Fault[] {
-  return dice.repeat(1, 3, () => ({
-    do: dice.pick(["partition", "partition", "partition", "cut", "power-loss", "power-loss", "freeze", "full-disk"]),
-    roles: dice.pick<Role[]>([
-      ["leader"],
-      ["leader", "newest"],
-      ["leader", "spare"],
-      ["leader", "follower"],
-      ["follower", "previous"],
-      ["newest"],
-    ]),
-    afterChanges: dice.pick([1, 1, 2, 3]),
-    afterMs: dice.pick([0, 0, 0, 2, 10, 40]),
-    forMs: drawDurationMs(dice),
-  }));
-}
-
-/** With a spare machine, a partition itself makes the leader change the voters. */
-function drawSplits(dice: Dice): Fault[] {
-  const split = (afterChanges: number, ...roles: Role[]): Fault => ({
-    do: "partition",
-    roles,
-    afterChanges,
-    afterMs: dice.pick([0, 0, 0, 2, 10]),
-    forMs: 45_000,
-  });
-  return dice.pick([
-    // The leader and a spare must not make themselves a majority, whether in one change or in two.
-    [split(0, "leader", "spare")],
-    // The same, when the leader has just begun to replace an absent voter, which then meets the third one.
-    [split(0, "follower"), split(1, "follower", "previous")],
-    // A replaced voter still has the old list, by which it has a majority with any other of the old voters.
-    [split(0, "follower"), split(2, "follower", "previous")],
-    // Two leaders in turn remove different voters of four. The first one then meets a voter that has neither change.
-    [split(0, "follower"), split(2, "leader"), split(dice.between(2, 3), "previous", "newest")],
-    [split(0, dice.pick(["leader", "follower"])), ...drawAimedFaults(dice)],
-  ]);
 }

@@ -12,7 +12,7 @@ export type Excused =
   /** A job's success may not have been stored. */
   | "repeats";
 
-/** The excuses of one run. Each lasts until the queue is healthy again. */
+/** The excuses of one run. Each ends when the queue is healthy again, at the latest. */
 export class Excuses {
   readonly #all: { readonly what: Excused; readonly fromMs: number; toMs: number }[] = [];
 
@@ -21,8 +21,8 @@ export class Excuses {
     return this.covers(what, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY);
   }
 
-  begin(what: Excused, fromMs: number): void {
-    this.#all.push({ what, fromMs, toMs: Number.POSITIVE_INFINITY });
+  begin(what: Excused, fromMs: number, toMs: number = Number.POSITIVE_INFINITY): void {
+    this.#all.push({ what, fromMs, toMs });
   }
 
   endAll(atMs: number): void {

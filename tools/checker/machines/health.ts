@@ -18,10 +18,34 @@ export async function expectService(deployment: Deployment, machines: readonly M
   });
 }
 
+/** Long enough for a machine to give up on the others, and for the load's delayed jobs to become due. */
+export const aloneMs = 16_000;
+
+/** No call may be answered while the machines lack a majority. */
+export async function expectSilence(deployment: Deployment): Promise<void> {
+  const { cluster, library } = deployment;
+  // A lease lets the leader answer reads for a little longer.
+  const fromMs = cluster.now + aloneMs / 2;
+  await deployment.wait(aloneMs);
+  const calls = [...cluster.history.calls.values()];
+  const answered = calls.find(({ called, settled }) => called.at >= fromMs && settled?.code === "resolved");
+  if (answered && library.recoverQueue) deployment.report("a minority waits", `${answered.name} has resolved`);
+}
+
+/** Like {@link expectSilence}. In addition, the error of a read must name a machine whose disk the queue needs. */
+export async function expectWait(deployment: Deployment, machine: Machine): Promise<void> {
+  await expectSilence(deployment);
+  const answer = await deployment.ask(machine, (queue) =>
+    queue.counts({ waitMs: 1_000 }).then(() => "an answer", String),
+  );
+  if (!deployment.cluster.machines.some(({ isDown, address }) => isDown && answer!.includes(address)))
+    deployment.report("a minority waits", `machine ${machine.slot} names no missing voter, but gets ${answer}`);
+}
+
 /** Waits until the queue works on all machines and has repaired itself. That ends all excuses. */
 export async function expectHealth(deployment: Deployment): Promise<void> {
   const { cluster, machines, excuses, healthy } = deployment;
-  // The third voter keeps its place when a deployment shrinks to two.
+  // The third voter keeps its place when a deployment shrinks to two, until one of those passes its vote on.
   const voters = machines.length === 2 ? Math.max(2, healthy.voters) : Math.min(3, machines.length);
   await expectService(deployment, machines);
   await deployment.expect("voters are maintained", () => problemOf(deployment, voters));
@@ -30,22 +54,38 @@ export async function expectHealth(deployment: Deployment): Promise<void> {
   await deployment.expect("voters are maintained", () => problemOf(deployment, voters));
   for (const machine of machines) machine.isNew = false;
   excuses.endAll(cluster.now);
-  deployment.healthy = { voters, atMs: cluster.now };
+  const isBinding = voters >= 3 || (healthy.isBinding && voters === 2);
+  checkNeighbors(deployment);
+  deployment.healthy = { voters, isBinding, atMs: cluster.now };
+  deployment.hasShrunk &&= machines.length === 2;
   deployment.leaders.forgetEarlier();
   deployment.note("healthy");
 }
 
-function problemOf({ machines, library }: Deployment, wanted: number): string | undefined {
+/** No list since the queue was last healthy has had a directory of another service. Earlier releases know no services. */
+function checkNeighbors(deployment: Deployment): void {
+  const seated = deployment.leaders.seatedNeighbor;
+  if (seated !== undefined && deployment.followsSeatRules)
+    deployment.report("voters are maintained", `machine ${seated.slot} has voted, although its service is another`);
+}
+
+function problemOf(deployment: Deployment, wanted: number): string | undefined {
+  const { machines, neighbors, library, hasShrunk, followsSeatRules } = deployment;
   const locals = machines.map(({ local }) => local);
-  const status = locals.find((local) => local?.status)?.status;
+  const status = [...locals, ...neighbors.map(({ local }) => local)].find((local) => local?.status)?.status;
   if (status === undefined || locals.some((local) => local?.leader !== status.leader))
     return `the machines follow the leaders ${locals.map((local) => local?.leader?.slice(0, 8) ?? "none")}`;
   if (status.missingCopies > 0) return `${status.missingCopies} copies are missing`;
   if (locals.some((local) => local?.fileError)) return "a file is still not written";
   if (library.recoverQueue === undefined) return undefined;
   const voters = status.voting?.voters ?? [];
-  const present = machines.filter(({ address }) => voters.some((one) => one.isPresent && one.address === address));
-  if (voters.length === wanted && present.length === Math.min(wanted, machines.length)) return undefined;
+  const dedicated = machines.filter(({ kind }) => kind === "dedicated");
+  const eligible = !followsSeatRules ? [...machines, ...neighbors] : dedicated.length >= 3 ? dedicated : machines;
+  const present = eligible.filter(({ address }) => voters.some((one) => one.isPresent && one.address === address));
+  const hasSize = voters.length === wanted || (hasShrunk && voters.length === machines.length && machines.length === 2);
+  const isFull = present.length >= Math.min(wanted, machines.length);
+  // An earlier release gives the third seat to a neighbor.
+  if (isFull && (hasSize || (!followsSeatRules && present.length === 3))) return undefined;
   return `${machines.length} machines have the voters ${JSON.stringify(voters)}`;
 }
 

@@ -13,6 +13,10 @@ export class Leaders {
   voters: readonly (Machine | undefined)[] = [];
   /** The voters in each change since {@link forgetEarlier}. A voter that no machine has is undefined. */
   lists: (Machine | undefined)[][] = [];
+  /** The sizes of the binding lists that leaders have had. */
+  readonly bindingSizes: Set<number> = new Set();
+  /** A directory of another service that a list has had since {@link forgetEarlier}. */
+  seatedNeighbor: Machine | undefined;
   readonly #cluster: MachineCluster;
   readonly #seen = new Map<Machine, string>();
   readonly #places = new Map<string, Machine | undefined>();
@@ -44,8 +48,10 @@ export class Leaders {
         this.changes++;
         this.latest = machine;
         this.voters = list;
+        if (status.voting?.needsMajority) this.bindingSizes.add(list.length);
       }
       this.lists.push(list);
+      if (voters !== undefined) this.seatedNeighbor ??= list.find((one) => one?.kind === "neighbor");
       const names = list.map(
         (one, index) => `${one?.slot ?? "gone"}${voters ? `:${voters[index]!.id.slice(0, 8)}` : ""}`,
       );
@@ -58,6 +64,7 @@ export class Leaders {
   /** Keeps only the present leader and its voters. Call it when the queue is healthy. */
   forgetEarlier(): void {
     this.lists = [];
+    this.seatedNeighbor = undefined;
     this.#seen.clear();
     this.observe();
   }

@@ -11,13 +11,20 @@ import type { Dice } from "../common/dice.js";
 import type { ProcessRecord } from "../common/history.js";
 import { addressOf } from "../common/virtual-cluster.js";
 import type { VirtualHost } from "../common/virtual-host.js";
+import { VirtualDisk } from "../queues/virtual-disk.js";
 import type { MachineLibrary } from "./library.js";
+
+/**
+ * What a machine runs. A `dedicated` replica is the application with a `file` instead of a directory. A `neighbor` has a
+ * directory, and belongs to a service that never opens the queue.
+ */
+export type MachineKind = "application" | "dedicated" | "neighbor";
 
 /** One start of the application, or of a script. */
 export interface MachineProcess {
   readonly record: ProcessRecord;
   readonly host: VirtualHost;
-  readonly directory: VirtualDirectory;
+  readonly directory: VirtualDirectory | undefined;
   readonly library: MachineLibrary;
   /** Set once it is open. */
   queue?: Queue;
@@ -27,20 +34,25 @@ export interface MachineProcess {
 export class Machine {
   readonly slot: number;
   readonly address: Address;
+  readonly kind: MachineKind;
   volume: VirtualVolume;
+  /** The file of a dedicated replica. */
+  file: VirtualDisk | undefined;
   /** The application's latest process. */
   process: MachineProcess | undefined;
   /** Whether no process on this disk has yet known a leader of the queue. */
   isNew = true;
-  /** Whether its file has a list of three or more voters. */
+  /** Whether its file has a binding list. */
   hasBindingList = false;
   /** Set while such a list is on its way to the file. */
   #isListWritten: (() => boolean) | undefined;
   /** How many chunks of a file have been synced. */
   readonly #synced = new WeakMap<Inode, number>();
 
-  constructor(slot: number, syncMs: number) {
+  constructor(slot: number, syncMs: number, kind: MachineKind) {
     this.slot = slot;
+    this.kind = kind;
+    this.file = kind === "dedicated" ? new VirtualDisk(syncMs) : undefined;
     this.address = addressOf(slot);
     this.volume = new VirtualVolume("/data", syncMs);
   }
@@ -58,6 +70,11 @@ export class Machine {
   get local(): LocalQueue | undefined {
     if (this.isDown || this.process!.host.virtual.process.frozen) return undefined;
     return this.process!.library.localQueues(this.process!.host.virtual.peer)[0];
+  }
+
+  /** The size of the files in its directory. */
+  get storedBytes(): number {
+    return [...this.volume.files.values()].flatMap(({ chunks }) => chunks).reduce((sum, { length }) => sum + length, 0);
   }
 
   /** Updates {@link hasBindingList}. It reads the replica, because no status shows what a follower has stored. */
@@ -85,6 +102,10 @@ export class Machine {
 
   /** Drops all unsynced data, or only its tail. */
   losePower(dice: Dice): void {
+    if (this.file !== undefined) {
+      const { content, syncedBytes } = this.file;
+      this.file.overwrite(content.subarray(0, dice.oneIn(2) ? syncedBytes : dice.between(syncedBytes, content.length)));
+    }
     for (const [queue, file] of this.volume.files) {
       const unsynced = Buffer.concat(file.chunks.splice(this.#synced.get(file) ?? file.chunks.length));
       if (dice.oneIn(2)) file.chunks.push(unsynced.subarray(0, dice.between(0, unsynced.length)));
@@ -94,6 +115,7 @@ export class Machine {
 
   loseDisk(): void {
     this.volume = new VirtualVolume(this.volume.path, this.volume.syncMs);
+    this.file &&= new VirtualDisk(this.volume.syncMs);
     this.isNew = true;
   }
 

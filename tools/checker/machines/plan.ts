@@ -14,7 +14,7 @@ export type Role = "leader" | "follower" | "spare" | "newest" | "previous";
 export interface Fault {
   /** `partition` puts the machines on one side, and `cut` only drops what the others send to them. */
   readonly do: "partition" | "cut" | "freeze" | "full-disk" | "power-loss" | "drain";
-  /** One machine for each entry. */
+  /** One machine for each entry. Without any, the fault only ends the one before. */
   readonly roles: readonly Role[];
   /** Waits until the leader or its voters have changed this many times, and then for `afterMs`. */
   readonly afterChanges?: number;
@@ -29,9 +29,12 @@ export type Operation = {
   /** The machine that it is about, or with which it begins. */
   readonly role: Role;
   /** Faults that strike while machines are added or removed. */
-  readonly faults?: readonly Fault[];
+  readonly faults?: readonly Fault[] | undefined;
+  /** Whether the machines that it removes offer their seats and exit, instead of draining. */
+  readonly offers?: boolean | undefined;
 } & (
   | { readonly do: "faults" | "restart" | "blue-green" | "move" | "clone" | "script" | "needless-recovery" }
+  | { readonly do: "stall" | "dedicate" }
   /** `first` says how a lone machine joins: before the new ones, after them, two days later, or without `peers`. */
   | { readonly do: "grow"; readonly to: number; readonly first: "before" | "after" | "weekend" | "unchanged" }
   | { readonly do: "shrink"; readonly to: number }
@@ -43,6 +46,27 @@ export type Operation = {
   | { readonly do: "clock"; readonly byMs: number; readonly rebootsAll: boolean }
   /** With `returns`, the machines come back after the recovery. */
   | { readonly do: "lose-majority"; readonly returns: boolean }
+  /** Evicts one of two machines `rounds` times, long after the third has left. The faults aim at the first round. */
+  | {
+      readonly do: "evict";
+      readonly third: "power-loss" | "drain";
+      readonly rounds: number;
+      readonly keepsDisk: boolean;
+      readonly aim: "drain" | "start";
+    }
+  /** The replacement of a voter dies for good, when the voters have changed `afterChanges` times and `afterMs` later. */
+  | {
+      readonly do: "lose-replacement";
+      readonly how: "power-loss" | "drain";
+      readonly afterChanges: number;
+      readonly afterMs: number;
+    }
+  /** The machines that were removed return. Their successors still run, start after them, or have lost their disks. */
+  | { readonly do: "comeback"; readonly successors: "running" | "late" | "gone"; readonly isDaysLater: boolean }
+  /** The power fails when `added` new machines have this share of the jobs. */
+  | { readonly do: "half-fill"; readonly added: number; readonly percent: number }
+  /** Empty machines found the queue again, and then a voter returns. With `returns`, the other voters follow. */
+  | { readonly do: "refound"; readonly returns: boolean }
 );
 
 /** The operations of one kind. */
@@ -52,6 +76,8 @@ export type OperationOf<Kind extends Operation["do"]> = Operation & { readonly d
 export interface MachinePlan extends Plan {
   /** The number of machines at the start. */
   readonly machines: number;
+  /** The number of older machines that run another service. With any, both services have names. */
+  readonly neighbors?: number;
   /** How long a sync takes on the slowest disk. */
   readonly syncMaxMs: number;
   readonly operations: readonly Operation[];

@@ -7,18 +7,32 @@ import { errorsHaveCauses } from "../directories/job-checks.js";
 import { transitMs } from "../queues/conditions.js";
 import { isSuccess } from "../queues/jobs.js";
 import type { Coverage } from "../queues/model/single-server.js";
+import { evict, loseReplacement } from "./absences.js";
 import { clock, disk, loseMajority, needlessRecovery, noPeers, reboot, script } from "./accidents.js";
-import { blueGreen, clone, grow, move, restart, rolling, shrink } from "./changes.js";
+import { blueGreen, clone, dedicate, grow, move, readyMs, restart, rolling, shrink } from "./changes.js";
 import { coverageOf, delayedJobsStay, likeASingleServer, noEarlyStart, noRepeats, owedJobs } from "./checks.js";
 import { weekly } from "./cluster.js";
+import { comeback } from "./comeback.js";
 import { Deployment, Stalled } from "./deployment.js";
 import { playFaults } from "./faults.js";
 import { checkCopies, expectHealth } from "./health.js";
+import { halfFill, refound, stall } from "./incomplete-copies.js";
 import { type MachineLibrary, ownMachineLibrary } from "./library.js";
 import { monthMs, sturdy } from "./load.js";
 import type { MachinePlan, Operation, OperationOf } from "./plan.js";
 
 type Play<Kind extends Operation["do"]> = (deployment: Deployment, operation: OperationOf<Kind>) => Promise<void>;
+
+const seatOperations: readonly Operation["do"][] = [
+  "evict",
+  "lose-replacement",
+  "comeback",
+  "half-fill",
+  "refound",
+  "stall",
+  "dedicate",
+];
+const isAboutSeats = (operation: Operation): boolean => seatOperations.includes(operation.do);
 
 /** Each operation, with the number of machines that it needs. */
 const operations: { readonly [Kind in Operation["do"]]: readonly [machinesMin: number, play: Play<Kind>] } = {
@@ -37,25 +51,34 @@ const operations: { readonly [Kind in Operation["do"]]: readonly [machinesMin: n
   clock: [3, clock],
   "lose-majority": [3, loseMajority],
   "needless-recovery": [3, needlessRecovery],
+  evict: [2, evict],
+  "lose-replacement": [3, loseReplacement],
+  comeback: [2, comeback],
+  "half-fill": [2, halfFill],
+  refound: [3, refound],
+  stall: [4, stall],
+  dedicate: [3, dedicate],
 };
 
 /**
  * Runs a plan in the simulator.
  *
- * @param upgrades - whether the machines go from `library` to these sources before the plan's operations
+ * @param upgrades - whether the machines go from `library` to these sources before the plan's operations, and back after
+ *   them, if that library has voters
  */
 export async function simulateMachines(
   plan: MachinePlan,
   library: MachineLibrary = ownMachineLibrary,
   upgrades = false,
-): Promise<Pick<CheckReport, "violations" | "history"> & { coverage: Coverage }> {
+): Promise<Pick<CheckReport, "violations" | "history"> & { coverage: Coverage; shortLists: number[] }> {
   const deployment = new Deployment(plan, library);
   const { history } = deployment.cluster;
   try {
-    await found(deployment, plan.machines);
+    await found(deployment, plan);
     const weeklyAt = await nextWeeklyRun(deployment);
-    if (upgrades) await upgrade(deployment);
+    if (upgrades) await upgrade(deployment, plan);
     for (const operation of plan.operations) await perform(deployment, operation);
+    if (upgrades && library.recoverQueue) await rollBack(deployment, library);
     await finish(deployment, weeklyAt);
   } catch (error) {
     if (!(error instanceof Stalled)) throw error;
@@ -65,29 +88,57 @@ export async function simulateMachines(
     history.failures.length > 0
       ? [...recordedFailures(history)]
       : [...checks.flatMap((check) => [...check(deployment)]), ...errorsHaveCauses(history), ...deployment.violations];
-  return { violations, history, coverage: coverageOf(deployment) };
+  const shortLists = [1, 2].filter((size) => deployment.leaders.bindingSizes.has(size));
+  return { violations, history, coverage: coverageOf(deployment), shortLists };
 }
 
-async function found(deployment: Deployment, count: number): Promise<void> {
+async function found(deployment: Deployment, { machines: count, neighbors = 0 }: MachinePlan): Promise<void> {
   const { dice, load, library } = deployment;
   if (library.recoverQueue === undefined) deployment.excuse("reads", "a new directory of release 0.7 answers alone");
-  await deployment.boot(deployment.add(count), dice.pick([0, 0, 50, 2_000]));
+  const machines = deployment.add(count);
+  for (const neighbor of deployment.add(neighbors, "neighbor")) {
+    deployment.start(neighbor);
+    await deployment.wait(50);
+  }
+  await deployment.boot(machines, dice.pick([0, 0, 50, 2_000]));
   const tick: Call = { kind: "schedule", key: "tick", everyMs: 10_000, ...sturdy };
   deployment.send(deployment.machines[0]!, [tick, load.job(monthMs)]);
   await expectHealth(deployment);
 }
 
 /** A rolling upgrade, sometimes of a deployment that has shrunk. It must need no recovery. */
-async function upgrade(deployment: Deployment): Promise<void> {
+async function upgrade(deployment: Deployment, plan: MachinePlan): Promise<void> {
   const { dice } = deployment;
   const common = { role: dice.pick(["leader", "follower"]), gapMs: dice.pick([0, 1_000, 8_000]) };
-  if (dice.oneIn(4)) await perform(deployment, { do: "shrink", to: dice.pick([1, 3]), ...common });
+  // The operations on seats need several machines, and a lone one would keep its second copy on a neighbor.
+  const to = deployment.neighbors.length > 0 || plan.operations.some(isAboutSeats) ? 3 : dice.pick([1, 3]);
+  if (dice.oneIn(4)) await perform(deployment, { do: "shrink", to, ...common });
   deployment.note("the upgrade begins");
-  deployment.library = ownMachineLibrary;
-  await perform(deployment, {
-    do: deployment.machines.length === 3 && dice.oneIn(3) ? "blue-green" : "restart",
-    ...common,
-  });
+  await deploy(deployment, ownMachineLibrary, common);
+  deployment.retired = { machines: [], atMs: 0 };
+}
+
+/** A rolling return to a release with voters. That release takes a list of fewer than three voters as open. */
+async function rollBack(deployment: Deployment, library: MachineLibrary): Promise<void> {
+  const { dice, machines, hasShrunk } = deployment;
+  deployment.note("the rollback begins");
+  if (hasShrunk || machines.some(({ kind }) => kind === "dedicated")) deployment.healthy.isBinding = false;
+  await deploy(deployment, library, { role: dice.pick(["leader", "follower"]), gapMs: dice.pick([0, 1_000, 8_000]) });
+}
+
+async function deploy(
+  deployment: Deployment,
+  library: MachineLibrary,
+  common: Pick<Operation, "role" | "gapMs">,
+): Promise<void> {
+  const { dice, machines, neighbors } = deployment;
+  deployment.library = library;
+  for (const neighbor of neighbors) {
+    await deployment.stop([neighbor], "drain");
+    deployment.start(neighbor);
+    await deployment.wait(readyMs);
+  }
+  await perform(deployment, { do: machines.length === 3 && dice.oneIn(3) ? "blue-green" : "restart", ...common });
 }
 
 async function perform(deployment: Deployment, operation: Operation): Promise<void> {
@@ -125,5 +176,5 @@ async function finish(deployment: Deployment, weeklyAt: number): Promise<void> {
     deployment.report("dates are kept", `the weekly schedule has moved by ${movedMs} ms`);
   await deployment.expect("calls settle", () => [...callsSettle(history)][0]?.message);
   cluster.record(0, { event: "phase", phase: "shutdown" });
-  await deployment.stop(machines, "drain");
+  await deployment.stop([...machines, ...deployment.neighbors], "drain");
 }
