@@ -133,7 +133,7 @@ const server = createServer(async (request, response) => {
 });
 await once(server.listen(Number(process.env.PORT ?? 0), "127.0.0.1"), "listening");
 const admin = await serveAdmin(peer);
-const stopped = Promise.race([once(process, "SIGTERM"), once(process, "SIGINT")]);
+const stopped = new Promise((stop) => process.on("SIGINT", stop).on("SIGTERM", stop));
 console.log(`shop at http://127.0.0.1:${(server.address() as AddressInfo).port}/ and dashboard at ${admin.url}`);
 
 await stopped;

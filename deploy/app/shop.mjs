@@ -12,7 +12,7 @@ if (roles.length === 0 || roles.some((role) => role !== "api" && role !== "worke
   throw new Error("usage: node shop.mjs [api] [worker]");
 }
 // First, because the main process of a container ignores signals that it has no handler for.
-const stopped = Promise.race([once(process, "SIGTERM"), once(process, "SIGINT")]);
+const stopped = new Promise((stop) => process.on("SIGINT", stop).on("SIGTERM", stop));
 
 const peer = await createPeer({ logger: console });
 const mail = await openQueue(peer, "mail");

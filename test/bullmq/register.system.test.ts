@@ -213,7 +213,7 @@ describe("configurePeer", () => {
   });
 });
 
-test("the guide's worker for production logs, answers probes, and finishes its job after SIGTERM", async () => {
+test("the guide's worker for production logs, answers probes, and finishes its job after two SIGTERMs", async () => {
   const section = readFileSync("docs/guides/bullmq.md", "utf8").split("\n## In production\n")[1];
   const [port] = await freePorts(1);
   const token = "a-token-for-this-test";
@@ -221,7 +221,10 @@ test("the guide's worker for production logs, answers probes, and finishes its j
     .exec(section)[1]
     .replace('host: "0.0.0.0", port: 9090', `host: "127.0.0.1", port: ${port}`)
     .replace("connection: {}", 'connection: { path: "no-redis.sock" }')
-    .replace(/console\.log\(.*?\)/, '{ console.log("running"); await once(process, "SIGUSR2"); }');
+    .replace(
+      /console\.log\(.*?\)/,
+      '{ console.log("running"); await new Promise((go) => process.once("SIGUSR2", go)); }',
+    );
   const app = application(
     { "worker.mjs": program, "add.mjs": head + addJob },
     { HEARSAY_DATA_DIR: "data", HEARSAY_NETWORK: "guide-test", HEARSAY_HTTP_TOKEN: token },
@@ -238,6 +241,8 @@ test("the guide's worker for production logs, answers probes, and finishes its j
   );
   child.kill("SIGTERM");
   await expect.poll(() => statusOf("readyz")).toBe(503);
+  // npm passes on a signal that the process group has already had.
+  child.kill("SIGTERM");
   child.kill("SIGUSR2");
   expect(await ended).toMatchObject({ code: 0, stderr: "", stdout: expect.stringContaining("Listening at") });
   expect(await app.counts()).toEqual({ waiting: 0, active: 0, delayed: 0, completed: 1 });
