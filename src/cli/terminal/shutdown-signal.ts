@@ -9,8 +9,14 @@ import { Output, type OutputOptions, type OutputRole } from "./output.js";
 
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
-/** Requests within this time count as one, because a Ctrl-C may arrive from the terminal, and again from npm. */
+/** Requests within this time count as one, because a signal may reach both this process and a parent that passes it on. */
 const sameRequestMs = 300;
+/**
+ * npm and npx pass on the Ctrl-C that the terminal has also sent to this process, and on a busy machine their copy is
+ * late. So under npm, one repetition within this time is ignored. It is not expected for longer, because some shells
+ * between npm and this process swallow it.
+ */
+const npmCopyMs = 2_000;
 
 /** Collects requests to end the command: signals, keys, and a closed stdout. */
 export class ShutdownSignal {
@@ -20,9 +26,11 @@ export class ShutdownSignal {
   /** Called before the process ends at once. Resets the terminal. */
   onForcedExit: () => void = () => {};
   #requestedAt: number | undefined;
+  /** The signal that npm may still pass on. */
+  #expectedCopy: string | undefined;
 
   constructor() {
-    for (const signal of signals) process.on(signal, () => this.request());
+    for (const signal of signals) process.on(signal, () => this.#onSignal(signal));
   }
 
   get isRequested(): boolean {
@@ -44,6 +52,22 @@ export class ShutdownSignal {
   /** Like {@link request}, but never forces an exit. */
   requestOnce(): void {
     if (!this.isRequested) this.request();
+  }
+
+  #onSignal(signal: string): void {
+    if (signal === this.#expectedCopy) {
+      this.#expectedCopy = undefined;
+      return;
+    }
+    if (!this.isRequested && process.env.npm_lifecycle_event !== undefined) {
+      this.#expectedCopy = signal;
+      const expire = (): void => {
+        this.#expectedCopy = undefined;
+      };
+      // After a stall, timers fire before the signals that have arrived meanwhile. So a second timer ends the wait.
+      setTimeout(() => setTimeout(expire, sameRequestMs).unref(), npmCopyMs).unref();
+    }
+    this.request();
   }
 }
 
