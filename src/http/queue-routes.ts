@@ -1,11 +1,11 @@
 /** The routes for durable queues. A queue's name may be any string, such as `..`, so it is never part of a path. */
 import { HearsayError, type HearsayErrorCode } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
-import { deleteQueue, retryAllFailed } from "../observe/queue-actions.js";
+import { retryAllFailed } from "../observe/queue-actions.js";
 import { jobWithOptions, schedulesWithTiming } from "../observe/queue-details.js";
 import { addJob, listRange, logTail } from "../observe/queue-pages.js";
 import { withQueue } from "../observe/queue-survey.js";
-import type { JobInfo, Queue } from "../queue/index.js";
+import { deleteQueue, type JobInfo, type Queue } from "../queue/index.js";
 import { failedJobOf, jobAnswerOf, jobPage, payloadAnswerOf, peerRefsOf, shortened } from "./queue-jobs.js";
 import { type FailureStatus, RequestFailure } from "./request-failure.js";
 import { get, post, type Route, type RouteServices } from "./route.js";
@@ -171,9 +171,10 @@ export const queueRoutes: readonly Route[] = [
     summary: "Deletes a queue without workers, with all its jobs, schedules and settings.",
     body: schemas.deleteQueueRequestSchema,
     answer: schemas.deletedQueueSchema,
-    async run({ services, body }) {
-      return { isGone: await change(services, body.queue, (queue, peer) => deleteQueue(peer, queue, waitMs)) };
-    },
+    run: ({ services, body }) =>
+      onPeer(services, ({ peer }) => deleteQueue(peer, body.queue, { waitMs })).finally(() =>
+        services.queues.invalidate(),
+      ),
   }),
   post("/api/v1/queues/add", {
     kinds,

@@ -4,19 +4,21 @@ import { HearsayError } from "../api/errors.js";
 import type { QueueTroubleCause } from "../api/events/queue-trouble-event.js";
 import { type ExtensionHooks, extensionKey } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
-import { listQueues, type Queue, type QueueListing, type QueueStatus } from "../queue/index.js";
+import type { Queue, QueueListing, QueueStatus } from "../queue/index.js";
 import {
   DirectoryStorage,
   damageOf,
   disagreementOf,
+  listQueuesWithin,
   memberOf,
-  openOnDisk,
   queuePrefix,
   Requests,
   replicasOf,
   shortageOf,
   type Trouble,
   troublesOf,
+  visitQueue,
+  withVisitor,
 } from "../queue/internal.js";
 import { missingVoterOf } from "./queue-voters.js";
 
@@ -40,13 +42,8 @@ export type SurveyedQueue = QueueListing &
  *
  * @throws HearsayError as a rejection: `timeout` if the peer has not finished joining; `closed`
  */
-export async function knownQueues(peer: Peer, waitMs: number): Promise<QueueListing[]> {
-  try {
-    return await listQueues(peer, { signal: AbortSignal.timeout(waitMs) });
-  } catch (error) {
-    if (!(error instanceof HearsayError) || error.code !== "aborted") throw error;
-    throw new HearsayError("timeout", `this peer has not received the list of queues within ${waitMs} ms`);
-  }
+export function knownQueues(peer: Peer, waitMs: number): Promise<QueueListing[]> {
+  return listQueuesWithin(peer, { waitMs });
 }
 
 /**
@@ -72,7 +69,7 @@ export function unopenedQueues(peer: Peer): Map<string, SurveyedTrouble> {
 export async function surveyQueue(peer: Peer, listing: QueueListing, waitMs: number): Promise<SurveyedQueue> {
   if (listing.replicas === 0) return { ...listing, status: null, error: "no replica is running" };
   try {
-    const status = await withHandle(peer, listing.name, (queue) => queue.status({ waitMs }));
+    const status = await withVisitor(peer, listing.name, (queue) => queue.status({ waitMs }));
     return { ...listing, status, error: null };
   } catch (error) {
     if (!(error instanceof HearsayError) || error.code === "closed") throw error;
@@ -85,31 +82,13 @@ export async function surveyQueue(peer: Peer, listing: QueueListing, waitMs: num
  *
  * @throws HearsayError as a rejection: `no-responder` if it has no replica, so that a mistyped name fails at once
  */
-export async function withQueue<Result>(
+export function withQueue<Result>(
   peer: Peer,
   name: string,
   waitMs: number,
   use: (queue: Queue) => Promise<Result>,
 ): Promise<Result> {
-  const listing = (await knownQueues(peer, waitMs)).find((known) => known.name === name);
-  if (!listing?.replicas) {
-    const directory = DirectoryStorage.of(peer);
-    const error = directory?.errorOf(name);
-    if (error !== undefined) throw new HearsayError("storage", error);
-    // The queue has a file but no replica while the directory's holder changes.
-    if (directory?.hasFile(name)) return withHandle(peer, name, use);
-    throw new HearsayError("no-responder", `no replica of the queue ${JSON.stringify(name)} is running`);
-  }
-  return withHandle(peer, name, use);
-}
-
-async function withHandle<Result>(peer: Peer, name: string, use: (queue: Queue) => Promise<Result>): Promise<Result> {
-  const queue = await openOnDisk(peer, name, {}, "visitor");
-  try {
-    return await use(queue);
-  } finally {
-    await queue.close();
-  }
+  return visitQueue(peer, name, { waitMs }, use);
 }
 
 /** What is wrong with a queue at this moment. It may be a passing state of a rollout: see {@link confirmationMs}. */

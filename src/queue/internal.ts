@@ -17,6 +17,7 @@ export {
 } from "./client/paging.js";
 export { Transfer } from "./client/transfer.js";
 export { isBinding, type VoterList } from "./consensus/voter-list.js";
+export { checkDeletable } from "./delete-queue.js";
 export type { Endpoint } from "./endpoint.js";
 export { DiskBytes } from "./file/disk-bytes.js";
 export { DiskFile } from "./file/disk-file.js";
@@ -111,6 +112,7 @@ export {
 } from "./protocol/commands.js";
 export { nextDueAt } from "./schedules/timing.js";
 export { checkedScheduleName, checkedSettings, timingOf } from "./stored-options.js";
+export { listQueuesWithin, visitQueue, withVisitor } from "./visit-queue.js";
 export type { Claims, Grant } from "./worker/claims.js";
 export { JobSnapshot } from "./worker/jobs.js";
 export { messageOf } from "./worker/thrown.js";

@@ -1,9 +1,8 @@
 /** `hearsay queue delete`: says what a queue holds, asks for confirmation, and deletes it. */
 import type { Peer } from "../../../api/peer.js";
 import { counted } from "../../../observe/format.js";
-import { checkDeletable, deleteQueue } from "../../../observe/queue-actions.js";
-import type { Queue } from "../../../queue/index.js";
-import { storedJobsOf } from "../../../queue/internal.js";
+import { deleteQueue, type Queue } from "../../../queue/index.js";
+import { checkDeletable, storedJobsOf } from "../../../queue/internal.js";
 import { exitFailed, exitFine } from "../../exit-codes.js";
 import { Failure, usageFailure } from "../../failure.js";
 import type { ObserverOptions } from "../../observer.js";
@@ -23,7 +22,7 @@ export function runDelete(name: string, options: ObserverOptions & { readonly ye
     const jobs = storedJobsOf(status) + (status.completedJobs ?? 0);
     const what = `the queue ${JSON.stringify(name)} with ${counted(jobs, "job")} and ${counted(schedules, "schedule")}`;
     if (!options.yes) await confirm(input, what);
-    const isGone = await withProgress(output, "deleting the queue", deleteQueue(peer, queue, waitMs));
+    const { isGone } = await withProgress(output, "deleting the queue", deleteQueue(peer, name, { waitMs }));
     output.note(`Deleted ${what}`);
     if (!isGone) output.warning("the empty queue stays listed while a process has it open, or a replica is down");
     output.jsonLine({ name, jobs, schedules, isGone });
