@@ -6,6 +6,7 @@ import type { QuestionHandler } from "./calls/inbound-call.js";
 import type { DataDirectory } from "./data-directory.js";
 import type { AttemptFailedEvent } from "./events/attempt-failed-event.js";
 import type { HandlerErrorEvent } from "./events/call-events.js";
+import type { HandlerWarnings } from "./events/handler-warnings.js";
 import type { QueueTroubleEvent } from "./events/queue-trouble-event.js";
 import type { CodedStorageEvent } from "./events/storage-event.js";
 import type { Interceptors } from "./interceptors.js";
@@ -28,6 +29,7 @@ export class ExtensionHooks {
   /** Timers and time slices, which also work in virtual time. */
   readonly schedule: Schedule;
   readonly interceptors: Interceptors;
+  readonly handlerWarnings: HandlerWarnings;
   readonly #services: PeerServices;
   readonly #service: string | undefined;
 
@@ -48,6 +50,7 @@ export class ExtensionHooks {
     this.maxPayloadBytes = maxPayloadBytes;
     this.schedule = services.schedule;
     this.interceptors = services.interceptors;
+    this.handlerWarnings = services.handlerWarnings;
     this.#services = services;
     this.#service = traits.service;
   }
@@ -92,8 +95,12 @@ export class ExtensionHooks {
     });
   }
 
-  /** Emits an event of the peer. Without a listener, `storage` and a new `queue-trouble` become warnings. */
+  /**
+   * Emits an event of the peer. Without a listener, these become warnings: `storage`, a new `queue-trouble`, and a
+   * `handler-error` that repeats no `attempt-failed`.
+   */
   emit(event: CodedStorageEvent | AttemptFailedEvent | QueueTroubleEvent | HandlerErrorEvent): void {
+    if (event.type === "handler-error" && event.jobId === undefined) this.handlerWarnings.unheard(event);
     if (event.type === "storage") this.#services.emitLoss(event);
     else if (event.type === "queue-trouble") this.#services.emitLoss(event, !event.isResolved);
     else this.#services.events.emit(event.type, event, undefined);

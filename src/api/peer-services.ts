@@ -8,6 +8,7 @@ import { CoreEventSink } from "./core-event-sink.js";
 import { closedError } from "./errors.js";
 import type { HandlerErrorEvent, NoWorkerEvent } from "./events/call-events.js";
 import { Emitter } from "./events/emitter.js";
+import { HandlerWarnings } from "./events/handler-warnings.js";
 import { type ApplicationEvent, type PeerEventMap, senderOf } from "./events/peer-events.js";
 import type { QueueTroubleEvent } from "./events/queue-trouble-event.js";
 import { type CodedStorageEvent, storageText } from "./events/storage-event.js";
@@ -40,6 +41,7 @@ export class PeerServices {
   readonly inAnyOrder = new SubscriptionIndex();
   readonly schedule = new Schedule();
   readonly events = new Emitter<PeerEventMap>(this.schedule.queue);
+  readonly handlerWarnings: HandlerWarnings = new HandlerWarnings(this);
   readonly interceptors = new Interceptors();
   readonly drainHooks = new DrainHooks(this.schedule);
   readonly counts = new TopicCounts();
@@ -71,7 +73,7 @@ export class PeerServices {
 
   /** Connects the services to the core, and creates those that need it. */
   start(runner: PeerRunner, id: PeerId, maxPayloadBytes: number): void {
-    const { schedule, unicast, interceptors, counts } = this;
+    const { schedule, unicast, interceptors, counts, handlerWarnings } = this;
     const report = (event: HandlerErrorEvent | NoWorkerEvent): void =>
       this.emit(event.type === "no-worker" ? this.queueHints.explain(event) : event);
     schedule.runner = runner;
@@ -79,7 +81,7 @@ export class PeerServices {
     this.sender = new Sender(this, maxPayloadBytes);
     this.maps.start();
     const table = runner.call((core) => core.topics);
-    const context = { report, id, schedule, unicast, interceptors, counts, table, maxPayloadBytes };
+    const context = { report, handlerWarnings, id, schedule, unicast, interceptors, counts, table, maxPayloadBytes };
     this.server = new Server({
       ...context,
       changed: () => this.caller.providers.invalidate(),

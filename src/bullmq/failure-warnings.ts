@@ -1,6 +1,14 @@
 /** Warns about a worker's failed and stalled jobs. BullMQ only emits events for them, which may have no listener. */
 import { redactPayload, withoutPasswords } from "../api/messages/redaction.js";
-import { type Group, type JobView, messageOf, nameOf, repeatedCrashes, warnOfUnheard } from "../queue/internal.js";
+import {
+  type Group,
+  hasQueueListener,
+  type JobView,
+  messageOf,
+  nameOf,
+  repeatedCrashes,
+  warnOfUnheard,
+} from "../queue/internal.js";
 import type { Connection } from "./connection.js";
 
 /** What the warnings need of a `Worker`. */
@@ -17,6 +25,16 @@ export class FailureWarnings {
   constructor(connection: Connection, worker: WatchedWorker | undefined) {
     this.#connection = connection;
     this.#worker = worker;
+  }
+
+  /** Called when an attempt has failed, and another will follow. Only a job's first attempt warns. */
+  retrying({ record, state }: JobView, reason: unknown): void {
+    const group = state?.attempts === 1 ? this.#groupIfUnheard("failed") : undefined;
+    if (group === undefined) return;
+    warnOfUnheard(group, "retry", () => {
+      const text = redactPayload(messageOf(reason, withoutPasswords), record.payload);
+      return `${this.#title(nameOf(record))} has failed and will be retried: ${text}. To see every failure, listen with worker.on("failed")`;
+    });
   }
 
   /** Called when a job has used up its attempts. */
@@ -44,13 +62,15 @@ export class FailureWarnings {
   }
 
   /**
-   * The queue's group, if a warning about this event is needed. None is needed if the event has a listener, if the
-   * application fetches jobs manually and so sees their outcome, or in unit tests, which fail jobs on purpose.
+   * The queue's group, if a warning about this event is needed. None is needed if the event has a listener or the queue
+   * a `QueueEvents`, if the application fetches jobs manually and so sees their outcome, or in unit tests, which fail
+   * jobs on purpose.
    */
   #groupIfUnheard(event: string): Group | undefined {
     const { lease, queue } = this.#connection;
     const isUnheard = this.#worker?.isRunning() && this.#worker.listenerCount(event) === 0;
-    return isUnheard && lease.testClock === undefined ? queue?.endpoint.group : undefined;
+    const group = isUnheard && lease.testClock === undefined ? queue?.endpoint.group : undefined;
+    return group === undefined || hasQueueListener(group) ? undefined : group;
   }
 
   #title(id: string): string {

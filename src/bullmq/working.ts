@@ -10,6 +10,7 @@ import {
   idOf,
   processOf,
   truncate,
+  warnOfLossyResult,
 } from "../queue/internal.js";
 import type { Connection } from "./connection.js";
 import { connectionClosedError, mustSucceed } from "./errors.js";
@@ -116,6 +117,7 @@ export function working(
     const { operation, destination, result, failure, fetchesNext } = how;
     const { claims } = endpoint.worker;
     const attributes = failure === undefined ? { result } : failureAttributes(failure, endpoint.group.jobMaxBytes);
+    const retried = failure !== undefined && destination.to === "waiting" ? claims.jobOf(jobId, token) : undefined;
     // The result and the next claim travel in one request.
     const [finished, claimed] = await Promise.allSettled([
       claims.finish(jobId, token === anyToken ? undefined : String(token), destination, attributes),
@@ -134,6 +136,7 @@ export function working(
       reportDroppedResult(endpoint.group, jobId, finished.reason);
       return [];
     }
+    if (retried !== undefined) warnings.retrying(retried, failure?.failedReason);
     return grant?.job === undefined && !grant?.limitedMs ? [] : nextJobOf(grant);
   }
 
@@ -176,12 +179,10 @@ export function working(
 
     async moveToCompleted({ id }, value, removal, token, fetchesNext) {
       const destination = finished("completed", removal ?? options.removeOnComplete);
-      const result = await move(id!, token, {
-        operation: "moveToFinished",
-        destination,
-        result: JSON.stringify(value),
-        fetchesNext,
-      });
+      const text = JSON.stringify(value);
+      const group = connection.queue?.endpoint.group;
+      if (group !== undefined) warnOfLossyResult(group, value, text);
+      const result = await move(id!, token, { operation: "moveToFinished", destination, result: text, fetchesNext });
       return { result, finishedOn: destination.at };
     },
 

@@ -21,6 +21,14 @@ const limitMs = 60_000;
  * Events that are logged as `debug`. They are frequent in a healthy network, and would clutter the application's log.
  */
 const routine: ReadonlySet<LoggedEvent["type"]> = new Set(["link", "unlink", "update"]);
+const warnedIfUnheard = [
+  "storage",
+  "unsent",
+  "duplicate-identity",
+  "queue-trouble",
+  "attempt-failed",
+  "handler-error",
+] as const;
 
 /** @throws HearsayError `bad-option` if this is neither a logger nor undefined */
 export function checkLogger(logger: Logger | undefined): void {
@@ -54,8 +62,7 @@ export function logTo(logger: Logger, peer: Peer, watch: PeerWatch, dataDir?: st
   });
   // The peer warns about these events itself if they have no listener. Add empty listeners, or they would be logged
   // twice.
-  for (const type of ["storage", "unsent", "duplicate-identity", "queue-trouble", "attempt-failed"] as const)
-    peer.on(type, () => {});
+  for (const type of warnedIfUnheard) peer.on(type, () => {});
   watch.whenEnded(() =>
     queueMicrotask(() => {
       for (const limit of limits.values()) limit.flush();

@@ -33,7 +33,7 @@ export { readPages } from "./file/read-pages.js";
 export { factoryFilesAt, folderAt, leadsTo, measureHeap, openOnDisk, storeDirectory } from "./file-storage.js";
 export type { Group } from "./group/group.js";
 export { memberOf, queuePrefix, replicasOf } from "./group/members.js";
-export { repeatedCrashes, warnOfUnheard } from "./group/unheard-failures.js";
+export { hasQueueListener, repeatedCrashes, warnOfUnheard } from "./group/unheard-failures.js";
 export { describeShortage, voterShortageOf } from "./group/voter-shortage.js";
 export { checkedJob } from "./handle.js";
 export { LastingTroubles } from "./health/lasting-troubles.js";
@@ -115,4 +115,5 @@ export { checkedScheduleName, checkedSettings, timingOf } from "./stored-options
 export { listQueuesWithin, visitQueue, withVisitor } from "./visit-queue.js";
 export type { Claims, Grant } from "./worker/claims.js";
 export { JobSnapshot } from "./worker/jobs.js";
+export { warnOfLossyResult } from "./worker/lossy-result.js";
 export { messageOf } from "./worker/thrown.js";

@@ -130,11 +130,12 @@ describe("failing jobs", () => {
       await worker.close();
       process.exit();`);
 
-  test("a worker without a listener warns once, without the job's data", () => {
+  test("a worker without a listener warns of one first and one last attempt, without the job's data", () => {
     const { status, warnings } = failThree("");
     expect(status).toBe(0);
     expect(warnings).toEqual([
-      expect.stringMatching(/"bull:mail" has failed.*no mailbox for \[payload\].*worker.on\("failed"\)/),
+      expect.stringMatching(/"bull:mail" has failed and will be retried: no mailbox for \[payload\]/),
+      expect.stringMatching(/"bull:mail" has failed and will not.*no mailbox for \[payload\].*worker.on\("failed"\)/),
     ]);
   });
 
@@ -144,6 +145,19 @@ describe("failing jobs", () => {
       expect(failThree(listen)).toMatchObject({ status: 0, warnings: [] });
     },
   );
+
+  test("a worker warns about return values that can't be stored, and completes their jobs", () => {
+    const { status, warnings } = runProgram(`
+      const queue = new Queue("mail", { connection });
+      const values = [new Set([1]), new Set([2]), "x".repeat(5_000_000)];
+      const worker = new Worker("mail", async () => values.shift(), { connection });
+      for (let count = 0; count < 3; count++) await queue.add("welcome", {});
+      while ((await queue.getCompletedCount()) < 3) await new Promise((resolve) => setTimeout(resolve, 20));
+      await worker.close();
+      process.exit();`);
+    expect(status).toBe(0);
+    expect(warnings).toEqual([expect.stringContaining("hold the Set"), expect.stringContaining("without its result")]);
+  });
 
   const native = (options: string) => `
     import { createPeer } from "hearsay";

@@ -20,16 +20,43 @@ async function world() {
   return { network, peer, other, warnings, open, fail };
 }
 
-test("only a job's last attempt warns, without its payload, and once a minute", async () => {
+test("a job's first and last attempts warn, without its payload, and once a minute each", async () => {
   const { network, warnings, open, fail } = await world();
   const queue = await open();
-  for (let count = 0; count < 3; count++) await fail(queue, 2);
+  for (let count = 0; count < 3; count++) await fail(queue, 3);
   expect(warnings).toEqual([
-    expect.stringMatching(/last attempt \(2\).*"mail".*no mailbox for \[payload\].*attempt-failed/),
+    expect.stringMatching(/^attempt 1 .*"mail".*no mailbox for \[payload\].*attempt-failed/),
+    expect.stringMatching(/last attempt \(3\).*"mail".*no mailbox for \[payload\].*attempt-failed/),
   ]);
   await network.advance(60_000);
   await fail(queue);
-  expect(warnings.slice(1)).toEqual([expect.stringContaining("(2 more since")]);
+  expect(warnings.slice(2)).toEqual([expect.stringContaining("(2 more since")]);
+});
+
+test("a broken handler warns at once, and not again until its last attempt", async () => {
+  const { network, warnings, open } = await world();
+  const queue = await open();
+  queue.work(() => Promise.reject(new Error("bug")));
+  await network.until(queue.add("ann"));
+  await network.advance(100);
+  expect(warnings).toEqual([expect.stringMatching(/^attempt 1 .*bug/)]);
+  await network.advance(200_000);
+  expect(warnings).toHaveLength(1);
+});
+
+test("a listener of the queue, which gets only the last error, leaves the first attempt's warning", async () => {
+  const { network, warnings, open, fail } = await world();
+  const queue = await open();
+  await network.until(queue.listen(() => {}));
+  await fail(queue, 2);
+  expect(warnings).toEqual([expect.stringMatching(/^attempt 1 /)]);
+});
+
+test("the retries of many queues do not hide a last attempt", async () => {
+  const { warnings, open, fail } = await world();
+  for (let count = 0; count < 7; count++) await fail(await open(`tenant${count}`), 100);
+  await fail(await open());
+  expect(warnings.map((text) => text.startsWith("the last"))).toEqual([false, false, false, false, false, true]);
 });
 
 test("many failing queues of a peer print five warnings a minute", async () => {
@@ -46,7 +73,7 @@ test.each(["attempt-failed", "handler-error", "the queue"])("a listener of %s pr
   else peer.on(what, listener);
   // Another process announces its listener by gossip.
   await network.advance(1_000);
-  await fail(queue);
+  await fail(queue, what === "the queue" ? 1 : 2);
   expect(listener).toHaveBeenCalled();
   expect(warnings).toEqual([]);
 });

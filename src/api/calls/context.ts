@@ -1,6 +1,7 @@
 import type { PeerId } from "../../core/model/identity.js";
 import type { Topics } from "../../core/topics/topics.js";
 import type { HandlerErrorEvent, NoWorkerEvent } from "../events/call-events.js";
+import type { HandlerWarnings } from "../events/handler-warnings.js";
 import type { Interceptors } from "../interceptors.js";
 import type { Unicast } from "../outbound/unicast.js";
 import type { Schedule } from "../scheduling/schedule.js";
@@ -15,5 +16,6 @@ export interface CallContext {
   readonly counts: TopicCounts;
   readonly table: Topics;
   readonly maxPayloadBytes: number;
+  readonly handlerWarnings: HandlerWarnings;
   report(event: HandlerErrorEvent | NoWorkerEvent): void;
 }

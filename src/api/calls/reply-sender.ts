@@ -103,11 +103,16 @@ export class ReplySender {
   #sendResult(run: Run, result: Returned): void {
     let reply: ValidatedReply;
     try {
-      reply = this.#checked(result);
+      reply = this.#checked(run, result);
     } catch (error) {
       if (run.handler.kind !== "work") throw error;
       // Arrow functions often return something by accident, such as a database result. The job still succeeded.
       if ((error as HearsayError).code === "bad-payload") {
+        const { handler } = run;
+        this.#sources.handlerWarnings.droppedResult(handler, handler.topic, () => {
+          const reason = run.stream === undefined ? textOf(error) : "a job's result can't be a stream";
+          return `the worker for ${JSON.stringify(handler.topic)} has finished a job, but its dispatcher gets an empty result: ${reason}. If no result is needed, return nothing`;
+        });
         this.#sendResult(run, undefined);
         return;
       }
@@ -145,7 +150,7 @@ export class ReplySender {
     });
     // An aborted generator may return early, which must not be reported as the stream's normal end.
     if (run.isOver) throw new Error(streamEnded);
-    return done ? undefined : this.#checked(value);
+    return done ? undefined : this.#checked(run, value);
   }
 
   async #push(run: Run, to: InboundCall, upTo: number): Promise<void> {
@@ -194,7 +199,9 @@ export class ReplySender {
       for (let chunk = await this.#nextChunk(run); chunk !== undefined; chunk = await this.#nextChunk(run)) {
         chunks.push(chunk);
         bytes += chunk.payload.length;
-        if (bytes > maxPayloadBytes) throw new Error(`its stream has more than ${maxPayloadBytes} bytes: use request`);
+        if (bytes <= maxPayloadBytes) continue;
+        run.hasBadResult = true;
+        throw new Error(`its stream has more than ${maxPayloadBytes} bytes: use request`);
       }
     } finally {
       stopTimer();
@@ -205,11 +212,16 @@ export class ReplySender {
   }
 
   /** Validates and copies a handler's result. @throws HearsayError if the result can't be sent */
-  #checked(result: Returned): ValidatedReply {
+  #checked(run: Run, result: Returned): ValidatedReply {
     if (result === undefined || result === null) return { payload: noBytes, note: undefined };
     const isReply = typeof result === "object" && "payload" in result;
-    const note = isReply ? noteOf(result, this.#sources.schedule.clockMs) : undefined;
-    return { payload: this.#copies.copy(isReply ? result.payload : (result as Reply["payload"])), note };
+    try {
+      const note = isReply ? noteOf(result, this.#sources.schedule.clockMs) : undefined;
+      return { payload: this.#copies.copy(isReply ? result.payload : (result as Reply["payload"])), note };
+    } catch (error) {
+      run.hasBadResult = true;
+      throw error;
+    }
   }
 
   /** Ends a run as failed, reports the error locally, and sends it as the reply to `to`. */
@@ -233,7 +245,11 @@ export class ReplySender {
     const who = kind === "work" ? "worker" : "responder";
     const reason = redactPayload(withoutPasswords(textOf(error)).slice(0, errorCharactersMax), request.payload);
     const message = `the ${who} for ${JSON.stringify(topic)} has failed: ${reason}`;
-    this.#sources.report({ type: "handler-error", kind, topic, origin, error, message });
+    const event = { type: "handler-error", kind, topic, origin, error, message } as const;
+    // The caller of a responder gets what it has thrown. But a job's retries hide its errors from the dispatcher, and a
+    // result that can't be sent is a bug that only this side can fix.
+    if (kind === "work" || run.hasBadResult) this.#sources.handlerWarnings.unheard(event);
+    this.#sources.report(event);
   }
 
   #failure(message: string, note: Note | undefined): SentReply {

@@ -45,6 +45,8 @@ export class Run {
   position = 0;
   unackedBytes = 0;
   isReported = false;
+  /** Whether the handler has returned something that can't be sent. */
+  hasBadResult = false;
 
   constructor(request: InboundCall, handler: Handler) {
     this.request = this.replyTo = request;

@@ -1,54 +1,42 @@
 /** Warns about failing jobs that nothing listens for. Without this, a bug in a handler would print nothing at all. */
+import { WarningLimit } from "../../api/events/warning-limit.js";
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { Group } from "./group.js";
 
 /** A single crash may be a deployment or a lost machine. From this many on, the job itself is the likely cause. */
 export const repeatedCrashes = 2;
 
-/**
- * An outage can fail every job of every queue. So within one time window, each queue prints one warning of each kind,
- * and a peer prints at most five.
- */
-const windowMs = 60_000;
-const warningsMax = 5;
+/** `retry`: the first attempt has failed, and another follows. `failure`: the last one has. `crash`: workers keep dying. */
+type Kind = "retry" | "failure" | "crash";
 
-interface Window {
-  readonly endAt: number;
-  readonly subjects: Set<string>;
-  /** The warnings that were dropped since the last printed one. */
-  omitted: number;
+/** Retries are far more frequent than the other kinds. They have a limit of their own, so that they can't hide those. */
+const limits = new WeakMap<ExtensionHooks, Record<"retries" | "others", WarningLimit>>();
+
+/** Whether some process listens to the queue's events. */
+export function hasQueueListener({ members }: Group): boolean {
+  return members.some(({ listens }) => listens);
 }
 
-const windows = new WeakMap<ExtensionHooks, Window>();
-
 /**
- * Prints a warning, unless some process listens to the queue's events, or the rate limit is exhausted.
+ * Prints a warning, unless the rate limit is exhausted.
  *
- * @param describe - called only if the warning is printed, because hiding a payload in an error is expensive
+ * @param describe - called only if the warning is printed
  * @returns whether it was printed
  */
-export function warnOfUnheard(group: Group, kind: "failure" | "crash", describe: () => string): boolean {
-  const { hooks, members, queue, schedule } = group;
-  if (members.some(({ listens }) => listens)) return false;
-  let window = windows.get(hooks);
-  if (window === undefined || window.endAt <= schedule.now) {
-    window = { endAt: schedule.now + windowMs, subjects: new Set(), omitted: window?.omitted ?? 0 };
-    windows.set(hooks, window);
-  }
-  const subject = `${kind} ${queue}`;
-  if (window.subjects.has(subject) || window.subjects.size >= warningsMax) {
-    window.omitted++;
-    return false;
-  }
-  window.subjects.add(subject);
-  hooks.warn(describe() + (window.omitted === 0 ? "" : ` (${window.omitted} more since the last such warning)`));
-  window.omitted = 0;
-  return true;
+export function warnOfUnheard({ hooks, queue, schedule }: Group, kind: Kind, describe: () => string): boolean {
+  if (!limits.has(hooks)) limits.set(hooks, { retries: new WarningLimit(), others: new WarningLimit() });
+  const limit = limits.get(hooks)![kind === "retry" ? "retries" : "others"];
+  const text = limit.admit(`${kind} ${queue}`, schedule.now, describe);
+  if (text !== undefined) hooks.warn(text);
+  return text !== undefined;
 }
 
-/** Like {@link warnOfUnheard}, for what the event `attempt-failed` reports. A logger listens for that event too. */
-export function warnOfUnheardAttempt(group: Group, kind: "failure" | "crash", message: string): void {
-  if (group.hooks.hasListener("attempt-failed")) return;
+/**
+ * Like {@link warnOfUnheard}, for what the event `attempt-failed` reports. A logger listens for that event too. A
+ * listener of the queue gets only the last error, so it does not count for a retry.
+ */
+export function warnOfUnheardAttempt(group: Group, kind: Kind, message: string): void {
+  if (group.hooks.hasListener("attempt-failed") || (kind !== "retry" && hasQueueListener(group))) return;
   const remedy = 'To see every failure, give createPeer a logger, or listen with peer.on("attempt-failed")';
   warnOfUnheard(group, kind, () => `${message}. ${remedy}`);
 }

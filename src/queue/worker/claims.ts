@@ -39,6 +39,7 @@ interface Claim {
   readonly id: string;
   /** The claim's token and its job's name, by which `finish` finds it. */
   readonly handle: string;
+  readonly job: JobView;
   readonly state: StateRecord;
   readonly claimer: object;
   isFinishing: boolean;
@@ -89,6 +90,11 @@ export class Claims {
   /** The jobs whose end no leader has confirmed. */
   get unsavedIds(): string[] {
     return [...this.#byId.values()].filter(({ isFinishing }) => isFinishing).map(({ id }) => id);
+  }
+
+  /** The job of an open claim of this process, as it was when the claim began. */
+  jobOf(name: string, token: string): JobView | undefined {
+    return this.#byHandle.get(handleOf(token, name))?.job;
   }
 
   /**
@@ -235,6 +241,7 @@ export class Claims {
     const claim = {
       id: idOf(job.record),
       handle: handleOf(token, nameOf(job.record)),
+      job,
       state: job.state!,
       claimer,
       isFinishing: false,

@@ -28,6 +28,7 @@ import { Claims } from "./claims.js";
 import { jobActions, jsonOf } from "./job-actions.js";
 import type { JobStarter } from "./job-starter.js";
 import { type JobActions, RunningJob } from "./jobs.js";
+import { warnOfLossyResult } from "./lossy-result.js";
 import { messageOf, stackOf } from "./thrown.js";
 
 /** How long a draining worker with unreported results waits for a replica, if there is none. */
@@ -318,7 +319,10 @@ export class Worker {
   #resultOf({ job, record }: Attempt, value: unknown): string {
     const { hooks, jobMaxBytes } = this.#group;
     try {
-      return value === undefined ? "" : jsonOf("result", value, jobMaxBytes - contentBytes(record));
+      if (value === undefined) return "";
+      const text = jsonOf("result", value, jobMaxBytes - contentBytes(record));
+      warnOfLossyResult(this.#group, value, text);
+      return text;
     } catch (error) {
       const message = `the job ${job.id} of the queue ${JSON.stringify(job.topic)} is completed without its result: ${messageOf(error)}`;
       hooks.emit({ type: "handler-error", kind: "work", topic: job.topic, origin: job.origin, error, message });
@@ -339,8 +343,10 @@ export class Worker {
     const isLast = isLastAttempt(record, attempt.state, kind);
     const event = failureEventOf({ queue: topic, jobId: job.id, attempt: job.attempt, isLast, error }, reason);
     hooks.emit(event);
-    if (isLast && (kind === "fatal" || !hooks.hasListener("handler-error")))
-      warnOfUnheardAttempt(this.#group, "failure", event.message);
+    // By default, the last attempt comes twelve minutes after the first. An attempt that has crashed left no error.
+    const isFirst = attempt.state.attempts - attempt.state.crashes <= 1;
+    if ((isFirst || isLast) && (kind === "fatal" || !hooks.hasListener("handler-error")))
+      warnOfUnheardAttempt(this.#group, isLast ? "failure" : "retry", event.message);
     if (kind === "fatal") return;
     const message = `the worker for the queue ${JSON.stringify(topic)} has failed: ${reason}`;
     hooks.emit({ type: "handler-error", kind: "work", topic, origin, jobId: job.id, error, message });
