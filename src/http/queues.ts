@@ -7,6 +7,7 @@ import { now } from "../net/platform/clock.js";
 import { activityAtLeader } from "../observe/queue-pages.js";
 import {
   confirmationMs,
+  knownDurationMs,
   knownQueues,
   type SurveyedTrouble,
   surveyedTroubles,
@@ -34,6 +35,13 @@ export interface QueueSample {
   readonly status: QueueStatus;
 }
 
+/** The result of asking all leaders once. */
+interface Round {
+  readonly answer: QueuesAnswer;
+  /** Whether it has found a trouble that is neither confirmed nor known to be new. */
+  readonly isInDoubt: boolean;
+}
+
 /** Asks the leaders of all queues, for all clients of one endpoint. */
 export class Queues {
   #rounds: PollCache<QueuesAnswer> | undefined;
@@ -42,7 +50,7 @@ export class Queues {
   /** The history of each queue, least recently used first. */
   readonly #histories = new Map<string, QueueHistory>();
   #observer: Peer | undefined;
-  #askedAt = 0;
+  #askedAt = Number.NEGATIVE_INFINITY;
 
   /** The latest statuses, a few seconds old at most. A status whose leader has gone since is left out. */
   async read(observer: PeerPages): Promise<QueuesAnswer> {
@@ -50,7 +58,7 @@ export class Queues {
     if (observer.peer !== this.#observer) this.invalidate();
     this.#observer = observer.peer;
     this.#rounds ??= new PollCache(({ queues }) => queues.length);
-    const answer = await this.#rounds.read(() => Promise.race([this.#ask(observer), overdue()]));
+    const answer = await this.#rounds.read(() => this.#survey(observer));
     const gone = observer.peer.peers().filter(({ status }) => status === "dead" || status === "left");
     const goneIds = new Set<string | null | undefined>(gone.map(({ id }) => id));
     const queues = answer.queues.map((queue) => {
@@ -88,7 +96,25 @@ export class Queues {
     this.#rounds = undefined;
   }
 
-  async #ask({ who, peer }: PeerPages): Promise<QueuesAnswer> {
+  /**
+   * A script or a monitor asks only once, and must not be told that a stuck queue is fine. Most troubles are dated by
+   * their leader. If another one may have begun long before this round, the answer waits for a second round, which
+   * confirms it or finds it gone.
+   */
+  async #survey(observer: PeerPages): Promise<QueuesAnswer> {
+    const ask = (at: number): Promise<Round> => Promise.race([this.#ask(observer, at), overdue()]);
+    const startedAt = now();
+    const wasUnwatched = startedAt - this.#askedAt > confirmationMs;
+    const { answer, isInDoubt } = await ask(startedAt);
+    if (!isInDoubt || !wasUnwatched) return answer;
+    // One millisecond more, so that neither an early timer nor rounding leaves the grace period unfinished.
+    const confirmedAt = startedAt + confirmationMs + 1;
+    await sleep(Math.max(0, confirmedAt - now()), undefined, { ref: false });
+    return (await ask(Math.max(confirmedAt, now()))).answer;
+  }
+
+  /** @param at - the time at which the round's troubles count as seen */
+  async #ask({ who, peer }: PeerPages, at: number): Promise<Round> {
     const listings = await knownQueues(peer, roundMaxMs);
     const unopened = unopenedQueues(peer);
     for (const name of unopened.keys())
@@ -99,6 +125,7 @@ export class Queues {
     // Nothing is polled while there are no readers, so after such a gap it is unknown whether a trouble has persisted.
     const earlier = now() - this.#askedAt > freshMs ? undefined : this.#troubles;
     const histories = new Map<string, LastingTroubles<SurveyedTrouble["cause"]>>();
+    let isInDoubt = false;
     const queues = await Promise.all(
       listings.slice(0, queuesMax).map(async (listing): Promise<QueueAnswer> => {
         const surveyed = await surveyQueue(peer, listing, roundMaxMs);
@@ -107,7 +134,12 @@ export class Queues {
         const current = fileTrouble === undefined ? surveyedTroubles(peer, surveyed) : [fileTrouble];
         const history = earlier?.get(name) ?? new LastingTroubles(confirmationMs);
         histories.set(name, history);
-        history.update(current, now());
+        history.update(current, at);
+        for (const trouble of current.filter(({ cause }) => !history.isLasting(cause))) {
+          const durationMs = knownDurationMs(peer, surveyed, trouble);
+          if (durationMs === undefined) isInDoubt = true;
+          else if (durationMs >= confirmationMs) history.confirm(trouble.cause);
+        }
         const troubles = current.filter(({ cause }) => history.isLasting(cause));
         if (status === null) return { name, status, error, troubles };
         const sample = { at: now(), status };
@@ -124,7 +156,7 @@ export class Queues {
     this.#samples = samples;
     this.#troubles = histories;
     this.#askedAt = now();
-    return { at: now(), observer: who, total: listings.length, queues };
+    return { answer: { at: now(), observer: who, total: listings.length, queues }, isInDoubt };
   }
 
   #historyOf(name: string): QueueHistory {

@@ -11,6 +11,7 @@ import {
   disagreementOf,
   listQueuesWithin,
   memberOf,
+  publishedForMs,
   queuePrefix,
   Requests,
   replicasOf,
@@ -101,6 +102,17 @@ export function surveyedTroubles(peer: Peer, { name, replicas, status, error }: 
   }
   const remedy = "check that its replicas are neither frozen nor cut off, and read their logs";
   return [shortageOf(replicas, 1) ?? { cause: "no-answer", text: `does not respond (${error})`, remedy }];
+}
+
+/**
+ * For how long a current trouble is known to have lasted. Undefined if no leader watches for it, so that only a second
+ * look can tell.
+ */
+export function knownDurationMs(peer: Peer, { status }: SurveyedQueue, { cause }: SurveyedTrouble): number | undefined {
+  // No rollout damages a file.
+  if (cause === "damaged-file") return Number.POSITIVE_INFINITY;
+  const isWatched = status !== null && troublesOf(status, () => false).some((trouble) => trouble.cause === cause);
+  return isWatched ? publishedForMs(peer, status, cause) : undefined;
 }
 
 /**

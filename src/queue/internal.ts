@@ -37,6 +37,7 @@ export { hasQueueListener, repeatedCrashes, warnOfUnheard } from "./group/unhear
 export { describeShortage, voterShortageOf } from "./group/voter-shortage.js";
 export { checkedJob } from "./handle.js";
 export { LastingTroubles } from "./health/lasting-troubles.js";
+export { publishedForMs } from "./health/trouble-watch.js";
 export {
   damageAt,
   damageOf,

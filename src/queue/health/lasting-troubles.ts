@@ -29,6 +29,14 @@ export class LastingTroubles<Cause extends string> {
     return this.#episodes.get(cause)?.isLasting === true;
   }
 
+  /** Ends the grace period of a trouble of the latest sample, because it is known to have begun earlier. */
+  confirm(cause: Cause): void {
+    const episode = this.#episodes.get(cause);
+    if (episode === undefined) return;
+    episode.isLasting = true;
+    episode.changedAt = undefined;
+  }
+
   /** Takes a sample. @returns the troubles that have become lasting, or have ended */
   update(troubles: readonly Trouble<Cause>[], now: number): Trouble<Cause>[] {
     for (const trouble of troubles) {

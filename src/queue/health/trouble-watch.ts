@@ -180,6 +180,17 @@ export class TroubleWatch {
   }
 }
 
+/**
+ * For how long a queue's leader has been publishing a trouble, at least. 0 if it is too new to be published. Every peer
+ * has the presence list, so this works without opening the queue.
+ */
+export function publishedForMs(peer: Peer, { name, leader }: QueueStatus, cause: string): number {
+  const entries = peer.presence(queuePrefix + name).list();
+  const entry = entries.find(({ key, peer }) => key === presenceKey && peer.id === leader);
+  if (entry === undefined || !knownTroubles(entry.payload).some((trouble) => trouble.cause === cause)) return 0;
+  return Math.max(0, peer.now() - entry.writtenAt);
+}
+
 /** Parses published troubles, and drops those that a later release has written with another cause or format. */
 function knownTroubles(payload: Buffer): Trouble[] {
   try {
