@@ -10,6 +10,7 @@ import type { OptionNames } from "../api/options/unknown-options.js";
 import { checkTopic, isBroad } from "../api/topics/topic.js";
 import type { VoterList } from "./consensus/voter-list.js";
 import type { Standing } from "./group/members.js";
+import type { Deletion } from "./model/deletion.js";
 import { contentBytes, defaultBackoff, durationMaxMs, type JobRecord, type JobSettings } from "./model/records.js";
 import { asBuffer } from "./protocol/codec.js";
 import type { AddOptions, JobDefaults, JobListState, QueueCallOptions, QueueOptions, QueueStorage } from "./types.js";
@@ -46,6 +47,8 @@ export interface ReplicaSettings {
   readonly directory?: ReplicaDirectory | undefined;
   /** Whether its folder has deleted an earlier file of the queue after `obliterate`. */
   readonly followsDeletion?: boolean | undefined;
+  /** Where its folder has deleted earlier files of the queue. */
+  readonly deletions?: readonly Deletion[] | undefined;
   /**
    * Whether a CLI command has started this replica only to read a stopped replica's file. The command itself then
    * reports what may be missing.

@@ -11,6 +11,7 @@ import type { ReplicaMember, ReplicaTraits } from "./group/members.js";
 import { isRetired } from "./group/retired-members.js";
 import { voterShortageOf } from "./group/voter-shortage.js";
 import { Leader } from "./leader/leader.js";
+import { precedes } from "./model/deletion.js";
 import { type Allowance, HeapShare, type Tenant } from "./model/heap-share.js";
 import type { StoredJob } from "./model/job-index.js";
 import { idOf } from "./model/records.js";
@@ -190,6 +191,7 @@ export class Replica implements OwnReplica, Tenant {
     if (this.copy.holdings.membersChanged(group.replicas)) this.copy.journal?.forgetResults();
     this.#eventExpiry.membersChanged();
     if (hasNewLeader) this.follower.endSession();
+    if (isMember(this.state)) this.#forgetIfDeleted();
     if (group.leader?.name !== group.self || !isMember(this.state)) this.#resign();
     else (this.leader ?? this.#stand()).membersChanged();
   }
@@ -341,6 +343,16 @@ export class Replica implements OwnReplica, Tenant {
     before.#markClosed();
   }
 
+  /** Empties a copy whose queue has been obliterated since its drain, before a merge can bring the jobs back. */
+  #forgetIfDeleted(): void {
+    const deletions = this.#group.replicas.flatMap(({ replica }) => replica.deletions ?? []);
+    if (!deletions.some((deletion) => precedes(this.store, deletion))) return;
+    this.#resign();
+    this.follower.endSession();
+    this.copy.forget();
+    void this.#group.greet();
+  }
+
   #enter(state: ReplicaState): void {
     const before = this.state;
     this.#writable.state = transition(before, state);
@@ -394,6 +406,7 @@ export class Replica implements OwnReplica, Tenant {
       isOffering: this.#offer.isOpen || undefined,
       isVoter: (isSeated && isBinding(voters)) || undefined,
       followsDeletion: (this.settings.followsDeletion && !isSeated) || undefined,
+      deletions: this.settings.deletions?.length ? this.settings.deletions : undefined,
       shortage: voterShortageOf(this.leader?.voting),
       hasFile: storage !== undefined,
       standing: storage !== undefined || standing === "volunteer" ? standing : undefined,

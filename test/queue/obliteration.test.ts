@@ -41,6 +41,24 @@ test.each(endsAfter(0, 10))("a successor keeps no file after a %s of the holder 
   }
 });
 
+test.each([
+  ["is used again", ["b"]],
+  ["is not used again", []],
+])("a directory that drained before the obliteration brings no job back if the name %s", async (_how, added) => {
+  const { world, processes, obliterate } = await threeReplicas(4);
+  await world.start(3);
+  await world.advance(2_000);
+  await world.until(processes[1].peer.drain());
+  await obliterate();
+  await world.advance(10_000);
+  expect([0, 1, 2, 3].map((directory) => world.files(directory))).toEqual([[], ["mail"], [], []]);
+  for (const payload of added) await world.until((await processes[0].open()).add(payload));
+  const returned = await world.restart(processes[1]);
+  await world.advance(15_000);
+  const warnings = [...processes, returned].flatMap((process) => process.warnings);
+  expect([await world.until(listed(await returned.open(), "waiting")), warnings]).toEqual([added, []]);
+});
+
 test.each(endsAfter(0, 500))(
   "a replica deletes its file after a %s %i ms later, even if the others have restarted since",
   async (end, delayMs) => {

@@ -4,6 +4,7 @@ import type { Present } from "../../api/maps/shared-maps.js";
 import { isServiceName, servicesMax } from "../../api/service.js";
 import { type Address, splitAddress } from "../../core/model/address.js";
 import type { CopyKind } from "../consensus/voter-list.js";
+import type { Deletion } from "../model/deletion.js";
 import { contentBytes, idOf, type QueueRecord } from "../model/records.js";
 
 export { queuePrefix } from "../../api/outbound/queue-name-hints.js";
@@ -65,6 +66,8 @@ export interface ReplicaTraits {
    * Whether the replica's folder has deleted this queue's file after `obliterate`, and the new copy is not a voter yet.
    */
   readonly followsDeletion?: boolean | undefined;
+  /** Where the replica's folder has deleted earlier files of this queue. */
+  readonly deletions?: readonly Deletion[] | undefined;
   /** Set by a leader that waits for a majority of the voters. */
   readonly shortage?: VoterShortage | undefined;
   readonly hasFile: boolean;
@@ -132,13 +135,14 @@ export function memberOf(entry: Present): Member | undefined {
 
 /** A replica with an invalid age or invalid names is still a member, like one of a release that announces neither. */
 function validated(replica: ReplicaTraits): ReplicaTraits {
-  const { kind, createdAt, services, openedBy } = replica;
+  const { kind, createdAt, services, openedBy, deletions } = replica;
   const hasAge = kind === "directory" && Number.isFinite(createdAt);
   return {
     ...replica,
     createdAt: hasAge ? createdAt : undefined,
     services: namesIn(services),
     openedBy: namesIn(openedBy),
+    deletions: Array.isArray(deletions) ? deletions.map(Object) : undefined,
   };
 }
 

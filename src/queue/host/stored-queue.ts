@@ -9,6 +9,7 @@ import { inUseMessage, type QueueFolder, type StoredFile } from "../file/queue-f
 import type { Standing } from "../group/members.js";
 import { HeapShare } from "../model/heap-share.js";
 import { checkName, type ReplicaSettings, replicaSettingsOf, sharedLimitsOf } from "../options.js";
+import type { Obliterations } from "./obliterations.js";
 import type { HostedReplica, ReplicaHold } from "./replica-slot.js";
 import type { ReplicaOptions, Requests } from "./requests.js";
 
@@ -39,7 +40,7 @@ export class StoredQueue {
   /** Takes effect with the next {@link start}. */
   standing: Standing = "volunteer";
   readonly #context: StorageContext;
-  readonly #wasObliterated: () => boolean;
+  readonly #obliterations: () => Obliterations;
   #running: (ReplicaHold & { readonly endpoint: Endpoint; readonly file: StoredFile | undefined }) | undefined;
   #options: ReplicaOptions = {};
   #isAskedFor = false;
@@ -50,11 +51,11 @@ export class StoredQueue {
   #pendingSteps = 0;
   #failure: { readonly message: string; readonly count: number; readonly retryAt: number } | undefined;
 
-  /** @param wasObliterated - whether the folder has deleted an earlier file of the queue */
-  constructor(name: string, context: StorageContext, wasObliterated: () => boolean) {
+  /** @param obliterations - what the folder remembers of the files that it has deleted */
+  constructor(name: string, context: StorageContext, obliterations: () => Obliterations) {
     this.name = name;
     this.#context = context;
-    this.#wasObliterated = wasObliterated;
+    this.#obliterations = obliterations;
   }
 
   get replica(): HostedReplica | undefined {
@@ -91,7 +92,7 @@ export class StoredQueue {
   get isErased(): boolean {
     if (this.replica?.store.isErased) return true;
     // A file that was created again lacks the tombstone.
-    return this.isPristine && this.#wasObliterated() && !this.isOpen;
+    return this.isPristine && this.#obliterations().has(this.name) && !this.isOpen;
   }
 
   /** Whether the replica has never known a job, and has no setting or schedule. */
@@ -241,7 +242,8 @@ export class StoredQueue {
       openedBy,
       isDedicated,
       standing: this.standing,
-      followsDeletion: this.#wasObliterated(),
+      followsDeletion: this.#obliterations().has(this.name),
+      deletions: this.#obliterations().deletionsOf(this.name),
       needsHandover,
       isAwaited,
       directory,

@@ -3,6 +3,7 @@
 import { lruSet } from "../../core/collections/lru.js";
 import { isBinding } from "../consensus/voter-list.js";
 import type { Standing } from "../group/members.js";
+import { deletionOf } from "../model/deletion.js";
 import type { History } from "../model/history.js";
 import { Obliterations } from "./obliterations.js";
 import type { HostedReplica } from "./replica-slot.js";
@@ -211,7 +212,7 @@ export class StoredQueues {
 
   #queueOf(name: string): StoredQueue {
     if (!this.#queues.has(name))
-      this.#queues.set(name, new StoredQueue(name, this.#context, () => this.#obliterations.has(name)));
+      this.#queues.set(name, new StoredQueue(name, this.#context, () => this.#obliterations));
     return this.#queues.get(name)!;
   }
 
@@ -306,7 +307,8 @@ export class StoredQueues {
     if (this.#isRunning && isUnused()) {
       // A factory that is the only replica need not remember the deletion: no other replica will ask about it, and no
       // successor sees its requests.
-      if (others > 0 || !this.#context.isBullmq) this.#obliterations.add(queue.name);
+      if (others > 0 || !this.#context.isBullmq)
+        this.#obliterations.addDeleted(queue.name, queue.replica && deletionOf(queue.replica.store));
       this.#policy.closedFiles?.obliterated(queue.name, queue.replica?.store.history ?? []);
       this.#announceDeletion(queue.name);
       await this.#drop(queue, isUnused);

@@ -1,7 +1,7 @@
 /** What a replica holds, whether it leads or follows: the state, its file, and the queue's clock. */
 
 import type { StorageReport } from "../../api/events/storage-event.js";
-import { isBinding, supersedes } from "../consensus/voter-list.js";
+import { isBinding, noVoters, supersedes } from "../consensus/voter-list.js";
 import { Journal } from "../file/journal.js";
 import type { Group } from "../group/group.js";
 import { type Change, recordsIn } from "../model/backlog.js";
@@ -121,6 +121,22 @@ export class LocalCopy {
     const copyId = this.#group.newCopyId();
     this.apply({ ...this.store.vote, copyId });
     return copyId;
+  }
+
+  /** Drops the jobs, the settings and the voters, so that the copy joins its queue like a new one. */
+  forget(): void {
+    const { store } = this;
+    this.applyAll([
+      { type: "clear" },
+      // No jobs are missing, so the mark of a standby is canceled.
+      { type: "horizon", at: -1 },
+      { type: "resetValues" },
+      { type: "replicaCount", count: 0 },
+      { type: "voters", list: noVoters },
+      { ...store.vote, copyId: this.#group.newCopyId() },
+    ]);
+    this.successorWait.end();
+    this.flush();
   }
 
   /** Whether the replica has a file that can be written. */
