@@ -376,6 +376,21 @@ describe("directories that offer their seats", () => {
     expect(await world.count("d")).toBe(1);
   });
 
+  test("get no further seat from a deployment that has shrunk, so the next one can leave too", async () => {
+    const world = await machines("abc");
+    await world.add("a");
+    await world.drain("c");
+    await world.network.advance(elevenMinutesMs);
+    await offer(world, "a");
+    await world.start("d");
+    expect(await world.voters("d")).toBe("bd");
+    await world.crash("a");
+    await offer(world, "b");
+    await world.crash("b");
+    await world.start("e");
+    expect(await world.count("e")).toBe(1);
+  });
+
   test("do not wait without a standby, and wait only for a bounded time for a stalled one", async () => {
     const world = await machines("abc");
     const { network } = world;

@@ -67,7 +67,9 @@ export function wantedVoters(seating: Seating): Voter[] {
   const pool = [...new Set([...available, ...seated])];
   // A replacement that is half done has one voter too many.
   const isHalfDone = isBinding(list) && current.length > 2 && current.length % 2 === 0;
-  const size = Math.min(2 * copies - 1, pool.length, Math.max(available.length, current.length - Number(isHalfDone)));
+  // A replica that offers its seat may have exited unnoticed. A further seat for it would only raise the majority.
+  const growsTo = (isBinding(list) ? available.filter(stays) : available).length;
+  const size = Math.min(2 * copies - 1, pool.length, Math.max(growsTo, current.length - Number(isHalfDone)));
   const wanted: Voter[] = [];
   while (wanted.length < size) {
     const rules = rulesFor(seating, wanted);
