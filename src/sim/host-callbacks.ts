@@ -14,6 +14,12 @@ import { isFake } from "../api/scheduling/is-fake.js";
  */
 const turnsMax = 100;
 
+const isBun = globalThis.process?.versions?.bun !== undefined;
+
+/** The functions that are known to be real. A virtual day asks a million times, and `isFake` reads a function's name. */
+let realNextTick: unknown;
+let realSetImmediate: unknown;
+
 /** The pending event loop turn. All networks share it, or they would keep yielding to each other's immediates. */
 let turning: Promise<void> | undefined;
 
@@ -23,9 +29,8 @@ let turning: Promise<void> | undefined;
  * @param rounds - how often ticks and promises may alternate. Node.js does not tell whether a tick is pending
  */
 export async function runHostCallbacks(rounds: number): Promise<void> {
-  for (let round = 0; round < rounds && isReal(process.nextTick); round++)
-    await new Promise((resolve) => process.nextTick(resolve));
-  for (let turns = 0; turns < turnsMax && isReal(globalThis.setImmediate) && needsTurn(turns); turns++) {
+  for (let round = 0; round < rounds && hasRealTicks(); round++) await new Promise(atNextTick);
+  for (let turns = 0; turns < turnsMax && hasRealImmediates() && needsTurn(turns); turns++) {
     turning ??= new Promise((resolve) =>
       setImmediate(() => {
         turning = undefined;
@@ -36,11 +41,27 @@ export async function runHostCallbacks(rounds: number): Promise<void> {
   }
 }
 
+function atNextTick(resolve: (value?: unknown) => void): void {
+  process.nextTick(resolve);
+}
+
+function hasRealTicks(): boolean {
+  const { nextTick } = process;
+  if (nextTick !== realNextTick && isReal(nextTick)) realNextTick = nextTick;
+  return nextTick !== undefined && nextTick === realNextTick;
+}
+
+function hasRealImmediates(): boolean {
+  const { setImmediate } = globalThis;
+  if (setImmediate !== realSetImmediate && isReal(setImmediate)) realSetImmediate = setImmediate;
+  return setImmediate !== undefined && setImmediate === realSetImmediate;
+}
+
 function isReal(schedule: unknown): boolean {
   return schedule !== undefined && !isFake(schedule);
 }
 
 /** Bun does not list its immediates, so it always gets one turn. */
 function needsTurn(turnsSoFar: number): boolean {
-  return "bun" in process.versions ? turnsSoFar === 0 : process.getActiveResourcesInfo().includes("Immediate");
+  return isBun ? turnsSoFar === 0 : process.getActiveResourcesInfo().includes("Immediate");
 }

@@ -118,6 +118,8 @@ const untilLimitMs = 60_000;
 const networkName = "test";
 /** After this many rounds of the microtask queue without a call to a peer, the code under test counts as waiting. */
 const quietTurns = 64;
+/** Awaiting this takes one round, as `await undefined` does, but allocates one promise less. */
+const resolved = Promise.resolve();
 /** Maximum number of microtask rounds before time passes. Code that publishes in an endless loop needs this limit. */
 const turnsMax = 100_000;
 /**
@@ -444,7 +446,7 @@ export class TestNetwork implements AsyncDisposable {
       // If nothing was called since the last time, few microtasks can be pending, so a short wait is enough.
       const isIdle = seen === this.#settledActivity;
       const count = isIdle ? 2 : quietTurns;
-      for (let turn = 0; turn < count; turn++) await undefined;
+      for (let turn = 0; turn < count; turn++) await resolved;
       this.#settledActivity = seen;
       turns += count;
       this.#endWaits();

@@ -199,10 +199,12 @@ export class VirtualDirectory implements DataDirectory {
   /** The contacts of the other running processes that share our secret. Also removes the entries of ended processes. */
   #othersExcept(isKnown: (name: string, contact: Contact) => boolean): Contact[] {
     const { processes, sockets } = this.#volume;
-    const others = [...processes].filter(([name, { contact }]) => name !== this.self && !isKnown(name, contact));
-    for (const [name] of others) if (!sockets.has(name)) processes.delete(name);
-    return others.flatMap(([name, { contact, secret }]) =>
-      sockets.has(name) && secret === this.#entry.secret ? contact : [],
-    );
+    const contacts: Contact[] = [];
+    for (const [name, { contact, secret }] of processes) {
+      if (name === this.self || isKnown(name, contact)) continue;
+      if (!sockets.has(name)) processes.delete(name);
+      else if (secret === this.#entry.secret) contacts.push(contact);
+    }
+    return contacts;
   }
 }
