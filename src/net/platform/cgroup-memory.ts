@@ -8,6 +8,7 @@
  * See https://docs.kernel.org/admin-guide/cgroup-v1/memory.html and https://docs.kernel.org/admin-guide/cgroup-v2.html.
  */
 import { readSystemFile } from "./machine.js";
+import { mountsIn } from "./mounts.js";
 
 /** Returns the text of a file, or an empty string if it is missing or hidden. */
 export type ReadFile = (path: string) => string;
@@ -61,11 +62,11 @@ function ownGroup(membership: string): Group | undefined {
 
 /** The mounts of the memory controller, widest first, because a wider one shows more ancestors. */
 function mountsOf(version: 1 | 2, mountInfo: string): Mount[] {
-  const unescaped = (path: string): string =>
-    path.replace(/\\([0-7]{3})/g, (_escape, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
-  return [...mountInfo.matchAll(/^\S+ \S+ \S+ (\S+) (\S+) .* - (cgroup2?) \S* (\S+)$/gm)]
-    .filter(([, , , type, options]) => (version === 2 ? type === "cgroup2" : options!.split(",").includes("memory")))
-    .map(([, root, folder]) => ({ root: unescaped(root!), folder: unescaped(folder!) }))
+  return mountsIn(mountInfo)
+    .filter(({ type, options }) =>
+      version === 2 ? type === "cgroup2" : type === "cgroup" && options.includes("memory"),
+    )
+    .map(({ root, point }) => ({ root, folder: point }))
     .sort((one, other) => one.root.length - other.root.length);
 }
 

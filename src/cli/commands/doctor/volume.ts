@@ -1,16 +1,7 @@
 /** Checks whether a data directory outlasts its process. Only Linux tells, in its table of mounts. */
 import { existsSync, readFileSync, realpathSync } from "node:fs";
+import { type Mount, mountsIn } from "../../../net/platform/mounts.js";
 import type { Findings } from "./findings.js";
-
-/** One line of /proc/self/mountinfo, as proc_pid_mountinfo(5) describes it. */
-interface Mount {
-  readonly id: string;
-  readonly parent: string;
-  /** The folder of the file system that is mounted. For a bind mount, it shows the path on the host. */
-  readonly root: string;
-  readonly point: string;
-  readonly type: string;
-}
 
 /** Docker and Podman leave these files in each container. */
 const containerMarks = ["/.dockerenv", "/run/.containerenv"];
@@ -51,15 +42,6 @@ export function temporaryPlaceOf(path: string, mountinfo: string, isContainer: b
   const isOwn =
     point === "/" && (/^(?:overlay|aufs|fuse\.fuse-overlayfs)$/.test(type) || (isContainer && !isWholeDisk));
   return isOwn ? "in the container's own file system, which is deleted with the container" : undefined;
-}
-
-function mountsIn(mountinfo: string): Mount[] {
-  const unescaped = (text: string): string =>
-    text.replace(/\\([0-7]{3})/g, (_all, code: string) => String.fromCharCode(Number.parseInt(code, 8)));
-  return mountinfo.split("\n").flatMap((line) => {
-    const [, id, parent, root, point, type] = /^(\d+) (\d+) \S+ (\S+) (\S+) .*? - (\S+)/.exec(line) ?? [];
-    return type ? { id: id!, parent: parent!, root: unescaped(root!), point: unescaped(point!), type } : [];
-  });
 }
 
 /**
