@@ -227,10 +227,14 @@ export class Replica implements OwnReplica, Tenant {
     await this.#handingOver;
   }
 
-  /** Offers its seat for a while, and resolves when another replica has taken it, or none can. It keeps its jobs. */
-  async offerSeat(): Promise<void> {
+  /**
+   * Offers its seat for a while, and keeps its jobs.
+   *
+   * @returns the wait for another replica to take the seat. Undefined if none can
+   */
+  offerSeat(): Promise<void> | undefined {
     this.#offer.open();
-    if (isMember(this.state) && this.#canPassSeat) await this.#offer.whenTaken();
+    return isMember(this.state) && this.#canPassSeat ? this.#offer.whenTaken() : undefined;
   }
 
   withdrawOffer(): void {

@@ -68,3 +68,10 @@ test("a process that has closed its workers and keeps running takes the seat of 
   await until(Promise.all(blue.map(({ peer }) => peer.drain())));
   expect([await until(green[0]!.queue.getDelayedCount()), await blueVoters()]).toEqual([1, 0]);
 });
+
+test("the last worker closes in a test network whose time stands still", async () => {
+  const { network, blue } = await blueAndGreen();
+  const { now } = network;
+  for (const worker of blue[0]!.workers) await worker.close();
+  expect(network.now).toBe(now);
+});

@@ -25,6 +25,7 @@ const settledMs = 5_000;
 const openMaxMs = 30_000;
 /** How long readiness waits to learn which queues the network has. */
 const requestsMaxMs = 10_000;
+/** The same for a peer that was alone at first, and so can't tell when it has all requests. */
 const lateRequestsMaxMs = 3_000;
 /** The symbol is global, because a process may load several copies of this module. */
 const storageKey = Symbol.for("hearsay.queues.directory");
@@ -139,7 +140,11 @@ export class DirectoryStorage implements StoragePolicy {
    * probably about to exit without a drain, and resolves within seconds.
    */
   async offerSeats(): Promise<void> {
-    if (this.#needsHandover()) await Promise.all(this.#queues.replicas.map((replica) => replica.offerSeat()));
+    const waits = this.#needsHandover() ? this.#queues.replicas.flatMap((replica) => replica.offerSeat() ?? []) : [];
+    let open = waits.length;
+    for (const wait of waits) void wait.then(() => open--);
+    // A plain `await` would hang in a test network whose time nobody advances.
+    if (open > 0) await this.#hooks.schedule.runner.settle(() => open === 0, Number.POSITIVE_INFINITY);
   }
 
   /** Undoes {@link offerSeats}, because the process has turned out to stay. */

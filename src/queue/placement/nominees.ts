@@ -5,7 +5,7 @@ import { standingOf } from "../group/standing.js";
 import type { Seat } from "../replication/replication.js";
 
 /** A queue remembers this many services. Beyond that, it forgets the one that opened it first. */
-const servicesMax = 64;
+const rememberedMax = 64;
 
 /** A replica, or an absent voter, as a candidate for the voter list. */
 export interface Nominee {
@@ -76,9 +76,9 @@ export function servicesOf({ services = [] }: VoterList, seats: readonly Seat[])
     ...((standingOf(member) === "opened" && member.replica.services) || []),
   ]);
   // If the names that are in use could be forgotten, they would be added again at once, without end.
-  const added = [...new Set(current)].sort().slice(0, servicesMax);
+  const added = [...new Set(current)].sort().slice(0, rememberedMax);
   const all = [...new Set([...services, ...added])];
-  const forgotten = all.filter((name) => !added.includes(name)).slice(0, Math.max(0, all.length - servicesMax));
+  const forgotten = all.filter((name) => !added.includes(name)).slice(0, Math.max(0, all.length - rememberedMax));
   return all.length === 0 ? undefined : all.filter((name) => !forgotten.includes(name));
 }
 
