@@ -262,6 +262,24 @@ describe("with named services", () => {
     }
   });
 
+  test("a recovery gives no seat to a leader of another service", async () => {
+    const { network, start, startOthers, crash, peersOf, at } = await machines("");
+    await start("abc", {}, "mail");
+    await startOthers("x", "web");
+    await crash("abc");
+    await start("a", {}, "mail");
+    const [{ address }] = peersOf("a");
+    const seen = new Set();
+    let isRecovered = false;
+    void recoverQueue(at("a")).then(() => (isRecovered = true));
+    await network.until(() => {
+      const { needsMajority, voters } = localQueues(peersOf("x")[0])[0]!.status!.voting!;
+      if (!needsMajority) for (const voter of voters) seen.add(voter.address);
+      return isRecovered;
+    });
+    expect([...seen]).toEqual([address]);
+  });
+
   test("a directory that starts without the name still belongs to its service", async () => {
     const { start, startOthers, drain, voters } = await machines("");
     await start("abc", {}, "mail");

@@ -117,12 +117,17 @@ export class Voters {
     if (answered.length >= majorityOf(to)) this.#change(to);
   }
 
-  /** Makes the leader the only voter. The other reachable replicas are then added as usual. */
+  /**
+   * Makes the leader the only voter, or another replica if the leader belongs to another service. The other reachable
+   * replicas are then added as usual.
+   */
   recover(asked: number | undefined): void {
     const replication = this.#replication;
     // A lone directory without seeds or peers could never get a second copy.
     const copies = asked ?? (replication.links.length === 0 && this.#term.settings.copies === 1 ? 1 : undefined);
-    const voters = [voterOf(replication.seats[0]!, replication.consensus.list)];
+    const { list } = replication.consensus;
+    const first = this.#seating([], list.copies).nominees.find(({ isLeader, isAvailable }) => isLeader || isAvailable);
+    const voters = [first?.voter ?? voterOf(replication.seats[0]!, list)];
     replication.step({
       type: "recover",
       to: { voters, mark: undefined, ...(copies && { copies, chosenBy: "operator" }) },
