@@ -288,3 +288,23 @@ test("a drain next to clients, or together with all other factories, reports not
   await until(Promise.all(both.map(({ peer }) => peer.drain())));
   expect(codesOf(old, ...both)).toEqual([]);
 });
+
+test.each(["leader", "follower"])(
+  "a %s that drained before the last replica obliterated the queue brings no job back",
+  async (role) => {
+    const { service, fill, use, count, network } = await world();
+    const disks = role === "leader" ? ["old", "next"] : ["next", "old"];
+    const both = { [disks[0]!]: await service(disks[0]!, "ann", one) };
+    await fill(both[disks[0]!], "ann");
+    both[disks[1]!] = await service(disks[1]!, "ann", one);
+    const { old, next } = both;
+    await old!.drain();
+    await network.advance(70_000);
+    await use(next, "ann", (queue) => queue.obliterate());
+    await network.advance(5_000);
+    expect(next!.disk.folder.queues()).toEqual([]);
+    await service("old", "ann", one);
+    await network.advance(15_000);
+    expect(await count(next, "ann")).toBe(0);
+  },
+);

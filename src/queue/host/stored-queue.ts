@@ -39,6 +39,8 @@ export class StoredQueue {
   readonly name: string;
   /** Takes effect with the next {@link start}. */
   standing: Standing = "volunteer";
+  /** Whether another process has stored the queue while this one did. */
+  hasMetOthers = false;
   readonly #context: StorageContext;
   readonly #obliterations: () => Obliterations;
   #running: (ReplicaHold & { readonly endpoint: Endpoint; readonly file: StoredFile | undefined }) | undefined;
@@ -111,6 +113,11 @@ export class StoredQueue {
   get otherReplicas(): number {
     const group = this.#running?.endpoint.group;
     return group?.replicas.filter(({ name }) => name !== group.self).length ?? 0;
+  }
+
+  /** Whether a replica that has left may have kept a file. Nothing is known of those in earlier terms. */
+  get mayHaveOtherFiles(): boolean {
+    return this.hasMetOthers || (this.replica?.store.history.length ?? 0) > 1;
   }
 
   /** Whether a leader that stays has merged this replica's copy. */

@@ -283,6 +283,7 @@ export class StoredQueues {
     const options = this.#policy.optionsOf(facts);
     this.#kept.add(queue.name);
     queue.publish();
+    queue.hasMetOthers ||= asked.some(({ id, stored }) => stored !== undefined && id !== this.#context.peer.id);
     if (queue.hasYielded) void this.#drop(queue, () => false);
     else if (queue.isErased && !queue.isOpen) void this.#dropErased(queue, asked);
     else if (interest === "declined" && (queue.otherReplicas >= settings.copies || copy.store.isBlank))
@@ -305,9 +306,9 @@ export class StoredQueues {
     if (others > 0) await this.#pause();
     const isUnused = (): boolean => queue.isErased && !queue.isOpen;
     if (this.#isRunning && isUnused()) {
-      // A factory that is the only replica need not remember the deletion: no other replica will ask about it, and no
-      // successor sees its requests.
-      if (others > 0 || !this.#context.isBullmq)
+      // A factory that has always been the only replica need not remember the deletion: no other replica will ask about
+      // it, and no successor sees its requests.
+      if (others > 0 || queue.mayHaveOtherFiles || !this.#context.isBullmq)
         this.#obliterations.addDeleted(queue.name, queue.replica && deletionOf(queue.replica.store));
       this.#policy.closedFiles?.obliterated(queue.name, queue.replica?.store.history ?? []);
       this.#announceDeletion(queue.name);
