@@ -10,6 +10,11 @@ export type Added<Members> = {
   readonly [Name in keyof Members]: NonNullable<Members[Name]> | NoValue;
 };
 
+/** Like {@link Added} for the one member `data`, whose value may be of any type, including `null` and `unknown`. */
+export type AddedData<Value> = {
+  readonly [Name in keyof { data?: unknown }]: Value | NoValue;
+};
+
 /**
  * A type that mentions `void` and has no values. Unlike `number & void`, it is reduced to `never` only where it is
  * used.

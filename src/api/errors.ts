@@ -20,7 +20,7 @@ export type HearsayErrorCode =
   | "expired"
   /** The responder or worker has thrown an error, or its answer could not be delivered. */
   | "failed"
-  /** The named peer has died or left, or is unknown. */
+  /** The named peer has died or left, or is unknown. Or a queue does not keep the job that `waitFor` names. */
   | "gone"
   /** No live peer answers requests on this topic. No responder has started the request. */
   | "no-responder"

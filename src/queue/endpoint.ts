@@ -4,7 +4,9 @@ import { HearsayError } from "../api/errors.js";
 import type { ExtensionHooks } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
 import { Client } from "./client/client.js";
+import { JobWaits } from "./client/job-waits.js";
 import { Listeners } from "./client/listeners.js";
+import { OpenAdds } from "./client/open-adds.js";
 import { keepSender, takeSender } from "./client/sender.js";
 import { Group, type GroupListener } from "./group/group.js";
 import { isSelfSufficient } from "./group/standing.js";
@@ -36,6 +38,8 @@ export class Endpoint implements GroupListener {
   readonly client: Client;
   readonly worker: Worker;
   readonly listeners: Listeners;
+  readonly waits: JobWaits;
+  readonly openAdds: OpenAdds;
   readonly slot: ReplicaSlot;
   readonly #peer: Peer;
   readonly #isObserver: boolean;
@@ -80,6 +84,8 @@ export class Endpoint implements GroupListener {
       (at, timeoutMs) => this.#replica?.follower.reaches(at, timeoutMs) ?? false,
     );
     this.listeners = new Listeners(this.group);
+    this.waits = new JobWaits(this.group, this.client);
+    this.openAdds = new OpenAdds(sender.name, () => hooks.schedule.now);
     this.worker = new Worker(this.group, this.client, Endpoint.#starterOf(peer, hooks));
     this.#troubles = new TroubleWatch(peer, this.group, {
       status: () => this.#replica?.leader?.status(),
@@ -147,6 +153,9 @@ export class Endpoint implements GroupListener {
         return isFromLeader ? this.worker.respond(request) : refusal;
       case "events":
         return isFromLeader ? this.listeners.respond(request) : refusal;
+      case "wake":
+        this.waits.fetch();
+        return { ok: true };
       default:
         return this.#replica?.leader?.respond(request, from) ?? refusal;
     }
@@ -155,6 +164,7 @@ export class Endpoint implements GroupListener {
   membersChanged(hasNewLeader: boolean): void {
     if (hasNewLeader) this.worker.leaderChanged();
     this.#replica?.membersChanged(hasNewLeader);
+    if (hasNewLeader) this.waits.fetch();
     this.#troubles.changed();
     this.#reportSelfSufficiency();
     if (this.group.members.some(({ name, worker }) => worker && name === this.group.self)) noteWorker(this.#peer);
@@ -212,6 +222,7 @@ export class Endpoint implements GroupListener {
     // The handover begins at once, because a slow job may use up all the time.
     await Promise.all([replica && this.#handOver(replica, deadline, call), works && this.worker.finished()]);
     await this.group.changes.until(() => !this.client.isBusy(owner));
+    if (this.waits.isBusy(owner)) await this.waits.takeLastEndings();
     // The handover is repeated, because the replicas that took over may have left in the meantime.
     if (replica !== undefined) await this.#handOver(replica, deadline, call);
   }
@@ -261,6 +272,7 @@ export class Endpoint implements GroupListener {
     const ending = this.slot.end();
     this.group.end();
     this.client.abort();
+    this.waits.abort();
     this.worker.claims.stop();
     this.worker.abort();
     try {

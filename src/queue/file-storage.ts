@@ -18,12 +18,12 @@ import { type OpenOptions, openQueue } from "./open-queue.js";
 import type { Queue, QueueOptions } from "./types.js";
 
 /** `openQueue` with real files. */
-export function openOnDisk<Value>(
+export function openOnDisk<Value, Result = unknown>(
   peer: Peer,
   name: string,
   options: QueueOptions,
   role?: OpenOptions["role"],
-): Promise<Queue<Value>> {
+): Promise<Queue<Value, Result>> {
   measureHeap(peer);
   if (role !== "visitor" && options?.store !== false) storeDirectory(peer);
   return openQueue(peer, name, options, { diskFile: (path) => new DiskFile(path), role });

@@ -24,6 +24,7 @@ import {
   jobListStates,
   jobOf,
   optionsOf,
+  payloadOfData,
   waitMsOf,
   withDefaults,
 } from "./options.js";
@@ -50,6 +51,7 @@ import type {
   QueueStatus,
   RecoveryOptions,
   RecoveryResult,
+  ScheduleDefinition,
   ScheduleInfo,
   ScheduleOptions,
 } from "./types.js";
@@ -60,6 +62,8 @@ import { DeadLetter, JobSnapshot } from "./worker/jobs.js";
  * truncated name matches no job.
  */
 const jobNameMax = 1_025;
+
+const scheduleOptions = { everyMs: true, cron: true, timeZone: true, ...optionsOf.job, ...optionsOf.call } as const;
 
 /** The arguments that name a job in a command. @throws HearsayError `bad-option` */
 export function checkedJob(job: JobName): OfJob {
@@ -73,7 +77,7 @@ export function checkedJob(job: JobName): OfJob {
 }
 
 /** Validates the calls of a {@link Queue}, and turns them into commands for the leader. */
-export class QueueHandle<Value> implements Queue<Value> {
+export class QueueHandle<Value, Result = unknown> implements Queue<Value, Result> {
   readonly name: string;
   readonly #endpoint: Endpoint;
   readonly #hold: ReplicaHold | undefined;
@@ -100,20 +104,33 @@ export class QueueHandle<Value> implements Queue<Value> {
   }
 
   add(payload: PayloadOf<Value>, options: AddOptions = {}): Promise<string> {
-    const { group, client } = this.#endpoint;
-    const added = group.hooks.interceptors.sending("dispatch", this.name, payload, options, (checked) => {
-      checkNames(checked, optionsOf.add);
-      this.#mustBeOpen();
-      return client.add(
-        this,
-        jobOf(group.self, payload, withDefaults(checked, this.#defaults), group.jobMaxBytes),
-        checked,
-      );
+    const { group, client, openAdds } = this.#endpoint;
+    return openAdds.track((onSent) => {
+      const added = group.hooks.interceptors.sending("dispatch", this.name, payload, options, (checked) => {
+        checkNames(checked, optionsOf.add);
+        this.#mustBeOpen();
+        const job = jobOf(group.self, payload, withDefaults(checked, this.#defaults), group.jobMaxBytes);
+        return client.add(this, job, checked, "id", onSent);
+      });
+      return group.schedule.pacing.paceUnordered(this.#endpoint.track(added));
     });
-    return group.schedule.pacing.paceUnordered(this.#endpoint.track(added));
   }
 
-  work(handler: JobHandler<Value>, options: { readonly concurrency?: number | undefined } = {}): () => void {
+  addJson(data: Value, options?: AddOptions): Promise<string> {
+    try {
+      return this.add(payloadOfData(data) as PayloadOf<Value>, options);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  async waitFor(job: JobName, options: QueueCallOptions = {}): Promise<Result> {
+    checkNames(options, optionsOf.call);
+    this.#mustBeOpen();
+    return (await this.#endpoint.waits.wait(this, checkedJob(job), options)) as Result;
+  }
+
+  work(handler: JobHandler<Value, Result>, options: { readonly concurrency?: number | undefined } = {}): () => void {
     checkNames(options, { concurrency: true });
     if (typeof handler !== "function") throw new HearsayError("bad-option", "the handler must be a function");
     // JSON has no Infinity.
@@ -138,9 +155,9 @@ export class QueueHandle<Value> implements Queue<Value> {
     } while (cursor !== undefined);
   }
 
-  async get(job: JobName, options: QueueCallOptions = {}): Promise<JobInfo<Value> | undefined> {
+  async get(job: JobName, options: QueueCallOptions = {}): Promise<JobInfo<Value, Result> | undefined> {
     const { value, records } = await this.#sender(options)("get", checkedJob(job));
-    return value && new JobSnapshot<Value>(viewsOf(records)[0]!, value.state, value.skewMs, value.startedAt);
+    return value && new JobSnapshot<Value, Result>(viewsOf(records)[0]!, value.state, value.skewMs, value.startedAt);
   }
 
   async update(job: JobName, changes: JobChanges<Value>, options: QueueCallOptions = {}): Promise<boolean> {
@@ -168,7 +185,7 @@ export class QueueHandle<Value> implements Queue<Value> {
     return (await readLog(this.#sender(options), checkedJob(job), { start: 0, end: -1, isReversed: false })).lines;
   }
 
-  async *list(state: JobListState, options: QueueCallOptions = {}): AsyncGenerator<JobInfo<Value>, void, void> {
+  async *list(state: JobListState, options: QueueCallOptions = {}): AsyncGenerator<JobInfo<Value, Result>, void, void> {
     choice("state", state, jobListStates);
     let cursor: Cursor | undefined;
     do {
@@ -176,7 +193,7 @@ export class QueueHandle<Value> implements Queue<Value> {
       for (const [index, view] of viewsOf(records).entries()) {
         // Without this, a test network would consider the peer idle during a long loop, and advance its virtual time.
         this.#endpoint.group.schedule.slices.markActive();
-        yield new JobSnapshot<Value>(view, state, value!.skewMs, value!.starts?.[index] ?? undefined);
+        yield new JobSnapshot<Value, Result>(view, state, value!.skewMs, value!.starts?.[index] ?? undefined);
       }
       cursor = value!.cursor;
     } while (cursor !== undefined);
@@ -210,7 +227,9 @@ export class QueueHandle<Value> implements Queue<Value> {
   }
 
   async schedule(name: string, payload: PayloadOf<Value>, options: ScheduleOptions): Promise<void> {
-    checkNames(options, { everyMs: true, cron: true, timeZone: true, ...optionsOf.job, ...optionsOf.call });
+    if (options === undefined && Object.getPrototypeOf(payload ?? "") === Object.prototype)
+      throw new HearsayError("bad-option", "schedule needs a payload and options. Without a payload, call setSchedule");
+    checkNames(options, scheduleOptions);
     const { jobMaxBytes, schedule } = this.#endpoint.group;
     const { waitMs, signal } = options;
     const job = jobOf("", payload, withDefaults(options, this.#defaults), jobMaxBytes, {
@@ -219,6 +238,12 @@ export class QueueHandle<Value> implements Queue<Value> {
     const timing = timingOf(options, schedule.clockMs());
     this.#mustBeOpen();
     await this.#endpoint.track(this.#declared.declare(this, { name, timing }, job, { waitMs, signal }));
+  }
+
+  async setSchedule(name: string, definition: ScheduleDefinition<Value>): Promise<void> {
+    checkNames(definition, { data: true, ...scheduleOptions });
+    const { data, ...options } = { ...definition };
+    await this.schedule(name, payloadOfData(data) as PayloadOf<Value>, options);
   }
 
   async unschedule(name: string, options: QueueCallOptions = {}): Promise<boolean> {
@@ -232,10 +257,10 @@ export class QueueHandle<Value> implements Queue<Value> {
     const [entry] = (await send("schedule", { name: checkedScheduleName(name) })).records ?? [];
     if (entry === undefined) return undefined;
     this.#mustBeOpen();
-    const { group, client } = this.#endpoint;
+    const { group, client, openAdds } = this.#endpoint;
     const { template }: ScheduleEntry = JSON.parse((entry as EntryRecord).value);
     const job = extraRunOf(template, group, Math.floor(group.schedule.clockMs()));
-    return this.#endpoint.track(client.add(this, job, options));
+    return openAdds.track((onSent) => this.#endpoint.track(client.add(this, job, options, "id", onSent)));
   }
 
   async schedules(options: QueueCallOptions = {}): Promise<ScheduleInfo[]> {
@@ -246,14 +271,14 @@ export class QueueHandle<Value> implements Queue<Value> {
     }));
   }
 
-  async listen(listener: (event: QueueEvent) => void, options: QueueCallOptions = {}): Promise<() => void> {
+  async listen(listener: (event: QueueEvent<Result>) => void, options: QueueCallOptions = {}): Promise<() => void> {
     if (typeof listener !== "function") throw badOption("the listener", "a function", listener);
     const { value: after } = await this.#sender(options)("subscribe", {});
     this.#mustBeOpen();
-    const { listeners, group } = this.#endpoint;
+    const { listeners, group, openAdds } = this.#endpoint;
     const remove = listeners.add(
       after!,
-      deliverTo(group, (event) => this.#stopListeners.has(remove) && listener(event)),
+      deliverTo(group, openAdds, (event) => this.#stopListeners.has(remove) && listener(event as QueueEvent<Result>)),
     );
     this.#stopListeners.add(remove);
     return () => {
@@ -320,6 +345,7 @@ export class QueueHandle<Value> implements Queue<Value> {
     for (const stop of this.#stopListeners) stop();
     this.#stopListeners.clear();
     endpoint.client.abort(this);
+    endpoint.waits.abort(this);
     // If the worker is active, another handle has started it meanwhile, and it must keep running.
     if (isLate && works && !endpoint.worker.isActive) await endpoint.worker.leave();
     try {

@@ -25,6 +25,7 @@ export type {
   QueueCallOptions,
   QueueCounts,
   QueueEvent,
+  QueueJob,
   QueueListing,
   QueueOptions,
   QueueSettings,
@@ -38,6 +39,7 @@ export type {
   ReplicaRole,
   ReplicaStatus,
   Retention,
+  ScheduleDefinition,
   ScheduleInfo,
   ScheduleOptions,
   VoterStatus,
@@ -49,19 +51,20 @@ export type {
  *
  * ```ts
  * const peer = await createPeer({ dataDir: "data" });
- * const mail = await openQueue(peer, "mail");
- * mail.work((job) => send(job.text()), { concurrency: 4 });
- * await mail.add("hello");
+ * const mail = await openQueue<{ to: string }>(peer, "mail");
+ * mail.work((job) => send(job.data.to), { concurrency: 4 });
+ * await mail.addJson({ to: "ann@example.com" });
  * ```
  *
  * @typeParam Value - the type of the payloads. Default: any
+ * @typeParam Result - the type of what handlers return. Default: any
  * @param name - 1 to 200 bytes of UTF-8, without `*` at the end
  * @throws HearsayError as a rejection: `storage` if the file can't be used; `bad-topic`, `bad-option`, `closed`
  */
-export function openQueue<Value = unknown>(
+export function openQueue<Value = unknown, Result = unknown>(
   peer: Peer,
   name: string,
   options: QueueOptions = {},
-): Promise<Queue<Value>> {
+): Promise<Queue<Value, Result>> {
   return openOnDisk(peer, name, options);
 }

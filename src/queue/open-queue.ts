@@ -29,12 +29,12 @@ export interface OpenOptions {
 }
 
 /** The `openQueue` of `hearsay/queue`. */
-export async function openQueue<Value = unknown>(
+export async function openQueue<Value = unknown, Result = unknown>(
   peer: Peer,
   name: string,
   options: QueueOptions = {},
   { diskFile, role }: OpenOptions = {},
-): Promise<Queue<Value>> {
+): Promise<Queue<Value, Result>> {
   const hooks: ExtensionHooks | undefined = Reflect.get(Object(peer), extensionKey);
   if (hooks === undefined) throw new HearsayError("bad-option", "openQueue needs a peer from `await createPeer()`");
   if (hooks.schedule.isEnded) throw closedError();
@@ -62,7 +62,7 @@ export async function openQueue<Value = unknown>(
   try {
     if (directory !== undefined) await endpoint.holdDrain(directory.store(name));
     const hold = directory === undefined && settings !== undefined ? await endpoint.slot.hold(settings) : undefined;
-    return new QueueHandle<Value>(endpoint, hold, defaults, withdraw);
+    return new QueueHandle<Value, Result>(endpoint, hold, defaults, withdraw);
   } catch (error) {
     withdraw();
     await endpoint.release();

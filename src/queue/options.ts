@@ -2,7 +2,7 @@
 
 import { HearsayError } from "../api/errors.js";
 import { noteOf } from "../api/messages/message-note.js";
-import { checkPayload } from "../api/messages/payload.js";
+import { checkPayload, json } from "../api/messages/payload.js";
 import { checkedCount } from "../api/options/call-options.js";
 import { checkNames, choice } from "../api/options/option-names.js";
 import { checkedBackoff } from "../api/options/retry-backoff.js";
@@ -92,6 +92,7 @@ const jobOptions = {
   backoff: true,
   timeoutMs: true,
   headers: true,
+  keepResultMs: true,
 } as const;
 
 /** The names of the options of each call. */
@@ -212,6 +213,7 @@ function settingsTextOf(options: AddOptions, more: JobSettings | undefined): str
     backoff: backoff === undefined ? undefined : checkedBackoff(backoff, defaultBackoff),
     timeoutMs: Number.isFinite(timeout("timeoutMs", timeoutMs)) ? timeoutMs : undefined,
     headers: noteOf({ headers }, () => 0)?.headers,
+    keepResultMs: integer("keepResultMs", options.keepResultMs, 0, durationMaxMs) || undefined,
     replace: options.replace || undefined,
   };
   const text = JSON.stringify(more === undefined ? settings : Object.assign(settings, more));
@@ -232,6 +234,14 @@ export function checkedKey(name: string, key: unknown, maxBytes: number = keyMax
 /** Checks that a priority, if one is given, is a 32-bit integer. */
 export function checkedPriority(priority: number | undefined): number | undefined {
   return integer("priority", priority, -(2 ** 31), 2 ** 31 - 1);
+}
+
+/** The payload for a job's `data`. Undefined gives an empty one. */
+export function payloadOfData(data: unknown): Uint8Array | string {
+  // JSON would turn them into an object with a member for each byte.
+  if (ArrayBuffer.isView(data))
+    throw new HearsayError("bad-payload", "a job's data can't be bytes: pass the value itself, without json()");
+  return data === undefined ? "" : json(data);
 }
 
 /** Checks the option `defaults` as if it were passed to `add`. @returns a copy */

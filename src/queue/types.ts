@@ -1,8 +1,8 @@
 /** The public types of `hearsay/queue`. */
 /// <reference lib="esnext.disposable" preserve="true" />
-import type { Added } from "../api/added.js";
+import type { Added, AddedData } from "../api/added.js";
 import type { MessageHeaders, NoteOptions } from "../api/messages/message-note.js";
-import type { WithPayload } from "../api/messages/payload.js";
+import type { Json, WithPayload } from "../api/messages/payload.js";
 import type { ReceivedMessage } from "../api/messages/received-message.js";
 import type { BackoffOptions } from "../api/options/retry-backoff.js";
 import type { PayloadOf } from "../api/topics/topic-types.js";
@@ -68,6 +68,11 @@ export interface AddOptions extends QueueCallOptions, Pick<NoteOptions, "headers
   readonly backoff?: BackoffOptions | undefined;
   /** Timeout of each attempt, in milliseconds. Default: none. */
   readonly timeoutMs?: number | undefined;
+  /**
+   * Keeps the job with its result for this many milliseconds after it is completed, for {@link Queue.waitFor} and
+   * {@link Queue.get}. Default, and if 0: the queue's `keepCompleted` applies.
+   */
+  readonly keepResultMs?: number | undefined;
 }
 
 type JobAdditions = Added<{
@@ -79,8 +84,11 @@ type JobAdditions = Added<{
   postpone?: (delayMs: number) => void;
 }>;
 
-/** A job, as a worker gets it. `topic` is the queue's name, `origin` the producer, and `publishedAt` when it was added. */
-export interface Job<Value = unknown> extends ReceivedMessage<Value>, JobAdditions {
+/**
+ * A job, as a worker gets it. `topic` is the queue's name, `origin` the producer, and `publishedAt` when it was added.
+ * `data` is the payload as JSON, or undefined if that is empty. Reading it throws `bad-payload` if it is not JSON.
+ */
+export interface Job<Value = unknown> extends ReceivedMessage<Value>, JobAdditions, AddedData<Value> {
   /** The `key` that was passed to `add`. The run of a schedule has `repeat:<name>:<due time>`. */
   readonly key?: string | undefined;
   /** The id that `add` has returned. It is the same in every attempt. */
@@ -94,11 +102,16 @@ export interface Job<Value = unknown> extends ReceivedMessage<Value>, JobAdditio
   readonly signal: AbortSignal;
 }
 
+/** Another name for {@link Job}, for programs that also import the `Job` of `hearsay`. */
+export type QueueJob<Value = unknown> = Job<Value>;
+
 /** Runs a job. Throwing fails the attempt, and throwing an `AnswerError` fails the job at once. */
-export type JobHandler<Value = unknown> = (job: Job<Value>) => unknown;
+export type JobHandler<Value = unknown, Result = unknown> = (
+  job: Job<Value>,
+) => Result | Json<Result> | PromiseLike<Result | Json<Result>>;
 
 /** A job whose last attempt has failed. */
-export interface FailedJob<Value = unknown> extends WithPayload<Value> {
+export interface FailedJob<Value = unknown> extends WithPayload<Value>, AddedData<Value> {
   readonly id: string;
   /** The job's name, if BullMQ has added it. */
   readonly name?: string | undefined;
@@ -116,7 +129,7 @@ export interface FailedJob<Value = unknown> extends WithPayload<Value> {
 export type JobListState = "waiting" | "delayed" | "running" | "completed" | "failed" | "doubtful";
 
 /** A stored job, at the time when it was read. Times are milliseconds since 1970. */
-export interface JobInfo<Value = unknown> extends WithPayload<Value> {
+export interface JobInfo<Value = unknown, Result = unknown> extends WithPayload<Value>, AddedData<Value> {
   readonly id: string;
   readonly key: string | undefined;
   /** The job's name, if BullMQ has added it. */
@@ -148,7 +161,7 @@ export interface JobInfo<Value = unknown> extends WithPayload<Value> {
   /** The last value of {@link Job.progress}. */
   readonly progress: unknown;
   /** What the handler of a completed job has returned, after a round trip through JSON. */
-  readonly result: unknown;
+  readonly result: Result | undefined;
 }
 
 /** Names a job. A string means the job with that id, or else the one with that key. */
@@ -208,6 +221,10 @@ export interface ScheduleOptions extends QueueCallOptions, Omit<JobDefaults, "de
   readonly timeZone?: string | undefined;
 }
 
+/** Options of {@link Queue.setSchedule}. `data` is that of each run, and may be left out if its type allows undefined. */
+export type ScheduleDefinition<Value = unknown> = ScheduleOptions &
+  (undefined extends Value ? { readonly data?: Value } : { readonly data: Value });
+
 /** A stored schedule. One that BullMQ has made has only `name` and `nextAt`. */
 export interface ScheduleInfo extends Pick<ScheduleOptions, "everyMs" | "cron" | "timeZone"> {
   readonly name: string;
@@ -222,12 +239,12 @@ type JobEvent<Type, Fields = unknown> = {
 } & Fields;
 
 /** Something that has happened in a queue. After a failover, an event may come twice. */
-export type QueueEvent =
+export type QueueEvent<Result = unknown> =
   | JobEvent<"added" | "waiting" | "running" | "removed">
   | JobEvent<"delayed", { readonly dueAt: number }>
   | JobEvent<"progress", { readonly progress: unknown }>
-  /** The event has a result only with `keepCompleted`. */
-  | JobEvent<"completed", { readonly result: unknown }>
+  /** The event has a result only with `keepResultMs` or `keepCompleted`. */
+  | JobEvent<"completed", { readonly result: Result | undefined }>
   /** The last attempt has failed. */
   | JobEvent<"failed", { readonly error: string }>
   /** `drained`: no job is waiting or running. `gap`: this process has missed events. */
@@ -400,10 +417,21 @@ export interface LocalQueue {
   readonly status: QueueStatus | undefined;
 }
 
-/** The calls that a test double written for release 0.5 lacks. */
-type QueueAdditions<Value> = Added<{
+/** The calls that a test double written for an earlier release may lack. */
+type QueueAdditions<Value, Result> = Added<{
+  /** Like {@link Queue.add}, with a value that is stored as JSON. The worker reads it as `job.data`. */
+  addJson?(data: Value, options?: AddOptions): Promise<string>;
+  /**
+   * Resolves with what a job's handler has returned, after a round trip through JSON. The job needs `keepResultMs`, or
+   * the queue `keepCompleted`. `waitMs` limits the whole wait. Without it, the job may take any time, and the call times
+   * out only if the replicas don't answer for 30 s.
+   *
+   * @throws HearsayError as a rejection: `failed` with the job's last error, and an `AnswerError`'s code and data as
+   *   `detail`; `gone` if the job is unknown, removed or not kept; `bad-payload` if its result could not be stored
+   */
+  waitFor?(job: JobName, options?: QueueCallOptions): Promise<Result>;
   /** Resolves with undefined if there is no such job. */
-  get?(job: JobName, options?: QueueCallOptions): Promise<JobInfo<Value> | undefined>;
+  get?(job: JobName, options?: QueueCallOptions): Promise<JobInfo<Value, Result> | undefined>;
   /** @returns false if there is no such job, or if it has started and `delayMs` is given */
   update?(job: JobName, changes: JobChanges<Value>, options?: QueueCallOptions): Promise<boolean>;
   /** Makes a delayed or waiting job the next of its priority to start. @returns false if there is no such job */
@@ -411,7 +439,7 @@ type QueueAdditions<Value> = Added<{
   /** The lines of {@link Job.log}, oldest first. */
   logs?(job: JobName, options?: QueueCallOptions): Promise<string[]>;
   /** The jobs in a state, in the order in which they start or have finished. They are fetched in pages as you iterate. */
-  list?(state: JobListState, options?: QueueCallOptions): AsyncGenerator<JobInfo<Value>, void, void>;
+  list?(state: JobListState, options?: QueueCallOptions): AsyncGenerator<JobInfo<Value, Result>, void, void>;
   count?(state: JobListState, options?: QueueCallOptions): Promise<number>;
   /** Deletes the jobs in a state, apart from the next runs of schedules. @returns their number */
   purge?(state: JobListState, options?: PurgeOptions): Promise<number>;
@@ -420,6 +448,8 @@ type QueueAdditions<Value> = Added<{
   settings?(options?: QueueCallOptions): Promise<QueueSettings>;
   /** Creates or changes a schedule. With the same arguments it does nothing, so each process can call it at its start. After a `timeout` it keeps trying, until the handle closes. */
   schedule?(name: string, payload: PayloadOf<Value>, options: ScheduleOptions): Promise<void>;
+  /** Like {@link Queue.schedule}, with optional `data` as in {@link Queue.addJson} instead of a payload. */
+  setSchedule?(name: string, definition: ScheduleDefinition<Value>): Promise<void>;
   /** Deletes a schedule, and its next run unless that is due. @returns false if there is no such schedule */
   unschedule?(name: string, options?: QueueCallOptions): Promise<boolean>;
   /** Adds an extra run of a schedule, and leaves its times as they are. @returns its id, or undefined if there is no such schedule */
@@ -430,15 +460,16 @@ type QueueAdditions<Value> = Added<{
    * Calls the listener for each event of the queue, in any process. Resolves once the subscription is active, with a
    * function that unsubscribes.
    */
-  listen?(listener: (event: QueueEvent) => void, options?: QueueCallOptions): Promise<() => void>;
+  listen?(listener: (event: QueueEvent<Result>) => void, options?: QueueCallOptions): Promise<() => void>;
 }>;
 
 /**
  * A durable job queue. Calls that need the leader reject with `timeout`, `aborted` or `closed`.
  *
  * @typeParam Value - the type of the payloads
+ * @typeParam Result - the type of what handlers return
  */
-export interface Queue<Value = unknown> extends AsyncDisposable, QueueAdditions<Value> {
+export interface Queue<Value = unknown, Result = unknown> extends AsyncDisposable, QueueAdditions<Value, Result> {
   readonly name: string;
   /**
    * Adds a job. Resolves with its id when `copies` replicas have it, on disk where they have files.
@@ -453,7 +484,7 @@ export interface Queue<Value = unknown> extends AsyncDisposable, QueueAdditions<
    * @returns a function that stops taking jobs. Running ones are finished
    * @throws HearsayError `bad-option`, also if this peer already has a worker for the queue; `closed`
    */
-  work(handler: JobHandler<Value>, options?: { readonly concurrency?: number | undefined }): () => void;
+  work(handler: JobHandler<Value, Result>, options?: { readonly concurrency?: number | undefined }): () => void;
   /** The failed jobs, oldest failure first. They are fetched in pages as you iterate. */
   failed(options?: FailedOptions): AsyncGenerator<FailedJob<Value>, void, void>;
   /** Gives a failed or doubtful job, named by its id or key, all its attempts again. A doubtful one keeps its due time. @returns false if there is no such failed job */

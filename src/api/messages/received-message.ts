@@ -3,6 +3,7 @@ import type { Batch, BatchHead, Envelope } from "../../core/model/batch.js";
 import type { PeerId } from "../../core/model/identity.js";
 import { type MessageHeaders, type Note, noHeaders, readNote } from "./message-note.js";
 import { type Bytes, copyOf, viewOf, WithPayload } from "./payload.js";
+import { makePrintable } from "./printing.js";
 import { sharing } from "./shared-memory.js";
 
 /** Makes a readable id for logs: `1704067200.123:10.0.0.1:5000:#7` has the time, the publisher's address, and `seq`. */
@@ -79,6 +80,7 @@ export class ReceivedMessage<Value = unknown> extends WithPayload<Value> {
   static {
     // Most messages have no note, so defaults on the prototype save three fields on each of them.
     Object.assign(ReceivedMessage.prototype, { headers: noHeaders, expiresAt: undefined, partCount: 1 });
+    makePrintable(ReceivedMessage.prototype);
   }
 
   constructor(batch: BatchHead, seq: number, topic: string, payload: Bytes, isDirect: boolean, note?: Note) {

@@ -22,6 +22,7 @@ import { closedError, type ErrorDetail, HearsayError } from "../errors.js";
 import type { NativePeerState } from "../membership/peer-filter.js";
 import { isExpired, type MessageHeaders, type Note, noHeaders, readNote } from "../messages/message-note.js";
 import { type Bytes, viewOf, WithPayload } from "../messages/payload.js";
+import { makePrintable } from "../messages/printing.js";
 import type { Schedule } from "../scheduling/schedule.js";
 import { abortable, type Wait } from "../scheduling/waiting.js";
 
@@ -40,6 +41,7 @@ export class Answer<Value = unknown> extends WithPayload<Value> {
 
   static {
     Object.assign(Answer.prototype, { headers: noHeaders, expiresAt: undefined });
+    makePrintable(Answer.prototype);
   }
 
   constructor(peer: PeerState, payload: Bytes, note?: Note) {

@@ -43,7 +43,7 @@ export interface CommandOptions extends QueueCallOptions {
  * Like `schedule.after`, but on the monotonic clock. The core's time also counts a forward step of the machine's clock,
  * which must not fail a call that has just begun.
  */
-function afterElapsed(schedule: Schedule, delayMs: number, code: () => void): () => void {
+export function afterElapsed(schedule: Schedule, delayMs: number, code: () => void): () => void {
   const { monotonicMs } = schedule.runner;
   if (monotonicMs === undefined || delayMs === Number.POSITIVE_INFINITY) return schedule.after(delayMs, code);
   const endsAt = monotonicMs() + delayMs;
@@ -111,10 +111,16 @@ export class Client {
   }
 
   /** @throws HearsayError `busy` if too many jobs wait. As a rejection, the same as {@link command} */
-  add(owner: object, job: JobRecord, options: QueueCallOptions, resolvesWith: ResolvesWith = "id"): Promise<string> {
+  add(
+    owner: object,
+    job: JobRecord,
+    options: QueueCallOptions,
+    resolvesWith: ResolvesWith = "id",
+    onSent?: (job: JobRecord) => void,
+  ): Promise<string> {
     const bytes = recordBytes(job);
     this.#producer.mustFit(bytes);
-    return this.wait(owner, "add", options, (wait) => this.#producer.push({ job, bytes, wait, resolvesWith }));
+    return this.wait(owner, "add", options, (wait) => this.#producer.push({ job, bytes, wait, resolvesWith, onSent }));
   }
 
   /**

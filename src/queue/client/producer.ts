@@ -24,6 +24,8 @@ interface PendingJob {
   readonly bytes: number;
   readonly wait: Wait<string>;
   readonly resolvesWith: ResolvesWith;
+  /** Gets the job once it has its number. */
+  readonly onSent: ((job: JobRecord) => void) | undefined;
 }
 
 interface PendingBulk {
@@ -123,6 +125,7 @@ export class Producer {
       if ("bulk" in pending) calls.push(pending);
       else {
         pending.job = { ...pending.job, seq: this.#numbers.next() };
+        pending.onSent?.(pending.job);
         if (Array.isArray(last)) last.push(pending);
         else calls.push([pending]);
       }

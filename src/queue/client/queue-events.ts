@@ -1,14 +1,18 @@
 /** Events as the listeners of `Queue.listen` get them. */
 
+import { deferred } from "../../api/scheduling/waiting.js";
 import type { Group } from "../group/group.js";
 import type { EventHead } from "../model/event-log.js";
-import { type EventRecord, processOf } from "../model/records.js";
+import { processOf } from "../model/records.js";
 import type { QueueEvent } from "../types.js";
 import type { Deliver } from "./listeners.js";
+import type { OpenAdd, OpenAdds } from "./open-adds.js";
+
+/** For this long after an `add` was sent, all events wait for it, so that they keep their order. */
+const orderedMs = 100;
 
 /** @returns undefined for the events that only BullMQ has */
-function queueEventOf({ head, data }: EventRecord): QueueEvent | undefined {
-  const { type, id = "", key, dueAt }: EventHead = JSON.parse(head);
+function queueEventOf({ type, id = "", key, dueAt }: EventHead, data: string): QueueEvent | undefined {
   const value = (): unknown => (data === "" ? undefined : JSON.parse(data));
   switch (type) {
     case "added":
@@ -33,8 +37,15 @@ function queueEventOf({ head, data }: EventRecord): QueueEvent | undefined {
   }
 }
 
-/** Calls an application's listener in time slices. What it throws is reported like an error of a worker. */
-export function deliverTo({ schedule, hooks, queue, self }: Group, listener: (event: QueueEvent) => unknown): Deliver {
+/**
+ * Calls an application's listener in time slices. What it throws is reported like an error of a worker. The events of a
+ * job follow this process's `add` of it, and those of other jobs overtake them if that call is slow.
+ */
+export function deliverTo(
+  { schedule, hooks, queue, self }: Group,
+  openAdds: OpenAdds,
+  listener: (event: QueueEvent) => unknown,
+): Deliver {
   async function call(event: QueueEvent): Promise<void> {
     try {
       await listener(event);
@@ -43,10 +54,44 @@ export function deliverTo({ schedule, hooks, queue, self }: Group, listener: (ev
       hooks.emit({ type: "handler-error", kind: "work", topic: queue, origin: processOf(self).id, error, message });
     }
   }
+  const run = (event: QueueEvent): void => schedule.slices.run(() => schedule.runner.isolated(() => void call(event)));
+  /** The turn lets the callers of `add` continue, however many promises lie between. */
+  const resumed = (adds: Iterable<OpenAdd>): Promise<void> =>
+    openAdds.ended(adds).then(() => schedule.runner.nextTurn());
+  /** By job ID: resolves when the last event that is held back has been passed on. */
+  const held = new Map<string, Promise<void>>();
+
+  function hold(id: string, adds: readonly OpenAdd[], event: QueueEvent): void {
+    const passed = Promise.all([held.get(id), resumed(adds)]).then(() => {
+      if (held.get(id) === passed) held.delete(id);
+      run(event);
+    });
+    held.set(id, passed);
+  }
+
+  async function awaitBriefly(adds: ReadonlySet<OpenAdd>): Promise<void> {
+    const recent = [...adds].filter(({ sentAt }) => sentAt + orderedMs > schedule.now);
+    if (recent.length === 0) return;
+    const { promise, resolve } = deferred();
+    const cancel = schedule.after(orderedMs, resolve);
+    await Promise.race([promise, openAdds.ended(recent)]);
+    cancel();
+    await schedule.runner.nextTurn();
+  }
+
   return async (records, hasGap) => {
-    const events = records.flatMap((record) => queueEventOf(record) ?? []);
-    if (hasGap) events.unshift({ type: "gap" });
-    for (const event of events) schedule.slices.run(() => schedule.runner.isolated(() => void call(event)));
+    if (hasGap) run({ type: "gap" });
+    const events = records.flatMap(({ head: text, data }) => {
+      const head: EventHead = JSON.parse(text);
+      const event = queueEventOf(head, data);
+      return event === undefined ? [] : { event, id: head.id ?? "", adds: openAdds.of(head) };
+    });
+    const awaited = new Set(events.flatMap(({ adds }) => adds));
+    if (awaited.size > 0) await awaitBriefly(awaited);
+    for (const { event, id, adds } of events) {
+      if (held.has(id) || adds.some(({ isOver }) => !isOver)) hold(id, adds, event);
+      else run(event);
+    }
     await new Promise<void>((resolve) => schedule.slices.run(resolve));
   };
 }

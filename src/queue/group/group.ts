@@ -4,6 +4,7 @@ import type { Presence } from "../../api/maps/shared-maps.js";
 import { json } from "../../api/messages/payload.js";
 import type { Peer } from "../../api/peer.js";
 import type { Schedule } from "../../api/scheduling/schedule.js";
+import type { Address } from "../../core/model/address.js";
 import type { Writable } from "../../core/writable.js";
 import { pageMaxBytes } from "../model/pages.js";
 import { latestFormat, processOf } from "../model/records.js";
@@ -241,6 +242,12 @@ export class Group {
     }
     if (isRetired(to)) return { ok: false, reason: whyRetired(to) };
     return to.replica?.mayPause ? this.#askUnlessStalled(to, request) : this.#ask(to, request);
+  }
+
+  /** Sends `wake` to the process with this name. @returns whether it has arrived */
+  async wake(name: string): Promise<boolean> {
+    const to: Member = { name, id: processOf(name).id, address: "" as Address, format: latestFormat };
+    return (await this.call(to, { op: "wake" }))?.ok === true;
   }
 
   /** Waits before the next try after a call to this leader has failed, or until there is another leader. */

@@ -14,7 +14,7 @@ import type { JobWriter } from "./job-writer.js";
  * Running jobs may exceed the queue's capacity by this factor. Refusing their progress and log lines would fail the
  * very jobs that empty a full queue.
  */
-const runningReserve = 1.25;
+export const runningReserve = 1.25;
 /** The limit for the jobs that one call of `evictForHeap` evicts, so that it does not block the event loop. */
 const evictionsMax = 8_192;
 /** Up to this usage, completion records are kept for an absent replica. It is below the warning for a full queue. */
@@ -24,7 +24,7 @@ const unlimited = Number.POSITIVE_INFINITY;
 const nothing: Readonly<Footprint> = noFootprint();
 
 const remedies = {
-  completed: "keep fewer (keepCompleted, or removeOnComplete in BullMQ)",
+  completed: "keep fewer (keepResultMs, keepCompleted, or removeOnComplete in BullMQ)",
   failed: "fix what makes them fail, keep fewer (keepFailed, or removeOnFail in BullMQ)",
 } as const;
 
@@ -218,7 +218,9 @@ export class Capacity {
   /** Evicts one job, and warns once for each tier. @returns false if the tier has no job to evict */
   #evictOldest(tier: (typeof history)[number], raise: string): boolean {
     const { copy, group, changes, totals } = this.#writer.term;
-    const job = copy.store.index[tier === "failed" ? "evictable" : tier].first;
+    const { index } = copy.store;
+    // A caller may still ask for a result that has `keepResultMs`, so those go last.
+    const job = tier === "failed" ? index.evictable.first : (index.history.first ?? index.completed.first);
     if (job === undefined || changes.isEnded) return false;
     this.#writer.discard(job);
     totals.evicted[tier]++;

@@ -86,8 +86,10 @@ export class EventSource {
   /** Logs an event if {@link isOn}. */
   emit(head: EventHead, job?: JobRecord, data = ""): void {
     // The head is changed in place. Callers pass a new object, and copying it would slow each event.
-    if (this.isOn)
-      this.log(job === undefined ? head : Object.assign(head, { id: idOf(job), key: job.key || undefined }), data);
+    if (!this.isOn) return;
+    if (job !== undefined) Object.assign(head, { id: idOf(job), key: job.key || undefined });
+    if (job?.dedupeKey) Object.assign(head, { dedupeKey: job.dedupeKey });
+    this.log(head, data);
   }
 
   /** @returns the event's ID */

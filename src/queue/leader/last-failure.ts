@@ -9,8 +9,10 @@ import { attributeRecords } from "../model/attributes.js";
 import { footprintOfText } from "../model/footprint.js";
 import type { StoredJob } from "../model/job-index.js";
 import { type AttributeRecord, isOfBullmq } from "../model/records.js";
+import { traceOf } from "../model/trace.js";
+import type { Failure } from "../model/transitions.js";
 import { whyViewTooLarge } from "../model/views.js";
-import type { Capacity } from "./capacity.js";
+import { type Capacity, runningReserve } from "./capacity.js";
 import type { JobWriter } from "./job-writer.js";
 
 /**
@@ -27,21 +29,24 @@ export function noteFailure(
   writer: JobWriter,
   capacity: Capacity,
   job: StoredJob,
-  { error, stack }: { readonly error: string | undefined; readonly stack: string | undefined },
+  { error = "", stack, detail }: Pick<Failure, "stack" | "detail"> & { readonly error: string | undefined },
 ): void {
-  for (const [name, value = ""] of [
-    ["error", error],
-    ["trace", stack && JSON.stringify([stack])],
-  ] as const) {
+  const store = (name: keyof typeof shares, ...choices: (readonly [value: string, share: number])[]): void => {
     const old = job.attributes?.get(name)?.value ?? "";
-    if (value === old) continue;
-    const growth = Buffer.byteLength(value) - Buffer.byteLength(old);
-    const fits =
-      growth <= 0 ||
-      (capacity.staysWithin(shares[name], footprintOfText(growth)) &&
-        whyViewTooLarge(job, attributeRecords({ [name]: value }), writer.term.group.jobMaxBytes) === undefined);
-    if (fits || old !== "") writer.annotate(job, name, fits ? value : "");
-  }
+    const [value = ""] =
+      choices.find(([value, share]) => {
+        const growth = Buffer.byteLength(value) - Buffer.byteLength(old);
+        return (
+          growth <= 0 ||
+          (capacity.staysWithin(share, footprintOfText(growth)) &&
+            whyViewTooLarge(job, attributeRecords({ [name]: value }), writer.term.group.jobMaxBytes) === undefined)
+        );
+      }) ?? [];
+    if (value !== old) writer.annotate(job, name, value);
+  };
+  store("error", [error, shares.error]);
+  // Callers of `waitFor` act on the detail, so it may use the reserve of running jobs.
+  store("trace", [traceOf(stack, detail), shares.trace], [traceOf(undefined, detail), runningReserve]);
 }
 
 /** The attributes that delete a job's last failure. BullMQ keeps the stacks of all attempts, so its jobs keep them too. */

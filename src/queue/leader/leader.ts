@@ -28,6 +28,7 @@ import { jobReads } from "./commands/job-reads.js";
 import { LeaderClaims } from "./commands/leader-claims.js";
 import { queueCommands } from "./commands/queue-commands.js";
 import { Ranges } from "./commands/ranges.js";
+import { Watches } from "./commands/watches.js";
 import { EventSource } from "./event-source.js";
 import { JobWriter } from "./job-writer.js";
 import { Limits } from "./limits.js";
@@ -54,6 +55,7 @@ export class Leader implements Term {
   readonly #bulks: Bulks;
   readonly #ranges: Ranges;
   readonly #events = new EventSource(this);
+  readonly #watches = new Watches(this);
   readonly #exports = new ExportPages(this);
 
   constructor(
@@ -108,6 +110,7 @@ export class Leader implements Term {
       ...queueCommands(parts),
       ...claims.handlers,
       ...this.#bulks.handlers,
+      ...this.#watches.handlers,
       status: ({ withGap }) => ({
         value: { status: this.status(), now: copy.now, gap: withGap ? this.#gap : undefined },
       }),
@@ -173,7 +176,9 @@ export class Leader implements Term {
   }
 
   write(record: QueueRecord): boolean {
-    return this.#replication.log.write(record);
+    const isApplied = this.#replication.log.write(record);
+    if (isApplied) this.#watches.written(record);
+    return isApplied;
   }
 
   atomically<Value>(change: () => Value): Value {
@@ -188,6 +193,7 @@ export class Leader implements Term {
   merged(): void {
     if (this.changes.isEnded) return;
     this.#placement.merged();
+    this.#watches.merged();
     this.#scheduler.merged();
     this.changed();
   }
@@ -216,6 +222,7 @@ export class Leader implements Term {
     this.#ranges.end();
     this.#bulks.end();
     this.#events.end();
+    this.#watches.end();
     this.changes.end();
   }
 

@@ -10,7 +10,9 @@ import {
   closedWorkerError,
   idOf,
   isDoubtful,
+  keepResultMsOf,
   nameOf,
+  type Outcome,
   type StateExtension,
   type StateRecord,
 } from "../model/records.js";
@@ -68,7 +70,7 @@ export class Outcomes {
     const isOver = result.version <= (job?.state?.extension?.endedVersion ?? 0);
     if (job?.state?.phase === "completed" || (isOver && workerOf(job!) !== worker)) return;
     if (result.outcome === "completed") {
-      if (job !== undefined) this.#complete(job, result.value, startedAt);
+      if (job !== undefined) this.#complete(job, result, startedAt);
       else if (!term.copy.store.knows(result)) term.write(done(result, term.copy.now));
       return;
     }
@@ -81,7 +83,11 @@ export class Outcomes {
       if (versionOf(job) > result.version || !this.#writer.change(adopted(job, worker, result))) return;
     }
     if (result.outcome === "error" || result.outcome === "fatal")
-      this.fail(job, { kind: result.outcome, error: result.error, stack: result.stack }, startedAt);
+      this.fail(
+        job,
+        { kind: result.outcome, error: result.error, stack: result.stack, detail: result.detail },
+        startedAt,
+      );
     else if (result.outcome === "crashed") this.fail(job, { kind: "crash", error: closedWorkerError });
     else if (result.outcome === "postponed") this.#writer.requeue(job, postponed(job, term.copy.now + result.delayMs));
     else this.handBack(job);
@@ -102,7 +108,7 @@ export class Outcomes {
     const state = attemptFailed(job, { ...failure, error: this.storable(failure.error) }, now, this.#random);
     const isLast = state.phase === "failed";
     // The state of a failed job has its error, so the attribute would only repeat it.
-    noteFailure(this.#writer, this.#capacity, job, { error: isLast ? undefined : failure.error, stack: failure.stack });
+    noteFailure(this.#writer, this.#capacity, job, { ...failure, error: isLast ? undefined : failure.error });
     if (isLast)
       this.#writer.finish(job, { type: "failed", state: this.#timed(job, state, startedAt), data: failure.error }, now);
     else {
@@ -154,11 +160,16 @@ export class Outcomes {
     return this.#stalled.splice(0);
   }
 
-  #complete(job: StoredJob, result: string, startedAt: number | undefined): void {
+  #complete(
+    job: StoredJob,
+    { value: result, detail }: Extract<Outcome, { outcome: "completed" }>,
+    startedAt: number | undefined,
+  ): void {
     const { store, now } = this.#writer.term.copy;
-    const isKept = store.entries.settings.keepCompleted !== undefined;
+    const isKept = store.entries.settings.keepCompleted !== undefined || keepResultMsOf(job.record) !== undefined;
     if (isKept) forgetFailure(this.#writer, job);
     if (isKept && result !== "") this.#writer.annotate(job, "result", result);
+    if (isKept && detail !== undefined) this.#writer.annotate(job, "error", this.storable(detail));
     const state = isKept ? this.#timed(job, completed(job, now), startedAt) : undefined;
     this.#writer.finish(job, { type: "completed", state, data: result }, now);
     if (isKept) this.#capacity.evictForFinished(job);

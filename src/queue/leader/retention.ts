@@ -9,7 +9,7 @@ import type { JobWriter } from "./job-writer.js";
 /** The limit for the jobs that one call deletes, so that lowering a retention limit does not block the event loop. */
 const deletionsMax = 8_192;
 
-/** Applies `keepCompleted` and `keepFailed`, and the rules that BullMQ's workers send with a finished job. */
+/** Applies `keepResultMs`, `keepCompleted` and `keepFailed`, and the rules that BullMQ's workers send with a finished job. */
 export class Retainer {
   readonly #writer: JobWriter;
   /** The tombstone of `keepCompleted`, once all jobs that this setting had retained are deleted. */
@@ -28,6 +28,7 @@ export class Retainer {
   run(now: number): number {
     const { keepCompleted, keepFailed } = this.#writer.term.copy.store.entries.settings;
     return Math.min(
+      this.#expireResults(now),
       keepCompleted ? this.trim("completed", keepCompleted, now) : this.#endRetention(now),
       keepFailed ? this.trim("failed", keepFailed, now) : Number.POSITIVE_INFINITY,
     );
@@ -48,12 +49,23 @@ export class Retainer {
     expiredMax: number = deletionsMax,
   ): number {
     const { count = Number.POSITIVE_INFINITY, ageMs = Number.POSITIVE_INFINITY } = rule;
-    const list = this.#writer.term.copy.store.index[state];
+    const list = this.#writer.term.copy.store.index[state === "completed" ? "history" : state];
     for (let deleted = 0; list.size > 0; deleted++) {
       const expiresAt = finishedAtOf(list.first!) + ageMs;
       if (list.size <= count && (expiresAt > now || deleted >= expiredMax)) return expiresAt;
       if (deleted >= deletionsMax) return now;
       this.#writer.discard(list.first!);
+    }
+    return Number.POSITIVE_INFINITY;
+  }
+
+  #expireResults(now: number): number {
+    const { keptResults } = this.#writer.term.copy.store.index;
+    for (let deleted = 0; keptResults.size > 0; deleted++) {
+      const { job, until } = keptResults.first!;
+      if (until > now) return until;
+      if (deleted >= deletionsMax) return now;
+      this.#writer.discard(job);
     }
     return Number.POSITIVE_INFINITY;
   }
@@ -67,7 +79,7 @@ export class Retainer {
     const tombstone = entries.record("setting", "keepCompleted");
     if (tombstone === undefined || tombstone === this.#clearedFor) return Number.POSITIVE_INFINITY;
     const retained: StoredJob[] = [];
-    for (const job of index.completed) if (!isClaimed(job) && retained.push(job) === deletionsMax) break;
+    for (const job of index.history) if (!isClaimed(job) && retained.push(job) === deletionsMax) break;
     for (const job of retained) this.#writer.discard(job);
     if (retained.length === deletionsMax) return now;
     this.#clearedFor = tombstone;

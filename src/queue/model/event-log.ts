@@ -41,8 +41,9 @@ export interface EventHead {
   readonly dueAt?: number;
   /** For `failed`: the number of attempts, if a claimed job has used all of its attempts. */
   readonly attempts?: number | undefined;
-  /** For `deduplicated`: the key, and the names of the job that stays and of the one that is dropped. */
+  /** The job's, or the one that has caused `deduplicated`. Release 0.8 sets only the latter. */
   readonly dedupeKey?: string;
+  /** For `deduplicated`: the names of the job that stays and of the one that is dropped. */
   readonly kept?: string;
   readonly dropped?: string;
   /** For `removed`: the job's priority. */

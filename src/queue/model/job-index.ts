@@ -9,6 +9,7 @@ import {
   isOfBullmq,
   type JobKey,
   type JobRecord,
+  keepResultMsOf,
   type RemovalRecord,
   runKeyPrefix,
   type StateRecord,
@@ -97,6 +98,16 @@ export function waitsForClaim({ record, state }: StoredJob): boolean {
   return (state?.extension?.delayMs ?? record.dueAt - record.addedAt) > 0 && isOfBullmq(record);
 }
 
+/** A completed job that is kept until this time, because of its `keepResultMs`. */
+export interface KeptResult {
+  readonly job: StoredJob;
+  readonly until: number;
+}
+
+function compareEnds(one: StoredJob, other: StoredJob): number {
+  return compareFailures(one.state!, other.state!);
+}
+
 /**
  * The jobs of one replica by state and by key. A job must be removed from the index before its state changes, and added
  * again.
@@ -109,6 +120,10 @@ export class JobIndex {
   readonly evictable = new SortedList<StoredJob>((one, other) => compareFailures(one.state!, other.state!));
   readonly doubtful = new SortedList<StoredJob>((one, other) => compareFailures(one.state!, other.state!));
   readonly completed = new SortedList<StoredJob>((one, other) => compareFailures(one.state!, other.state!));
+  /** The completed jobs that have `keepResultMs`, in the order in which they expire. */
+  readonly keptResults = new SortedList<KeptResult>(
+    (one, other) => one.until - other.until || compareEnds(one.job, other.job),
+  );
   /** Due jobs, apart from the suspects. */
   readonly ready = new SortedList(compareStarts);
   readonly suspects = new SortedList(compareStarts);
@@ -122,6 +137,13 @@ export class JobIndex {
   readonly byKey = new MultiMap<StoredJob>();
   readonly byDedupeKey = new MultiMap<StoredJob>();
   readonly parkedByDedupeKey = new MultiMap<StoredJob>();
+  /** See {@link history}. Undefined while it would equal `completed`, so that most queues need no second list. */
+  #history: SortedList<StoredJob> | undefined;
+
+  /** The completed jobs without `keepResultMs`, to which the queue's retention applies. */
+  get history(): SortedList<StoredJob> {
+    return this.#history ?? this.completed;
+  }
 
   get waiting(): number {
     return this.ready.size + this.suspects.size;
@@ -157,6 +179,7 @@ export class JobIndex {
     // job without a delay. The test is `!==`, because a job that was added on a faster clock may later be given a due
     // time before `addedAt`.
     else job.list = dueAtOf(job) !== addedAt ? this.delayed : this.#dueListOf(job);
+    if (state === "completed") this.#addCompleted(job);
     job.list.add(job);
     if (isEvictableFailure(job)) this.evictable.add(job);
     if (dedupeKey !== "") this.#dedupeMapOf(job)?.add(dedupeKey, job);
@@ -167,6 +190,7 @@ export class JobIndex {
 
   remove(job: StoredJob): void {
     const { dedupeKey, key } = job.record;
+    if (job.list === this.completed) this.#removeCompleted(job);
     job.list!.delete(job);
     job.list = undefined;
     if (isEvictableFailure(job)) this.evictable.delete(job);
@@ -215,6 +239,26 @@ export class JobIndex {
     const ready = this.ready.first;
     const suspect = allowsSuspect ? this.suspects.first : undefined;
     return suspect !== undefined && (ready === undefined || compareStarts(suspect, ready) < 0) ? suspect : ready;
+  }
+
+  #addCompleted(job: StoredJob): void {
+    const keepMs = keepResultMsOf(job.record);
+    if (keepMs === undefined) {
+      this.#history?.add(job);
+      return;
+    }
+    if (this.#history === undefined) {
+      this.#history = new SortedList(compareEnds);
+      for (const earlier of this.completed) this.#history.add(earlier);
+    }
+    this.keptResults.add({ job, until: job.state!.at + keepMs });
+  }
+
+  #removeCompleted(job: StoredJob): void {
+    if (this.#history === undefined) return;
+    const keepMs = keepResultMsOf(job.record);
+    if (keepMs === undefined) this.#history.delete(job);
+    else this.keptResults.delete({ job, until: job.state!.at + keepMs });
   }
 
   #move(job: StoredJob, list: SortedList<StoredJob>): void {

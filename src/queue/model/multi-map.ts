@@ -11,6 +11,11 @@ export class MultiMap<Value> {
     return [...this.#others.keys()];
   }
 
+  /** The number of keys. */
+  get size(): number {
+    return this.#first.size;
+  }
+
   first(key: string): Value | undefined {
     return this.#first.get(key);
   }

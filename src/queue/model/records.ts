@@ -24,7 +24,7 @@ export interface JobRecord extends JobKey {
   readonly payload: string;
   /**
    * The application's key for the job. It is an empty string, rather than undefined, if a job without a key uses
-   * settings that format 1 lacks (those listed after `headers` in {@link JobSettings}).
+   * settings that format 1 lacks (those listed after `keepResultMs` in {@link JobSettings}).
    */
   readonly key?: string;
 }
@@ -50,6 +50,8 @@ export interface JobSettings {
   readonly backoff?: Backoff | undefined;
   readonly timeoutMs?: number | undefined;
   readonly headers?: MessageHeaders | undefined;
+  /** How long the job is kept once it is completed. Release 0.8 stores it, but ignores it. */
+  readonly keepResultMs?: number | undefined;
   /** The job takes the place of one with the same key. */
   readonly replace?: boolean | undefined;
   readonly dedupe?: DedupeMode | undefined;
@@ -273,9 +275,18 @@ export type Outcome =
   | { readonly outcome: "returned" | "crashed" }
   /** The start time of a running attempt is not stored, so its worker reports it to each new leader. */
   | { readonly outcome: "running"; readonly startedAt?: number }
-  /** `value`: what the handler has returned, as JSON. Empty if the queue does not keep it. */
-  | { readonly outcome: "completed"; readonly value: string }
-  | { readonly outcome: "error" | "fatal"; readonly error: string; readonly stack?: string | undefined }
+  /**
+   * `value`: what the handler has returned, as JSON. Empty if the queue does not keep it. `detail`: why the value could
+   * not be stored.
+   */
+  | { readonly outcome: "completed"; readonly value: string; readonly detail?: string | undefined }
+  /** `detail`: the code and data of an `AnswerError`, as JSON. */
+  | {
+      readonly outcome: "error" | "fatal";
+      readonly error: string;
+      readonly stack?: string | undefined;
+      readonly detail?: string | undefined;
+    }
   | { readonly outcome: "postponed"; readonly delayMs: number };
 
 /** What a worker says about the attempt that began with this version of a job's state. */
@@ -366,7 +377,11 @@ export function contentBytes(record: QueueRecord): number {
       return utf8Bytes(detail) + extensionBytes + utf8Bytes(extension.token) + utf8Bytes(extension.claimer);
     }
     case "result":
-      return utf8Bytes(textOf(record)) + ("stack" in record ? utf8Bytes(record.stack ?? "") : 0);
+      return (
+        utf8Bytes(textOf(record)) +
+        ("stack" in record ? utf8Bytes(record.stack ?? "") : 0) +
+        ("detail" in record ? utf8Bytes(record.detail ?? "") : 0)
+      );
     case "calls":
       return utf8Bytes(record.sender) + utf8Bytes(record.results);
     case "vote":
@@ -408,7 +423,7 @@ export function resultOf(
   outcome: Outcome,
 ): ResultRecord {
   // Nearly every attempt ends as completed, and a spread would take several times as long as this literal.
-  if (outcome.outcome === "completed")
+  if (outcome.outcome === "completed" && outcome.detail === undefined)
     return { type: "result", producer, seq, version, attempts, outcome: "completed", value: outcome.value };
   return { type: "result", producer, seq, version, attempts, ...outcome };
 }
@@ -416,6 +431,11 @@ export function resultOf(
 /** Parses a job's settings. Each call parses them again. */
 export function settingsOf({ settings }: JobRecord): JobSettings {
   return settings === "" ? {} : JSON.parse(settings);
+}
+
+/** A job's option `keepResultMs`. Most jobs lack it, and need no parsing. */
+export function keepResultMsOf(job: JobRecord): number | undefined {
+  return job.settings.includes('"keepResultMs":') ? settingsOf(job).keepResultMs : undefined;
 }
 
 /**

@@ -177,6 +177,8 @@ export interface Failure {
   readonly kind: "error" | "fatal" | "crash";
   readonly error: string;
   readonly stack?: string | undefined;
+  /** The code and data of an `AnswerError`, as JSON. */
+  readonly detail?: string | undefined;
 }
 
 /** Whether the job is listed as failed if the attempt that began with this state fails in this way. */

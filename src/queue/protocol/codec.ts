@@ -132,8 +132,7 @@ export function encodeInto(records: readonly QueueRecord[], bytes: Buffer, start
         .uint(record.retriedVersion ?? 0)
         .uint(record.payloadVersion ?? 0);
     else if (record.type === "entry" && record.term) to.uint(codes.termEntry).uint(record.term);
-    else if (record.type === "result" && "stack" in record && record.stack)
-      to.uint(codes.tracedResult).string(record.stack);
+    else if (record.type === "result") writeTrace(to, record);
     if (record.type === "job" && record.key !== undefined)
       writeFields(to.uint(codes.extendedJob), record).string(record.key);
     else if (record.type === "state" && record.extension !== undefined)
@@ -143,6 +142,17 @@ export function encodeInto(records: readonly QueueRecord[], bytes: Buffer, start
     else writeFields(to.uint(codes[record.type]), record);
   }
   return to.at;
+}
+
+/**
+ * Writes a result's stack and detail. Release 0.8 refuses an unknown code, so the detail is a second prefix of the same
+ * kind, which that release overwrites with the first.
+ */
+function writeTrace(to: PageWriter, result: ResultRecord): void {
+  const stack = "stack" in result ? result.stack : undefined;
+  const detail = "detail" in result ? result.detail : undefined;
+  if (stack || detail) to.uint(codes.tracedResult).string(stack ?? "");
+  if (detail) to.uint(codes.tracedResult).string(detail);
 }
 
 /**
@@ -398,7 +408,10 @@ function readFields(from: PageReader, code: number, producer: string): QueueReco
     }
     case codes.tracedResult: {
       const stack = from.string();
-      return Object.assign(readFields(from, from.u8(), producer), { stack });
+      const next = from.u8();
+      if (next !== codes.tracedResult) return Object.assign(readFields(from, next, producer), { stack });
+      const detail = from.string();
+      return Object.assign(readFields(from, from.u8(), producer), stack === "" ? { detail } : { stack, detail });
     }
     default:
       throw new RangeError(`unknown record type ${code}`);

@@ -217,6 +217,16 @@ interface Signatures {
   dedupeHolder: [{ dedupeKey: string }, string];
   /** `minutes` begins with the latest full minute. */
   history: [{ state: "completed" | "failed" }, History & { minutes: number[] }];
+  /**
+   * Replies with the job's ending if it has one. Otherwise the leader watches the job for the sender, in the session
+   * that the value names. `wrong-state`: the job's result is not kept.
+   */
+  watch: [OfJob, { id: string; session: string }];
+  /**
+   * Replies with a page of the endings of watched jobs, and renews the watch. `count` is the `confirmed` of the next
+   * command. `missing`: the leader watches nothing for the sender.
+   */
+  endings: [{ session: string | undefined; confirmed: number }, { session: string; count: number; hasMore: boolean }];
   /** The value is the ID of the last event. */
   subscribe: [object, number];
 
@@ -301,6 +311,9 @@ interface Signatures {
   emit: [object, number];
   trimEvents: [{ keep: number }, number];
 }
+
+/** How often a process that waits for jobs sends `endings` without being woken. */
+export const watchRenewalMs = 30_000;
 
 /** The name of a command. A new one needs a signature above, an entry in {@link lanes}, and a handler. */
 export type CommandName = keyof Signatures;
@@ -395,6 +408,8 @@ export const lanes: Readonly<Record<CommandName, LaneName>> = {
   schedules: "read",
   dedupeHolder: "read",
   history: "read",
+  watch: "read",
+  endings: "read",
   subscribe: "status",
   withdraw: "change",
   import: "change",

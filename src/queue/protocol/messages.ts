@@ -155,7 +155,13 @@ interface ToListener {
   events: [InSession & { after?: number | undefined }, { after: number | undefined }];
 }
 
-type Exchanges = ToLeader & ToReplica & ToWorker & ToListener;
+/** From the leader to a process that waits for jobs, which need not be a member. */
+interface ToWaiter {
+  /** Asks it to send the command `endings`. */
+  wake: [Nothing, Nothing];
+}
+
+type Exchanges = ToLeader & ToReplica & ToWorker & ToListener & ToWaiter;
 
 /** The name of any request between the members of a queue, apart from a {@link StallRequest}. */
 export type Op = keyof Exchanges;

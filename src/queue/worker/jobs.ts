@@ -1,6 +1,7 @@
 /** Jobs as applications see them. */
 import { type MessageHeaders, noHeaders } from "../../api/messages/message-note.js";
-import { type Bytes, WithPayload } from "../../api/messages/payload.js";
+import { type Bytes, readJson, WithPayload } from "../../api/messages/payload.js";
+import { makePrintable } from "../../api/messages/printing.js";
 import { ReceivedMessage } from "../../api/messages/received-message.js";
 import type { BatchHead } from "../../core/model/batch.js";
 import {
@@ -15,6 +16,7 @@ import {
   type StateRecord,
   settingsOf,
 } from "../model/records.js";
+import { lastStackIn } from "../model/trace.js";
 import { workerOf } from "../model/transitions.js";
 import type { JobView } from "../model/views.js";
 import type { FailedJob, Job, JobInfo, JobListState } from "../types.js";
@@ -26,6 +28,27 @@ export interface JobActions {
   postpone(job: RunningJob, delayMs: number): void;
 }
 
+/**
+ * Gives a class's objects `data`. It is parsed when it is first read, because a payload need not be JSON. It can be
+ * assigned, because programs of earlier releases may have put their own `data` on a job.
+ */
+function addData(prototype: WithPayload): void {
+  const define = (job: object, value: unknown, enumerable: boolean): unknown => {
+    Reflect.defineProperty(job, "data", { value, enumerable, writable: true, configurable: true });
+    return value;
+  };
+  Object.defineProperty(prototype, "data", {
+    configurable: true,
+    get(this: WithPayload) {
+      // Tools that walk a prototype's members call this without a job.
+      return this.payload?.length ? define(this, readJson(this.payload), false) : undefined;
+    },
+    set(this: WithPayload, value: unknown) {
+      define(this, value, true);
+    },
+  });
+}
+
 /** The job that a handler gets. Each attempt has its own. */
 export class RunningJob extends ReceivedMessage implements Job {
   readonly attempt: number;
@@ -33,6 +56,11 @@ export class RunningJob extends ReceivedMessage implements Job {
   readonly #id: string;
   readonly #actions: JobActions;
   #controller: AbortController | undefined;
+  declare readonly data: unknown;
+
+  static {
+    addData(RunningJob.prototype);
+  }
 
   constructor(
     head: BatchHead,
@@ -92,6 +120,12 @@ export class DeadLetter<Value> extends WithPayload<Value> implements FailedJob<V
   readonly error: string;
   readonly addedAt: number;
   readonly failedAt: number;
+  declare readonly data: Value;
+
+  static {
+    addData(DeadLetter.prototype);
+    makePrintable(DeadLetter.prototype);
+  }
 
   /** @param skewMs - how far the queue's clock is ahead of this machine's */
   constructor(record: JobRecord, state: StateRecord, skewMs: number) {
@@ -108,15 +142,8 @@ export class DeadLetter<Value> extends WithPayload<Value> implements FailedJob<V
   }
 }
 
-/** The latest of the stacks in a `trace` attribute. An import can have put any JSON there. */
-function lastStackOf(trace: string | undefined): string | undefined {
-  const stacks: unknown = trace && JSON.parse(trace);
-  const stack: unknown = Array.isArray(stacks) ? stacks.at(-1) : undefined;
-  return typeof stack === "string" ? stack : undefined;
-}
-
 /** A stored job, at the time when it was read. */
-export class JobSnapshot<Value> extends WithPayload<Value> implements JobInfo<Value> {
+export class JobSnapshot<Value, Result = unknown> extends WithPayload<Value> implements JobInfo<Value, Result> {
   readonly id: string;
   readonly key: string | undefined;
   readonly name: string | undefined;
@@ -135,7 +162,13 @@ export class JobSnapshot<Value> extends WithPayload<Value> implements JobInfo<Va
   readonly error: string | undefined;
   readonly stack: string | undefined;
   readonly progress: unknown;
-  readonly result: unknown;
+  readonly result: Result | undefined;
+  declare readonly data: Value;
+
+  static {
+    addData(JobSnapshot.prototype);
+    makePrintable(JobSnapshot.prototype);
+  }
 
   /**
    * @param skewMs - how far the queue's clock is ahead of the leader's machine's
@@ -165,7 +198,7 @@ export class JobSnapshot<Value> extends WithPayload<Value> implements JobInfo<Va
     const isTimed = isFinished(state) && claimedAt >= 0 && finishedAt >= claimedAt;
     this.durationMs = isTimed ? finishedAt - claimedAt : undefined;
     this.error = failureOf(state) ?? (listState === "completed" ? undefined : attributes.error);
-    this.stack = this.error === undefined || listState === "doubtful" ? undefined : lastStackOf(attributes.trace);
+    this.stack = this.error === undefined || listState === "doubtful" ? undefined : lastStackIn(attributes.trace);
     this.progress = attributes.progress && JSON.parse(attributes.progress);
     this.result = attributes.result && JSON.parse(attributes.result);
   }

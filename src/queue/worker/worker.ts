@@ -13,6 +13,7 @@ import {
   contentBytes,
   idOf,
   type JobRecord,
+  keepResultMsOf,
   type Outcome,
   processOf,
   type QueueRecord,
@@ -302,31 +303,33 @@ export class Worker {
       const value = await hooks.interceptors.handling("work", job, handler);
       if (attempt.postponeMs !== undefined)
         this.#finish(attempt, { outcome: "postponed", delayMs: attempt.postponeMs });
-      else
-        this.#finish(attempt, {
-          outcome: "completed",
-          value: this.#keepsResults ? this.#resultOf(attempt, value) : "",
-        });
+      else if (this.#isKept(attempt)) this.#finish(attempt, this.#completionOf(attempt, value));
+      else this.#finish(attempt, { outcome: "completed", value: "" });
     } catch (error) {
       this.#fail(attempt, error, stackOf(error));
     }
   }
 
+  /** Whether the leader keeps the job's outcome for `waitFor`. */
+  #isKept({ record }: Attempt): boolean {
+    return this.#keepsResults || keepResultMsOf(record) !== undefined;
+  }
+
   /**
-   * The handler's value as JSON. The work is done, so a value that can't be stored is reported and dropped, and the job
-   * does not run again.
+   * The outcome with the handler's value as JSON. The work is done, so a value that can't be stored is reported and
+   * dropped, and the job does not run again.
    */
-  #resultOf({ job, record }: Attempt, value: unknown): string {
+  #completionOf({ job, record }: Attempt, value: unknown): Outcome {
     const { hooks, jobMaxBytes } = this.#group;
     try {
-      if (value === undefined) return "";
+      if (value === undefined) return { outcome: "completed", value: "" };
       const text = jsonOf("result", value, jobMaxBytes - contentBytes(record));
       warnOfLossyResult(this.#group, value, text);
-      return text;
+      return { outcome: "completed", value: text };
     } catch (error) {
       const message = `the job ${job.id} of the queue ${JSON.stringify(job.topic)} is completed without its result: ${messageOf(error)}`;
       hooks.emit({ type: "handler-error", kind: "work", topic: job.topic, origin: job.origin, error, message });
-      return "";
+      return { outcome: "completed", value: "", detail: messageOf(error) };
     }
   }
 
@@ -336,7 +339,8 @@ export class Worker {
     const { hooks } = this.#group;
     const kind = detailOf(error) === undefined ? "error" : "fatal";
     const text = messageOf(error);
-    this.#finish(attempt, { outcome: kind, error: text, stack });
+    const detail = kind === "fatal" && this.#isKept(attempt) ? JSON.stringify(detailOf(error)) : undefined;
+    this.#finish(attempt, { outcome: kind, error: text, stack, detail });
     // The attempt has timed out or been handed back before, or its job is gone.
     if (signal.aborted) return;
     const reason = redactPayload(messageOf(error, withoutPasswords), payload);

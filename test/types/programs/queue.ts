@@ -1,6 +1,6 @@
 /** Typed queues. It is only compiled. Each line after `@ts-expect-error` is a mistake that the compiler must find. */
 import { type BackoffOptions, createPeer, json } from "hearsay";
-import { type Job, openQueue } from "hearsay/queue";
+import { type Job, openQueue, type Queue, type QueueJob, recoverQueue } from "hearsay/queue";
 
 interface Mail {
   to: string;
@@ -25,3 +25,42 @@ mail.work((job) => job.json().from);
 const untyped = await openQueue(await createPeer(), "anything");
 for (const payload of ["text", new Uint8Array(1), json([1])]) await untyped.add(payload);
 untyped.work((job) => job.json<Mail>().to);
+
+const resize = await openQueue<{ path: string }, { width: number }>(await createPeer(), "resize");
+resize.work(async (job: QueueJob<{ path: string }>) => ({ width: job.data.path.length }));
+resize.work((job) => json({ width: job.data.path.length }));
+const id = await resize.addJson({ path: "a.png" }, { keepResultMs: 60_000 });
+(await resize.waitFor(id, { signal: AbortSignal.timeout(1) })).width satisfies number;
+(await resize.get(id))?.result?.width satisfies number | undefined;
+(await resize.get(id))?.data.path satisfies string | undefined;
+for await (const job of resize.list("completed")) [job.data.path, job.result?.width];
+for await (const job of resize.failed()) job.data.path satisfies string;
+await resize.listen((event) => event.type === "completed" && event.result?.width);
+await resize.setSchedule("logo", { cron: "@daily", data: { path: "logo.png" } });
+await untyped.setSchedule("nightly", { cron: "@daily" });
+await (await openQueue<void>(await createPeer(), "clean")).setSchedule("nightly", { cron: "@daily" });
+await untyped.addJson({ any: "thing" });
+mail.work((job) => job.data.to);
+(await openQueue<Mail | null, void>(await createPeer(), "void")).work(async (job) => {
+  // @ts-expect-error
+  job.data.to;
+});
+export const plain: Queue[] = [mail, resize];
+export const withoutResult: Queue<{ path: string }> = resize;
+await recoverQueue(resize);
+// @ts-expect-error
+resize.work(() => ({ width: "wide" }));
+// @ts-expect-error
+resize.work(async () => {});
+// @ts-expect-error
+resize.work(() => json({ width: "wide" }));
+// @ts-expect-error
+await resize.addJson({ path: 1 });
+// @ts-expect-error
+(await resize.waitFor(id)).height;
+// @ts-expect-error
+await resize.setSchedule("logo", { cron: "@daily" });
+// @ts-expect-error
+await resize.setSchedule("logo", { cron: "@daily", data: { path: 1 } });
+// @ts-expect-error
+untyped.work((job) => job.data.to);

@@ -1,0 +1,51 @@
+import { inspect } from "node:util";
+import { expect, test } from "vitest";
+import { json, type ReceivedMessage } from "../../src/index.js";
+import type { Job } from "../../src/queue/index.js";
+import { failedOf, queueWorld } from "./world.js";
+
+const serialized = (value: unknown) => JSON.parse(JSON.stringify(value));
+
+/** One payload as a running job, a stored one, a failed one, a message and a request. */
+async function viewsOf(payload: string | Uint8Array) {
+  const { network, client, replica } = await queueWorld();
+  const { peer, queue } = await replica({ copies: 1 });
+  peer.on("attempt-failed", () => {});
+  const received: ReceivedMessage[] = [];
+  queue.work((job) => Promise.reject(new Error(`run ${received.push(job)}`)));
+  peer.answer("ask", (request) => void received.push(request));
+  const news = peer.subscribe("news");
+  const id = await network.until(client.add(payload, { attempts: 1 }));
+  await network.advance(1_000);
+  await network.until(network.peers[0]!.request("ask", payload));
+  await network.until(network.peers[0]!.publish("news", payload));
+  const { value: message } = await network.until(news[Symbol.asyncIterator]().next());
+  const [stored, [failed]] = await network.until(Promise.all([client.get(id), failedOf(client)]));
+  return { job: received[0] as Job, all: [...received, message!, stored!, failed!] };
+}
+
+test.each([
+  ["JSON", json({ to: "ann" }), { data: { to: "ann" } }, "data: { to: 'ann' }"],
+  ["text", "hello\nann", { text: "hello\nann" }, String.raw`text: 'hello\nann'`],
+  ["binary", new Uint8Array([255, 1]), {}, "payload: <Buffer ff 01>"],
+  ["binary that is valid UTF-8", new Uint8Array([0, 1]), {}, "payload: <Buffer 00 01>"],
+])("jobs and messages print their ID and a payload of %s, and keep their fields", async (_, payload, added, shown) => {
+  const { all } = await viewsOf(payload);
+  expect(all).toHaveLength(5);
+  for (const one of all) {
+    expect(serialized(one)).toEqual({ ...serialized({ ...one }), id: one.id, ...added });
+    expect(inspect(one)).toContain(`id: '${one.id}'`);
+    expect(inspect(one)).toContain(shown);
+    expect(inspect({ a: { b: { one } } })).toContain(`one: [${one.constructor.name}]`);
+  }
+});
+
+test("data is parsed once, can be assigned, and is refused if the payload is not JSON", async () => {
+  const { job } = await viewsOf(json({ to: "ann" }));
+  expect(job.data).toBe(job.data);
+  expect(Object.keys(job)).not.toContain("data");
+  const { job: text } = await viewsOf("hello");
+  expect(() => text.data).toThrow("the payload is not JSON");
+  Object.assign(text, { data: "own" });
+  expect([text.data, serialized(text).data]).toEqual(["own", "own"]);
+});
