@@ -7,6 +7,7 @@ import { drawDirectoryPlan } from "./directories/draw-plan.js";
 import { drawMachinePlan } from "./machines/draw-plan.js";
 import { drawQueuePlan } from "./queues/draw-plan.js";
 import { drawStallPlan } from "./queues/draw-stalls.js";
+import { withDrawnWaits } from "./queues/waits.js";
 
 /** A value of `--workload`. */
 export type Workload = "peers" | "queues" | "bullmq" | "stalls" | "directories" | "machines";
@@ -14,10 +15,10 @@ export type Workload = "peers" | "queues" | "bullmq" | "stalls" | "directories" 
 /** The generator of each workload's plans. */
 export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>> = {
   peers: drawPlan,
-  queues: drawQueuePlan,
+  queues: (randomSeed) => withDrawnWaits(drawQueuePlan(randomSeed)),
   bullmq: drawBullPlan,
-  stalls: drawStallPlan,
-  directories: drawDirectoryPlan,
+  stalls: (randomSeed) => withDrawnWaits(drawStallPlan(randomSeed)),
+  directories: (randomSeed) => withDrawnWaits(drawDirectoryPlan(randomSeed)),
   machines: drawMachinePlan,
 };
 

@@ -161,6 +161,8 @@ export class History {
         break;
       case "disk":
       case "note":
+      case "waiting":
+      case "waited":
         break;
       case "outage":
         this.outages.push(line);

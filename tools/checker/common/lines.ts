@@ -90,6 +90,17 @@ export type Entry =
     }
   /** `code` is `resolved`, or the code of the error. */
   | ({ readonly event: "settled"; readonly call: string; readonly code: string; readonly text?: string } & Result)
+  /** `waitFor` begins and ends for the job of an `add`. `detail` is the code of an `AnswerError`. */
+  | { readonly event: "waiting"; readonly call: string; readonly job: string }
+  | {
+      readonly event: "waited";
+      readonly call: string;
+      readonly job: string;
+      readonly code: string;
+      readonly text?: string;
+      readonly result?: unknown;
+      readonly detail?: string | undefined;
+    }
   | {
       readonly event: "began";
       readonly call: string;

@@ -212,6 +212,8 @@ export interface Plan {
   readonly queue?: { readonly copies: number; readonly maxJobs?: number };
   /** Set if the queue uses what release 0.5 lacks. With `claims`, all its workers claim their jobs. */
   readonly features?: { readonly settings: QueueSettings; readonly claims: boolean };
+  /** Whether each process calls `waitFor` for the jobs that it adds. */
+  readonly waits?: boolean;
   readonly slots: readonly Slot[];
   readonly steps: readonly Step[];
 }

@@ -5,7 +5,8 @@ import { openQueue } from "../../../src/queue/open-queue.js";
 import type { Job, Queue } from "../../../src/queue/types.js";
 import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.js";
 import type { Result } from "../common/lines.js";
-import type { Call, Stages } from "../common/plan.js";
+import type { Call, Plan, Stages } from "../common/plan.js";
+import { JobWaiter } from "../queues/waits.js";
 import type { DirectorySlot } from "./plan.js";
 
 /** A job with a key stays for the whole run, so that the key acts as a register. */
@@ -22,6 +23,7 @@ export function queueOf({ topic = "mail" }: Call): string {
 export class DirectoryApp implements Application {
   readonly #peer: Peer;
   readonly #host: Host;
+  readonly #waiter: JobWaiter;
   readonly #queues = new Map<string, Promise<Queue>>();
   readonly #working = new Set<string>();
   /** Resolves when the queues are open, and a script has made its calls. */
@@ -30,7 +32,8 @@ export class DirectoryApp implements Application {
   #isStopped = false;
 
   /** The peer must have joined its network. */
-  constructor(peer: Peer, host: Host, slot: DirectorySlot) {
+  constructor(peer: Peer, host: Host, slot: DirectorySlot, plan: Pick<Plan, "waits"> = {}) {
+    this.#waiter = new JobWaiter(host, plan);
     this.#peer = peer;
     this.#host = host;
     host.record({ event: "started", name: nameOf(peer.peers().find(({ isSelf }) => isSelf)!), address: peer.address });
@@ -88,7 +91,9 @@ export class DirectoryApp implements Application {
     if (kind === "remove") return { isFound: await queue.remove({ key: key! }) };
     if (kind === "add") {
       const options = key === undefined ? { delayMs, maxCrashes } : { key, replace: true, delayMs: parkedMs };
-      return { job: await queue.add(`${call} ${waitMs}`, options) };
+      const job = await queue.add(`${call} ${waitMs}`, { ...options, ...this.#waiter.optionsFor(plan) });
+      this.#waiter.begin(queue, call, job);
+      return { job };
     }
     const job = await queue.get({ key: key! });
     if (job === undefined) return {};
@@ -96,7 +101,8 @@ export class DirectoryApp implements Application {
     return { sighting: { job: job.id, call: writer, writer, state: job.state, priority: job.priority } };
   }
 
-  async #handle(job: Job): Promise<void> {
+  /** @returns the id of the handler run */
+  async #handle(job: Job): Promise<string> {
     const { id, attempt, signal } = job;
     const [call, waitMs] = job.text().split(" ");
     const run = this.#nextName();
@@ -107,6 +113,7 @@ export class DirectoryApp implements Application {
     }
     this.#host.record(signal.aborted ? { event: "threw", run, isAborted: true } : { event: "returned", run });
     signal.throwIfAborted();
+    return run;
   }
 
   #nextName(): string {

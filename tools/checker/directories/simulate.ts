@@ -5,8 +5,10 @@ import type { Cluster } from "../common/cluster.js";
 import type { Call } from "../common/plan.js";
 import type { WorkloadChecks } from "../common/run.js";
 import { runCluster, type SimulatedReport } from "../common/virtual-cluster.js";
+import { waitsAreTrue, waitsEnd } from "../queues/waits.js";
 import { DirectoryApp, queueOf } from "./app.js";
 import { DirectoryCluster } from "./cluster.js";
+import { overlaps, splitsOf } from "./conditions.js";
 import {
   callsResume,
   filesAreHeld,
@@ -43,7 +45,7 @@ function recovery(cluster: Cluster, eventually: Eventually): Phase[] {
       const worker = survivors.find(({ slot }) => slot.concurrency > 0) ?? survivors[0];
       cluster.record(0, { event: "phase", phase: "probe" });
       if (worker !== undefined) cluster.sendCommand(worker.number, { do: "calls", stages: [calls] });
-      return eventually([callsSettle, filesAreHeld, noJobLost, queuesFinish]);
+      return eventually([callsSettle, filesAreHeld, noJobLost, queuesFinish, waitsEnd]);
     },
   ];
 }
@@ -59,6 +61,8 @@ const directoryChecks: WorkloadChecks = {
     callsResume,
     errorsHaveCauses,
     drainsSucceed,
+    // No plan loses a job, but a new directory is a queue of its own until it has met the others.
+    waitsAreTrue((history, { called }, { at }) => overlaps(splitsOf(history), [called.at, at])),
   ],
   recovery,
   tally: () => ({}),
@@ -67,7 +71,7 @@ const directoryChecks: WorkloadChecks = {
 /** Runs a plan in the simulator. */
 export function simulateDirectories(plan: DirectoryPlan): Promise<SimulatedReport> {
   return runCluster(
-    new DirectoryCluster(plan, (peer, host, slot) => new DirectoryApp(peer, host, slot)),
+    new DirectoryCluster(plan, (peer, host, slot) => new DirectoryApp(peer, host, slot, plan)),
     directoryChecks,
   );
 }

@@ -8,6 +8,7 @@ import type { Plan, Slot } from "../common/plan.js";
 import { type Attempt, ClaimingWorker } from "./claiming-worker.js";
 import { QueueClient } from "./client.js";
 import { jobLabelOf } from "./labels.js";
+import { JobWaiter } from "./waits.js";
 import { watchHoldings } from "./watch-holdings.js";
 
 const reopenMs = 500;
@@ -36,7 +37,12 @@ export class QueueApp<File> implements Application {
     peer: Peer,
     host: Host,
     slot: Slot,
-    { file, features, ...limits }: Omit<QueueOptions, "file"> & { file: File; features: Plan["features"] },
+    {
+      file,
+      features,
+      waits,
+      ...limits
+    }: Omit<QueueOptions, "file"> & { file: File; features: Plan["features"]; waits?: Plan["waits"] },
     library: QueueLibrary<File>,
   ) {
     this.#peer = peer;
@@ -71,6 +77,7 @@ export class QueueApp<File> implements Application {
         new ClaimingWorker(peer, host, features.settings, (job) => this.#handle(job)).start(slot.concurrency);
       return new QueueClient(queue, host, {
         replaceWorker,
+        waiter: new JobWaiter(host, { features, waits }),
         settings: features?.settings ?? {},
         clockMs: () => this.#clockMs,
       });

@@ -9,6 +9,7 @@ import { encode } from "../common/payloads.js";
 import type { Call, Stages } from "../common/plan.js";
 import { isAtLeast } from "../common/release.js";
 import { encodeUpdatable, jobLabelOf, payloadOf } from "./labels.js";
+import type { JobWaiter } from "./waits.js";
 
 /** A delay or interval of at least this length outlasts every run. */
 export const farMs = 3_600_000;
@@ -34,6 +35,7 @@ function intervalMsOf({ everyMs, cron }: ScheduleInfo): number {
 /** What a client needs of its application. */
 export interface ClientContext {
   readonly settings: QueueSettings;
+  readonly waiter: JobWaiter;
   replaceWorker(): void;
   clockMs(): number;
 }
@@ -140,6 +142,7 @@ export class QueueClient {
         const job = await queue.add(payload, {
           ...retriesOf(plan),
           ...keyed,
+          ...this.#context.waiter.optionsFor(plan),
           ...options,
           headers,
           delayMs,
@@ -148,6 +151,7 @@ export class QueueClient {
           timeoutMs,
         });
         this.#added.push(job);
+        this.#context.waiter.begin(queue, id, job);
         return { job };
       }
       case "retry":

@@ -7,12 +7,13 @@ import { boundedConcurrency } from "../common/checks/jobs.js";
 import { membersConverge } from "../common/checks/members.js";
 import { type Check, type Eventually, type Phase, type Violation, violation } from "../common/checks/violation.js";
 import type { Cluster } from "../common/cluster.js";
-import { type History, isBefore, type ProcessRecord } from "../common/history.js";
+import { type CallRecord, type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
 import type { Call } from "../common/plan.js";
 import type { WorkloadChecks } from "../common/run.js";
 import { attemptsCount, failedListIsTrue, noEarlyStart, noJobRepeated } from "./attempts.js";
 import { farMs } from "./client.js";
 import { deduplication, errorsHaveCauses, pauseHolds, resumeHolds, retryAndRemove } from "./commands.js";
+import { maxJobsOf, wasDisturbed } from "./conditions.js";
 import { pauseRepeatsNoJob, stalledReplicaIsReplaced } from "./declared-pauses.js";
 import { drainFinishes, drainReportsLosses, type JobTally, noJobLost, tallyJobs } from "./durability.js";
 import { fileHasOneOwner, finishedStaysFinished } from "./files.js";
@@ -27,6 +28,17 @@ import { type Coverage, coverageOf, likeASingleServer } from "./model/single-ser
 import { completedJobsAreKept, retentionIsBounded } from "./retention.js";
 import { oneRunEachTime, runsAreDue, schedulesGoOn, schedulesSurvive } from "./schedules.js";
 import { dueJobsStart } from "./stalls.js";
+import { waitsAreTrue, waitsEnd } from "./waits.js";
+
+/** A call may have removed the job, a full queue evicted it, or a fault lost or failed it. An older leader refuses. */
+function mayBeGone(history: History, _add: CallRecord, { at }: LineOf): boolean {
+  return (
+    callsOf(history, "remove").length > 0 ||
+    callsOf(history, "add").length >= maxJobsOf(history) ||
+    wasDisturbed(history, 0, at) ||
+    !areCurrent(...history.processes)
+  );
+}
 
 /** These must hold for every history with a queue. */
 const queueSafety: readonly Check[] = [
@@ -63,6 +75,7 @@ const queueSafety: readonly Check[] = [
   schedulesSurvive,
   globalConcurrency,
   rateLimitHolds,
+  waitsAreTrue(mayBeGone),
 ];
 
 /**
@@ -123,7 +136,7 @@ function queueRecovery(cluster: Cluster, eventually: Eventually): Phase[] {
     () => {
       cluster.record(0, { event: "phase", phase: "probe" });
       for (const process of usersOf(history)) sendCommand(process, { kind: "add" });
-      return settle(workIsDone);
+      return settle(workIsDone, waitsEnd);
     },
     () => {
       // The delayed job is left for the last drains to save or report.

@@ -19,7 +19,7 @@ export function simulateQueue(
   plan: Plan,
   library: LibraryWithQueues = { ...ownLibrary, openQueue, localQueues },
 ): Promise<SimulatedReport & QueueTally> {
-  const settings = { ...plan.queue!, features: plan.features };
+  const settings = { ...plan.queue!, features: plan.features, waits: plan.waits };
   const cluster = new QueueCluster(
     plan,
     library,
