@@ -467,9 +467,11 @@ type QueueAdditions<Value, Result> = Added<{
  * A durable job queue. Calls that need the leader reject with `timeout`, `aborted` or `closed`.
  *
  * @typeParam Value - the type of the payloads
- * @typeParam Result - the type of what handlers return
+ * @typeParam Result - the type of what handlers return. Its default is `any`, so that a test double of `openQueue` which
+ *   returns a `Queue<Value>` fits every result
  */
-export interface Queue<Value = unknown, Result = unknown> extends AsyncDisposable, QueueAdditions<Value, Result> {
+// biome-ignore lint/suspicious/noExplicitAny: see above.
+export interface Queue<Value = unknown, Result = any> extends AsyncDisposable, QueueAdditions<Value, Result> {
   readonly name: string;
   /**
    * Adds a job. Resolves with its id when `copies` replicas have it, on disk where they have files.

@@ -1,7 +1,9 @@
 /** Exports and imports of keys, attributes, completed jobs, settings and schedules. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { attributeOf, jobLines, wholeJobOf } from "../../src/cli/commands/queue/export-jobs.js";
 import { ExportReader } from "../../src/cli/commands/queue/export-reader.js";
+import { AnswerError } from "../../src/index.js";
 import { type Item, isJob, withProducers } from "../../src/queue/model/export-items.js";
 import { transferWorld } from "./transfer-world.js";
 import { empty, numbers } from "./world.js";
@@ -36,6 +38,27 @@ test("a log of several pages survives a failover during the export, and a repeat
   const job = await network.until(client.get("report"));
   expect([job!.text(), job!.priority, job!.progress]).toEqual(["new", 3, 7]);
   expect(await network.until(client.logs("report"))).toEqual(large);
+});
+
+test("the lines of an export carry keepResultMs, results and the detail of an AnswerError", async () => {
+  const source = await transferWorld();
+  source.network.peers[0]!.on("attempt-failed", () => {});
+  source.client.work((job) => job.text() === "good" || Promise.reject(new AnswerError("no", "no", [1])));
+  const [good, bad] = await source.add(["good", "bad"], { keepResultMs: 20_000 });
+  await source.network.advance(1_000);
+  const items = (await source.exported()).filter(isJob).map((job) => {
+    const [first, ...rest] = jobLines(job)
+      .trim()
+      .split("\n")
+      .map((line) => JSON.parse(line));
+    return { ...wholeJobOf(first, 10_000), attributes: rest.map((line) => attributeOf(line, 10_000)) };
+  });
+  const { network, client, imported } = await transferWorld();
+  await imported(items);
+  expect(await network.until(client.waitFor(good!))).toBe(true);
+  await expect(network.until(client.waitFor(bad!))).rejects.toMatchObject({ detail: { code: "no", data: [1] } });
+  await network.advance(30_000);
+  expect(await network.until(client.count("completed"))).toBe(0);
 });
 
 test("a schedule that advances during the export repeats no run, even on another clock and after a second import", async () => {

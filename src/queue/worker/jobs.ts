@@ -1,4 +1,5 @@
 /** Jobs as applications see them. */
+import type { LooselyCompared } from "../../api/added.js";
 import { type MessageHeaders, noHeaders } from "../../api/messages/message-note.js";
 import { type Bytes, readJson, WithPayload } from "../../api/messages/payload.js";
 import { makePrintable } from "../../api/messages/printing.js";
@@ -120,7 +121,7 @@ export class DeadLetter<Value> extends WithPayload<Value> implements FailedJob<V
   readonly error: string;
   readonly addedAt: number;
   readonly failedAt: number;
-  declare readonly data: Value;
+  declare readonly data: LooselyCompared<Value>;
 
   static {
     addData(DeadLetter.prototype);
@@ -163,7 +164,7 @@ export class JobSnapshot<Value, Result = unknown> extends WithPayload<Value> imp
   readonly stack: string | undefined;
   readonly progress: unknown;
   readonly result: Result | undefined;
-  declare readonly data: Value;
+  declare readonly data: LooselyCompared<Value>;
 
   static {
     addData(JobSnapshot.prototype);

@@ -2,6 +2,7 @@ import { execFileSync } from "node:child_process";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, describe, expect, test } from "vitest";
+import { AnswerError } from "../../../src/index.js";
 import { buildRelease, hasRelease, releases, releasesSince } from "../../../tools/build/release.js";
 import { expectPlainCalls, start } from "../../queue/two-releases.js";
 import { tempFolder } from "../../support/cleanup.js";
@@ -34,6 +35,53 @@ for (const release of releasesSince("0.7")) {
       ]);
       stop();
       await expectPlainCalls(queue);
+    });
+
+    const kept = { keepResultMs: 600_000 };
+    const answer = (job) => (job.text() === "good" ? "sent" : Promise.reject(new AnswerError("no", "refused", [1])));
+
+    test("waitFor rejects with the reason while it leads, and the jobs still run", async () => {
+      const { open, openOld } = await start(library);
+      await openOld({ store: true, copies: 1 });
+      const queue = await open({});
+      const [good, bad] = await Promise.all([queue.add("good", kept), queue.add("bad", kept)]);
+      await expect(queue.waitFor(good)).rejects.toThrow(/runs release 0.8 or older. Upgrade all replicas/);
+      queue.work(answer);
+      await expect
+        .poll(() => queue.get(bad))
+        .toMatchObject({ error: "refused", stack: expect.stringMatching(/^Answer/) });
+      expect(await queue.get(good)).toBeUndefined();
+    });
+
+    test("waitFor works while it follows and runs the jobs", async () => {
+      const { open, openOld } = await start(library);
+      const queue = await open({ file: join(tempFolder(), "mail.queue") });
+      await queue.status();
+      const old = await openOld({ file: join(tempFolder(), "mail.queue") });
+      old.work((job) => sleep(20).then(() => answer(job)), { concurrency: 2 });
+      const [good, bad] = await Promise.all([queue.add("good", kept), queue.add("bad", kept)]);
+      expect(await queue.waitFor(good)).toBe("sent");
+      await expect(queue.waitFor(bad)).rejects.toThrow(/has failed: refused$/);
+    });
+
+    test("it opens a file with kept results, and leaves no stale detail after a retry", async () => {
+      const options = { file: join(tempFolder(), "mail.queue"), copies: 1 };
+      const before = await (await start(library)).open(options);
+      before.work(answer);
+      const keys = ["good", "bad", "retried"];
+      for (const key of keys) await before.add(key, { ...kept, key, attempts: 1 });
+      await Promise.allSettled(keys.map((key) => before.waitFor(key)));
+      await before.close();
+      const { openOld, open } = await start(library);
+      const old = await openOld(options);
+      expect((await old.get("good")).result).toBe("sent");
+      old.work(() => Promise.reject(new Error("another error")));
+      await old.retry("retried");
+      await expect.poll(async () => (await old.get("retried")).error).toBe("another error");
+      await old.close();
+      const after = await open(options);
+      const outcomes = keys.map((key) => after.waitFor(key).catch(({ detail }) => detail));
+      expect(await Promise.all(outcomes)).toEqual(["sent", { code: "no", data: [1] }, undefined]);
     });
 
     test("it opens a file whose jobs have durations, and leaves no stale duration after a retry", async () => {

@@ -45,7 +45,7 @@ mail.work((job) => job.data.to);
   // @ts-expect-error
   job.data.to;
 });
-export const plain: Queue[] = [mail, resize];
+export const dataOf = <Data>(job: QueueJob<Data>): Data => job.data;
 export const withoutResult: Queue<{ path: string }> = resize;
 await recoverQueue(resize);
 // @ts-expect-error

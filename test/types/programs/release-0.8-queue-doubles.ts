@@ -1,5 +1,5 @@
 // Test doubles and assignments that compiled with release 0.8, whose queues had no types for results.
-import type { FailedJob, Job, JobHandler, JobInfo, Queue, QueueEvent } from "hearsay/queue";
+import type { FailedJob, Job, JobHandler, JobInfo, openQueue, Queue, QueueEvent } from "hearsay/queue";
 
 type Mail = { to: string };
 type Released = Omit<Queue<Mail>, "addJson" | "waitFor" | "setSchedule">;
@@ -29,7 +29,11 @@ export const mail: Queue<Mail> = {
     return () => {};
   },
 };
-export const anyQueue: Queue = mail;
+declare const untyped: Queue;
+untyped.work((one: Job<Mail>) => one.json().to);
+mail.work((one: Job<Mail & { cc: string }>) => one.json().cc);
+export const narrowed: JobInfo<Mail> | undefined = await untyped.get("1");
+export const openDouble: typeof openQueue = async <Value>() => ({}) as Queue<Value>;
 export const wrap = <Value>(queue: Queue<Value>, handler: (job: Job<Value>) => unknown): Queue<Value> => {
   queue.work(handler);
   return queue;
