@@ -60,7 +60,7 @@ invoices.work(
   async (job) => {
     await sleep(50, undefined, { signal: job.signal }); // stands for slow work
     // A job may run twice. The order's id makes both runs write the same file.
-    console.log(`wrote ${job.json().id}.pdf`);
+    console.log(`wrote ${job.data.id}.pdf`);
   },
   { concurrency: 4 },
 );
@@ -85,7 +85,7 @@ async function takeOrder(user: string, item: string): Promise<Result> {
   if (price === null) return [404, "there is no such item"];
   const order = { id: randomUUID(), user, item, cents: price.cents };
   // Once this resolves, the invoice is written even if this process crashes.
-  await invoices.add(json(order), { timeoutMs: 15_000, waitMs: 5_000 });
+  await invoices.addJson(order, { timeoutMs: 15_000, waitMs: 5_000 });
   // The message is outdated after a minute, so a replica that was cut off for longer skips it.
   const options = { headers: { replica: name }, expiresInMs: 60_000, allowAlone: true };
   await peer.publish(`user:${user}:ordered`, json(order), options);
