@@ -84,7 +84,7 @@ export class Endpoint implements GroupListener {
       (at, timeoutMs) => this.#replica?.follower.reaches(at, timeoutMs) ?? false,
     );
     this.listeners = new Listeners(this.group);
-    this.waits = new JobWaits(this.group, this.client);
+    this.waits = new JobWaits(this.group, this.client, sender.jobNumbers);
     this.openAdds = new OpenAdds(sender.name, () => hooks.schedule.now);
     this.worker = new Worker(this.group, this.client, Endpoint.#starterOf(peer, hooks));
     this.#troubles = new TroubleWatch(peer, this.group, {

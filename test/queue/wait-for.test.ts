@@ -213,6 +213,24 @@ test("a result and a detail survive a restart of the only replica, and so does a
   expect((await network.until(errorOf(client.waitFor(bad)))).detail).toEqual({ code: "bad", data: [1] });
 });
 
+test.each([
+  ["gets the result if the file returns", true, "done"],
+  ["ends if it does not", false, "gone"],
+])("a wait that an empty replica takes over %s", async (_name, returns, expected) => {
+  const { client, replica, network } = await queueWorld();
+  const options = { copies: 1, file: new TestDisk() };
+  const first = await replica(options);
+  const outcome = client.waitFor(await network.until(client.add("a", kept))).catch(({ code }) => code);
+  await network.advance(1_000);
+  network.crash(first.peer);
+  const { queue } = await replica({ copies: 1 });
+  await network.until(client.counts());
+  queue.work(() => "done");
+  await network.advance(5_000);
+  if (returns) await replica(options);
+  expect(await network.until(outcome)).toBe(expected);
+});
+
 test("a caller whose wake-up is lost gets the result with its next renewal", async () => {
   const { client, replicas, until, network } = await service((_job, peer) => sleep(peer, 1_000).then(() => "done"));
   const hooks = hooksOf(replicas[0].peer);

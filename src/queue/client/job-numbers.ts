@@ -12,6 +12,10 @@ export class JobNumbers {
     return this.#unused.pop() ?? ++this.#last;
   }
 
+  wasGiven(seq: number): boolean {
+    return seq <= this.#last && !this.#unused.includes(seq);
+  }
+
   giveBack(seq: number): void {
     this.#unused.push(seq);
   }

@@ -8,20 +8,24 @@
 
 import { type ErrorDetail, HearsayError } from "../../api/errors.js";
 import { abortable, type Wait } from "../../api/scheduling/waiting.js";
+import { repeatDelayMs } from "../group/condition.js";
 import type { Group } from "../group/group.js";
 import { followsOlderRules } from "../group/members.js";
 import type { EndingRecord } from "../model/job-ending.js";
-import { idOf } from "../model/records.js";
+import { idOf, keyOf } from "../model/records.js";
 import { waitMsOf } from "../options.js";
 import { type ArgsOf, type OfJob, type ResultOf, watchRenewalMs } from "../protocol/commands.js";
 import type { QueueCallOptions } from "../types.js";
 import { afterElapsed, type Client } from "./client.js";
 import { errorOf, queueClosedError } from "./errors.js";
+import type { JobNumbers } from "./job-numbers.js";
 
 /** How long a shutdown waits for the endings of jobs that have just finished. */
 const lastLookMs = 1_000;
 /** How long the replicas may leave a command unanswered, for a call without `waitMs`. */
 const silenceMs = waitMsOf({});
+/** How often a call asks again for a job that a merge may still bring. The pauses add up to about half a minute. */
+const unmergedMax = 35;
 const keepRemedy = "add it with keepResultMs, or configure keepCompleted";
 
 interface Call {
@@ -30,8 +34,10 @@ interface Call {
   /** Whether it has its own timeout, and so outlasts an outage of any length. */
   readonly hasWaitMs: boolean;
   /** Once a key has been resolved, this is the ID, so that the call never moves on to a later job with that key. */
-  job: OfJob;
-  /** Ends what the call is doing at present: its command, or its place among the watched jobs. */
+  job: ArgsOf<"watch">;
+  /** How often in a row the answer has been `unmerged`. */
+  unmerged: number;
+  /** Ends what the call is doing at present: its command, its pause, or its place among the watched jobs. */
   leave: () => void;
 }
 
@@ -39,6 +45,7 @@ interface Call {
 export class JobWaits {
   readonly #group: Group;
   readonly #client: Client;
+  readonly #numbers: JobNumbers;
   readonly #calls = new Set<Call>();
   /** The calls whose jobs the leader watches in {@link #session}, by job ID. */
   readonly #watched = new Map<string, Set<Call>>();
@@ -51,7 +58,8 @@ export class JobWaits {
   #mustFetchAgain = false;
   #cancelRenewal: (() => void) | undefined;
 
-  constructor(group: Group, client: Client) {
+  constructor(group: Group, client: Client, numbers: JobNumbers) {
+    this.#numbers = numbers;
     this.#group = group;
     this.#client = client;
   }
@@ -60,8 +68,10 @@ export class JobWaits {
   wait(owner: object, job: OfJob, options: QueueCallOptions): Promise<unknown> {
     const hasWaitMs = options.waitMs !== undefined;
     const waitMs = waitMsOf(options);
+    const { producer, seq } = keyOf(job.job);
+    const wasSeen = job.by !== "key" && producer === this.#group.self && this.#numbers.wasGiven(seq);
     return abortable<unknown>(options.signal, (wait) => {
-      const call: Call = { owner, wait, hasWaitMs, job, leave: () => {} };
+      const call: Call = { owner, wait, hasWaitMs, job: { ...job, wasSeen }, unmerged: 0, leave: () => {} };
       const cancelTimeout = hasWaitMs
         ? afterElapsed(this.#group.schedule, waitMs, () => this.#timeOut(call, waitMs))
         : undefined;
@@ -130,6 +140,8 @@ export class JobWaits {
         const { value, records, refusal } = result;
         if (value !== undefined) this.#watch(call, value.id, value.session);
         else if (refusal === undefined) this.#settle(call, records![0] as EndingRecord);
+        else if (refusal === "unmerged" && call.unmerged < unmergedMax)
+          call.leave = this.#group.schedule.after(repeatDelayMs(call.unmerged++), () => this.#ask(call));
         else call.wait.reject(this.#errorOf(call, result));
       },
     );
@@ -139,7 +151,8 @@ export class JobWaits {
     this.#adopt(session);
     const calls = this.#watched.get(id) ?? new Set();
     this.#watched.set(id, calls.add(call));
-    call.job = { job: id, by: "id" };
+    call.job = { job: id, by: "id", wasSeen: true };
+    call.unmerged = 0;
     call.leave = () => {
       if (calls.delete(call) && calls.size === 0) this.#watched.delete(id);
     };
@@ -221,7 +234,7 @@ export class JobWaits {
     // A job that is not kept gives the same code before and after it has finished.
     if (result.refusal === "wrong-state")
       return new HearsayError("gone", `the result of ${subject} is not kept: ${keepRemedy}`);
-    if (result.refusal === "missing")
+    if (result.refusal === "missing" || result.refusal === "unmerged")
       return new HearsayError(
         "gone",
         `${subject} is unknown, was removed, or is no longer kept. To wait for a job, ${keepRemedy}`,

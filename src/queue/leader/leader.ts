@@ -55,7 +55,7 @@ export class Leader implements Term {
   readonly #bulks: Bulks;
   readonly #ranges: Ranges;
   readonly #events = new EventSource(this);
-  readonly #watches = new Watches(this);
+  readonly #watches: Watches = new Watches(this, () => this.#replication.links.some((link) => !link.isReconciled));
   readonly #exports = new ExportPages(this);
 
   constructor(

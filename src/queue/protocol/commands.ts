@@ -219,9 +219,10 @@ interface Signatures {
   history: [{ state: "completed" | "failed" }, History & { minutes: number[] }];
   /**
    * Replies with the job's ending if it has one. Otherwise the leader watches the job for the sender, in the session
-   * that the value names. `wrong-state`: the job's result is not kept.
+   * that the value names. `wrong-state`: the job's result is not kept. `unmerged`: the leader has no record of the job,
+   * and another copy may have it. `wasSeen`: the sender has added or watched this job.
    */
-  watch: [OfJob, { id: string; session: string }];
+  watch: [OfJob & { wasSeen?: boolean }, { id: string; session: string }];
   /**
    * Replies with a page of the endings of watched jobs, and renews the watch. `count` is the `confirmed` of the next
    * command. `missing`: the leader watches nothing for the sender.
@@ -332,6 +333,7 @@ export type Refusal =
   | (typeof errorRefusals)[number]
   | "missing"
   | "wrong-state"
+  | "unmerged"
   | "unclaimed"
   | "claimed"
   | "scheduled"

@@ -61,7 +61,7 @@ const directoryChecks: WorkloadChecks = {
     callsResume,
     errorsHaveCauses,
     drainsSucceed,
-    // No plan loses a job, but a new directory is a queue of its own until it has met the others.
+    // No plan loses a job, but the second holder of a deleted directory serves empty queues.
     waitsAreTrue((history, { called }, { at }) => overlaps(splitsOf(history), [called.at, at])),
   ],
   recovery,

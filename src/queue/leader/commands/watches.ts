@@ -8,7 +8,7 @@
 import { repeatDelayMs } from "../../group/condition.js";
 import { endingOf, hasEnded } from "../../model/job-ending.js";
 import type { StoredJob } from "../../model/job-index.js";
-import { idOf, isOfBullmq, keepResultMsOf, type QueueRecord, recordBytes } from "../../model/records.js";
+import { idOf, isOfBullmq, keepResultMsOf, keyOf, type QueueRecord, recordBytes } from "../../model/records.js";
 import { type Handlers, watchRenewalMs } from "../../protocol/commands.js";
 import type { Term } from "../../replication/term.js";
 
@@ -37,16 +37,23 @@ export class Watches {
   readonly #term: Term;
   /** By member name. */
   readonly #watches = new Map<string, Watch>();
+  readonly #awaitsCopy: () => boolean;
 
-  constructor(term: Term) {
+  /** @param awaitsCopy - whether a running replica has yet to be merged */
+  constructor(term: Term, awaitsCopy: () => boolean) {
+    this.#awaitsCopy = awaitsCopy;
     this.#term = term;
   }
 
   readonly handlers: Handlers<"watch" | "endings"> = {
-    watch: ({ job: name, by }, { member }) => {
+    watch: ({ job: name, by, wasSeen }, { member }) => {
       const { store } = this.#term.copy;
       const job = store.find(name, by);
-      if (job === undefined) return { refusal: "missing" };
+      if (job === undefined) {
+        // A leader answers reads while it merges a replica that has joined late, as when a machine joins new ones.
+        const mayArrive = (wasSeen || this.#awaitsCopy()) && !store.knows(keyOf(name));
+        return { refusal: mayArrive ? "unmerged" : "missing" };
+      }
       const { record } = job;
       // This is refused in every state. Otherwise the call would work or fail depending on how fast the worker is.
       if (keepResultMsOf(record) === undefined && !store.entries.settings.keepCompleted && !isOfBullmq(record))
