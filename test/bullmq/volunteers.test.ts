@@ -4,6 +4,7 @@ import { type BackendOptions, createBackendFactory } from "../../src/bullmq/inde
 import { localQueues, openQueue } from "../../src/queue/index.js";
 import { createTestNetwork } from "../../src/sim/test-network.js";
 import { closedAtEnd } from "../support/cleanup.js";
+import { virtualWorld } from "./virtual-world.js";
 import { bullOn } from "./world.js";
 
 async function world() {
@@ -62,4 +63,23 @@ test("storing factories do not replicate native queues", async () => {
   await network.until(openQueue(other.peer, "reports", { store: true }));
   await network.advance(3_000);
   expect(volunteer.stores()).toBe(false);
+});
+
+test("a volunteer in memory keeps its jobs through a crash loop of the process that it makes way for", async () => {
+  const { network, until, start } = await virtualWorld();
+  const options = { store: true, copies: 1 };
+  const volunteer = await start(options);
+  const queue = (await start()).queue();
+  await until(queue.add("remind", {}, { delay: 86_400_000 }));
+  const stored = () => localQueues(volunteer.peer)[0]?.status?.replicas.length;
+  const owner = await start(options);
+  owner.queue();
+  await network.until(() => stored() === 2);
+  network.crash(owner.peer);
+  await network.advance(10_000);
+  const next = await start(options);
+  await network.advance(2_000);
+  network.crash(next.peer);
+  await network.advance(10_000);
+  expect(await until(queue.getDelayedCount())).toBe(1);
 });

@@ -287,7 +287,7 @@ export class StoredQueues {
     if (queue.hasYielded) void this.#drop(queue, () => false);
     else if (queue.isErased && !queue.isOpen) void this.#dropErased(queue, asked);
     else if (interest === "declined" && (queue.otherReplicas >= settings.copies || copy.store.isBlank))
-      void this.#leave(queue);
+      this.#makeWay(queue);
     else if (interest === "suspended") void this.#leave(queue, true);
     else if (!areEqual(options, queue.options) || facts.standing !== queue.standing) void this.#start(queue, options);
   }
@@ -326,6 +326,16 @@ export class StoredQueues {
     const owner = {};
     requests.set(name, owner, { isDeleted: true });
     hooks.schedule.after(settleMs, () => requests.set(name, owner, undefined));
+  }
+
+  /**
+   * Leaves the queue to the other replicas once they have its jobs. Leaving can't be undone, so if they ended first, as
+   * in a crash loop, this replica would give the jobs to whichever process came next.
+   */
+  #makeWay(queue: StoredQueue): void {
+    const { leader, store } = queue.replica!;
+    if (store.size > 0 && leader?.handover.areSuccessorsFilled === false) this.#reviewLater();
+    else void this.#leave(queue);
   }
 
   /** @param returns - whether a file that still has jobs is opened again once the policy allows it */

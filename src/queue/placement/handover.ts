@@ -50,6 +50,11 @@ export interface Work {
   readonly hasDueJobs: boolean;
 }
 
+/** Whether a replica has the copy that the leader can give it, if it stays and should have one. */
+function isFilled(link: ReplicaLink): boolean {
+  return !link.isStaying || link.copyPlan !== "hold" || link.isSynced || link.state === "unfit";
+}
+
 /** Decides when a draining replica may leave, which may be the leader itself. */
 export class Handover {
   readonly #term: Term;
@@ -88,6 +93,11 @@ export class Handover {
     return this.#replication.links.some((link) => link.isStaying && !link.isSynced);
   }
 
+  /** Whether the replicas that stay, and should have a copy, have it. */
+  get areSuccessorsFilled(): boolean {
+    return this.#replication.links.every(isFilled);
+  }
+
   /**
    * Sends the backlog to the replicas that stay, while this leader keeps serving. An empty leader would hold up the
    * queue until it had fetched the backlog.
@@ -95,10 +105,8 @@ export class Handover {
   async fillSuccessors(): Promise<void> {
     const { changes, group, replica } = this.#term;
     await changes.until(() => !this.hasEmptySuccessors, togetherMs);
-    const isFilled = (link: ReplicaLink): boolean =>
-      !link.isStaying || link.copyPlan !== "hold" || link.isSynced || link.state === "unfit";
     const replication = this.#replication;
-    await changes.until(() => replication.links.every(isFilled), replica.waitLeftMs);
+    await changes.until(() => this.areSuccessorsFilled, replica.waitLeftMs);
     // After half of the timeout, only the next leader is awaited. It would get the rest no faster by fetching it, and
     // all replicas would list their jobs first.
     await changes.until(() => replication.links.every((link) => link.member !== group.replicas[1] || isFilled(link)));
