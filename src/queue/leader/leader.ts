@@ -97,7 +97,8 @@ export class Leader implements Term {
     });
     this.#ranges = new Ranges(this);
     const admission = new Admission(writer, capacity);
-    const claims = new LeaderClaims(writer, this.#scheduler, limits, retainer, capacity);
+    const lacksMajority = (): boolean => this.#replication.consensus.needsMajority && !this.#replication.isReplicated;
+    const claims = new LeaderClaims(writer, this.#scheduler, limits, retainer, capacity, lacksMajority);
     const startOf = this.#scheduler.startOf.bind(this.#scheduler);
     const parts = { term: this, writer, capacity, limits, schedules, claims, admission, ranges: this.#ranges, startOf };
     this.#capacity = capacity;

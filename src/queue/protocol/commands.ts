@@ -327,7 +327,7 @@ export const errorRefusals = ["busy", "too-large", "bad-option", "failed", "time
 
 /**
  * Why a command has had no effect. `unattached`: the leader has no session with this worker yet. `deferred`: its result
- * would not fit into the reply, so it is left for the next request.
+ * would not fit into the reply, or only a majority can judge it, so it is left for the next request.
  */
 export type Refusal =
   | (typeof errorRefusals)[number]

@@ -142,6 +142,8 @@ export class CommandRequests {
     const expiresLeases = replication.isReplicated && batch.commands.some(({ name }) => name === "reclaim");
     if (expiresLeases && !(await this.#whileReplicated(replication.mayAnswer()))) return this.#unready;
     const { answer, isApplied, hasStartedJob } = this.#run(batch);
+    // The first command is deferred. After an empty reply, the worker would ask again without a pause.
+    if (answer.results.length === 0) return this.#unready;
     if (batch.commands.every(mayBeRepeated) && replication.writeUnsynced()) return answer;
     const mayConfirm = batch.mayConfirm && isApplied && replication.isReplicated && replication.consensus.needsMajority;
     const follower = mayConfirm ? replication.soleFollower(from) : undefined;

@@ -49,7 +49,10 @@ export class LeaderClaims {
     claim: (args, context) => this.#claim(args, context),
     finish: (args, context) => {
       const result = this.#finish(args, context);
-      if (result.refusal !== undefined) lruSet(this.#refusedTokens, args.token, true, refusedTokensMax);
+      if (result.refusal === undefined) return result;
+      // A worker drops a refused result, and the job would run again when the voters with its claim return.
+      if (this.#lacksMajority() && this.#hasMissed(args)) return { refusal: "deferred" };
+      lruSet(this.#refusedTokens, args.token, true, refusedTokensMax);
       return result;
     },
     renew: (args, context) => this.#renew(args, context),
@@ -66,8 +69,18 @@ export class LeaderClaims {
   readonly #limits: Limits;
   readonly #retainer: Retainer;
   readonly #capacity: Capacity;
+  readonly #lacksMajority: () => boolean;
 
-  constructor(writer: JobWriter, scheduler: Scheduler, limits: Limits, retainer: Retainer, capacity: Capacity) {
+  /** @param lacksMajority - whether the leader waits for voters that may know more than it does */
+  constructor(
+    writer: JobWriter,
+    scheduler: Scheduler,
+    limits: Limits,
+    retainer: Retainer,
+    capacity: Capacity,
+    lacksMajority: () => boolean,
+  ) {
+    this.#lacksMajority = lacksMajority;
     this.#capacity = capacity;
     this.#writer = writer;
     this.#scheduler = scheduler;
@@ -165,6 +178,14 @@ export class LeaderClaims {
       for (const attribute of attributes) this.#writer.annotate(job, attribute.name, attribute.value);
     this.#move(job, destination, data, now);
     return {};
+  }
+
+  /** Whether this copy is older than the claim that a result ends. */
+  #hasMissed({ job: id, claim }: ArgsOf<"finish">): boolean {
+    if (claim === undefined) return false;
+    const { store } = this.#writer.term.copy;
+    const job = store.get(keyOf(id));
+    return job === undefined ? !store.knows(keyOf(id)) : versionOf(job) < claim.version;
   }
 
   #move(job: StoredJob, destination: Destination, data: string, now: number): void {
