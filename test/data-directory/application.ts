@@ -25,6 +25,8 @@ export interface Role {
   readonly parks?: boolean;
   /** Whether the process also uses a BullMQ queue in the same way. */
   readonly usesBullmq?: boolean;
+  /** The name of its queue, if that is not `mail`. */
+  readonly queue?: string;
   /** The time between two of its jobs. */
   readonly pauseMs?: number;
   /** The entry of an earlier release that it runs. */

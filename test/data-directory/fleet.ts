@@ -23,10 +23,10 @@ export class Fleet {
     this.#usesBullmq = usesBullmq;
   }
 
-  static async create({ usesBullmq = false } = {}): Promise<Fleet> {
+  static async create({ usesBullmq = false, queues = ["mail"] } = {}): Promise<Fleet> {
     const fleet = new Fleet(usesBullmq);
     fleet.#client = closedAtEnd(await createPeer({ ...fleet.#access, maxPauseMs: 60_000 }));
-    const names = usesBullmq ? ["mail", "bull:mail"] : ["mail"];
+    const names = queues.flatMap((name) => (usesBullmq ? [name, `bull:${name}`] : name)).sort();
     fleet.#queues = await Promise.all(names.map((name) => openQueue(fleet.#client, name)));
     return fleet;
   }
@@ -37,7 +37,7 @@ export class Fleet {
       const peers = isAlone ? [] : [this.#client.address];
       const options = { ...this.#access, peers, maxPauseMs: 60_000, dataDir: join(this.app.folder, machine) };
       const load = { adds: true, works: true, parks: true, pauseMs: 40, usesBullmq: this.#usesBullmq };
-      this.#running.set(machine, this.app.start({ ...load, ...role, options }));
+      this.#running.set(machine, this.app.start({ ...load, ...role, options: { ...options, ...role.options } }));
     }
     for (const machine of machines) await this.#running.get(machine)!.started();
   }
@@ -94,7 +94,10 @@ export class Fleet {
   /** Each accepted job has run, or is one of the parked ones and still stored. */
   async expectNoLoss(machine: string): Promise<void> {
     await this.app.expectAllRun();
-    const stored = { counts: { delayed: this.app.lines("parked").length, failed: 0 }, doubtfulJobs: 0 };
-    expect(await this.command(machine, "list")).toMatchObject(this.#queues.map(() => stored));
+    const stored = this.#queues.map(({ name }) => {
+      const parked = this.app.lines("parked").filter(({ value }) => value === name.replace("bull:", ""));
+      return { name, counts: { delayed: parked.length, failed: 0 }, doubtfulJobs: 0 };
+    });
+    expect(await this.command(machine, "list")).toMatchObject(stored);
   }
 }

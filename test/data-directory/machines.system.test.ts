@@ -59,6 +59,29 @@ test("a recovery continues after the loss of two machines, and another one shrin
   await fleet.expectNoLoss("e");
 });
 
+test("each of two named services starts without the other, whichever has stopped first", async () => {
+  const fleet = await Fleet.create({ queues: ["mail", "orders"] });
+  const billing = { machines: "abc", role: { queue: "mail", options: { service: "billing" } } };
+  const shop = { machines: "def", role: { queue: "orders", options: { service: "shop" } } };
+  for (const { machines, role } of [billing, shop]) await fleet.start(machines, role);
+  await fleet.settles(3);
+  for (const order of [
+    [billing, shop],
+    [shop, billing],
+  ]) {
+    for (const { machines } of order) {
+      await fleet.end(machines);
+      await fleet.works();
+    }
+    for (const { machines, role } of order) {
+      await fleet.start(machines, role);
+      await fleet.works();
+    }
+    await fleet.settles(3);
+  }
+  await fleet.expectNoLoss("a");
+});
+
 describe.runIf(process.env.CI || hasRelease(releases["0.7"]))("without a recovery, release 0.7", () => {
   let release: string;
   beforeAll(async () => {

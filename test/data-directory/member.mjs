@@ -5,7 +5,7 @@ import { pathToFileURL } from "node:url";
 import { isMainThread, workerData } from "node:worker_threads";
 
 const setup = isMainThread ? JSON.parse(process.argv[2]) : workerData;
-const { name, log, options, adds, works, blockMs, parks, usesBullmq, pauseMs = 5, release } = setup;
+const { name, log, options, adds, works, blockMs, parks, usesBullmq, pauseMs = 5, release, queue = "mail" } = setup;
 const { createPeer } = await import(release ? pathToFileURL(release) : "hearsay");
 const { openQueue } = await import(release ? new URL("queue.js", pathToFileURL(release)) : "hearsay/queue");
 const bullmq = usesBullmq && { ...(await import("bullmq")), ...(await import("hearsay/bullmq")) };
@@ -15,7 +15,7 @@ const peer = await createPeer(options).catch((error) => {
   process.exit(1);
 });
 for (const type of ["storage", "queue-trouble"]) peer.on(type, ({ message }) => write(type, message));
-const mail = await openQueue(peer, "mail", { defaults: { maxCrashes: 1_000 } });
+const mail = await openQueue(peer, queue, { defaults: { maxCrashes: 1_000 } });
 if (blockMs) await Promise.all(Array.from({ length: 100 }, (_, number) => mail.add(`backlog-${number}`)));
 function run(job) {
   write("ran", job.text());
@@ -28,7 +28,7 @@ write("started", peer.id);
 if (parks) {
   await mail.add("parked", { delayMs: 86_400_000, waitMs: 120_000 });
   await addToBullmq(`parked-${name}`, { delay: 86_400_000 });
-  write("parked");
+  write("parked", queue);
 }
 for (let number = 0; adds && !peer.isDraining; number++) {
   await mail.add(`${name}-${number}`, { waitMs: 120_000 });
@@ -40,8 +40,8 @@ for (let number = 0; adds && !peer.isDraining; number++) {
 function openBullmq() {
   bullmq.setDefaultBackendFactory(bullmq.createBackendFactory(peer));
   const settings = { connection: {}, concurrency: 4, maxStalledCount: 1_000 };
-  if (works) new bullmq.Worker("mail", async ({ id }) => write("ran", id), settings);
-  return new bullmq.Queue("mail", { connection: {} });
+  if (works) new bullmq.Worker(queue, async ({ id }) => write("ran", id), settings);
+  return new bullmq.Queue(queue, { connection: {} });
 }
 
 /** BullMQ's calls have no `waitMs`, so one that an outage outlasts is repeated under the same ID. */
