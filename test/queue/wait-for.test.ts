@@ -198,6 +198,24 @@ test.each(["crash", "drain"] as const)("a wait outlasts a %s of the leader and o
   expect(network.now - now).toBeLessThan(5_000);
 });
 
+test("a result is kept if the leader fails before any follower has the job", async () => {
+  const world = await service(() => "done");
+  const { client, replicas, worker, until, network } = world;
+  const third = await world.replica();
+  await network.advance(2_000);
+  await until(client.counts());
+  network.partition([replicas[0].peer, worker.peer, network.peers[0]!], [replicas[1].peer, third.peer]);
+  const result = client.add("a", kept).then((id) => client.waitFor(id));
+  await network.advance(50);
+  network.crash(replicas[0].peer);
+  network.heal();
+  // The worker reaches the next leader before the producer does.
+  network.partition([network.peers[0]!], [replicas[1].peer, third.peer, worker.peer]);
+  await network.advance(10_000);
+  network.heal();
+  expect(await until(result)).toBe("done");
+});
+
 test("a result and a detail survive a restart of the only replica, and so does a wait", async () => {
   const { client, replica, network } = await queueWorld();
   const options = { copies: 1, file: new TestDisk() };
