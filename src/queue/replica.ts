@@ -234,7 +234,7 @@ export class Replica implements OwnReplica, Tenant {
    */
   offerSeat(): Promise<void> | undefined {
     this.#offer.open();
-    return isMember(this.state) && this.#canPassSeat ? this.#offer.whenTaken() : undefined;
+    return isMember(this.state) && this.#canPassSeat ? this.#offer.whenTaken(this.store) : undefined;
   }
 
   withdrawOffer(): void {

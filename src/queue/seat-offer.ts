@@ -4,9 +4,12 @@
  */
 import type { Group } from "./group/group.js";
 import { followsOlderRules } from "./group/members.js";
+import type { Store } from "./model/store.js";
 
-/** How long the caller waits for the voters to change. A supervisor may allow only 10 s for the whole shutdown. */
-const waitMaxMs = 5_000;
+/** How long the caller waits for the next change of the voters. A supervisor may allow only 10 s for a shutdown. */
+const stepMaxMs = 8_000;
+/** Busy machines make each change slow. This is the default timeout of a drain, which makes the same changes. */
+const waitMaxMs = 25_000;
 /** A process that still runs after this time is not shutting down, and may vote again. */
 const offerMs = 60_000;
 
@@ -40,15 +43,29 @@ export class SeatOffer {
     this.#changed();
   }
 
-  /** Resolves when the leader has made all changes that it can, or after a bounded time. */
-  async whenTaken(): Promise<void> {
-    const { changes } = this.#group;
+  /**
+   * Resolves when the leader has made all changes that it can. It gives up with a warning if they stall.
+   *
+   * @param store - the replica's copy, whose list shows the progress
+   */
+  async whenTaken(store: Store): Promise<void> {
+    const { changes, schedule, hooks, queue } = this.#group;
+    const deadline = schedule.now + waitMaxMs;
     let isOver = false;
     void this.#ask(() => isOver).then(() => {
       isOver = true;
       changes.notify();
     });
-    await changes.until(() => isOver, waitMaxMs);
+    for (let hasChanged = true; hasChanged && !isOver && schedule.now < deadline; ) {
+      const { voters } = store;
+      const waitMs = Math.min(stepMaxMs, deadline - schedule.now);
+      hasChanged = await changes.until(() => isOver || store.voters !== voters, waitMs);
+    }
+    const isSeated = store.voters.voters.some(({ id }) => id === store.vote.copyId);
+    if (!isOver && isSeated && !changes.isEnded)
+      hooks.warn(
+        `this data directory is still a voter of the queue ${JSON.stringify(queue)}, because the other machines were too slow to take its place. Keep its disk until hearsay queue status no longer lists it`,
+      );
     isOver = true;
   }
 

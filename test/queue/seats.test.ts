@@ -421,6 +421,25 @@ describe("directories that offer their seats", () => {
     DirectoryStorage.of(world.peersOf("b")[0])!.withdrawOffers();
     await world.start("d");
     for (const peer of world.peersOf("acd")) network.freeze(peer);
-    expect(await timeOf("b")).toBe(5_000);
+    expect(await timeOf("b")).toBe(8_000);
+  });
+
+  test("wait for as long as the voters keep changing, although the new machines are busy", async () => {
+    const world = await machines("abc");
+    const { network, peersOf } = world;
+    await world.add("a");
+    await world.start("def");
+    const began = network.now;
+    let tookMs: number | undefined;
+    const offers = peersOf("abc").map((peer) => DirectoryStorage.of(peer)!.offerSeats());
+    void Promise.all(offers).then(() => (tookMs = network.now - began));
+    while (tookMs === undefined) {
+      for (const peer of peersOf("def")) network.freeze(peer);
+      await network.advance(1_500);
+      for (const peer of peersOf("def")) network.thaw(peer);
+      await network.advance(1);
+    }
+    await world.crash("abc");
+    expect([tookMs > 8_000, await world.count("d")]).toEqual([true, 1]);
   });
 });

@@ -137,7 +137,7 @@ export class DirectoryStorage implements StoragePolicy {
 
   /**
    * Offers the directory's seats to other replicas, unless another of its processes stays. It is for a process that is
-   * probably about to exit without a drain, and resolves within seconds.
+   * probably about to exit without a drain, and resolves within a bounded time.
    */
   async offerSeats(): Promise<void> {
     const waits = this.#needsHandover() ? this.#queues.replicas.flatMap((replica) => replica.offerSeat() ?? []) : [];
