@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "no
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { createPeer, type Peer } from "../../src/index.js";
-import { openQueue } from "../../src/queue/index.js";
+import { localQueues, openQueue } from "../../src/queue/index.js";
 import { networkOfDirectory } from "../../src/storage/data-directory/layout.js";
 import { diagnosisOf } from "../cli/doctor-findings.js";
 import { until, Workshop } from "../cli/running.js";
@@ -128,11 +128,11 @@ test("reading the damaged file of a stopped replica warns, and changes nothing",
 });
 
 /**
- * The directories of three machines with ten jobs, in the order in which they were stopped. Replicas with `file` have
- * written them, so they need no majority, like those that release 0.7 leaves.
+ * The directories of a standby and of three machines with ten jobs, in the order in which they were stopped. Replicas
+ * with `file` have written them, so they need no majority, like those that release 0.7 leaves.
  */
 async function stoppedMachines({ hasSchedule = false } = {}): Promise<string[]> {
-  const directories = [tempFolder(), tempFolder(), tempFolder()];
+  const directories = [tempFolder(), tempFolder(), tempFolder(), tempFolder()];
   const shared = { network: randomUUID(), secret: randomUUID(), listen: { host: "127.0.0.1" } };
   const peers: Peer[] = [];
   const queues = [];
@@ -142,16 +142,20 @@ async function stoppedMachines({ hasSchedule = false } = {}): Promise<string[]> 
     queues.push(await openQueue(peers.at(-1)!, "mail", { file: join(dataDir, "mail.queue") }));
   }
   const queue = queues[0]!;
+  const roles = async () => (await queue.status()).replicas.map(({ role }) => role).join();
+  await expect.poll(roles, { timeout: patienceMs }).toBe("leader,follower,follower,standby");
+  await expect.poll(() => localQueues(peers[3]!)[0]!.role, { timeout: patienceMs }).toBe("standby");
   for (let job = 0; job < 10; job++) await queue.add(`job ${job}`);
   if (hasSchedule) await queue.schedule("digest", "", { everyMs: 3_600_000 });
   const synced = async () => (await queue.status()).replicas.filter(({ isSynced }) => isSynced).length;
   await expect.poll(synced, { timeout: patienceMs }).toBe(3);
-  for (const peer of peers) await peer.drain();
-  return directories;
+  const order = [3, 0, 1, 2];
+  for (const index of order) await peers[index]!.drain();
+  return order.map((index) => directories[index]!);
 }
 
 test("export refuses a directory that has handed its jobs over or may be outdated, and keeps the backup", async () => {
-  const [first, second, last] = (await stoppedMachines()) as [string, string, string];
+  const [standby, first, second, last] = (await stoppedMachines()) as [string, string, string, string];
   const file = join(tempFolder(), "mail.jsonl");
   expect(await hearsay(last, ["queue", "export", "mail", file])).toMatchObject({
     code: 0,
@@ -159,7 +163,8 @@ test("export refuses a directory that has handed its jobs over or may be outdate
   });
   const backup = readFileSync(file, "utf8");
   for (const [dataDir, cause] of [
-    [first, "lacks its jobs"],
+    [standby, "lacks its jobs"],
+    [first, "may be outdated"],
     [second, "may be outdated"],
   ] as const) {
     expect(await hearsay(dataDir, ["queue", "export", "mail", file])).toMatchObject({
@@ -168,7 +173,7 @@ test("export refuses a directory that has handed its jobs over or may be outdate
     });
   }
   expect(readFileSync(file, "utf8")).toBe(backup);
-  expect(await hearsay(first, ["queue", "export", "mail"])).toMatchObject({ code: 1, stdout: "" });
+  expect(await hearsay(standby, ["queue", "export", "mail"])).toMatchObject({ code: 1, stdout: "" });
   expect(await hearsay(second, ["queue", "export", "mail", "--allow-incomplete"])).toMatchObject({
     code: 0,
     stdout: expect.stringContaining('"jobs":10'),
@@ -177,28 +182,28 @@ test("export refuses a directory that has handed its jobs over or may be outdate
 });
 
 test("export keeps refusing an emptied directory after a schedule has added its next run there", async () => {
-  const [first] = await stoppedMachines({ hasSchedule: true });
+  const [standby] = await stoppedMachines({ hasSchedule: true });
   for (const _attempt of [1, 2])
-    expect(await hearsay(first!, ["queue", "export", "mail"])).toMatchObject({
+    expect(await hearsay(standby!, ["queue", "export", "mail"])).toMatchObject({
       code: 1,
       stderr: expect.stringContaining("start the other replicas"),
     });
 });
 
 test("doctor reports one directory of three, whether or not an application runs on it alone", async () => {
-  const [first, second, last] = (await stoppedMachines()) as [string, string, string];
+  const [standby, , second, last] = (await stoppedMachines()) as [string, string, string, string];
   const causesOf = async (dataDir: string) => {
     const doctor = workshop.run(["doctor", "--json"], undefined, { HEARSAY_DATA_DIR: dataDir, HEARSAY_NETWORK: "" });
     return (await diagnosisOf(doctor)).causes.filter((cause) => !cause.endsWith("no-worker"));
   };
   const expected = [["problem queues handed-over"], ["warning queues outdated"]];
-  expect(await Promise.all([first, second, last].map(causesOf))).toEqual([...expected, []]);
-  for (const dataDir of [first, second]) {
+  expect(await Promise.all([standby, second, last].map(causesOf))).toEqual([...expected, []]);
+  for (const dataDir of [standby, second]) {
     const network = await networkOfDirectory(dataDir);
     await openQueue(closedAtEnd(await createPeer({ dataDir, network })), "mail");
   }
-  expect(await Promise.all([first, second].map(causesOf))).toEqual(expected);
-  expect((await hearsay(first, ["queue", "export", "mail"])).code).toBe(1);
+  expect(await Promise.all([standby, second].map(causesOf))).toEqual(expected);
+  expect((await hearsay(standby, ["queue", "export", "mail"])).code).toBe(1);
   expect(await hearsay(second, ["queue", "export", "mail"])).toMatchObject({
     code: 0,
     stderr: expect.stringMatching(/warning:.*may be outdated/),
