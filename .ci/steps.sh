@@ -68,6 +68,8 @@ check_sources_and_fixed_seeds() {
   step types npm run -s types
   step checker npm run -s checker -- --runs 60 --random-seed 1
   step "queue checker" npm run -s checker -- --workload queues --runs 100 --random-seed 1
+  # Only plans from this seed on call `waitFor`.
+  step "waitFor checker" npm run -s checker -- --workload queues --runs 20 --random-seed 100000
   step "BullMQ checker" npm run -s checker -- --workload bullmq --runs 30 --random-seed 1
   step "directory checker" npm run -s checker -- --workload directories --runs 30 --random-seed 1
   # Without an argument, `wait` would succeed even if the series was killed before it recorded its steps.
