@@ -49,3 +49,25 @@ test("data is parsed once, can be assigned, and is refused if the payload is not
   Object.assign(text, { data: "own" });
   expect([text.data, serialized(text).data]).toEqual(["own", "own"]);
 });
+
+test("a payload that is nested too deeply for JSON.stringify is printed as text", async () => {
+  const text = "[".repeat(20_000) + "]".repeat(20_000);
+  for (const one of (await viewsOf(text)).all) expect(serialized(one)).toMatchObject({ id: one.id, text });
+});
+
+test("a clone or a proxy of a running job prints, although it lacks the job's private fields", async () => {
+  const { job } = await viewsOf(json({ to: "ann" }));
+  for (const one of [Object.assign(Object.create(Object.getPrototypeOf(job)), job), new Proxy(job, {})]) {
+    expect(serialized(one)).toMatchObject({ attempt: 1, data: { to: "ann" } });
+    expect(inspect(one)).toContain("data: { to: 'ann' }");
+  }
+});
+
+test("console.log shows the fields that a program has added, and a cycle among them once", async () => {
+  const { job } = await viewsOf(json({ to: "ann" }));
+  Object.assign(job, { data: "own", context: { job } });
+  const shown = inspect(job, { depth: null });
+  expect(shown).toContain("data: 'own'");
+  expect(shown).toContain("context: { job: [Circular] }");
+  expect(inspect(job, { depth: null })).toBe(shown);
+});
