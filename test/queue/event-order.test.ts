@@ -32,8 +32,7 @@ test.each([20, 2_000])("the events of a job follow its add, in order, if that ta
   slowDown(ms);
   await network.until(add("a"));
   await network.advance(1_000);
-  expect(log.filter((line) => line !== "drained")).toEqual(["added a", "waiting a", "running a", "completed a"]);
-  if (ms < 100) expect(log.at(-1)).toBe("drained");
+  expect(log).toEqual(["added a", "waiting a", "running a", "completed a", "drained"]);
 });
 
 test("the events of other jobs overtake those of a slow add", async () => {
@@ -48,6 +47,18 @@ test("the events of other jobs overtake those of a slow add", async () => {
   await network.until(adding);
   await network.advance(100);
   expect(log.filter((line) => line.endsWith("slow"))).toHaveLength(4);
+});
+
+test("drained does not wait for the slow add of a job that has not finished", async () => {
+  const { network, worker, log, slowDown, add } = await slowDisk();
+  worker.work(1_000);
+  await network.until(add("early"));
+  await network.advance(500);
+  slowDown(5_000);
+  const adding = add("slow", { delayMs: 60_000 });
+  await network.advance(1_000);
+  expect(log.slice(-2)).toEqual(["completed early", "drained"]);
+  await network.until(adding);
 });
 
 test.each(["key", "dedupeKey"])("an add that resolves with the job of the same %s precedes its end", async (name) => {

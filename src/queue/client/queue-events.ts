@@ -60,13 +60,17 @@ export function deliverTo(
     openAdds.ended(adds).then(() => schedule.runner.nextTurn());
   /** By job ID: resolves when the last event that is held back has been passed on. */
   const held = new Map<string, Promise<void>>();
+  /** Those of the held events that end a job. `drained` follows them, because programs stop listening when it comes. */
+  const heldEnds = new Set<Promise<void>>();
 
   function hold(id: string, adds: readonly OpenAdd[], event: QueueEvent): void {
     const passed = Promise.all([held.get(id), resumed(adds)]).then(() => {
       if (held.get(id) === passed) held.delete(id);
+      heldEnds.delete(passed);
       run(event);
     });
     held.set(id, passed);
+    if (event.type === "completed" || event.type === "failed") heldEnds.add(passed);
   }
 
   async function awaitBriefly(adds: ReadonlySet<OpenAdd>): Promise<void> {
@@ -90,6 +94,7 @@ export function deliverTo(
     if (awaited.size > 0) await awaitBriefly(awaited);
     for (const { event, id, adds } of events) {
       if (held.has(id) || adds.some(({ isOver }) => !isOver)) hold(id, adds, event);
+      else if (event.type === "drained" && heldEnds.size > 0) void Promise.all(heldEnds).then(() => run(event));
       else run(event);
     }
     await new Promise<void>((resolve) => schedule.slices.run(resolve));
