@@ -58,7 +58,7 @@ peer.answer("price", (question) => {
 const invoices = await openQueue<Order>(peer, "invoice", { store: true });
 invoices.work(
   async (job) => {
-    await sleep(50, undefined, { signal: job.signal }); // stands for slow work
+    await sleep(50, undefined, { signal: job.signal }); // slow work
     // A job may run twice. The order's id makes both runs write the same file.
     console.log(`wrote ${job.data.id}.pdf`);
   },
