@@ -58,7 +58,7 @@ export { type AttributeName, type AttributeValues, attributeRecords, logFloor, l
 export type { EntryKind } from "./model/entries.js";
 export { type EventHead, idsPerMs } from "./model/event-log.js";
 export { type Item, isJob, scheduleIn, splitName, type WholeJob, withProducers } from "./model/export-items.js";
-export { type Gap, gapOf } from "./model/gap.js";
+export { type MissingJobs, missingJobsOf } from "./model/missing-jobs.js";
 export {
   type AttributeRecord,
   contentBytes,

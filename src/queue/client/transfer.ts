@@ -5,7 +5,7 @@ import type { Peer } from "../../api/peer.js";
 import type { Group } from "../group/group.js";
 import { registryOf } from "../local-queues.js";
 import { type Item, shifted } from "../model/export-items.js";
-import type { Gap } from "../model/gap.js";
+import type { MissingJobs } from "../model/missing-jobs.js";
 import type { QueueRecord } from "../model/records.js";
 import { type ExportCursor, emptyImportCounts, type ImportCounts } from "../protocol/commands.js";
 import type { LocalQueue, QueueStatus } from "../types.js";
@@ -62,7 +62,7 @@ export class Transfer {
   }
 
   /** Asks the leader whether an export could lack jobs now. */
-  async gap(): Promise<Gap | undefined> {
+  async gap(): Promise<MissingJobs | undefined> {
     return (await this.#send("status", { withGap: true })).value!.gap;
   }
 
@@ -72,7 +72,7 @@ export class Transfer {
    * @param onGap - is called before each page whose leader may lack jobs, and may throw to end the export
    * @param isUnconfirmed - reads what the leader has, without waiting for a quorum
    */
-  async *read(onGap?: (gap: Gap) => void, isUnconfirmed = false): AsyncGenerator<Item[], void, void> {
+  async *read(onGap?: (gap: MissingJobs) => void, isUnconfirmed = false): AsyncGenerator<Item[], void, void> {
     const send = isUnconfirmed ? this.#sendUnconfirmed : this.#send;
     const assembler = new ExportAssembler();
     let after: ExportCursor | undefined;

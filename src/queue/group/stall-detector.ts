@@ -136,7 +136,7 @@ export class StallDetector {
     const stalled = silent.filter(
       (one) => one.replica.mayPause && this.#seenAt(one) <= check.silent.get(one.name)!.seenAt,
     );
-    if (stalled.length === 0 || !this.#canSpare(silent)) return;
+    if (stalled.length === 0 || !this.#mayLeaveOut(silent)) return;
     for (const { name, replica } of stalled) this.#reports.set(name, replica.rank);
     this.#owner.onReport();
   }
@@ -145,7 +145,7 @@ export class StallDetector {
   #advanceCalls(): void {
     const overdue = new Set<string>();
     for (const call of this.#calls) if (++call.ticks % callTicks === 0) overdue.add(call.to);
-    const late = this.#others.find((one) => overdue.has(one.name) && this.#canSpare([one]));
+    const late = this.#others.find((one) => overdue.has(one.name) && this.#mayLeaveOut([one]));
     if (late === undefined) return;
     if (this.#isReplica) this.check();
     else void this.#owner.send(this.#others.find((one) => one !== late)!, { op: "check" });
@@ -157,7 +157,7 @@ export class StallDetector {
    */
   #checkSuspects(): void {
     const isSuspect = (one: ReplicaMember): boolean =>
-      one.replica.mayPause === true && this.#canSpare([one]) && this.#owner.hooks.peer(one.id)?.status === "suspect";
+      one.replica.mayPause === true && this.#mayLeaveOut([one]) && this.#owner.hooks.peer(one.id)?.status === "suspect";
     if (this.#isReplica && this.#check === undefined && this.#others.some(isSuspect)) this.check();
   }
 
@@ -166,7 +166,7 @@ export class StallDetector {
   }
 
   /** Whether the queue can continue without these replicas, and those that are reported already. */
-  #canSpare(replicas: readonly ReplicaMember[]): boolean {
+  #mayLeaveOut(replicas: readonly ReplicaMember[]): boolean {
     const reported = replicasOf(this.#members).filter((one) => isReportedStalled(one, this.#members));
     return canContinueWithout([...reported, ...replicas], this.#members);
   }

@@ -16,10 +16,10 @@ export function standingOf(member: ReplicaMember): Standing | undefined {
   return member.replica.hasFile && isRetired(member) ? "opened" : member.replica.standing;
 }
 
-/** Whether the copy at `heir` can replace the file of `leaver`, so that this file may be emptied. */
-export function mayReplace(heir: ReplicaMember, leaver: ReplicaMember): boolean {
+/** Whether the copy at `other` can replace the file of `leaver`, so that this file may be emptied. */
+export function mayReplace(other: ReplicaMember, leaver: ReplicaMember): boolean {
   if (!leaver.replica.hasFile || standingOf(leaver) === "volunteer") return true;
-  return (standingOf(heir) ?? "opened") === "opened";
+  return (standingOf(other) ?? "opened") === "opened";
 }
 
 /** Whether the applications that have opened a queue keep `copies` files of it, so that it needs no volunteer. */

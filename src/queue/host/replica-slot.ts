@@ -39,11 +39,11 @@ export class ReplicaSlot {
   }
 
   /** Whether the replica runs only for other processes, and so gives way to the next {@link hold}. */
-  get isSpare(): boolean {
+  get givesWay(): boolean {
     return this.#onTaken !== undefined;
   }
 
-  /** Makes a spare replica one that this process needs itself. */
+  /** Notes that this process needs the replica itself, so that it no longer gives way. */
   keep(): void {
     this.#onTaken = undefined;
   }

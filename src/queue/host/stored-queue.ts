@@ -184,8 +184,8 @@ export class StoredQueue {
 
   async #start(isAsked: boolean): Promise<void> {
     const { peer, hooks, folder } = this.#context;
-    const isBinding = isAsked && this.#context.isBullmq;
-    if (isBinding && !this.#isAskedFor) {
+    const isForApplication = isAsked && this.#context.isBullmq;
+    if (isForApplication && !this.#isAskedFor) {
       // The replica notices a lost lock only at its next write.
       const file = this.#running?.file;
       if (file !== undefined && asLocked(file)?.isHeld() === false) await this.#stop();
@@ -193,14 +193,14 @@ export class StoredQueue {
     }
     if (this.#running !== undefined) {
       this.#running.replica.configure(this.#settings(this.#running.file));
-      if (!isBinding) return;
+      if (!isForApplication) return;
       this.#running.endpoint.slot.keep();
       return this.#running.file?.setSpare?.(false);
     }
     checkName(this.name);
     const endpoint = Endpoint.acquire(peer, hooks, this.name);
     try {
-      const mayTake = this.#isAskedFor && endpoint.slot.isSpare;
+      const mayTake = this.#isAskedFor && endpoint.slot.givesWay;
       if (endpoint.slot.replica !== undefined && !mayTake) return await endpoint.release();
       // The file object is kept between tries, because only repeated checks show that a lock of another host was
       // abandoned.

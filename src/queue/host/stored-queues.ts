@@ -351,8 +351,8 @@ export class StoredQueues {
       await this.#handOver(queue, true);
     }
     // A file that still has jobs stays. It is merged at the next start, like that of any replica that returns.
-    const hasHeirs = queue.otherReplicas > 0;
-    if (this.#isRunning) await this.#drop(queue, () => store.isBlank && (hasHeirs || returns));
+    const hasOthers = queue.otherReplicas > 0;
+    if (this.#isRunning) await this.#drop(queue, () => store.isBlank && (hasOthers || returns));
     if (returns && !store.isBlank && this.#context.folder !== undefined) this.#kept.add(queue.name);
     this.#leaving.delete(queue.name);
   }

@@ -2,10 +2,10 @@
 
 import { resendMaxMs } from "../model/call-results.js";
 import { addTo, type Footprint, footprintOf, noFootprint, type Tier, tierOf } from "../model/footprint.js";
-import { gapOf } from "../model/gap.js";
 import { type Allowance, producersMin } from "../model/heap-share.js";
 import type { StoredJob } from "../model/job-index.js";
 import { settingOf } from "../model/memory-limit.js";
+import { missingJobsOf } from "../model/missing-jobs.js";
 import { completionsMaxAgeMs } from "../model/store.js";
 import type { QueueStatus } from "../types.js";
 import type { JobWriter } from "./job-writer.js";
@@ -174,7 +174,7 @@ export class Capacity {
     if (store.idleProducers <= kept) return unlimited;
     const merged = 1 + links.filter(({ isReconciled }) => isReconciled).length;
     const isComplete = merged > links.length && merged >= store.replicaCount;
-    const isEarly = isComplete || (this.status.usage! > absenceShare && !gapOf(store, merged, term.copies));
+    const isEarly = isComplete || (this.status.usage! > absenceShare && !missingJobsOf(store, merged, term.copies));
     const ageMs = isEarly ? resendMaxMs : completionsMaxAgeMs;
     for (const record of store.expirations(now, { kept, ageMs })) term.write(record);
     return store.idleProducers > kept ? store.idleSince + ageMs : unlimited;

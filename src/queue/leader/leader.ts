@@ -3,7 +3,7 @@
 import { Condition } from "../group/condition.js";
 import type { Group } from "../group/group.js";
 import { formatOf } from "../group/members.js";
-import { type Gap, gapOf } from "../model/gap.js";
+import { type MissingJobs, missingJobsOf } from "../model/missing-jobs.js";
 import type { QueueRecord } from "../model/records.js";
 import type { ReplicaSettings } from "../options.js";
 import { Handover } from "../placement/handover.js";
@@ -113,10 +113,10 @@ export class Leader implements Term {
       ...this.#bulks.handlers,
       ...this.#watches.handlers,
       status: ({ withGap }) => ({
-        value: { status: this.status(), now: copy.now, gap: withGap ? this.#gap : undefined },
+        value: { status: this.status(), now: copy.now, gap: withGap ? this.#missingJobs : undefined },
       }),
       activity: () => ({ value: activity.read() }),
-      export: ({ after }) => this.#exports.page(after, this.#gap),
+      export: ({ after }) => this.#exports.page(after, this.#missingJobs),
       import: (_args, { records }) => importer.page(records),
     });
     this.handover = new Handover(this, this.#replication, this.#placement, this.#scheduler);
@@ -292,9 +292,9 @@ export class Leader implements Term {
     };
   }
 
-  get #gap(): Gap | undefined {
+  get #missingJobs(): MissingJobs | undefined {
     const { voting } = this;
     const present = voting?.needsMajority ? voting.voters.filter(({ isPresent }) => isPresent) : this.group.replicas;
-    return gapOf(this.copy.store, present.length, this.copies);
+    return missingJobsOf(this.copy.store, present.length, this.copies);
   }
 }

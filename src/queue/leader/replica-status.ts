@@ -21,9 +21,9 @@ export function awaitsSeat(link: ReplicaLink, replication: Replication, voters: 
 }
 
 /** Adds the services of the voters that are present. */
-export function withServices(voting: VotingStatus, { seats }: Replication): VotingStatus {
+export function withServices(voting: VotingStatus, { reachable }: Replication): VotingStatus {
   const memberOf = (copyId: string): ReplicaMember | undefined =>
-    seats.find(({ progress }) => progress.copyId === copyId)?.member;
+    reachable.find(({ progress }) => progress.copyId === copyId)?.member;
   const voters = voting.voters.map((voter) => {
     const services = memberOf(voter.id)?.replica.services;
     return services === undefined ? voter : { ...voter, services };

@@ -53,7 +53,7 @@ export class CopyPlan {
         if (link.fileError === undefined && link.unfitError === undefined) holders++;
         if (this.#isComplete(link)) complete++;
       } else if (link.isStaying && link.isNewcomer && newcomers++ < copies) link.copyPlan = "hold";
-      else if (link.isStaying && this.#lacksHeirs(link)) link.copyPlan = "hold";
+      else if (link.isStaying && this.#lacksReplacements(link)) link.copyPlan = "hold";
       else if (complete >= copies && link.isStaying && !link.member.replica.isOffering) this.#drop(link);
       else link.copyPlan = "keep";
     }
@@ -74,13 +74,13 @@ export class CopyPlan {
    * Whether fewer than `copies` of the preferred replicas can replace this one. Copies that other services lend to the
    * queue can't: see `mayReplace`.
    */
-  #lacksHeirs(link: ReplicaLink): boolean {
+  #lacksReplacements(link: ReplicaLink): boolean {
     const { group, copies } = this.#term;
     const { links } = this.#replication;
     const isAhead = (other: ReplicaLink, index: number): boolean =>
       index < links.indexOf(link) || (other.isStaying && this.#voters.needsCopyAt(other.progress.copyId));
     const ahead = [group.leader!, ...links.filter(isAhead).map(({ member }) => member)];
-    return ahead.filter((heir) => mayReplace(heir, link.member)).length < copies;
+    return ahead.filter((other) => mayReplace(other, link.member)).length < copies;
   }
 
   #isComplete(link: ReplicaLink): boolean {
@@ -99,7 +99,7 @@ export class CopyPlan {
     if (!isReconciled || copy.store.isBlank) return false;
     const isOwnKept =
       replica.state === "serving" && copy.isOnDisk && this.#isMergeWritten() && mayReplace(group.leader!, member);
-    const heirs = this.#replication.links.filter(
+    const replacements = this.#replication.links.filter(
       (link) =>
         link.isStaying &&
         link.isOnDisk &&
@@ -107,6 +107,6 @@ export class CopyPlan {
         link.position >= position &&
         mayReplace(link.member, member),
     );
-    return Number(isOwnKept) + heirs.length >= copies;
+    return Number(isOwnKept) + replacements.length >= copies;
   }
 }

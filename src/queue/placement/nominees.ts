@@ -2,7 +2,7 @@
 import { isBinding, markOf, type Voter, type VoterList } from "../consensus/voter-list.js";
 import { followsOlderRules } from "../group/members.js";
 import { standingOf } from "../group/standing.js";
-import type { Seat } from "../replication/replication.js";
+import type { ReachableReplica } from "../replication/replication.js";
 
 /** A queue remembers this many services. Beyond that, it forgets the one that opened it first. */
 const rememberedMax = 64;
@@ -55,7 +55,7 @@ export function seatedIn(list: VoterList): readonly Voter[] {
 }
 
 /** The list's entry for a replica. */
-export function voterOf({ member, progress }: Seat, { voters }: VoterList): Voter {
+export function voterOf({ member, progress }: ReachableReplica, { voters }: VoterList): Voter {
   const { kind, services } = member.replica;
   const id = progress.copyId!;
   // A restarted application may open the queue much later. Until then, other services' directories must not outrank it.
@@ -70,8 +70,11 @@ export function voterOf({ member, progress }: Seat, { voters }: VoterList): Vote
 }
 
 /** The services that a list records, and those that have the queue open now. */
-export function servicesOf({ services = [] }: VoterList, seats: readonly Seat[]): readonly string[] | undefined {
-  const current = seats.flatMap(({ member }) => [
+export function servicesOf(
+  { services = [] }: VoterList,
+  reachable: readonly ReachableReplica[],
+): readonly string[] | undefined {
+  const current = reachable.flatMap(({ member }) => [
     ...(member.replica.openedBy ?? []),
     ...((standingOf(member) === "opened" && member.replica.services) || []),
   ]);
@@ -86,15 +89,20 @@ export function servicesOf({ services = [] }: VoterList, seats: readonly Seat[])
  * Collects the nominees.
  *
  * @param voted - the replicas that have voted, with distinct IDs
- * @param seats - all replicas, beginning with the leader
+ * @param reachable - all replicas, beginning with the leader
  * @param list - the stored list, with the services that it should record
  */
-export function seatingOf(voted: readonly Seat[], seats: readonly Seat[], list: VoterList, copies: number): Seating {
-  const hasOlderReplicas = seats.some(({ member }) => followsOlderRules(member));
-  const hasDirectories = isBinding(list) || seats.some(({ member }) => member.replica.kind === "directory");
-  const present = voted.map((seat): Nominee => {
-    const { member, progress } = seat;
-    const voter = voterOf(seat, list);
+export function seatingOf(
+  voted: readonly ReachableReplica[],
+  reachable: readonly ReachableReplica[],
+  list: VoterList,
+  copies: number,
+): Seating {
+  const hasOlderReplicas = reachable.some(({ member }) => followsOlderRules(member));
+  const hasDirectories = isBinding(list) || reachable.some(({ member }) => member.replica.kind === "directory");
+  const present = voted.map((replica): Nominee => {
+    const { member, progress } = replica;
+    const voter = voterOf(replica, list);
     const hasOpened = standingOf(member) === "opened";
     const isDedicated =
       voter.kind === "file"
@@ -110,7 +118,7 @@ export function seatingOf(voted: readonly Seat[], seats: readonly Seat[], list: 
       isAvailable: isFit && progress.isDurable && !isDraining,
       isLeaving: isDraining || isOffering,
       isFilled,
-      isLeader: progress === seats[0]!.progress,
+      isLeader: progress === reachable[0]!.progress,
       isOwn: hasOpened || isOwnIn(list, voter),
       isDedicated,
       createdAt: hasOlderReplicas ? undefined : member.replica.createdAt,

@@ -39,7 +39,7 @@ export class RecoveryRequests {
     await changes.until(() => isWritten() && (consensus.isSettled || replication.lacksReplicas));
     if (changes.isEnded || copy.journal?.error !== undefined) return this.#unready;
     const voters = this.#voters.status?.voters ?? [];
-    const missingReplicas = Math.max(0, consensus.copies - replication.seats.length);
+    const missingReplicas = Math.max(0, consensus.copies - replication.reachable.length);
     return { ok: true, result: { missing, voters, copies: consensus.copies, missingReplicas } };
   }
 

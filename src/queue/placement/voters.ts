@@ -2,7 +2,7 @@
 import { type Membership, majorityOf, type Voter, type VoterList } from "../consensus/voter-list.js";
 import type { ReplicaMember } from "../group/members.js";
 import { isRetired } from "../group/retired-members.js";
-import type { Replication, Seat } from "../replication/replication.js";
+import type { ReachableReplica, Replication } from "../replication/replication.js";
 import type { Term } from "../replication/term.js";
 import type { VoterStatus, VotingStatus } from "../types.js";
 import { agreedCopies, chooserOf, copiesInForce, type Wish } from "./copies.js";
@@ -57,20 +57,20 @@ export class Voters {
    * itself, but accepts no job without `copies` replicas.
    */
   get needsRecovery(): boolean {
-    const { consensus, seats, lacksReplicas, isShortOfCopies } = this.#replication;
-    return lacksReplicas || (isShortOfCopies && seats.length < consensus.copies);
+    const { consensus, reachable, lacksReplicas, isShortOfCopies } = this.#replication;
+    return lacksReplicas || (isShortOfCopies && reachable.length < consensus.copies);
   }
 
   /** Whether the queue stops when the draining replicas have left, although it works now. */
   get isMajorityLeaving(): boolean {
-    const { consensus, seats, lacksReplicas } = this.#replication;
-    const staying = seats.filter(({ member }) => !member.replica.isDraining).map(({ progress }) => progress);
+    const { consensus, reachable, lacksReplicas } = this.#replication;
+    const staying = reachable.filter(({ member }) => !member.replica.isDraining).map(({ progress }) => progress);
     return consensus.needsMajority && !lacksReplicas && !consensus.isQuorum((replica) => staying.includes(replica));
   }
 
   /** Undefined before the first list, and while a replica's release knows no voters. */
   get status(): VotingStatus | undefined {
-    const { consensus, seats, lacksReplicas } = this.#replication;
+    const { consensus, reachable, lacksReplicas } = this.#replication;
     const { list, needsMajority, missingFollowers } = consensus;
     if (list.voters.length === 0) return undefined;
     const voters = list.voters.map((voter) => this.#statusOf(voter)).sort((a, b) => (a.address < b.address ? -1 : 1));
@@ -78,7 +78,7 @@ export class Voters {
       ? !lacksReplicas
       : voters.filter(({ isPresent }) => isPresent).length >= majorityOf(list);
     // With fewer voters than wanted, `add` needs more replicas than a majority does.
-    const failuresTolerated = Math.max(0, Math.min(-missingFollowers, seats.length - consensus.copies));
+    const failuresTolerated = Math.max(0, Math.min(-missingFollowers, reachable.length - consensus.copies));
     return { voters, needsMajority, hasMajority, failuresTolerated };
   }
 
@@ -111,7 +111,7 @@ export class Voters {
     if (this.#proposal === undefined) return;
     const { to, round } = this.#proposal;
     const answered = to.voters.filter(({ id }) => {
-      const progress = this.#seatOf(id)?.progress;
+      const progress = this.#replicaWith(id)?.progress;
       return progress?.isDurable === true && progress.grant.round >= round;
     });
     if (answered.length >= majorityOf(to)) this.#change(to);
@@ -127,12 +127,12 @@ export class Voters {
     const copies = asked ?? (replication.links.length === 0 && this.#term.settings.copies === 1 ? 1 : undefined);
     const { list } = replication.consensus;
     const first = this.#seating([], list.copies).nominees.find(({ isLeader, isAvailable }) => isLeader || isAvailable);
-    const voters = [first?.voter ?? voterOf(replication.seats[0]!, list)];
+    const voters = [first?.voter ?? voterOf(replication.reachable[0]!, list)];
     replication.step({
       type: "recover",
       to: { voters, mark: undefined, ...(copies && { copies, chosenBy: "operator" }) },
     });
-    this.#term.write({ type: "replicaCount", count: replication.seats.length });
+    this.#term.write({ type: "replicaCount", count: replication.reachable.length });
     this.#setCopies(copiesInForce(this.#stored, this.#wishes));
   }
 
@@ -144,7 +144,7 @@ export class Voters {
   }
 
   get #wishes(): Wish[] {
-    return this.#replication.seats.map(({ member: { replica }, progress: { copyId } }) => ({
+    return this.#replication.reachable.map(({ member: { replica }, progress: { copyId } }) => ({
       ...replica,
       copyId,
       wantedCopies: replica.wantedCopies ?? replica.copies,
@@ -153,11 +153,11 @@ export class Voters {
 
   /** @param voters - the stored voters, with any excuses */
   #seating(voters: readonly Voter[], copies: number): Seating {
-    const { seats, consensus } = this.#replication;
-    const known = seats.filter(({ progress }) => progress.copyId !== undefined);
-    const distinct = known.filter(({ progress }) => this.#seatOf(progress.copyId!)!.progress === progress);
-    const list = { ...consensus.list, voters, services: servicesOf(consensus.list, seats) };
-    return seatingOf(distinct, seats, list, copies);
+    const { reachable, consensus } = this.#replication;
+    const known = reachable.filter(({ progress }) => progress.copyId !== undefined);
+    const distinct = known.filter(({ progress }) => this.#replicaWith(progress.copyId!)!.progress === progress);
+    const list = { ...consensus.list, voters, services: servicesOf(consensus.list, reachable) };
+    return seatingOf(distinct, reachable, list, copies);
   }
 
   #want(voters: readonly Voter[], { nominees }: Seating): void {
@@ -169,17 +169,17 @@ export class Voters {
    * The replica that has this copy ID. One with a session is preferred, because a directory's previous process may
    * still be a member after the next one has taken over its files.
    */
-  #seatOf(copyId: string): Seat | undefined {
-    const claimants = this.#replication.seats.filter(({ progress }) => progress.copyId === copyId);
+  #replicaWith(copyId: string): ReachableReplica | undefined {
+    const claimants = this.#replication.reachable.filter(({ progress }) => progress.copyId === copyId);
     return claimants.find(({ progress }) => progress.state !== "voting") ?? claimants[0];
   }
 
   #statusOf({ id, address }: Voter): VoterStatus {
-    const seat = this.#seatOf(id);
-    if (seat === undefined) return { id, address, isPresent: false };
-    const link = this.#replication.linkTo(seat.member.name);
+    const replica = this.#replicaWith(id);
+    if (replica === undefined) return { id, address, isPresent: false };
+    const link = this.#replication.linkTo(replica.member.name);
     const error = link === undefined ? this.#term.copy.journal?.error?.message : (link.fileError ?? link.unfitError);
-    return { id, address: seat.member.address, isPresent: true, ...(error !== undefined && { error }) };
+    return { id, address: replica.member.address, isPresent: true, ...(error !== undefined && { error }) };
   }
 
   /**
@@ -209,7 +209,7 @@ export class Voters {
   #reviewOpen(): void {
     const { consensus, isReconciled, isElected } = this.#replication;
     const stored = this.#stored;
-    const hasDrained = ({ id }: Voter): boolean => this.#seatOf(id)?.member.replica.isDraining === true;
+    const hasDrained = ({ id }: Voter): boolean => this.#replicaWith(id)?.member.replica.isDraining === true;
     const excusing = (voters: readonly Voter[], isExcused: (voter: Voter) => boolean): Voter[] =>
       voters.map((voter) => ({ ...voter, isExcused: voter.isExcused || isExcused(voter) || undefined }));
     if (!isElected || !isReconciled || consensus.missingFollowers > 0) {
@@ -235,16 +235,16 @@ export class Voters {
    * lasts only as long as its process.
    */
   get #copiesToStore(): number {
-    const { consensus, seats } = this.#replication;
+    const { consensus, reachable } = this.#replication;
     const asked = this.#wishes.flatMap(({ asksForCopies, wantedCopies }) => (asksForCopies ? wantedCopies : []));
     const copies = Math.min(consensus.copies, Math.max(defaultCopies, consensus.list.copies, ...asked));
-    return copies <= seats.length ? copies : consensus.list.copies;
+    return copies <= reachable.length ? copies : consensus.list.copies;
   }
 
   /** Warns if the queue continues without a majority of its voters, or with fewer copies. @returns the missing voters */
   #reportRecovery(stored: Membership, copies: number): readonly Voter[] {
     const { group, settings, copy } = this.#term;
-    const absent = stored.voters.filter(({ id }) => this.#seatOf(id) === undefined);
+    const absent = stored.voters.filter(({ id }) => this.#replicaWith(id) === undefined);
     const isWeaker = copies < stored.copies && agreedCopies(stored, this.#wishes) === undefined;
     const missing = absent.filter(({ isExcused }) => isWeaker || !isExcused);
     if (missing.length === 0 || (!isWeaker && 2 * missing.length < stored.voters.length)) return [];

@@ -5,7 +5,7 @@
 
 import type { Activity } from "../model/activity.js";
 import type { Footprint } from "../model/footprint.js";
-import type { Gap } from "../model/gap.js";
+import type { MissingJobs } from "../model/missing-jobs.js";
 import type { JobKey, QueueRecord } from "../model/records.js";
 import type { Timing } from "../model/schedule-entry.js";
 import type { JobListState, QueueSettings, QueueStatus, RateLimit, Retention } from "../types.js";
@@ -180,12 +180,12 @@ interface Signatures {
   withdraw: [{ seqs: readonly number[] }, never];
 
   /** `now`: the queue's clock. `gap` is sent only if `withGap` asks for it. */
-  status: [{ withGap?: boolean }, { status: QueueStatus; now: number; gap?: Gap | undefined }];
+  status: [{ withGap?: boolean }, { status: QueueStatus; now: number; gap?: MissingJobs | undefined }];
   activity: [object, Activity];
   /** Replies with a page of jobs and their states. */
   failed: [{ cursor: FailedCursor | undefined; doubtful: boolean }, { cursor: FailedCursor | undefined; now: number }];
   /** Replies with a page of entries and jobs. The cursor is undefined after the last one. */
-  export: [{ after: ExportCursor | undefined }, { cursor: ExportCursor | undefined; gap?: Gap | undefined }];
+  export: [{ after: ExportCursor | undefined }, { cursor: ExportCursor | undefined; gap?: MissingJobs | undefined }];
   /** Replies with the job's view, unless `isBrief`. */
   get: [
     OfJob & { isBrief?: boolean },

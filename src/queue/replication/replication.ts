@@ -19,13 +19,13 @@ import { startTogetherMs } from "./successor-wait.js";
 import type { Term } from "./term.js";
 import { Twins } from "./twins.js";
 
-/** Changes that no caller waits for are batched for this long: completions, and everything for the spare copy. */
+/** Changes that no caller waits for are batched for this long: completions, and what an extra copy gets. */
 const lazyFlushMs = 50;
 
 const always = (): boolean => true;
 
 /** A reachable replica, which may be the leader's own. */
-export interface Seat {
+export interface ReachableReplica {
   readonly member: ReplicaMember;
   readonly progress: Progress;
 }
@@ -83,7 +83,7 @@ export class Replication implements Followers, LinkOwner {
   }
 
   /** All reachable replicas, beginning with the leader. */
-  get seats(): Seat[] {
+  get reachable(): ReachableReplica[] {
     return [{ member: this.#term.group.leader!, progress: this.consensus.self }, ...this.links];
   }
 
@@ -383,7 +383,7 @@ export class Replication implements Followers, LinkOwner {
   }
 
   get #copyIds(): (string | undefined)[] {
-    return this.seats.map(({ progress }) => progress.copyId);
+    return this.reachable.map(({ progress }) => progress.copyId);
   }
 
   /** A command that only reads the file runs no job, so it need not wait. */

@@ -5,9 +5,9 @@ import {
   DiskFolder,
   damageAt,
   type FileBytes,
-  type Gap,
-  gapOf,
   isBinding,
+  type MissingJobs,
+  missingJobsOf,
   readHead,
   readPages,
   recordsInPage,
@@ -79,7 +79,7 @@ async function examine(
   file: FileBytes,
   queue: string,
   seeksGap: boolean,
-): Promise<{ readonly isDamaged: boolean; readonly gap?: Gap | undefined; readonly list?: VoterList }> {
+): Promise<{ readonly isDamaged: boolean; readonly gap?: MissingJobs | undefined; readonly list?: VoterList }> {
   const head = await readHead(file);
   if (whyForeign(head, queue) !== undefined) return { isDamaged: false };
   const store = new Store();
@@ -88,5 +88,5 @@ async function examine(
       if (record.type === "job" ? store.isCleared : gapRecords.has(record.type)) store.apply(record);
     }
   });
-  return { isDamaged: condition === "damaged", gap: gapOf(store, 1, 1), list: store.voters };
+  return { isDamaged: condition === "damaged", gap: missingJobsOf(store, 1, 1), list: store.voters };
 }

@@ -2,7 +2,7 @@
 import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
 import { withQueue } from "../../../observe/queue-survey.js";
-import { type Gap, Transfer } from "../../../queue/internal.js";
+import { type MissingJobs, Transfer } from "../../../queue/internal.js";
 import { gapRemedy, gapText } from "../queue/gap-text.js";
 import type { Findings } from "./findings.js";
 
@@ -10,7 +10,7 @@ import type { Findings } from "./findings.js";
  * Asks a queue's leader whether it may lack jobs. Undefined if not, or if the leader is silent, which is reported
  * separately.
  */
-export async function gapAtLeader(peer: Peer, queue: string, timeoutMs: number): Promise<Gap | undefined> {
+export async function gapAtLeader(peer: Peer, queue: string, timeoutMs: number): Promise<MissingJobs | undefined> {
   try {
     return await withQueue(peer, queue, timeoutMs, async () => (await Transfer.begin(peer, queue, timeoutMs)).gap());
   } catch (error) {
@@ -20,7 +20,7 @@ export async function gapAtLeader(peer: Peer, queue: string, timeoutMs: number):
 }
 
 /** A queue that may only be outdated gets a warning, because its other replicas may have been given up on purpose. */
-export function reportGap(queue: string, gap: Gap, findings: Findings): void {
+export function reportGap(queue: string, gap: MissingJobs, findings: Findings): void {
   const fault = { cause: gap.cause, text: gapText(queue, gap), remedy: gapRemedy };
   findings[gap.cause === "handed-over" ? "problem" : "warning"]("queues", fault);
 }

@@ -1,11 +1,11 @@
 /** The words in which `hearsay queue export` and `hearsay doctor` describe a queue that may lack jobs. */
-import type { Gap } from "../../../queue/internal.js";
+import type { MissingJobs } from "../../../queue/internal.js";
 
-/** What to do about any {@link Gap}. */
+/** What to do about any {@link MissingJobs}. */
 export const gapRemedy = "start the other replicas with their files, and use the secret and peers of their network";
 
 /** Says what a queue lacks, and why. */
-export function gapText(queue: string, { cause, running, known }: Gap): string {
+export function gapText(queue: string, { cause, running, known }: MissingJobs): string {
   const why =
     cause === "handed-over"
       ? "lacks its jobs: they were left to other replicas, which are not in reach"

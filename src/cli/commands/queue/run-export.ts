@@ -4,7 +4,7 @@ import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
 import { counted } from "../../../observe/format.js";
 import { lostMajorityText } from "../../../observe/queue-voters.js";
-import { type Gap, isJob, storedJobsOf, Transfer } from "../../../queue/internal.js";
+import { isJob, type MissingJobs, storedJobsOf, Transfer } from "../../../queue/internal.js";
 import type { Queue } from "../../../queue/types.js";
 import { removeDrafts, targetOf, writeWhole } from "../../../storage/whole-file.js";
 import { exitFine, exitUnwritable } from "../../exit-codes.js";
@@ -70,7 +70,7 @@ function gapHandler(
   readsFiles: boolean,
   options: ExportCommandOptions,
   output: Output,
-): (gap: Gap) => void {
+): (gap: MissingJobs) => void {
   let hasWarned = false;
   return (gap) => {
     const text = gapText(name, gap);

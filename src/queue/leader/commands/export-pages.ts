@@ -8,8 +8,8 @@
 import { firstReaching } from "../../../core/collections/binary-search.js";
 import { logPrefix } from "../../model/attributes.js";
 import { scheduleIn, splitName } from "../../model/export-items.js";
-import type { Gap } from "../../model/gap.js";
 import type { StoredJob } from "../../model/job-index.js";
+import type { MissingJobs } from "../../model/missing-jobs.js";
 import { contentBytes, type EntryRecord, type JobKey, type QueueRecord, recordBytes } from "../../model/records.js";
 import { currentRecordOf } from "../../model/views.js";
 import type { ExportCursor, ResultOf } from "../../protocol/commands.js";
@@ -54,7 +54,7 @@ export class ExportPages {
    * @param after - the cursor of the previous page. Undefined begins an export
    * @param gap - is sent with every page, because each may come from another leader
    */
-  page(after: ExportCursor | undefined, gap: Gap | undefined): ResultOf<"export"> {
+  page(after: ExportCursor | undefined, gap: MissingJobs | undefined): ResultOf<"export"> {
     const { group } = this.#term;
     const listing = (after && this.#listing) ?? this.#list();
     this.end();

@@ -3,12 +3,14 @@ import { isBinding, majorityOf } from "../consensus/voter-list.js";
 import type { Store } from "./store.js";
 
 /**
- * Why jobs may be missing:
+ * Why jobs may be missing. Replies carry it in their field `gap`.
+ *
+ * The causes:
  *
  * - `handed-over`: the copy was emptied because other replicas had the jobs, and none of those has returned.
  * - `outdated`: enough replicas are absent that they could have continued the queue by themselves.
  */
-export interface Gap {
+export interface MissingJobs {
   readonly cause: "handed-over" | "outdated";
   /** How many replicas run, and how many the queue has had. */
   readonly running: number;
@@ -22,7 +24,11 @@ export interface Gap {
  * @param store - the merged copies of all running replicas
  * @param running - the number of running replicas. If the voter list is binding, only voters count
  */
-export function gapOf({ isCleared, replicaCount, voters }: Store, running: number, copies: number): Gap | undefined {
+export function missingJobsOf(
+  { isCleared, replicaCount, voters }: Store,
+  running: number,
+  copies: number,
+): MissingJobs | undefined {
   const binds = isBinding(voters);
   const known = binds ? voters.voters.length : replicaCount;
   if (isCleared) return { cause: "handed-over", running, known };
