@@ -17,15 +17,15 @@ export const knownVariables: readonly string[] = [...settingVariables, "HEARSAY_
 const distanceMax = 2;
 
 /**
- * The environment variables that Hearsay does not read. Those that Kubernetes sets for services are left out, because
- * they may have our prefix.
+ * The environment variables that Hearsay does not read. Those that describe a service, such as its address or its name,
+ * are left out. Kubernetes and applications name them after the service, so they may have our prefix.
  */
 export function unknownVariables(): string[] {
   return Object.entries(process.env).flatMap(([name, value = ""]) => {
-    const isOfKubernetes = /^(?:tcp|udp):\/\//.test(value) || /_SERVICE_(?:HOST|PORT)|_PORT_\d+_/.test(name);
+    const describesService = /^(?:tcp|udp):\/\//.test(value) || /_SERVICE_|_PORT_\d+_/.test(name);
     // Windows ignores the case of a name.
     const isKnown = knownVariables.includes(process.platform === "win32" ? name.toUpperCase() : name);
-    return value === "" || isOfKubernetes || isKnown ? [] : name;
+    return value === "" || describesService || isKnown ? [] : name;
   });
 }
 

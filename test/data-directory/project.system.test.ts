@@ -47,6 +47,10 @@ describe("a start", () => {
       HEARSAY_DATA_DIR: join(cwd, "data"),
       HEARSAY_PORT: "tcp://127.0.0.1:7946",
       HEARSAY_SEEDS_SERVICE_HOST: "127.0.0.1",
+      HEARSAY_SERVICE_HOST: "127.0.0.1",
+      HEARSAY_SERVICE_PORT: "7946",
+      HEARSAY_SERVICE_NAME: "shop",
+      HEARSAY_SERVICE_URL: "http://127.0.0.1:9090",
       HEARSAY_COLOR: "red",
       HEARSAY_MAX_PAUSE_MS_OF_WORKERS: "1",
     };
