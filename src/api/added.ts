@@ -10,16 +10,20 @@ export type Added<Members> = {
   readonly [Name in keyof Members]: NonNullable<Members[Name]> | NoValue;
 };
 
-/** Like {@link Added} for the one member `data`, whose value may be of any type, including `null` and `unknown`. */
+/**
+ * Like {@link Added} for the one member `data`, whose value may be of any type, including `null`. For `unknown` it is
+ * `any`, so that it conflicts with no `data` that a program declares itself.
+ */
 export type AddedData<Value> = {
-  readonly [Name in keyof { data?: unknown }]: LooselyCompared<Value> | NoValue;
+  // biome-ignore lint/suspicious/noExplicitAny: see above.
+  readonly [Name in keyof { data?: unknown }]: (unknown extends Value ? any : LooselyCompared<Value>) | NoValue;
 };
 
 /**
  * Equals `Value`, but the compiler compares it in both directions. Without `data`, a `Job<unknown>` counted as a
  * `Job<Mail>`, and programs rely on that when they annotate the handler of an untyped queue.
  */
-export type LooselyCompared<Value> = [Value] extends [infer Same extends Value] ? Same : never;
+type LooselyCompared<Value> = [Value] extends [infer Same extends Value] ? Same : never;
 
 /**
  * A type that mentions `void` and has no values. Unlike `number & void`, it is reduced to `never` only where it is

@@ -44,6 +44,7 @@ export type {
   ScheduleOptions,
   VoterStatus,
   VotingStatus,
+  WithData,
 } from "./types.js";
 
 /**

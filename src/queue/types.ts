@@ -85,10 +85,10 @@ type JobAdditions = Added<{
 }>;
 
 /**
- * A job, as a worker gets it. `topic` is the queue's name, `origin` the producer, and `publishedAt` when it was added.
- * `data` is the payload as JSON, or undefined if that is empty. Reading it throws `bad-payload` if it is not JSON.
+ * A running job. `topic` is the queue's name, `origin` the producer, and `publishedAt` when it was added. A worker gets
+ * it as a {@link QueueJob}, which also has `data`.
  */
-export interface Job<Value = unknown> extends ReceivedMessage<Value>, JobAdditions, AddedData<Value> {
+export interface Job<Value = unknown> extends ReceivedMessage<Value>, JobAdditions {
   /** The `key` that was passed to `add`. The run of a schedule has `repeat:<name>:<due time>`. */
   readonly key?: string | undefined;
   /** The id that `add` has returned. It is the same in every attempt. */
@@ -102,16 +102,26 @@ export interface Job<Value = unknown> extends ReceivedMessage<Value>, JobAdditio
   readonly signal: AbortSignal;
 }
 
-/** Another name for {@link Job}, for programs that also import the `Job` of `hearsay`. */
-export type QueueJob<Value = unknown> = Job<Value>;
+/** A {@link Job} with `data`: its payload as JSON, or undefined if that is not JSON. */
+export type QueueJob<Value = unknown> = Job<Value> & AddedData<Value>;
+
+/**
+ * A job as the queue hands it out, with `data`: its payload as JSON, or undefined if that is not JSON.
+ *
+ * Programs may give jobs a `data` of their own, so the types of jobs don't declare one. If a program has merged one into
+ * `Base`, that one counts. The last member of the union has no values, and only permits a cast to any other `data`.
+ */
+export type WithData<Base, Value = unknown> = "data" extends keyof Base
+  ? Base
+  : (Base & AddedData<Value>) | (Base & { readonly data: never });
+
+type HandlerResult<Result> = Result | Json<Result> | PromiseLike<Result | Json<Result>>;
 
 /** Runs a job. Throwing fails the attempt, and throwing an `AnswerError` fails the job at once. */
-export type JobHandler<Value = unknown, Result = unknown> = (
-  job: Job<Value>,
-) => Result | Json<Result> | PromiseLike<Result | Json<Result>>;
+export type JobHandler<Value = unknown, Result = unknown> = (job: Job<Value>) => HandlerResult<Result>;
 
 /** A job whose last attempt has failed. */
-export interface FailedJob<Value = unknown> extends WithPayload<Value>, AddedData<Value> {
+export interface FailedJob<Value = unknown> extends WithPayload<Value> {
   readonly id: string;
   /** The job's name, if BullMQ has added it. */
   readonly name?: string | undefined;
@@ -129,7 +139,7 @@ export interface FailedJob<Value = unknown> extends WithPayload<Value>, AddedDat
 export type JobListState = "waiting" | "delayed" | "running" | "completed" | "failed" | "doubtful";
 
 /** A stored job, at the time when it was read. Times are milliseconds since 1970. */
-export interface JobInfo<Value = unknown, Result = unknown> extends WithPayload<Value>, AddedData<Value> {
+export interface JobInfo<Value = unknown, Result = unknown> extends WithPayload<Value> {
   readonly id: string;
   readonly key: string | undefined;
   /** The job's name, if BullMQ has added it. */
@@ -431,7 +441,7 @@ type QueueAdditions<Value, Result> = Added<{
    */
   waitFor?(job: JobName, options?: QueueCallOptions): Promise<Result>;
   /** Resolves with undefined if there is no such job. */
-  get?(job: JobName, options?: QueueCallOptions): Promise<JobInfo<Value, Result> | undefined>;
+  get?(job: JobName, options?: QueueCallOptions): Promise<WithData<JobInfo<Value, Result>, Value> | undefined>;
   /** @returns false if there is no such job, or if it has started and `delayMs` is given */
   update?(job: JobName, changes: JobChanges<Value>, options?: QueueCallOptions): Promise<boolean>;
   /** Makes a delayed or waiting job the next of its priority to start. @returns false if there is no such job */
@@ -439,7 +449,10 @@ type QueueAdditions<Value, Result> = Added<{
   /** The lines of {@link Job.log}, oldest first. */
   logs?(job: JobName, options?: QueueCallOptions): Promise<string[]>;
   /** The jobs in a state, in the order in which they start or have finished. They are fetched in pages as you iterate. */
-  list?(state: JobListState, options?: QueueCallOptions): AsyncGenerator<JobInfo<Value, Result>, void, void>;
+  list?(
+    state: JobListState,
+    options?: QueueCallOptions,
+  ): AsyncGenerator<WithData<JobInfo<Value, Result>, Value>, void, void>;
   count?(state: JobListState, options?: QueueCallOptions): Promise<number>;
   /** Deletes the jobs in a state, apart from the next runs of schedules. @returns their number */
   purge?(state: JobListState, options?: PurgeOptions): Promise<number>;
@@ -486,9 +499,14 @@ export interface Queue<Value = unknown, Result = any> extends AsyncDisposable, Q
    * @returns a function that stops taking jobs. Running ones are finished
    * @throws HearsayError `bad-option`, also if this peer already has a worker for the queue; `closed`
    */
+  work(
+    handler: (job: WithData<Job<Value>, Value>) => HandlerResult<Result>,
+    options?: { readonly concurrency?: number | undefined },
+  ): () => void;
+  /** The same, for a handler whose type of job has a `data` of its own. */
   work(handler: JobHandler<Value, Result>, options?: { readonly concurrency?: number | undefined }): () => void;
   /** The failed jobs, oldest failure first. They are fetched in pages as you iterate. */
-  failed(options?: FailedOptions): AsyncGenerator<FailedJob<Value>, void, void>;
+  failed(options?: FailedOptions): AsyncGenerator<WithData<FailedJob<Value>, Value>, void, void>;
   /** Gives a failed or doubtful job, named by its id or key, all its attempts again. A doubtful one keeps its due time. @returns false if there is no such failed job */
   retry(id: JobName, options?: QueueCallOptions): Promise<boolean>;
   /** Deletes a job in any state, by its id or key. If it is running, its signal fires. @returns false if there is no such job */

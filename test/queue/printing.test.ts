@@ -1,7 +1,7 @@
 import { inspect } from "node:util";
 import { expect, test } from "vitest";
 import { json, type ReceivedMessage } from "../../src/index.js";
-import type { Job } from "../../src/queue/index.js";
+import type { QueueJob } from "../../src/queue/index.js";
 import { failedOf, queueWorld } from "./world.js";
 
 const serialized = (value: unknown) => JSON.parse(JSON.stringify(value));
@@ -21,7 +21,7 @@ async function viewsOf(payload: string | Uint8Array) {
   await network.until(network.peers[0]!.publish("news", payload));
   const { value: message } = await network.until(news[Symbol.asyncIterator]().next());
   const [stored, [failed]] = await network.until(Promise.all([client.get(id), failedOf(client)]));
-  return { job: received[0] as Job, all: [...received, message!, stored!, failed!] };
+  return { job: received[0] as QueueJob, all: [...received, message!, stored!, failed!] };
 }
 
 test.each([
@@ -40,15 +40,25 @@ test.each([
   }
 });
 
-test("data is parsed once, can be assigned, and is refused if the payload is not JSON", async () => {
+test("data is parsed once, and an assigned one is an ordinary property", async () => {
   const { job } = await viewsOf(json({ to: "ann" }));
   expect(job.data).toBe(job.data);
   expect(Object.keys(job)).not.toContain("data");
-  const { job: text } = await viewsOf("hello");
-  expect(() => text.data).toThrow("the payload is not JSON");
-  Object.assign(text, { data: "own" });
-  expect([text.data, serialized(text).data]).toEqual(["own", "own"]);
+  Object.assign(job, { data: job.data.to });
+  expect([job.data, { ...job }.data, serialized(job).data]).toEqual(["ann", "ann", "ann"]);
 });
+
+test.each(["hello", "", new Uint8Array([255])])(
+  "a program can set its own data if the payload is %j",
+  async (payload) => {
+    for (const one of (await viewsOf(payload)).all as { data?: string; json(): unknown }[]) {
+      expect(one.data).toBeUndefined();
+      expect(() => one.json()).toThrow("the payload is not");
+      one.data ??= "own";
+      expect([one.data, { ...one }.data]).toEqual(["own", "own"]);
+    }
+  },
+);
 
 test("a payload that is nested too deeply for JSON.stringify is printed as text", async () => {
   const text = "[".repeat(20_000) + "]".repeat(20_000);

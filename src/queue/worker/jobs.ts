@@ -1,5 +1,4 @@
 /** Jobs as applications see them. */
-import type { LooselyCompared } from "../../api/added.js";
 import { type MessageHeaders, noHeaders } from "../../api/messages/message-note.js";
 import { type Bytes, readJson, WithPayload } from "../../api/messages/payload.js";
 import { makePrintable } from "../../api/messages/printing.js";
@@ -29,25 +28,32 @@ export interface JobActions {
   postpone(job: RunningJob, delayMs: number): void;
 }
 
+/** By job, what `data` has parsed. */
+const parsed = new WeakMap<object, unknown>();
+
 /**
- * Gives a class's objects `data`. It is parsed when it is first read, because a payload need not be JSON. It can be
- * assigned, because programs of earlier releases may have put their own `data` on a job.
+ * Gives a class's objects `data`, which is parsed when it is first read. A payload need not be JSON, and programs may put
+ * their own `data` on a job, also with `??=`. So reading never throws, and assigning creates an ordinary property.
  */
 function addData(prototype: WithPayload): void {
-  const define = (job: object, value: unknown, enumerable: boolean): unknown => {
-    Reflect.defineProperty(job, "data", { value, enumerable, writable: true, configurable: true });
-    return value;
-  };
   Object.defineProperty(prototype, "data", {
     configurable: true,
     get(this: WithPayload) {
-      // Tools that walk a prototype's members call this without a job.
-      return this.payload?.length ? define(this, readJson(this.payload), false) : undefined;
+      if (!parsed.has(this)) parsed.set(this, dataOf(this));
+      return parsed.get(this);
     },
     set(this: WithPayload, value: unknown) {
-      define(this, value, true);
+      Reflect.defineProperty(this, "data", { value, enumerable: true, writable: true, configurable: true });
     },
   });
+}
+
+function dataOf({ payload }: WithPayload): unknown {
+  try {
+    return readJson(payload);
+  } catch {
+    return undefined;
+  }
 }
 
 /** The job that a handler gets. Each attempt has its own. */
@@ -57,7 +63,6 @@ export class RunningJob extends ReceivedMessage implements Job {
   readonly #id: string;
   readonly #actions: JobActions;
   #controller: AbortController | undefined;
-  declare readonly data: unknown;
 
   static {
     addData(RunningJob.prototype);
@@ -121,7 +126,6 @@ export class DeadLetter<Value> extends WithPayload<Value> implements FailedJob<V
   readonly error: string;
   readonly addedAt: number;
   readonly failedAt: number;
-  declare readonly data: LooselyCompared<Value>;
 
   static {
     addData(DeadLetter.prototype);
@@ -164,7 +168,6 @@ export class JobSnapshot<Value, Result = unknown> extends WithPayload<Value> imp
   readonly stack: string | undefined;
   readonly progress: unknown;
   readonly result: Result | undefined;
-  declare readonly data: LooselyCompared<Value>;
 
   static {
     addData(JobSnapshot.prototype);

@@ -1,7 +1,8 @@
 /** Compiles what users read and write against the built package: the pages' code, the examples, and `test/types/programs/`. */
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { buildRelease, hasRelease, releases } from "../../../tools/build/release.js";
 import { hasNoOthers, within } from "../../environments/runtimes.js";
 import { compilerErrors } from "../../support/compiler.js";
 
@@ -15,6 +16,48 @@ test("natural code and code for each release compile, and wrong topics and paylo
 test.skipIf(hasNoOthers)("the same type checks hold with the oldest supported TypeScript", async () => {
   expect(await complaintsOf("test/types/programs", within("typescript/bin/tsc"))).toBe("");
 });
+
+/** A folder in which `hearsay` is this package. */
+function packageFolder(): string {
+  const folder = resolve(mkdtempSync("dist/types-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  return folder;
+}
+
+/** It changes the types for every file that is compiled with it, so it can't be one of `test/types/programs/`. */
+const mergedData = `
+  import type { Queue } from "hearsay/queue";
+  declare module "hearsay/queue" {
+    interface Job<Value> { data?: Date }
+    interface JobInfo<Value> { data?: string }
+  }
+  declare const mail: Queue<{ to: string }>;
+  mail.work((job) => (job.data ??= new Date()).getTime());
+  for await (const job of mail.list("waiting")) job.data ??= job.text();`;
+
+test.for(["this release", "release 0.8"])(
+  "programs with their own job.data compile with %s",
+  async (which, { skip }) => {
+    const folder = packageFolder();
+    const isControl = which === "release 0.8";
+    if (isControl && !hasRelease(releases["0.8"])) skip();
+    if (isControl) await buildRelease(releases["0.8"], folder);
+    const paths = isControl ? { hearsay: ["./src/index.ts"], "hearsay/queue": ["./src/queue/index.ts"] } : {};
+    copyFileSync("test/types/programs/release-0.8-own-data.ts", join(folder, "own.ts"));
+    writeFileSync(join(folder, "merged.ts"), mergedData);
+    for (const file of ["own.ts", "merged.ts"]) {
+      // The sources of the release need the settings of this project.
+      const config = {
+        extends: resolve(isControl ? "tsconfig.json" : "test/types/programs/tsconfig.json"),
+        compilerOptions: { paths, noEmit: true },
+        include: [],
+        files: [file],
+      };
+      writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(config));
+      expect([file, await complaintsOf(folder)]).toEqual([file, ""]);
+    }
+  },
+);
 
 test("the examples compile with the settings of the sources", async () => {
   expect(await complaintsOf("test/types/tsconfig.examples.json")).toBe("");
@@ -49,9 +92,7 @@ test("each block of code in the README and the guides is strict TypeScript", asy
     ...readdirSync("docs/guides").map((name) => `docs/guides/${name}`),
     ...references.map((name) => `docs/api/${name}.md`),
   ];
-  // Within this repository, `hearsay` is a package.
-  const folder = mkdtempSync("dist/blocks-");
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const folder = packageFolder();
   for (const page of pages) {
     const text = readFileSync(page, "utf8");
     for (const { 1: code, index } of text.matchAll(/^ *```(?:[jt]s|javascript|typescript)\n([\s\S]*?)^ *```$/gm)) {

@@ -1,6 +1,14 @@
 /** Typed queues. It is only compiled. Each line after `@ts-expect-error` is a mistake that the compiler must find. */
 import { type BackoffOptions, createPeer, json } from "hearsay";
-import { type Job, openQueue, type Queue, type QueueJob, recoverQueue } from "hearsay/queue";
+import {
+  type Job,
+  type JobInfo,
+  openQueue,
+  type Queue,
+  type QueueJob,
+  recoverQueue,
+  type WithData,
+} from "hearsay/queue";
 
 interface Mail {
   to: string;
@@ -62,5 +70,11 @@ await resize.addJson({ path: 1 });
 await resize.setSchedule("logo", { cron: "@daily" });
 // @ts-expect-error
 await resize.setSchedule("logo", { cron: "@daily", data: { path: 1 } });
-// @ts-expect-error
 untyped.work((job) => job.data.to);
+// @ts-expect-error
+mail.work((job) => job.data.from);
+// @ts-expect-error
+(await resize.get(id))?.data.width;
+mail.work((job) => dataOf(job).to);
+export const sizeOf = (job: WithData<JobInfo<Mail>, Mail>): number => job.data.to.length;
+export const run = <Data>(queue: Queue<Data>, use: (data: Data) => void) => queue.work((job) => use(job.data));

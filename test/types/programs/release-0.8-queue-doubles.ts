@@ -6,9 +6,9 @@ type Released = Omit<Queue<Mail>, "addJson" | "waitFor" | "setSchedule">;
 
 declare const released: Released;
 declare const store: (payload: Uint8Array, everyMs?: number) => void;
-declare const job: Omit<Job<Mail>, "data">;
-declare const failed: Omit<FailedJob<Mail>, "data">;
-declare const info: Omit<JobInfo<Mail>, "data" | "result">;
+declare const job: Job<Mail>;
+declare const failed: FailedJob<Mail>;
+declare const info: Omit<JobInfo<Mail>, "result">;
 declare const anything: unknown;
 
 export const handlers: JobHandler<Mail>[] = [() => anything, () => {}, async (one) => one.json().to];
