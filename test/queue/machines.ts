@@ -3,16 +3,18 @@ import { createTestNetwork } from "../../src/index.js";
 import { openQueue, type Queue, type QueueOptions } from "../../src/queue/index.js";
 
 /** Starts these machines, each with the queue "mail" open. */
-export async function machines(names: string, options: QueueOptions = {}) {
+export async function machines(names: string, options: QueueOptions = {}, latencyMs: [number, number] = [1, 2]) {
   const first = names === "" ? { peers: 0, seeds: 1 } : { dataDir: [...names] };
-  const network = await createTestNetwork({ ...first, latencyMs: [1, 2] });
+  const network = await createTestNetwork({ ...first, latencyMs });
   const running = new Map();
   const byAddress = new Map<string, string>();
+  const namesByPeer = new Map<string, string>();
   const warnings: { code?: string; message: string }[] = [];
 
   async function open(name: string, peer, asked: QueueOptions) {
     for (const type of ["storage", "queue-trouble"]) peer.on(type, (event) => warnings.push(event));
     byAddress.set(peer.address, name);
+    namesByPeer.set(peer.id, name);
     running.set(name, { peer, queue: await network.until(openQueue(peer, "mail", asked)) });
   }
   const peersOf = (some: string) => [...some].map((name) => running.get(name).peer);
@@ -24,6 +26,7 @@ export async function machines(names: string, options: QueueOptions = {}) {
   return {
     network,
     warnings,
+    namesByPeer,
     peersOf,
     at,
     status,
