@@ -75,6 +75,8 @@ export interface PeerRunner {
   readonly markActive?: () => void;
   /** A monotonic clock that also moves while code computes. Virtual time has none. */
   readonly monotonicMs?: () => number;
+  /** Warns of a bug that need not end the process. Undefined in a simulation, which must fail instead. */
+  readonly brokenInvariant?: (invariant: string) => void;
   /** The CPU time of the process. Reading it takes a system call. */
   readonly cpuMs?: () => number;
   /** The file of a map. Nothing is read or written before its `open`. */

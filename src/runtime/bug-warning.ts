@@ -1,8 +1,7 @@
-/** The warning about a bug that the core has recovered from. */
+/** The warning about a bug that the core or a queue has survived. */
 
 /**
- * Creates the core's `brokenInvariant` effect. It warns once for each invariant, because the bug may recur with every
- * timer.
+ * Creates a peer's `brokenInvariant`. It warns once for each invariant, because the bug may recur with every timer.
  */
 export function bugWarning(warn: (message: string) => void): (invariant: string) => void {
   const reported = new Set<string>();

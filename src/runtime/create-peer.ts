@@ -123,6 +123,7 @@ export async function startPeer(
   const witnesses = { id: identity.id, network, addresses: others, signal, security };
   const epoch = options.identity === undefined ? now() : await nextEpoch(options.identity, witnesses);
   const services = new PeerServices();
+  const brokenInvariant = bugWarning((message) => services.warn(message));
   services.warn = (message) => process.emitWarning(printable(message), "HearsayWarning");
   const refusals = new Refusals();
   const reporter = new PeerReporter();
@@ -185,7 +186,7 @@ export async function startPeer(
       return new PeerCore(self, config, classicSide, systemRandom(options.randomSeed), {
         ...effects,
         clockMs: () => Math.floor(Date.now()),
-        brokenInvariant: bugWarning((message) => services.warn(message)),
+        brokenInvariant,
         workLater: () => driver.callLater((core, at) => core.work(at)),
         arrived:
           onArrival === undefined
@@ -233,6 +234,7 @@ export async function startPeer(
     nextTurn,
     readBreak: (blockedMs) => driver.readBreak.take(blockedMs),
     monotonicMs: () => performance.now(),
+    brokenInvariant,
     cpuMs() {
       const { user, system } = process.cpuUsage();
       return (user + system) / 1_000;

@@ -18,6 +18,7 @@ import {
   type StreamPosition,
   type Vote,
 } from "../protocol/messages.js";
+import { brokenByAppend, reportBroken } from "./invariants.js";
 import type { LocalCopy } from "./local-copy.js";
 
 /** The states of a session, each with the requests that it takes. `vote` begins a new session in any state. */
@@ -34,6 +35,7 @@ const takes = {
 
 interface Session {
   readonly name: string;
+  readonly term: number;
   state: keyof typeof takes;
   /** What is left of the reply to `open` or `fetch`. */
   listing: RecordSource;
@@ -44,6 +46,8 @@ interface Session {
   staged: QueueRecord[];
   /** The leader's position up to which this replica counts as a copy. */
   position: number;
+  /** The highest position that the leader has sent, whether or not the file could take it. */
+  receivedAt: number;
   hasSnapshot: boolean;
 }
 
@@ -109,15 +113,17 @@ export class Follower {
     return this.#group.changes.until(isReached, timeoutMs);
   }
 
-  #begin(name: string): void {
+  #begin(name: string, term: number): void {
     this.#session = {
       name,
+      term,
       state: "voted",
       listing: sourceOf([]),
       listed: [],
       merged: 0,
       staged: [],
       position: -1,
+      receivedAt: -1,
       hasSnapshot: false,
     };
   }
@@ -134,7 +140,9 @@ export class Follower {
     if (verdict === "refused") return { ok: false, votedTerm: highestTermOf(store) };
     const copyId = replica.kind === undefined ? undefined : copy.ensureId();
     if (verdict === "granted") copy.apply({ type: "vote", term, leader, copyId });
-    this.#begin(session);
+    if (store.vote.term !== term || highestTermOf(store) !== term)
+      reportBroken(this.#group.schedule, "a session begins with a vote for the highest known term");
+    this.#begin(session, term);
     if (!(await this.#group.changes.until(copy.flush()))) return refusal;
     const { history, voters, foundings } = store;
     const reason = copy.journal?.error?.message;
@@ -193,7 +201,7 @@ export class Follower {
   }
 
   #append(session: Session, request: Request<"append">): Reply<"append"> | Promise<Reply<"append">> {
-    const { now, position = -1, isPartial, isStandby, isClockOpen, records = [] } = request;
+    const { now, position = -1, isPartial, isStandby, isClockOpen } = request;
     const copy = this.#copy;
     const { changes, leader } = this.#group;
     // A request takes time to arrive, so the highest reading of the leader's clock is the most accurate one. But until
@@ -204,8 +212,7 @@ export class Follower {
     session.listed = [];
     this.#leases.grant(leader!.name, copy.monotonicMs);
     const copyId = this.#losesId(request) ? copy.renewId() : undefined;
-    if (isPartial) for (const record of records) session.staged.push(record);
-    else copy.applyAll(session.staged.length === 0 ? records : session.staged.splice(0).concat(records));
+    this.#apply(session, request);
     copy.holdings.of(leader!).setBelow(copy.store.arrivals);
     const confirm = (isOpen: boolean): Reply<"append"> => {
       const reason = copy.journal?.error?.message;
@@ -220,6 +227,19 @@ export class Follower {
       return { ok: true, reason, claimedNow: copy.clock.claimed, heap, copyId };
     };
     return copy.journal === undefined ? confirm(true) : changes.until(copy.flush()).then(confirm);
+  }
+
+  /** Applies the records of a request, or stages them until their group is complete. */
+  #apply(session: Session, request: Request<"append">): void {
+    const { position = -1, isPartial, records = [] } = request;
+    const copy = this.#copy;
+    const { history, voters } = copy.store;
+    const before = { term: session.term, position: session.receivedAt, lastSpan: history.at(-1), voters };
+    if (isPartial) for (const record of records) session.staged.push(record);
+    else copy.applyAll(session.staged.length === 0 ? records : session.staged.splice(0).concat(records));
+    session.receivedAt = Math.max(session.receivedAt, position);
+    const invariant = brokenByAppend(before, request, copy.store);
+    if (invariant !== undefined) reportBroken(this.#group.schedule, invariant);
   }
 
   /**

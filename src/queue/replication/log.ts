@@ -6,6 +6,7 @@
  *
  * - Nothing is confirmed before the leader is elected, so an unelected one never supersedes another copy.
  * - A removal gets its completion record only when it is confirmed, because a merge can't take that record back.
+ * - Each record is published once, because a link computes positions by counting records.
  */
 
 import { Queue } from "../../core/collections/queue.js";
@@ -19,6 +20,7 @@ import { type History, shareOneLog, unionOf } from "../model/history.js";
 import type { StoredJob } from "../model/job-index.js";
 import type { QueueRecord, RemovalRecord } from "../model/records.js";
 import { hasPast } from "../recovery/foundings.js";
+import { reportBroken } from "./invariants.js";
 import type { Term } from "./term.js";
 
 /** The limit for the removals that get their completion records in one turn of the event loop. */
@@ -53,6 +55,7 @@ export class Log {
    */
   readonly #writes = new Queue<{ readonly position: number; readonly isWritten: () => boolean }>();
   #markedAt = 0;
+  #publishedAt = 0;
   #writtenAt = 0;
   readonly #removals = new Queue<{
     readonly position: number;
@@ -105,6 +108,8 @@ export class Log {
     const { copy, changes } = this.#term;
     if (changes.isEnded || !copy.store.apply(record)) return false;
     const position = ++this.#writable.position;
+    if (record.type === "history" && this.begunAt !== undefined)
+      this.#assert(copy.store.term === this.#term.number, "an elected leader's history ends with its term");
     if (record.type === "removal")
       this.#removals.push({ position, job: copy.store.getEvenRemoved(record)!, removal: record });
     else if (isForStandbys(record)) this.#writable.forStandbysAt = position;
@@ -143,6 +148,9 @@ export class Log {
       this.write({ type: "history", spans: unionOf(store.history, [span]) });
     });
     this.#writable.begunAt = this.position;
+    this.#assert(this.confirmed === 0, "nothing is confirmed before the leader is elected");
+    const isNoted = store.term === number && store.history.at(-1)!.position === this.position;
+    this.#assert(isNoted || this.#term.changes.isEnded, "a term's span begins at the position of its own record");
   }
 
   /**
@@ -152,6 +160,7 @@ export class Log {
    * follower learned of its confirmation.
    */
   markAt(position: number): QueueRecord {
+    this.#assert(position <= this.#publishedAt, "a follower has only records that were published");
     const { replicas, stalled } = this.#term.group;
     const { needsMajority, copies } = this.#consensus;
     return this.#markOf(position, !needsMajority && replicas.length + stalled.length >= 2 * copies);
@@ -162,6 +171,7 @@ export class Log {
     if (this.#group !== undefined) broken("no position lies within a group");
     const { position } = this;
     if (this.begunAt === undefined || position === this.#markedAt) return;
+    this.#assert(position === this.#publishedAt, "each record is published once, before its position is marked");
     this.#markedAt = position;
     // Without a file, nothing reads the mark before the next `markConfirmed`.
     if (this.#term.copy.journal !== undefined) this.markConfirmed();
@@ -173,6 +183,7 @@ export class Log {
    * marked position is confirmed.
    */
   markConfirmed(): void {
+    this.#assert(this.confirmed <= this.#markedAt, "only a marked position is confirmed");
     if (this.begunAt !== undefined) this.#term.copy.apply(this.#markOf(this.#markedAt, this.#consensus.isSolo));
   }
 
@@ -190,7 +201,11 @@ export class Log {
     const byProducer = new Map<string, number[]>();
     for (let count = 0; count < completionsMax && this.confirmed > 0 && this.#removals.size > 0; count++) {
       if (this.#removals.first!.position > this.confirmed) break;
-      const { job, removal } = this.#removals.shift()!;
+      const { position, job, removal } = this.#removals.shift()!;
+      this.#assert(
+        Math.max(position, this.begunAt ?? Number.POSITIVE_INFINITY) <= this.confirmed,
+        "only a confirmed removal is completed",
+      );
       // A merge has discarded this removal, and the job may have an unconfirmed one by now.
       if (job.removal !== removal) continue;
       if (!byProducer.has(removal.producer)) byProducer.set(removal.producer, []);
@@ -208,6 +223,10 @@ export class Log {
       this.#onChange();
   }
 
+  #assert(isTrue: boolean, invariant: string): void {
+    if (!isTrue) reportBroken(this.#term.group.schedule, invariant);
+  }
+
   #markOf(position: number, isConfirmed: boolean): QueueRecord {
     const confirmed = isConfirmed ? position : Math.min(position, this.confirmed);
     return { type: "mark", term: this.#term.number, position, confirmed };
@@ -215,6 +234,7 @@ export class Log {
 
   #publish(change: Change): void {
     const bytes = bytesIn(change);
+    this.#publishedAt += "type" in change ? 1 : change.length;
     this.#term.copy.persist(change, bytes);
     for (const reader of this.#readers()) reader.push(change, bytes);
     this.#onChange();
