@@ -126,7 +126,7 @@ export class Handover {
 
   /** Confirms that a draining replica may leave. A refusal makes it ask again. */
   async release(member: string): Promise<Reply<"release">> {
-    if (this.#placement.voters.isMajorityLeaving) await this.#awaitHeirs();
+    if (this.#placement.voters.isMajorityLeaving) await this.#awaitNewVoters();
     const reply = await (member === this.#term.group.self ? this.#releaseSelf() : this.#releaseOther(member));
     if (!reply.ok || this.#replication.lacksReplicas) return reply;
     return { ...reply, isMajorityLeaving: this.#placement.voters.isMajorityLeaving };
@@ -205,7 +205,7 @@ export class Handover {
    * Waits briefly for the new machines of a deployment. Voters can be replaced only while a majority of them still
    * runs.
    */
-  async #awaitHeirs(): Promise<void> {
+  async #awaitNewVoters(): Promise<void> {
     const { group, changes, replica } = this.#term;
     const waitMs = Math.min(group.mayGrow ? holdMs : togetherMs, replica.waitLeftMs);
     await changes.until(() => !this.#placement.voters.isMajorityLeaving, waitMs);
