@@ -95,6 +95,7 @@ export function changing(connection: Connection, isWorker: boolean): Pick<IQueue
         job: String(jobId),
         from: "delayed",
         delayMs: durationOf("delay", delay),
+        staysDelayed: true,
       });
       mustSucceed(refusal, jobId, "changeDelay", "delayed");
     },
@@ -133,6 +134,7 @@ export function changing(connection: Connection, isWorker: boolean): Pick<IQueue
       const args = {
         job: String(id),
         from,
+        isLifo: Boolean(opts.lifo),
         isFirst: Boolean(opts.lifo) && !opts.priority,
         resetsAttempts: resetAttemptsMade,
         resetsClaims: resetAttemptsStarted,

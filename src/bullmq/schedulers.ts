@@ -50,6 +50,8 @@ interface StoredScheduler extends Scheduler {
   readonly runKey: string | undefined;
   /** Whether the next run has yet to start. */
   readonly isPending: boolean;
+  /** The number of that run, which BullMQ compares with `limit`. */
+  readonly runCount: number;
 }
 
 /**
@@ -75,6 +77,7 @@ async function read(send: Send, name: string): Promise<StoredScheduler | undefin
     data: Buffer.from(template.base64, "base64").toString(),
     nextAt,
     runId: idOf(run),
+    runCount: JSON.parse(template.settings || "{}").adapter?.repeat?.count ?? 1,
     ...value,
   };
 }
@@ -107,14 +110,21 @@ function patternDueAt(
   return isOverdue || hasRun ? old.nextAt : byPattern;
 }
 
-/** When the next run of an interval is due after an upsert. An unchanged interval keeps its phase. */
+/**
+ * When the next run of an interval is due after an upsert. An unchanged interval keeps its phase. That includes one
+ * whose run has started, and is about to advance it. Only an interval that has ended loses its old offset.
+ */
 function intervalDueAt(
-  { every = 0, offset, startDate }: RepeatableOptions,
+  { every = 0, offset = 0, startDate }: RepeatableOptions,
   old: StoredScheduler | undefined,
   now: number,
 ): number {
-  if (old?.fields.every === every)
-    return old.isPending ? old.nextAt : afterRun(old.nextAt, every, offset || (old.fields.offset ?? 0), now);
+  if (old?.fields.every === every) {
+    if (old.isPending) return old.nextAt;
+    const { limit, endDate, offset: oldOffset = 0 } = old.fields;
+    const hasEnded = old.runCount >= (limit ?? Number.POSITIVE_INFINITY) || now > (endDate || Number.POSITIVE_INFINITY);
+    return afterRun(old.nextAt, every, offset || (hasEnded ? 0 : oldOffset), now);
+  }
   if (startDate) return Math.max(startDate, now);
   return offset ? nextSlot(every, offset, now) : now;
 }

@@ -118,10 +118,9 @@ export function recordOf(
   return jobOf(self, data, options, jobMaxBytes, {
     label: name,
     createdAt: timestamp,
-    dueAt:
-      delayMs > 0 && (isBackdated || (opts.timestamp && !repeatJobKey))
-        ? clampedInteger("timestamp", Number(timestamp) + Number(delay), 0, now + durationMaxMs)
-        : undefined,
+    dueAt: (isBackdated ? delayMs > 0 : delay > 0 && opts.timestamp && !repeatJobKey)
+      ? clampedInteger("timestamp", Number(timestamp) + Number(delay), 0, now + durationMaxMs)
+      : undefined,
     schedule: repeatJobKey,
     isFirst: (lifo && !priority) || undefined,
     dedupe: deduplication ? dedupeModeOf(deduplication) : undefined,

@@ -201,7 +201,8 @@ export function working(
     async moveToDelayed(jobId, _now, delay, token = anyToken, { skipAttempt, fieldsToUpdate, fetchNext } = {}) {
       const destination = {
         to: "waiting",
-        delayMs: durationOf("delay", delay, 1),
+        delayMs: durationOf("delay", delay),
+        staysDelayed: true,
         isFirst: false,
         usesAttempt: !skipAttempt,
       } as const;

@@ -71,6 +71,7 @@ export {
   type EventRecord,
   errorCharactersMax,
   idOf,
+  isMarkedOverdue,
   isOfBullmq,
   type JobKey,
   type JobRecord,

@@ -24,8 +24,8 @@ export const bullmqBugs = {
   }),
   "upsert-restarts-interval": bullBug("no run doubled", 1, {
     file: schedulers,
-    from: "old.isPending ? old.nextAt :",
-    to: "old.isPending ? now :",
+    from: "if (old.isPending) return old.nextAt;",
+    to: "if (old.isPending) return now;",
   }),
   "upsert-drops-overdue-run": bullBug("no run skipped", 12, {
     file: schedulers,

@@ -14,7 +14,7 @@ import {
   type QueueRecord,
   settingsOf,
 } from "../model/records.js";
-import { amended, requeued } from "../model/transitions.js";
+import { amended, keptDelayed, requeued } from "../model/transitions.js";
 import type { AddVerdicts, BulkVerdicts } from "../protocol/commands.js";
 import type { Capacity } from "./capacity.js";
 import type { JobWriter } from "./job-writer.js";
@@ -175,7 +175,10 @@ export class Admission {
     writer.add(record, settings, hasEvents);
     // An earlier leader may add a resent job too, at another time. A merge compares only states, so the due time gets one.
     if (isResent && dueAt > now) writer.term.write(amended(store.get(record)!, {}));
-    if (dedupe.windowMs !== undefined) {
+    // Unless it extends the window, a replacement inherits it. If the replaced job had none, neither has this one.
+    const inheritsNoWindow =
+      dedupe.replaces && !dedupe.extends && holder !== undefined && holder.expiresAt === undefined;
+    if (dedupe.windowMs !== undefined && !inheritsNoWindow) {
       const job = store.get(record)!;
       this.#setWindow(
         record.dedupeKey,
@@ -204,7 +207,7 @@ export class Admission {
     this.#emitDuplicate(dedupeKey, holder.name, nameOf(record));
     if (mode.extends && mode.windowMs !== undefined) this.#setWindow(dedupeKey, holder, now + mode.windowMs);
     if (mode.reschedules && job !== undefined && index.isDelayed(job))
-      this.#writer.requeue(job, requeued(job, now, dueAt - now), now);
+      this.#writer.requeue(job, keptDelayed(requeued(job, now, dueAt - now)), now);
     return { duplicateOf: holder, isParked };
   }
 

@@ -10,8 +10,8 @@ import type { DedupeWindow, EntryKind } from "../model/entries.js";
 import type { EventHead } from "../model/event-log.js";
 import { priorityOf, type StoredJob, waitsForClaim } from "../model/job-index.js";
 import type { JobSettings } from "../model/records.js";
-import { idOf, type JobRecord, type StateRecord, settingsOf } from "../model/records.js";
-import { amended, done, extensionOf, next, removal, requeued, versionOf } from "../model/transitions.js";
+import { idOf, isMarkedOverdue, isOfBullmq, type JobRecord, type StateRecord, settingsOf } from "../model/records.js";
+import { amended, done, extensionOf, keptDelayed, next, removal, requeued, versionOf } from "../model/transitions.js";
 import { versionAfter } from "../model/versions.js";
 import type { Term } from "../replication/term.js";
 import type { JobListState } from "../types.js";
@@ -79,15 +79,18 @@ export class JobWriter {
   }
 
   /** Stores a new job, or resets a job that was set aside as doubtful. */
-  add(record: JobRecord, { isFirst, label }: JobSettings, hasEvents = true): void {
+  add(record: JobRecord, { isFirst, label, dueAt }: JobSettings, hasEvents = true): void {
+    // BullMQ counts a delay from the job's timestamp, so it may have passed already.
+    const isOverdue = dueAt !== undefined && record.dueAt === record.addedAt && isOfBullmq(record);
     if (hasEvents && this.events.isOn) {
       this.events.emit({ type: "added", label }, record);
-      this.events.emit(this.#headOfWait(record.dueAt, record.addedAt, undefined), record);
+      this.events.emit(this.#headOfWait(record.dueAt, record.addedAt, undefined, isOverdue), record);
     }
     this.#store(record);
     this.term.totals.added++;
-    // Putting the job first is part of adding it, so this state gets the lowest version, and not one of this term.
-    if (isFirst && record.dueAt === record.addedAt)
+    // These states are part of adding the job, so they get the lowest version, and not one of this term.
+    if (isOverdue) this.term.write(keptDelayed(amended(this.term.copy.store.get(record)!, {})));
+    else if (isFirst && record.dueAt === record.addedAt)
       this.term.write(amended(this.term.copy.store.get(record)!, { placement: "first" }));
   }
 
@@ -103,15 +106,8 @@ export class JobWriter {
 
   /** Makes the job that is parked behind a `dedupeKey` wait for a worker, unless another job holds that key. */
   unpark(dedupeKey: string): void {
-    const { store, now } = this.term.copy;
-    const job = store.index.parkedByDedupeKey.first(dedupeKey);
-    if (job === undefined || store.index.byDedupeKey.first(dedupeKey) !== undefined) return;
-    const { delayMs } = extensionOf(job);
-    const { isFirst, label } = settingsOf(job.record);
-    const placement = isFirst && delayMs === 0 ? "first" : "last";
-    this.events.emit({ type: "added", label }, job.record);
-    this.events.emit(this.#headOfWait(now + delayMs, now, undefined), job.record);
-    this.reorder(job, requeued(job, now, delayMs, { placement }));
+    const job = this.#announceFollower(dedupeKey, undefined);
+    if (job !== undefined) this.#releaseFollower(job);
   }
 
   start(job: StoredJob, state: StateRecord): void {
@@ -123,8 +119,10 @@ export class JobWriter {
 
   /** Makes a job waiting or delayed. */
   requeue(job: StoredJob, state: StateRecord, now: number = this.term.copy.now): void {
-    if (this.events.isOn)
-      this.events.emit(this.#headOfWait(state.at, now, this.term.copy.store.index.listStateOf(job)), job.record);
+    if (this.events.isOn) {
+      const from = this.term.copy.store.index.listStateOf(job);
+      this.events.emit(this.#headOfWait(state.at, now, from, isMarkedOverdue(state)), job.record);
+    }
     this.reorder(job, state, now);
   }
 
@@ -134,7 +132,7 @@ export class JobWriter {
     const wasDelayed = index.isDelayed(job);
     this.change(state);
     if (state.at > now) return;
-    if (wasDelayed && waitsForClaim(job)) index.markOverdue(job);
+    if (isMarkedOverdue(state) || (wasDelayed && waitsForClaim(job))) index.markOverdue(job);
     else index.markDue(job);
   }
 
@@ -163,11 +161,13 @@ export class JobWriter {
     const { term, events } = this;
     const { index } = term.copy.store;
     const { record } = job;
+    // As on Redis, a follower's events come before the end of the job that it follows.
+    const follower = record.dedupeKey === "" ? undefined : this.#announceFollower(record.dedupeKey, job);
     if (events.isOn) events.emit({ type, from: index.listStateOf(job), attempts }, record, data);
     if (state === undefined) this.#delete(record, now, true);
     else this.change(state);
     term.totals[type]++;
-    if (record.dedupeKey !== "") this.unpark(record.dedupeKey);
+    if (follower !== undefined) this.#releaseFollower(follower);
     if (record.key) this.#observer.onKeyedJobTaken(record);
     if (events.isOn && index.waiting === 0 && index.running.size === 0) events.emit({ type: "drained" });
   }
@@ -225,6 +225,28 @@ export class JobWriter {
     this.setEntry(kind, name, undefined, this.term.copy.store.entries.record(kind, name)?.expiresAt);
   }
 
+  /**
+   * Emits the events of the job that is parked behind a `dedupeKey`, unless a job other than `ending` holds that key.
+   *
+   * @returns the job, which the caller must release
+   */
+  #announceFollower(dedupeKey: string, ending: StoredJob | undefined): StoredJob | undefined {
+    const { store, now } = this.term.copy;
+    const job = store.index.parkedByDedupeKey.first(dedupeKey);
+    if (job === undefined || job === ending) return undefined;
+    if (store.index.byDedupeKey.all(dedupeKey).some((holder) => holder !== ending)) return undefined;
+    this.events.emit({ type: "added", label: settingsOf(job.record).label }, job.record);
+    this.events.emit(this.#headOfWait(now + extensionOf(job).delayMs, now, undefined), job.record);
+    return job;
+  }
+
+  #releaseFollower(job: StoredJob): void {
+    const { now } = this.term.copy;
+    const { delayMs } = extensionOf(job);
+    const placement = settingsOf(job.record).isFirst && delayMs === 0 ? "first" : "last";
+    this.reorder(job, requeued(job, now, delayMs, { placement }));
+  }
+
   readonly #emitDue = ({ record }: StoredJob): void => this.events.emit({ type: "waiting", from: "delayed" }, record);
 
   /** With `copies: 1`, whatever the leader writes is confirmed, so the completion record needs no removal before it. */
@@ -236,8 +258,8 @@ export class JobWriter {
     if (!this.term.write(record)) this.term.write({ type: "reset", producer: record.producer, seq: record.seq });
   }
 
-  #headOfWait(dueAt: number, now: number, from: JobListState | undefined): EventHead {
-    if (dueAt <= now) return { type: "waiting", from };
+  #headOfWait(dueAt: number, now: number, from: JobListState | undefined, isOverdue = false): EventHead {
+    if (dueAt <= now && !isOverdue) return { type: "waiting", from };
     return { type: "delayed", from, dueAt: Math.floor(this.term.group.schedule.clockMs()) + dueAt - now };
   }
 }

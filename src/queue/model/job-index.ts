@@ -6,6 +6,7 @@ import { stateOf } from "./job-life-cycle.js";
 import { MultiMap } from "./multi-map.js";
 import {
   isFinished,
+  isMarkedOverdue,
   isOfBullmq,
   type JobKey,
   type JobRecord,
@@ -95,6 +96,7 @@ export function isEvictableFailure({ record, state }: StoredJob): boolean {
  * still replace or postpone it.
  */
 export function waitsForClaim({ record, state }: StoredJob): boolean {
+  if (isMarkedOverdue(state)) return true;
   return (state?.extension?.delayMs ?? record.dueAt - record.addedAt) > 0 && isOfBullmq(record);
 }
 
@@ -178,7 +180,7 @@ export class JobIndex {
     // A job is recognized as delayed by its own timestamps, and not by the clock, so that clock skew can't hold back a
     // job without a delay. The test is `!==`, because a job that was added on a faster clock may later be given a due
     // time before `addedAt`.
-    else job.list = dueAtOf(job) !== addedAt ? this.delayed : this.#dueListOf(job);
+    else job.list = dueAtOf(job) !== addedAt || isMarkedOverdue(job.state) ? this.delayed : this.#dueListOf(job);
     if (state === "completed") this.#addCompleted(job);
     job.list.add(job);
     if (isEvictableFailure(job)) this.evictable.add(job);

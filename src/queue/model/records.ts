@@ -90,6 +90,17 @@ export const phases = ["waiting", "running", "failed", "completed", "doubtful", 
 /** The error that applications see in a doubtful job. Formats 1 and 2 mark such a job by it, so it must never change. */
 export const doubtfulError = "restored from an outdated replica, and may already have run: retry or remove it";
 
+/**
+ * Marks a job of BullMQ that was delayed by no time at all, and so is overdue from the start. Release 0.8 ignores the
+ * mark, and lists the job as waiting.
+ */
+export const overdueDetail = "overdue";
+
+/** Whether this state has the {@link overdueDetail}. */
+export function isMarkedOverdue(state: StateRecord | undefined): boolean {
+  return state?.phase === "waiting" && state.detail === overdueDetail;
+}
+
 /** Whether this is the state of a doubtful job. */
 export function isDoubtful(state: StateRecord | undefined): boolean {
   return state?.phase === "doubtful";
@@ -152,7 +163,7 @@ export interface StateRecord extends JobKey {
   readonly at: number;
   /**
    * The worker's name while the job runs, and its last error once it has failed. For a doubtful job, its due time if
-   * that has changed since it was added.
+   * that has changed since it was added. For a waiting job, {@link overdueDetail} or nothing.
    */
   readonly detail: string;
   /** The version at which a call has last retried the job. */

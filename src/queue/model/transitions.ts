@@ -11,6 +11,7 @@ import {
   durationMaxMs,
   type JobKey,
   type JobRecord,
+  overdueDetail,
   type RemovalRecord,
   type StateExtension,
   type StateRecord,
@@ -97,6 +98,11 @@ export function requeued(
   extended?: Partial<StateExtension>,
 ): StateRecord {
   return next(job, "requeue", { at: now + delayMs }, { placement: "last", delayMs, ...extended });
+}
+
+/** Makes a waiting state without a delay count as delayed, until a worker asks for a job. Other states stay as they are. */
+export function keptDelayed(state: StateRecord): StateRecord {
+  return state.extension?.delayMs === 0 ? { ...state, detail: overdueDetail } : state;
 }
 
 /** The state of a job that has succeeded, and is retained. */

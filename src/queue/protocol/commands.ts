@@ -66,7 +66,14 @@ export interface ClaimTerms {
 
 /** Where a worker sends a job that it has claimed. */
 export type Destination =
-  | { readonly to: "waiting"; readonly delayMs: number; readonly isFirst: boolean; readonly usesAttempt: boolean }
+  | {
+      readonly to: "waiting";
+      readonly delayMs: number;
+      readonly isFirst: boolean;
+      readonly usesAttempt: boolean;
+      /** Even without a delay, the job counts as delayed until a worker asks for a job. Release 0.8 ignores it. */
+      readonly staysDelayed?: boolean;
+    }
   | {
       readonly to: "completed" | "failed";
       /** When the job finished, by the worker's clock. */
@@ -242,13 +249,23 @@ interface Signatures {
     OfJob & {
       from?: JobListState;
       delayMs?: number | undefined;
+      /** As in a {@link Destination}. */
+      staysDelayed?: boolean;
       priority?: number | undefined;
       place?: "first" | "last";
     },
     never,
   ];
   rerun: [
-    OfJob & { from: "completed" | "failed"; isFirst: boolean; resetsAttempts: boolean; resetsClaims: boolean },
+    OfJob & {
+      from: "completed" | "failed";
+      /** The job goes first, unless it has a priority by now. */
+      isLifo?: boolean;
+      /** The same for release 0.8, judged by the priority that the caller knows. */
+      isFirst: boolean;
+      resetsAttempts: boolean;
+      resetsClaims: boolean;
+    },
     never,
   ];
   /** Unlike `remove`, it refuses a job with a valid claim, and the next run of a schedule. */

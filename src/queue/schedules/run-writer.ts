@@ -20,6 +20,8 @@ export interface RunWriter {
   readonly skewMs: number;
   add(record: JobRecord, settings: JobSettings): void;
   requeue(job: StoredJob, state: StateRecord, now: number): void;
+  /** Like {@link requeue}, without an event. */
+  reorder(job: StoredJob, state: StateRecord): void;
   remove(job: StoredJob): void;
   /** Like {@link remove}, without an event. */
   purge(job: StoredJob): void;

@@ -6,7 +6,7 @@
 import { dueAtOf, type StoredJob } from "../model/job-index.js";
 import type { StateRecord } from "../model/records.js";
 import { isCronSchedule, type ScheduleEntry, templateOf } from "../model/schedule-entry.js";
-import { next, versionOf } from "../model/transitions.js";
+import { amended, next, versionOf } from "../model/transitions.js";
 import { hasRunFor, mayHaveRunFor } from "./cron-plan.js";
 import { cronTimesOf } from "./timing.js";
 
@@ -15,8 +15,17 @@ function timeOf({ record: { key = "" } }: StoredJob): number {
   return Number(key.slice(key.lastIndexOf(":") + 1));
 }
 
-function isUntouched(job: StoredJob): boolean {
+/** Whether a run is still as its schedule has added it. */
+export function isUntouched(job: StoredJob): boolean {
   return versionOf(job) <= 1 && job.state?.extension?.placement !== "last";
+}
+
+/**
+ * The state of a waiting run that outlives its schedule. Once a schedule of that name exists again, an untouched run
+ * would be taken for the leftover of a merge, and be removed. This state only raises the version.
+ */
+export function spared(job: StoredJob): StateRecord {
+  return { ...amended(job, {}), version: 2 };
 }
 
 /**

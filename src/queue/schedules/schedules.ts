@@ -35,7 +35,7 @@ import type { ArgsOf, ResultOf } from "../protocol/commands.js";
 import { ClockWatch } from "./clock-watch.js";
 import { type Plan, planAfterRun, planForClock, planForNewRun } from "./cron-plan.js";
 import type { RunSpace, RunWriter } from "./run-writer.js";
-import { isAsPlanned, isMissedRun, isRetimedAhead, isUnused, retimed } from "./schedule-runs.js";
+import { isAsPlanned, isMissedRun, isRetimedAhead, isUntouched, isUnused, retimed, spared } from "./schedule-runs.js";
 import { nextDueAt } from "./timing.js";
 
 /**
@@ -158,6 +158,7 @@ export class Schedules {
     const pending = this.pendingRunOf(old);
     this.#writer.deleteEntry("schedule", name);
     if (this.#writer.term.copy.store.index.isDelayed(pending)) this.#writer.remove(pending!);
+    else if (pending !== undefined && isUntouched(pending)) this.#writer.reorder(pending, spared(pending));
     warnings.get(this.#writer.term.group)?.delete(name);
     return true;
   }

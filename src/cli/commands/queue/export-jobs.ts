@@ -8,6 +8,7 @@ import {
   dedupeRoles,
   durationMaxMs,
   idOf,
+  isMarkedOverdue,
   type JobRecord,
   type JobSettings,
   jobOf,
@@ -105,7 +106,10 @@ export function jobLines({ record, state, attributes = [] }: WholeJob): string {
     priority: (extension ?? record).priority,
     attempts: state?.attempts ?? 0,
     crashes: state?.crashes ?? 0,
-    error: phase === "running" || phase === "doubtful" || !state?.detail ? undefined : state.detail,
+    error:
+      phase === "running" || phase === "doubtful" || !state?.detail || isMarkedOverdue(state)
+        ? undefined
+        : state.detail,
     dedupeKey: record.dedupeKey || undefined,
     options: record.settings === "" ? undefined : settingsOf(record),
     extension: extension && Object.fromEntries(extensionFields.map((name) => [name, extension[name]])),

@@ -12,7 +12,7 @@ import {
   type QueueRecord,
   settingsOf,
 } from "../../model/records.js";
-import { amended, done, extensionOf, isClaimed, requeued, retried } from "../../model/transitions.js";
+import { amended, done, extensionOf, isClaimed, keptDelayed, requeued, retried } from "../../model/transitions.js";
 import { whyViewTooLarge } from "../../model/views.js";
 import type { ArgsOf, CommandResult, Handlers } from "../../protocol/commands.js";
 import { failureDeletions, forgetFailure } from "../last-failure.js";
@@ -23,13 +23,14 @@ import { nameBytes, visit } from "./selections.js";
 const logShare = 0.25;
 
 /** When a job was finished, claimed or added, in milliseconds since 1970. */
-function lastActivityOf(job: StoredJob, skewMs: number): number {
+function lastActivityOf(job: StoredJob, skewMs: number, isPrioritized: boolean): number {
   const { record, state } = job;
   const { finishedAt, claimedAt } = extensionOf(job);
   // Only BullMQ's jobs use the stored `finishedAt`. Other jobs use the queue's clock, which stays correct when the
   // machine's clock is changed.
   if (isFinished(state)) return finishedAt >= 0 && isClaimed(job) ? finishedAt : state!.at - skewMs;
-  return claimedAt >= 0 ? claimedAt : (settingsOf(record).createdAt ?? record.addedAt - skewMs);
+  // BullMQ judges a prioritized job by its timestamp alone, even if it has run before.
+  return claimedAt >= 0 && !isPrioritized ? claimedAt : (settingsOf(record).createdAt ?? record.addedAt - skewMs);
 }
 
 /** BullMQ parses a job's data outside of the processor, so it would never finish a job whose data is not JSON. */
@@ -97,7 +98,9 @@ export function jobChanges({
     if (dropped > 0) term.write({ ...lines[dropped - 1]!, name: logFloor, value: "" });
   }
 
-  function rerun(job: StoredJob, { isFirst, resetsAttempts, resetsClaims }: Partial<ArgsOf<"rerun">>): void {
+  function rerun(job: StoredJob, args: Partial<ArgsOf<"rerun">>): void {
+    const { resetsAttempts, resetsClaims } = args;
+    const isFirst = args.isLifo === undefined ? args.isFirst : args.isLifo && priorityOf(job) === 0;
     const outcome = job.state!.phase === "completed" ? "result" : "error";
     const extended = {
       placement: isFirst ? "first" : "last",
@@ -144,7 +147,7 @@ export function jobChanges({
       return { value: job !== undefined };
     },
 
-    update({ job: name, by, from, delayMs, priority, place }, { records }) {
+    update({ job: name, by, from, delayMs, staysDelayed, priority, place }, { records }) {
       const job = store.find(name, by);
       if (job === undefined) return { refusal: "missing" };
       const state = store.index.listStateOf(job);
@@ -161,8 +164,10 @@ export function jobChanges({
       const ended = endsAttempts ? { endedVersion: writer.nextVersionOf(job) - 1 } : {};
       const extended = { priority: priority ?? priorityOf(job), ...ended };
       const payload = records.length === 0 ? {} : { payloadVersion: job.attributes!.get("payload")!.version };
-      if (delayMs !== undefined) writer.requeue(job, { ...requeued(job, now, delayMs, extended), ...payload }, now);
-      else if (place !== undefined && state === "waiting")
+      if (delayMs !== undefined) {
+        const moved = { ...requeued(job, now, delayMs, extended), ...payload };
+        writer.requeue(job, staysDelayed ? keptDelayed(moved) : moved, now);
+      } else if (place !== undefined && state === "waiting")
         writer.reorder(job, requeued(job, now, 0, { ...extended, placement: place }));
       else if (priority !== undefined) writer.reorder(job, { ...amended(job, extended), ...payload });
       else if (endsAttempts) writer.amend(job, extended);
@@ -188,11 +193,12 @@ export function jobChanges({
 
     sweep({ selection, action, before, limit = Number.POSITIVE_INFINITY, cursor: from }) {
       const { skewMs } = writer;
+      const isPrioritized = (selection.priorities?.[0] ?? 0) > 0;
       const names: string[] = [];
       let bytes = 0;
       const cursor = visit(term, selection, from, (job) => {
         if (names.length >= limit || bytes > group.pageBytes) return false;
-        const isOldEnough = before === undefined || lastActivityOf(job, skewMs) <= before;
+        const isOldEnough = before === undefined || lastActivityOf(job, skewMs, isPrioritized) <= before;
         if (job.list !== undefined && isOldEnough && act(job, action)) {
           names.push(nameOf(job.record));
           bytes += nameBytes(names.at(-1)!);

@@ -7,7 +7,7 @@
 
 import { lruSet } from "../../../core/collections/lru.js";
 import { noFootprint } from "../../model/footprint.js";
-import type { StoredJob } from "../../model/job-index.js";
+import { priorityOf, type StoredJob } from "../../model/job-index.js";
 import { stateOf } from "../../model/job-life-cycle.js";
 import {
   type AttributeRecord,
@@ -24,6 +24,7 @@ import {
   done,
   extensionOf,
   isClaimed,
+  keptDelayed,
   next,
   started,
   versionOf,
@@ -193,22 +194,15 @@ export class LeaderClaims {
     const { attempts } = job.state!;
     const endedVersion = versionOf(job);
     if (destination.to === "waiting") {
-      const { delayMs, isFirst, usesAttempt } = destination;
+      const { delayMs, isFirst, usesAttempt, staysDelayed } = destination;
       const change = { at: now + delayMs, attempts: usesAttempt ? attempts : attempts - 1 };
-      const placement = isFirst ? "first" : "last";
+      // A retry asks to go first because of BullMQ's `lifo`, which applies only to jobs without a priority.
+      const placement = isFirst && !(usesAttempt && priorityOf(job) > 0) ? "first" : "last";
       // As on Redis, a job that is retried at once goes behind the jobs that have become due while it ran.
-      if (usesAttempt && delayMs === 0) writer.ask(now);
-      writer.requeue(
-        job,
-        next(job, usesAttempt ? "backOff" : "handBack", change, {
-          token: "",
-          isStalled: false,
-          endedVersion,
-          delayMs,
-          placement,
-        }),
-        now,
-      );
+      if (usesAttempt && delayMs === 0 && !staysDelayed) writer.ask(now);
+      const extended = { token: "", isStalled: false, endedVersion, delayMs, placement } as const;
+      const state = next(job, usesAttempt ? "backOff" : "handBack", change, extended);
+      writer.requeue(job, staysDelayed ? keptDelayed(state) : state, now);
       if (usesAttempt) writer.term.totals.retried++;
       return;
     }
