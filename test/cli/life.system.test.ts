@@ -101,6 +101,20 @@ describe("seeds and classic peers as processes", () => {
     expect(seed.stderr()).toMatch(/^warning: others\.txt names no seed with port \d+: .*\n$/);
   });
 
+  test("a seed warns if the folder's config.txt does not list it, and ignores one that is not a seed list", async () => {
+    const own = new Workshop();
+    const port = await freePort();
+    async function warningsWith(list: string): Promise<string> {
+      writeFileSync(join(own.folder, "config.txt"), list);
+      const seed = await own.listening(["seed", "--host", "127.0.0.1"], `${port}\n`);
+      seed.child.kill("SIGTERM");
+      return (await seed.result()).stderr;
+    }
+    expect(await warningsWith("127.0.0.1:1\n")).toContain(`warning: config.txt names no seed with port ${port}: `);
+    expect(await warningsWith(`127.0.0.1:1\n127.0.0.1:${port}\n`)).toBe("");
+    expect(await warningsWith("color = red\n")).toBe("");
+  });
+
   test("two classic peers gossip and chat, and a killed one is reported and removed", async () => {
     const seed = await workshop.listening(["seed", "--port", "0", "--log-dir", "logs"]);
     writeFileSync(join(workshop.folder, "config.txt"), `127.0.0.1:${seed.port}\n`);

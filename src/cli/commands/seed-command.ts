@@ -24,7 +24,7 @@ export function seedCommand(): Command {
     .option("--port <number>", "port to listen on; 0 picks a free port (default: prompts on standard input)", portValue)
     .addOption(interfaceOption())
     .addOption(networkOption())
-    .option("--config <file>", "file with a list of seeds; the seed warns if it is not in this list")
+    .option("--config <file>", "list of seeds; the seed warns if it is not in it (default: config.txt, if it exists)")
     .addOption(logLevelOption())
     .option(
       "--log-dir <folder>",

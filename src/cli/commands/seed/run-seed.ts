@@ -8,6 +8,7 @@ import { given } from "../../../runtime/option-checks.js";
 import type { SeedEvent } from "../../../seed/seed-core.js";
 import { readSeedsFile } from "../../../storage/seeds-file.js";
 import { exitFine } from "../../exit-codes.js";
+import { impliedConfig } from "../../options/contacts.js";
 import { endpointSettings, type HttpOptions, openEndpoint, printEndpoint } from "../../options/http-options.js";
 import { printSecurity, type SecretOptions, secretOf, warnOfOpenPort } from "../../options/security.js";
 import { printedLog } from "../../terminal/log-print.js";
@@ -23,7 +24,7 @@ export interface SeedCommandOptions extends OutputOptions, HttpOptions, SecretOp
   readonly host?: string;
   /** Default: `hearsay`. */
   readonly network?: string;
-  /** List of seeds. It is only checked: the seed warns if it is not in the list. */
+  /** List of seeds. It is only checked: the seed warns if it is not in the list. Default: `config.txt`. */
   readonly config?: string;
   /** See {@link logFolder}. */
   readonly logDir?: string;
@@ -33,7 +34,7 @@ export interface SeedCommandOptions extends OutputOptions, HttpOptions, SecretOp
 export async function runSeed(options: SeedCommandOptions): Promise<number> {
   const { output, shutdown } = takeTerminal(options, "server");
   const httpPlace = await endpointSettings(options);
-  const listed = options.config === undefined ? undefined : await readSeedsFile(options.config);
+  const list = await seedListOf(options);
   const place = listenPlace(options);
   const port = place.port ?? (await askedPort(output, shutdown));
   if (port === undefined) return exitFine;
@@ -59,9 +60,9 @@ export async function runSeed(options: SeedCommandOptions): Promise<number> {
   output.event("listening", { port: seed.port });
   if (isOriginals) warnOfOpenPort(output, seed.port, place.host);
   else printSecurity(output, options, place.host, seed.secrets);
-  if (listed !== undefined && !names(listed, seed.port)) {
+  if (list !== undefined && !names(list.seeds, seed.port)) {
     output.warning(
-      `${options.config} names no seed with port ${seed.port}: peers that read this file will not find this seed`,
+      `${list.path} names no seed with port ${seed.port}: peers that read this file will not find this seed`,
     );
   }
   const endpoint = await openEndpoint(httpPlace, output, async () => {
@@ -76,6 +77,20 @@ export async function runSeed(options: SeedCommandOptions): Promise<number> {
   await seed.close();
   output.event("left");
   return exitFine;
+}
+
+/**
+ * The list through which peers would look for this seed: `--config`, or else the `config.txt` that peers in this folder
+ * read. The seed does not need that file, so one that it can't read does not keep it from starting.
+ */
+async function seedListOf({ config }: SeedCommandOptions): Promise<{ path: string; seeds: Address[] } | undefined> {
+  if (config !== undefined) return { path: config, seeds: await readSeedsFile(config) };
+  try {
+    const path = impliedConfig({});
+    return path === undefined ? undefined : { path, seeds: await readSeedsFile(path) };
+  } catch {
+    return undefined;
+  }
 }
 
 async function askedPort(output: Output, shutdown: ShutdownSignal): Promise<number | undefined> {
