@@ -2,6 +2,7 @@
 import type { JobJson, JobState, JobsOptions } from "bullmq";
 import {
   badOption,
+  checkedKey,
   type DedupeMode,
   durationMaxMs,
   extensionOf,
@@ -112,8 +113,8 @@ export function recordOf(
   const options = {
     delayMs,
     priority: priority || 0,
-    key: jobId ? String(jobId) : undefined,
-    dedupeKey: deduplication ? String(deduplication.id) : undefined,
+    key: jobId ? checkedKey("jobId", String(jobId)) : undefined,
+    dedupeKey: deduplication ? checkedKey("deduplication.id", String(deduplication.id)) : undefined,
   };
   return jobOf(self, data, options, jobMaxBytes, {
     label: name,

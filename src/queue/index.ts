@@ -57,8 +57,8 @@ export type {
  * await mail.addJson({ to: "ann@example.com" });
  * ```
  *
- * @typeParam Value - the type of the payloads. Default: any
- * @typeParam Result - the type of what handlers return. Default: any
+ * @typeParam Value - the type of the payloads. Default: `unknown`
+ * @typeParam Result - the type of what handlers return. Default: `unknown`
  * @param name - 1 to 200 bytes of UTF-8, without `*` at the end
  * @throws HearsayError as a rejection: `storage` if the file can't be used; `bad-topic`, `bad-option`, `closed`
  */

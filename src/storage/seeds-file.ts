@@ -24,6 +24,9 @@ const headerWords =
  */
 const totalRow = /^"?(?:total|sum)"?[\s,;]+"?\d+"?(?:[\s,;]|$)/i;
 
+/** Matches the start of a JSON object or array, but neither `[::1]` nor a title such as `[seeds]`. */
+const jsonStart = /^(?:\{|\[\s*(?:$|["{[\]]))/;
+
 /**
  * The seeds in a file, in its order, without repetitions.
  *
@@ -80,9 +83,11 @@ function adviceFor(line: string, isFirst: boolean, columns: Columns | undefined)
     return `. The header has ${columns.count} columns, with the host in column ${columns.host + 1} and the port in column ${columns.port + 1}`;
   }
   if (!isFirst) return "";
+  if (jsonStart.test(line)) return ". JSON is not supported: write one address on each line";
   const header =
     line.split(/[,;\t]/).length > 2 ? ". To name the columns, start with a header such as IP,Port,Node ID" : "";
-  return `. If it is a title, put # before it${header}`;
+  // Commenting out a line that has an IP would drop a seed.
+  return /\d\.\d+\.\d+\.\d/.test(line) ? header : `. If it is a title, put # before it${header}`;
 }
 
 function isHeader(line: string): boolean {

@@ -30,6 +30,29 @@ test("a full queue evicts completed jobs, then the oldest failed ones, and warns
   await expect(until(queue.add("job", 0))).rejects.toMatchObject({ code: "busy" });
 });
 
+test("a queue at maxJobs names that limit, and not the heap", async () => {
+  const { network, until, start } = await virtualWorld();
+  const store = await start({ ...alone, maxJobs: 5 });
+  const troubles = [];
+  store.peer.on("queue-trouble", ({ cause, message }) => cause === "nearly-full" && troubles.push(message));
+  const queue = store.queue();
+  await until(queue.addBulk(jobsOf(4)));
+  await expect(until(queue.addBulk(jobsOf(2)))).rejects.toThrow(/bytes; maxJobs is 5, .*; the smallest heap/);
+  await until(queue.add("job", 0));
+  await expect(until(queue.add("job", 0))).rejects.toThrow(/bytes; maxJobs is 5, and maxBytes is \d+(?!.*heap)\b/);
+  await network.advance(30_000);
+  expect(troubles.at(-1)).toMatch(/raise maxJobs .*--max-old-space-size/);
+});
+
+test("an ID that is too long is reported under BullMQ's name for it", async () => {
+  const { until, start } = await virtualWorld();
+  const queue = (await start(alone)).queue();
+  const id = "x".repeat(1_025);
+  await expect(until(queue.add("job", 0, { jobId: id }))).rejects.toThrow(/^jobId must be a string of 1 to 1024 bytes/);
+  await expect(until(queue.addBulk([{ name: "job", data: 0, opts: { jobId: id } }]))).rejects.toThrow(/^jobId must/);
+  await expect(until(queue.add("job", 0, { deduplication: { id } }))).rejects.toThrow(/^deduplication\.id must/);
+});
+
 test("a failed native job is never evicted, even from a queue of BullMQ", async () => {
   const { until, start } = await virtualWorld();
   const store = await start({ ...alone, maxJobs: 2 });

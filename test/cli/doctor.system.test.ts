@@ -126,6 +126,13 @@ test("a config.txt of the folder does not hide that the service has no seeds", a
   expect((await doctor({}, "--env-file", "bare.env", "--config", "config.txt")).causes).toEqual([]);
 });
 
+test("beside a service whose data directory it was not given, doctor first advises --data-dir", async () => {
+  const dataDir = join(workshop.folder, "shop-data");
+  await startPeer({ dataDir });
+  expect((await doctor({})).text).toMatch(/no seed or peer is given.* --data-dir\. Otherwise.*HEARSAY_SEEDS/);
+  expect((await doctor({}, "--data-dir", dataDir)).causes).toEqual([]);
+});
+
 test("doctor names misspelled variables, and lines that programs read differently", async () => {
   const lines = [
     ...["HEARSAY_SECERT=x", "hearsay_seeds=x", "HEARSAY_COLOR=red", "DATABASE_URL=x"],

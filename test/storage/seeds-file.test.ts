@@ -110,6 +110,22 @@ test.each([
   expect(failureOf(() => parseSeeds(text, "x"))).toEqual(["bad-line", expect.stringMatching(message)]);
 });
 
+test.each([
+  '["127.0.0.1:5001", "127.0.0.1:5002"]',
+  '[\n  "127.0.0.1:5001"\n]',
+  '{\n  "seeds": ["127.0.0.1:5001"]\n}',
+  '[{ "ip": "127.0.0.1", "port": 5001 }]',
+])("a list in JSON is refused as such: %j", (text) => {
+  expect(failureOf(() => parseSeeds(text, "x"))).toEqual([
+    "bad-line",
+    expect.stringMatching(/^x:1: .*\. JSON is not supported: write one address on each line$/),
+  ]);
+});
+
+test.each(["127.0.0.1:50O1", "- 127.0.0.1:5001"])("the first line %j is not taken for a title", (text) => {
+  expect(failureOf(() => parseSeeds(text, "x"))).toEqual(["bad-line", expect.stringMatching(/or name:port$/)]);
+});
+
 test("IPv6 and names may have their port in a second column", () => {
   expect(parseSeeds("::1 5001\n[::1],5002\nseed-1 5003\nseed.example 443", "x")).toEqual([
     "[::1]:5001",

@@ -154,6 +154,6 @@ function fullness(status: QueueStatus): Trouble {
   return {
     cause: "nearly-full",
     text: tenths >= 10 ? `is full ${limits}, so add rejects with busy` : `is at least ${10 * tenths}% full ${limits}`,
-    remedy: `${failed}add workers, or raise ${sharesHeap ? `${settingOf(limitedBy)} or maxJobs` : "the limits"} on all replicas`,
+    remedy: `${failed}add workers, or raise ${sharesHeap ? `maxJobs if that is the limit, and otherwise ${settingOf(limitedBy)},` : "the limits"} on all replicas`,
   };
 }

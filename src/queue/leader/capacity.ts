@@ -44,15 +44,17 @@ export class Capacity {
     this.#followers = followers;
   }
 
-  /** The message for `busy`: what the queue holds, and its limits. */
+  /** The message for `busy`: what the queue holds, and its limits. The limit that it is nearest to comes first. */
   get whyFull(): string {
     const { copy, settings } = this.#writer.term;
     const { size, bytes, index } = copy.store;
     const has = `it has ${size} jobs (${index.failed.size} failed) and ${bytes} bytes`;
     const limits = `maxJobs is ${settings.maxJobs}, and maxBytes is ${settings.maxBytes}`;
-    if (!settings.sharesHeap) return `${has}; ${limits}`;
-    const heap = `the smallest heap among its replicas has ${this.#heapMax("pinned")} bytes for it, which ${this.#setting} raises`;
-    return `${has}; ${heap}; ${limits}`;
+    const { jobs, heapBytes } = copy.store.footprint("pinned");
+    if (!settings.sharesHeap || jobs >= settings.maxJobs) return `${has}; ${limits}`;
+    const heapMax = this.#heapMax("pinned");
+    const heap = `the smallest heap among its replicas has ${heapMax} bytes for it, which ${this.#setting} raises`;
+    return jobs / settings.maxJobs > heapBytes / heapMax ? `${has}; ${limits}; ${heap}` : `${has}; ${heap}; ${limits}`;
   }
 
   get status(): Required<

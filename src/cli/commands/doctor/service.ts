@@ -52,6 +52,9 @@ export interface Service extends Settings {
  */
 const expiringMs = 86_400_000;
 
+/** A service that seems to have no contacts may name a directory in its code, or in a variable that this shell lacks. */
+const directoryAdvice = "if the service has a data directory, name it here with --data-dir";
+
 /** Checks the settings, credentials and identity file. Returns undefined if the service can't start with them. */
 export async function examineSettings(options: DoctorOptions, findings: Findings): Promise<Service | undefined> {
   const settings = await readSettings(options, findings);
@@ -80,7 +83,7 @@ async function readSettings(options: DoctorOptions, findings: Findings): Promise
     findings.warning("settings", {
       cause: "no-contacts",
       text: "no seed or peer is given, so the service stays alone until another peer dials it",
-      remedy: "unless it is the first peer, set HEARSAY_SEEDS or HEARSAY_PEERS",
+      remedy: `${directoryAdvice}. Otherwise, unless it is the first peer, set HEARSAY_SEEDS or HEARSAY_PEERS`,
     });
   }
   if (host === undefined) return settings;
@@ -105,7 +108,7 @@ async function contactsOf(options: DoctorOptions, findings: Findings): Promise<C
   findings.warning("settings", {
     cause: "no-contacts",
     text: `only this folder's ${implied} names seeds: commands read that file, but createPeer does not`,
-    remedy: `set HEARSAY_SEEDS for the service. If it reads the file, add --config ${implied} here`,
+    remedy: `${directoryAdvice}. Otherwise set HEARSAY_SEEDS for it. If it reads the file, add --config ${implied} here`,
   });
   return readContacts(options);
 }
