@@ -1,11 +1,12 @@
 /** What the commands, the admin endpoint and the dashboard say and do while voters are missing. */
+import { randomUUID } from "node:crypto";
 import { expect, test } from "vitest";
 import { queueMetrics } from "../../src/http/queue-metrics.js";
-import { createPeer } from "../../src/index.js";
+import { createPeer, type PeerOptions } from "../../src/index.js";
 import { localQueues, openQueue } from "../../src/queue/index.js";
 import { diagnosisOf } from "../cli/doctor-findings.js";
 import { until, Workshop } from "../cli/running.js";
-import { closedAtEnd } from "../support/cleanup.js";
+import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { expectAccessible } from "../web/accessibility.js";
 import { hasBrowser, launchBrowser, watchedPage } from "../web/browser.js";
 import { threeMachines } from "./three-machines.js";
@@ -100,18 +101,39 @@ test("recover refuses if a voter returns while it waits", async () => {
   expect([await command.exit(), command.stderr()]).toEqual([1, matching("needs no recovery")]);
 });
 
-test.runIf(hasBrowser())("the dashboard shows who votes, who is missing, and what to do", async () => {
-  const { machines, access, stop } = await threeMachines();
+/** Opens the page of the queue `mail`, on a new peer with these options. */
+async function queuePage(options: PeerOptions) {
   // Only the built entry has the dashboard's files.
   const built = (path: string) => import(new URL(`../../lib/${path}`, import.meta.url).href);
-  const web = closedAtEnd(
-    await (await built("index.js")).createPeer({ ...access, peers: [machines[0]!.peer.address] }),
-  );
+  const web = closedAtEnd(await (await built("index.js")).createPeer(options));
   const { url } = await (await built("admin/index.js")).serveAdmin(web);
   const { page } = await watchedPage(closedAtEnd(await launchBrowser()), { viewport: { width: 1280, height: 800 } });
   await page.goto(new URL("#/queues?queue=mail", url).href);
   const shows = (wanted: RegExp | string) => expect.poll(() => page.locator(".queues").innerText()).toMatch(wanted);
+  return { page, shows };
+}
+
+test.each([
+  ["in a data directory", true, "survives crashes, but not the loss of its disk"],
+  ["in memory", false, "survives no further failure"],
+])("the status and the dashboard say what one copy %s survives", async (_where, isOnDisk, margin) => {
+  const access = { network: randomUUID(), secret: randomUUID(), listen: { host: "127.0.0.1" } };
+  const peer = closedAtEnd(await createPeer({ ...access, ...(isOnDisk && { dataDir: tempFolder() }) }));
+  await (await openQueue(peer, "mail", { store: true, copies: 1 })).add("ann");
+  const env = { HEARSAY_PEERS: peer.address, HEARSAY_NETWORK: access.network, HEARSAY_SECRET: access.secret };
+  const status = workshop.run(["queue", "status", "mail", "--host", "127.0.0.1", "--timeout", "60s"], "", env);
+  expect((await status.result()).stdout).toContain(`1 of 1 present, ${margin}`);
+  if (hasBrowser()) await (await queuePage({ ...access, peers: [peer.address] })).shows(`1 voter, ${margin}`);
+});
+
+test.runIf(hasBrowser())("the dashboard shows who votes, who is missing, and what to do", async () => {
+  const { machines, access, stop } = await threeMachines();
+  const { page, shows } = await queuePage({ ...access, peers: [machines[0]!.peer.address] });
   await shows("3 voters, survives 1 more failure");
+  const names = async (list: string) =>
+    (await page.getByRole("list", { name: list }).getByRole("button").allInnerTexts()).sort();
+  expect(await names("Voters")).toHaveLength(3);
+  expect(await names("Voters")).toEqual(await names("Replicas"));
   await stop(2);
   await shows(/1 voter missing.*runs without 1 of its 3 voters.*3 voters, survives no further failure/s);
   await shows(`${machines[2]!.peer.address} missing`);

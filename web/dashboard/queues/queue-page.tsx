@@ -61,7 +61,9 @@ export function QueuePage(props: QueueProps) {
           <Figures status={status} />
           <QueueChart {...props} />
           <Replicas {...props} status={status} />
-          {status?.voting !== undefined && isCurrent.value ? <QueueVoters voting={status.voting} /> : null}
+          {status?.voting !== undefined && isCurrent.value ? (
+            <QueueVoters voting={status.voting} status={status} />
+          ) : null}
           <JobList {...props} status={lastStatus.current} />
         </>
       )}

@@ -1,6 +1,7 @@
 import type { QueueStatusAnswer } from "../../../src/http/schemas.js";
 import { printableText } from "../escapes.js";
 import { counted } from "../format.js";
+import { PeerLink } from "./peer-link.js";
 
 type Voting = NonNullable<QueueStatusAnswer["voting"]>;
 
@@ -16,17 +17,21 @@ export function servicesSuffix(services: readonly string[] = []): string {
   return ` (${services.length === 1 ? "service" : "services"} ${services.map((name) => printableText(name)).join(", ")})`;
 }
 
-/** Who votes, who is missing, and how many more failures the queue survives. */
-export function QueueVoters({ voting }: { readonly voting: Voting }) {
+/** Who votes, who is missing, and how many more failures the queue survives. A missing voter has only an address. */
+export function QueueVoters({ voting, status }: { readonly voting: Voting; readonly status: QueueStatusAnswer }) {
+  const nameAt = (address: string, isPresent: boolean) => {
+    const replica = isPresent ? status.replicas.find(({ peer }) => peer.address === address) : undefined;
+    return replica === undefined ? printableText(address) : <PeerLink peer={replica.peer} />;
+  };
   return (
     <div class="replicas">
       <ul aria-label="Voters">
         <li>
-          {counted(voting.voters.length, "voter")}, {marginOf(voting)}:
+          {counted(voting.voters.length, "voter")}, {marginOf(voting, status)}:
         </li>
         {voting.voters.map(({ id, address, isPresent, error, services }) => (
           <li key={id} class={isPresent && error === undefined ? undefined : "bad"}>
-            {printableText(address)} {isPresent ? "present" : "missing"}
+            {nameAt(address, isPresent)} {isPresent ? "present" : "missing"}
             {servicesSuffix(services)}
             {error === undefined ? "" : `, but failing: ${printableText(error)}`}
           </li>
@@ -36,7 +41,11 @@ export function QueueVoters({ voting }: { readonly voting: Voting }) {
   );
 }
 
-function marginOf({ needsMajority, hasMajority, failuresTolerated }: Voting): string {
+/** The same words as in `hearsay queue status`. */
+function marginOf(voting: Voting, { copies, replicas }: QueueStatusAnswer): string {
+  const { voters, needsMajority, hasMajority, failuresTolerated } = voting;
   if (needsMajority && !hasMajority) return "no majority";
+  const isOnOneDisk = copies === 1 && voters.length === 1 && replicas.every(({ hasFile }) => hasFile);
+  if (isOnOneDisk) return "survives crashes, but not the loss of its disk";
   return `survives ${failuresTolerated === 0 ? "no further failure" : counted(failuresTolerated, "more failure")}`;
 }

@@ -71,7 +71,7 @@ export function runStatus(name: string, options: ObserverOptions): Promise<numbe
     for (const replica of status.replicas) field("", replicaText(replica));
     for (const { address, damagedFiles = [] } of status.replicas)
       for (const path of damagedFiles) field("damaged", printable(`${path} at ${address}`));
-    if (status.voting !== undefined) field("voters", votingText(status.voting));
+    if (status.voting !== undefined) field("voters", votingText(status.voting, status));
     for (const voter of status.voting?.voters ?? []) field("", voterText(voter));
     field("completed", status.completedJobs!);
     if (status.doubtfulJobs) field("doubtful", status.doubtfulJobs);
@@ -131,10 +131,16 @@ function servicesSuffix(services: readonly string[] | undefined): string {
   return text === undefined ? "" : `, ${text}`;
 }
 
-function votingText(voting: VotingStatus): string {
-  const { voters, needsMajority, hasMajority } = voting;
-  const margin = needsMajority && !hasMajority ? "no majority" : `survives ${toleranceText(voting)}`;
-  return `${voters.filter(({ isPresent }) => isPresent).length} of ${voters.length} present, ${margin}`;
+function votingText(voting: VotingStatus, status: QueueStatus): string {
+  const { voters } = voting;
+  return `${voters.filter(({ isPresent }) => isPresent).length} of ${voters.length} present, ${marginText(voting, status)}`;
+}
+
+/** A queue on one disk has no replica to spare, but that is its normal state, and a crash loses nothing. */
+function marginText(voting: VotingStatus, { copies, replicas }: QueueStatus): string {
+  if (voting.needsMajority && !voting.hasMajority) return "no majority";
+  const isOnOneDisk = copies === 1 && voting.voters.length === 1 && replicas.every(({ hasFile }) => hasFile);
+  return `survives ${isOnOneDisk ? "crashes, but not the loss of its disk" : toleranceText(voting)}`;
 }
 
 function voterText({ address, isPresent, error, services }: VoterStatus): string {
