@@ -1,21 +1,53 @@
 /**
- * `npm run pictures`: takes the pictures of the README and writes them to docs/pictures. They show the dashboard of a
- * network that `hearsay up --demo` runs.
+ * `npm run pictures [scene…]`: takes the pictures of the manual and writes them to docs/pictures. They show
+ * `npm run classic`, and the dashboard of a network that `hearsay up --demo` runs.
  */
 import { execFileSync } from "node:child_process";
-import { mkdirSync, statSync } from "node:fs";
+import { mkdirSync, statSync, symlinkSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Page } from "playwright-core";
 import { until, Workshop } from "../test/cli/running.js";
 import { launchBrowser } from "../test/web/browser.js";
+import { Terminal } from "./terminal.js";
 
 const folder = fileURLToPath(new URL("../docs/pictures/", import.meta.url));
 const bytesMax = 200_000;
+
+const scenes: Record<string, () => Promise<void>> = { classic, network: dashboard, queues: queuePage };
+const wanted = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(scenes);
+for (const name of wanted) {
+  if (!Object.hasOwn(scenes, name)) throw new Error(`there is no scene ${name}: use ${Object.keys(scenes).join(", ")}`);
+}
 
 const workshop = new Workshop();
 const browser = await launchBrowser();
 try {
   mkdirSync(folder, { recursive: true });
+  for (const name of wanted) await scenes[name]!();
+} finally {
+  await browser.close();
+  workshop.close();
+}
+
+/** The live view of `npm run classic`, after a peer was killed and the seeds have removed it. */
+async function classic(): Promise<void> {
+  for (const name of ["package.json", "lib"]) symlinkSync(resolve(name), join(workshop.folder, name));
+  const terminal = new Terminal("npm run classic -- --base-port 5001 --random-seed 7", workshop.folder);
+  try {
+    await until(() => /\b1[5-9] messages/.test(terminal.text()), "the peers have gossiped for a while");
+    terminal.type("k");
+    await until(() => terminal.text().split(" removed ").length > 2, "two seeds have removed the peer");
+    const page = await browser.newPage();
+    await page.setContent(terminal.html());
+    await shoot(page, "classic-dark.png", "pre");
+    await page.close();
+  } finally {
+    terminal.close();
+  }
+}
+
+async function dashboard(): Promise<void> {
   const args = ["--peers", "16", "--seeds", "3", "--every", "1h", "--random-seed", "7", "--http", "0"];
   const network = workshop.run(["up", "--demo", ...args]);
   const output = () => network.stdout() + network.stderr();
@@ -46,10 +78,12 @@ try {
   const phone = await opened(url, 390, 844, "dark");
   await shoot(phone, "phone-dark.png");
   await Promise.all([page.close(), light.close(), phone.close()]);
+  network.child.kill();
+}
 
+async function queuePage(): Promise<void> {
   const queues = await browser.newPage({ viewport: { width: 1280, height: 800 }, colorScheme: "dark" });
   const shop = workshop.run(["up", "--demo", "--every", "1h", "--random-seed", "7", "--http", "0"]);
-  network.child.kill();
   await until(() => shop.stdout().includes("leads the queue"), "the demo runs", shop);
   await queues.goto(`${/dashboard: (\S+)/.exec(shop.stdout())![1]}#/queues?queue=mail&list=failed`);
   // The charts cover five minutes, and should be half full.
@@ -57,9 +91,7 @@ try {
   await queues.getByRole("button", { name: "Kill the leader" }).click();
   await queues.waitForTimeout(50_000);
   await shoot(queues, "queues-dark.png");
-} finally {
-  await browser.close();
-  workshop.close();
+  shop.child.kill();
 }
 
 async function opened(url: string, width: number, height: number, colorScheme: "dark" | "light"): Promise<Page> {
@@ -81,10 +113,10 @@ async function settled(page: Page): Promise<void> {
 }
 
 /** Takes a picture without notices. Its size is limited, because everybody who clones the repository gets it. */
-async function shoot(page: Page, name: string): Promise<void> {
+async function shoot(page: Page, name: string, element?: string): Promise<void> {
   await page.waitForSelector(".notes li", { state: "detached" });
-  await page.screenshot({ path: `${folder}${name}` });
-  // A palette shrinks a picture to a third, which matters because one of them ships in the package.
+  await (element === undefined ? page : page.locator(element)).screenshot({ path: `${folder}${name}` });
+  // A palette shrinks a picture to a third, which matters because some of them ship in the package.
   execFileSync("pngquant", ["--force", "--strip", "--ext", ".png", `${folder}${name}`]);
   const { size } = statSync(`${folder}${name}`);
   process.stdout.write(`docs/pictures/${name} ${Math.round(size / 1_000)} kB\n`);

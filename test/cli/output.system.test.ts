@@ -1,4 +1,4 @@
-import { spawn, spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { devNull } from "node:os";
@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 import { startTestPeer } from "../support/api/loopback.js";
 import { killedAtEnd } from "../support/cleanup.js";
-import { until, Workshop } from "./running.js";
+import { hasScript, until, Workshop } from "./running.js";
 
 const workshop = new Workshop();
 
@@ -100,8 +100,6 @@ test("the error for an empty key calls it a key, and not a topic", async () => {
 describe("the text of other peers", () => {
   /** Sets a window's title, clears the screen in the 8-bit form, and turns the reading direction. */
   const escapes = "\u001b]0;title\u0007\u009b2J\u202e";
-  const hasScript =
-    process.env.CI === "true" || /util-linux/.test(String(spawnSync("script", ["--version"]).stdout ?? ""));
 
   async function talkingPeer() {
     const network = `${process.env.HEARSAY_NETWORK}${escapes}`;
@@ -135,7 +133,7 @@ describe("the text of other peers", () => {
     return shown;
   }
 
-  test.runIf(hasScript)("never controls a terminal (needs script of util-linux)", async () => {
+  test.runIf(hasScript())("never controls a terminal (needs script of util-linux)", async () => {
     const env = await talkingPeer();
     const line = { at: 0, peer: 1, event: escapes, text: escapes };
     writeFileSync(join(workshop.folder, "trace.ndjson"), `${JSON.stringify(line)}\n`);

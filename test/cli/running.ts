@@ -1,5 +1,5 @@
 /** Runs the built command line as people do: as a process of its own, in a folder of its own. */
-import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
+import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -9,6 +9,11 @@ import { type Ended, zeroUnlessRead } from "../support/exit-codes.js";
 import { inTime, until as untilTrue } from "../support/patience.js";
 
 const commandLine = fileURLToPath(new URL("../../lib/cli/main.js", import.meta.url));
+
+/** Whether `script` of util-linux is there to give a command a terminal. CI must have it. */
+export function hasScript(): boolean {
+  return process.env.CI === "true" || /util-linux/.test(String(spawnSync("script", ["--version"]).stdout ?? ""));
+}
 
 /** One running command. */
 export interface Running {

@@ -37,6 +37,7 @@ export class LiveReporter implements Reporter {
   #publisher: Publisher | undefined;
   #phase = "starting";
   #url: string | undefined;
+  #logs: string | undefined;
   #endsAt: number | undefined;
   #timer: NodeJS.Timeout | undefined;
 
@@ -56,6 +57,10 @@ export class LiveReporter implements Reporter {
       this.#phase = "leaving";
     });
     this.#screen?.redraw();
+  }
+
+  logs(place: string): void {
+    this.#logs = place;
   }
 
   event(event: NetworkEvent): void {
@@ -145,6 +150,7 @@ export class LiveReporter implements Reporter {
     return {
       phase: this.#phase,
       url: this.#url,
+      logs: this.#logs,
       redisPorts: network?.redisPorts(),
       upMs: at - this.#startedAt,
       leftMs: this.#endsAt === undefined ? undefined : this.#endsAt - at,

@@ -16,6 +16,8 @@ const jsonProgressMs = 2_000;
 export interface Reporter {
   /** Seeds and peers are about to be started. */
   starting(seeds: number, peers: number): void;
+  /** Says where the log files are written. Not called without `--log-dir`. */
+  logs(place: string): void;
   /** An event of the network, at any time between start and end. */
   event(event: NetworkEvent): void;
   /** All seeds and peers listen. Keys may act on the network from now on. */
@@ -46,6 +48,10 @@ export class PlainReporter implements Reporter {
 
   starting(seeds: number, peers: number): void {
     this.#output.line(`starting ${counted(seeds, "seed")} and ${counted(peers, "peer")} on 127.0.0.1`);
+  }
+
+  logs(place: string): void {
+    this.#output.line(`logs: ${place}`);
   }
 
   event(event: NetworkEvent): void {
@@ -106,6 +112,8 @@ export class JsonReporter implements Reporter {
   starting(seeds: number, peers: number): void {
     this.#output.event("starting", { seeds, peers });
   }
+
+  logs(): void {}
 
   event(event: NetworkEvent): void {
     const { type, ...fields } = event;

@@ -1,5 +1,6 @@
 /** `hearsay up`: runs a whole network on this machine, and prints a summary at the end. */
 
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { classicPeerDefaults } from "../../../core/classic.js";
 import type { Endpoint } from "../../../http/server.js";
@@ -10,7 +11,7 @@ import type { NetworkEvent } from "../../../local-network/events.js";
 import { LocalNetwork, type NetworkDialect } from "../../../local-network/local-network.js";
 import { Publisher } from "../../../local-network/publisher.js";
 import { now } from "../../../net/platform/clock.js";
-import { counted } from "../../../observe/format.js";
+import { counted, printable } from "../../../observe/format.js";
 import { exitFailed, exitFine } from "../../exit-codes.js";
 import { Failure, usageFailure } from "../../failure.js";
 import { type EndpointSettings, endpointSettings, type HttpOptions, openEndpoint } from "../../options/http-options.js";
@@ -85,6 +86,7 @@ async function runNetwork(
   const { seeds, peers, basePort, dialect, logDir, randomSeed } = options;
   const { messages = options.demo && options.for === undefined ? Number.POSITIVE_INFINITY : defaultMessages } = options;
   reporter.starting(seeds, peers);
+  if (logDir !== undefined) reporter.logs(logFilesText(logDir));
   const network = await LocalNetwork.start({
     seeds,
     peers,
@@ -138,6 +140,10 @@ async function runNetwork(
     await endpoint?.close();
     await network.close();
   }
+}
+
+function logFilesText(folder: string): string {
+  return printable(`${join(folder, "seedlog_<port>.txt")} and ${join(folder, "peerlog_<port>.txt")}`);
 }
 
 /** Only the demo needs the code of queues, so it is loaded here. */

@@ -26,6 +26,8 @@ export interface ViewState {
   readonly url?: string | undefined;
   /** The ports for Redis clients, by peer. */
   readonly redisPorts?: readonly (readonly [peer: string, port: number])[] | undefined;
+  /** Where the log files are. Undefined without any. */
+  readonly logs?: string | undefined;
   readonly upMs: number;
   /** Time left of `--for`. Undefined without it. */
   readonly leftMs: number | undefined;
@@ -64,7 +66,8 @@ export function renderView(state: ViewState, size: Size, colors: Colors): string
   const spacer = size.rows >= spacedRowsMin ? [""] : [];
   const ports = state.redisPorts?.map(([peer, port]) => `${peer} ${port}`).join("  ");
   const redis = ports ? [line([["redis-cli -p", colors.bold], `  ${ports}`], columns)] : [];
-  const head = [headLine(state, columns, colors), seedsLine(state, columns, colors), ...redis, ...spacer];
+  const logs = state.logs === undefined ? [] : [line([["logs", colors.bold], ` ${state.logs}`], columns)];
+  const head = [headLine(state, columns, colors), seedsLine(state, columns, colors), ...logs, ...redis, ...spacer];
   const foot = [...spacer, totalsLine(state, columns, colors)];
   if (state.footer !== undefined) foot.push(footerLine(state.footer, columns, colors));
   const rowsLeft = Math.max(0, height - head.length - foot.length - spacer.length - 1);
