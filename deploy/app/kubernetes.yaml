@@ -31,7 +31,8 @@ metadata:
   name: shop
   labels: { app: shop }
 spec:
-  # Each pod is a replica of every queue, and a job needs two of them. Never autoscale this: four can split a queue.
+  # Each pod is a replica of every queue, and a job needs two of them.
+  # Never autoscale this: scaling down can remove the majority.
   replicas: 3
   serviceName: shop-peers
   # Otherwise the second pod would wait for the first, which is not ready alone.

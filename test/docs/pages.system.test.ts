@@ -30,13 +30,17 @@ afterAll(() => rmSync(folder, { recursive: true }));
 /** Runs a program as a reader would: with the page's command, or else JavaScript in plain Node.js, and TypeScript with tsx. */
 async function outputOf(code: string, language: string, command?: string): Promise<string> {
   const words = (command ?? (language === "ts" ? "node --import tsx program.mts" : "node program.mjs")).split(" ");
-  const variables = Object.fromEntries(words.slice(0, words.indexOf("node")).map((word) => word.split("=")));
   const args = words.slice(words.indexOf("node") + 1);
   // Programs may create a data directory.
   const cwd = mkdtempSync(resolve(folder, "program-"));
   writeFileSync(join(cwd, args.at(-1)!), code);
-  const env = { ...process.env, ...variables };
-  const { stdout } = await run(process.execPath, args, { cwd, env, timeout: patienceMs });
+  const variables = words.slice(0, words.indexOf("node")).map((word) => word.replaceAll('"', "").split("="));
+  const env = {
+    ...process.env,
+    ...Object.fromEntries(variables.map(([name, value]) => [name, value!.replace("$PWD", cwd)])),
+  };
+  const { stdout, stderr } = await run(process.execPath, args, { cwd, env, timeout: patienceMs });
+  expect(stderr, "an example must not warn of its own setup").not.toContain("data directory");
   // Pages leave out the summary of `node:test`. A failed test still sets the exit code.
   return stdout.replace(/^ℹ .*\n/gm, "");
 }
@@ -91,12 +95,17 @@ test("the route of the Next.js recipe keeps its peer when it is loaded again, an
     }
     process.exit();`,
   );
-  const { stdout } = await run(process.execPath, ["--import", "tsx", "server.mts"], { cwd, timeout: patienceMs });
+  const [, directory] = /^export HEARSAY_DATA_DIR="\$PWD(\S+)"/m.exec(recipe)!;
+  const options = { cwd, env: { ...process.env, HEARSAY_DATA_DIR: join(cwd, directory!) } };
+  const { stdout } = await run(process.execPath, ["--import", "tsx", "server.mts"], {
+    ...options,
+    timeout: patienceMs,
+  });
   // A job's ID begins with the ID of the peer that has added it.
   const [first, second] = stdout.match(/^[0-9a-f]{32}/gm)!;
   expect(second).toBe(first);
 
-  const child = spawn(process.execPath, ["--import", "tsx", "worker.mts"], { cwd });
+  const child = spawn(process.execPath, ["--import", "tsx", "worker.mts"], options);
   onTestFinished(() => void child.kill("SIGKILL"));
   let printed = "";
   child.stdout.on("data", (piece) => {

@@ -22,16 +22,22 @@ function blocksOf(page: string, language: string): string[] {
   );
 }
 
+/** The variables that shell commands set when they run in `cwd`. */
+function variablesOf(commands: string, cwd: string): Record<string, string> {
+  const pairs = [...commands.matchAll(/(\w+)="?([^\s"]+)/g)];
+  return Object.fromEntries(pairs.map(([, name, value]) => [name, value!.replace("$PWD", cwd)]));
+}
+
 const gettingStarted = readFileSync("docs/start.md", "utf8");
 const redisGuide = readFileSync("docs/guides/migrating-from-redis.md", "utf8");
 const [glance] = blocksOf(readme, "js");
 const [shop] = blocksOf(gettingStarted, "js");
-const [, network] = /^HEARSAY_NETWORK=(\S+) node shop\.mjs$/m.exec(gettingStarted)!;
+const [firstStart] = /^.* node shop\.mjs$/m.exec(gettingStarted)!;
 const [listen, tell] = blocksOf(readFileSync("docs/operate/network.md", "utf8"), "js");
 const [, service] = blocksOf(redisGuide, "js");
 const [calls] = blocksOf(readFileSync("docs/guarantees.md", "utf8"), "js");
 
-describe("in the project that the README's first commands create", () => {
+describe("in the project that the README's commands create", () => {
   let folder: string;
   let cwd: string;
 
@@ -42,7 +48,9 @@ describe("in the project that the README's first commands create", () => {
     const clone = join(folder, "clone");
     cpSync("lib", join(clone, "lib"), { recursive: true });
     writeFileSync(join(clone, "package.json"), JSON.stringify(manifest));
-    const lines = blocksOf(readme, "sh")[0]!.replace(/^npm ci && /, "");
+    const lines = blocksOf(readme, "sh")
+      .find((block) => block.includes("npm pack"))!
+      .replace(/^npm ci && /, "");
     const env = { ...process.env, npm_config_prefer_offline: "true", npm_config_audit: "false" };
     await run("sh", ["-ec", lines], { cwd: clone, env });
   });
@@ -61,10 +69,14 @@ describe("in the project that the README's first commands create", () => {
     const child = spawn(process.execPath, [join(cwd, name)], { cwd: workingDirectory, env });
     onTestFinished(() => void child.kill("SIGKILL"));
     let printed = "";
+    let complaints = "";
     child.stdout.on("data", (piece) => {
       printed += String(piece);
     });
-    return { child, printed: () => printed };
+    child.stderr.on("data", (piece) => {
+      complaints += String(piece);
+    });
+    return { child, printed: () => printed, complaints: () => complaints };
   }
 
   async function outputOf(name: string): Promise<string> {
@@ -74,16 +86,21 @@ describe("in the project that the README's first commands create", () => {
   test("the first example and the example with requests and jobs each run on their own", async () => {
     await savePrograms();
     writeFileSync(join(cwd, "app.js"), glance!);
-    expect(await outputOf("app.js")).toBe("new order: tea\nreceipt: tea costs 3\n");
+    const command = blocksOf(readme, "sh").find((block) => block.endsWith("node app.js\n"))!;
+    expect(await run("sh", ["-ec", command], { cwd, timeout: patienceMs })).toEqual({
+      stdout: "new order: tea\nreceipt: tea costs 3\n",
+      stderr: "",
+    });
     expect(await outputOf("calls.mjs")).toBe("tea\ntea costs 3\nmail sent to ann\n");
   });
 
   async function openShop(variables: NodeJS.ProcessEnv, workingDirectory = cwd) {
-    const { child, printed } = start("shop.mjs", variables, workingDirectory);
+    const { child, printed, complaints } = start("shop.mjs", variables, workingDirectory);
     await expect.poll(printed).toContain("open on port");
     return {
       child,
       printed,
+      complaints,
       async order(item: string): Promise<string> {
         return (await fetch(`http://127.0.0.1:${variables.PORT}/${item}`, { method: "POST" })).text();
       },
@@ -96,10 +113,11 @@ describe("in the project that the README's first commands create", () => {
 
   test("the quick start's shop runs as one process, and prints what the page says", async () => {
     const port = String(await savePrograms());
-    const { order, printed, stop } = await openShop({ HEARSAY_NETWORK: network, PORT: port });
+    const { order, printed, complaints, stop } = await openShop({ ...variablesOf(firstStart, cwd), PORT: port });
     expect(await order("tea")).toBe("tea for 3\n");
     await expect.poll(printed).toBe(blocksOf(gettingStarted, "text")[0]!.replace("3000", port));
     await stop();
+    expect(complaints()).toBe("");
   });
 
   test("three shops take orders during a rolling restart, and send each receipt once", async () => {
@@ -111,7 +129,7 @@ describe("in the project that the README's first commands create", () => {
       .replace(/\d{4}/g, (port) => String(ports[shown.indexOf(port)]))
       .trim()
       .split("\n")
-      .map((line) => Object.fromEntries([...line.matchAll(/(\w+)=(\S+)/g)].map(([, name, value]) => [name, value])));
+      .map((line) => variablesOf(line, cwd));
     const shops = await Promise.all(own.map((variables) => openShop(variables)));
     await shops[0]!.order("tea");
     for (const { printed } of shops) await expect.poll(printed).toContain("ordered: tea for 3\n");
@@ -129,7 +147,7 @@ describe("in the project that the README's first commands create", () => {
     await savePrograms();
     const [shopPorts, peerPorts] = [await freePorts(3), await freePorts(3)];
     const machines = shopPorts.map(() => tempFolder());
-    const alone = await openShop({ HEARSAY_NETWORK: network, PORT: String(shopPorts[0]) }, machines[0]);
+    const alone = await openShop({ ...variablesOf(firstStart, machines[0]!), PORT: String(shopPorts[0]) }, machines[0]);
     await alone.order("tea");
     await alone.stop();
 
@@ -141,8 +159,7 @@ describe("in the project that the README's first commands create", () => {
         const lines = launch!
           .replace(/10\.0\.0\.(\d):7946/g, (_, host) => `127.0.0.1:${peerPorts[host - 1]}`)
           .replace("7946-7955", `127.0.0.1:${peerPorts[index]}`);
-        const exported = [...lines.matchAll(/^export (\w+)=(\S+)/gm)].map(([, name, value]) => [name, value]);
-        return openShop({ ...Object.fromEntries(exported), PORT: String(shopPorts[index]) }, machine);
+        return openShop({ ...variablesOf(lines, machine), PORT: String(shopPorts[index]) }, machine);
       }),
     );
     const receipts = () => [alone, ...shops].flatMap(({ printed }) => printed().match(/(?<=^receipt: )\w+/gm) ?? []);

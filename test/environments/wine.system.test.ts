@@ -103,8 +103,10 @@ describe.skipIf(!node)("under Wine", () => {
   }
 
   test("the README's example runs, and so do requests and jobs", async () => {
-    expect(await outputOf(programOf("README.md", "new order:"))).toContain("created the data directory");
-    expect(await outputOf(programOf("README.md", "new order:"))).toBe("new order: tea\nreceipt: tea costs 3\n");
+    writeFileSync(join(options.cwd, "data.env"), "HEARSAY_DATA_DIR=data\n");
+    const example = ["--env-file=data.env", programOf("README.md", "new order:")];
+    expect(await outputOf(...example)).toContain("created the data directory");
+    expect(await outputOf(...example)).toBe("new order: tea\nreceipt: tea costs 3\n");
     expect(await outputOf(programOf("docs/guarantees.md", '"price"'))).toBe("tea\ntea costs 3\nmail sent to ann\n");
   });
 
