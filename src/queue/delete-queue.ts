@@ -4,9 +4,9 @@ import { checkNames } from "../api/options/option-names.js";
 import type { Peer } from "../api/peer.js";
 import { abortable } from "../api/scheduling/waiting.js";
 import type { Endpoint } from "./endpoint.js";
-import { Requests } from "./host/requests.js";
 import { registryOf } from "./local-queues.js";
 import { checkName, optionsOf, waitMsOf } from "./options.js";
+import { Requests } from "./storage-requests.js";
 import type { Queue, QueueCallOptions, QueueStatus } from "./types.js";
 import { visitQueue } from "./visit-queue.js";
 

@@ -3,8 +3,8 @@
  * by itself, and sends nothing.
  */
 import type { Group } from "./group/group.js";
-import { isBullmqName } from "./host/requests.js";
 import type { EventLog } from "./model/event-log.js";
+import { isBullmqName } from "./storage-requests.js";
 
 /**
  * Events expire after this time without a listener. It is well above the ten minutes for which a leader keeps logging

@@ -11,7 +11,6 @@ import { extraRunOf } from "./client/extra-run.js";
 import { readLog, readSchedules, type Send, sweep } from "./client/paging.js";
 import { deliverTo } from "./client/queue-events.js";
 import type { Endpoint } from "./endpoint.js";
-import type { ReplicaHold } from "./host/replica-slot.js";
 import { attributeRecords } from "./model/attributes.js";
 import { durationMaxMs, type EntryRecord, type JobRecord, type StateRecord } from "./model/records.js";
 import type { ScheduleEntry } from "./model/schedule-entry.js";
@@ -30,6 +29,7 @@ import {
 } from "./options.js";
 import type { Cursor, FailedCursor, OfJob } from "./protocol/commands.js";
 import { recoverKey } from "./recover-queue.js";
+import type { ReplicaHold } from "./replica-slot.js";
 import { checkedScheduleName, checkedSettings, timingOf } from "./stored-options.js";
 import type {
   AddOptions,

@@ -50,7 +50,6 @@ export {
 } from "./health/troubles.js";
 export { DirectoryStorage } from "./host/directory-storage.js";
 export { storeForFactory } from "./host/factory-storage.js";
-export { isBullmqName, Requests } from "./host/requests.js";
 export { type StoragePolicy, StoredQueues } from "./host/stored-queues.js";
 export { localQueues, noteWorker, registryOf } from "./local-queues.js";
 export { type Activity, type ActivitySample, activitySteps, activityStepsMs, thinned } from "./model/activity.js";
@@ -113,6 +112,7 @@ export {
   type Selection,
 } from "./protocol/commands.js";
 export { nextDueAt } from "./schedules/timing.js";
+export { isBullmqName, Requests } from "./storage-requests.js";
 export { checkedScheduleName, checkedSettings, timingOf } from "./stored-options.js";
 export { listQueuesWithin, visitQueue, withVisitor } from "./visit-queue.js";
 export type { Claims, Grant } from "./worker/claims.js";

@@ -10,8 +10,8 @@ import { memoryFile } from "./file/memory-file.js";
 import { memberOf, queuePrefix } from "./group/members.js";
 import { QueueHandle } from "./handle.js";
 import { DirectoryStorage } from "./host/directory-storage.js";
-import { Requests } from "./host/requests.js";
 import { checkName, defaultsOf, replicaSettingsOf } from "./options.js";
+import { Requests } from "./storage-requests.js";
 import type { Queue, QueueCallOptions, QueueListing, QueueOptions, QueueStorage } from "./types.js";
 
 /** A message needs this much for its head and a page of records. */

@@ -1,8 +1,8 @@
 /** A draining factory leaves its queues with factories that may be its successors, and those don't serve them. */
 import { expect, test } from "vitest";
 import { extensionKey } from "../../src/api/extension.js";
-import { Requests } from "../../src/queue/host/requests.js";
 import { completionsMaxAgeMs } from "../../src/queue/model/store.js";
+import { Requests } from "../../src/queue/storage-requests.js";
 import { serviceWorld } from "./services.js";
 import { jobsOf } from "./virtual-world.js";
 

@@ -2,8 +2,8 @@
 import { extensionKey } from "../../src/api/extension.js";
 import { memoryFile } from "../../src/queue/file/memory-file.js";
 import { storeForFactory } from "../../src/queue/host/factory-storage.js";
-import type { ReplicaOptions } from "../../src/queue/host/requests.js";
 import { localQueues, openQueue } from "../../src/queue/index.js";
+import type { ReplicaOptions } from "../../src/queue/storage-requests.js";
 import { virtualWorld } from "./virtual-world.js";
 
 /** A factory's `dataDir` is on the real disk, so its storage is started by hand, with a virtual one. */

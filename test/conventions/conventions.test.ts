@@ -39,3 +39,16 @@ test.each(["package-lock.json", "tools/site/package-lock.json"])(
     expect(readFileSync(path, "utf8").match(/"resolved": .*/g)).toBeNull();
   },
 );
+
+test("src/queue/internal.ts exports only what other folders of src/ import from it", () => {
+  const namesIn = (text: string, from: string): string[] =>
+    [...text.matchAll(new RegExp(`\\{([^}]*)\\} from "${from}"`, "g"))].flatMap(([, list]) =>
+      [...list!.matchAll(/(?:^|,)\s*(?:type )?(\w+)/g)].map(([, name]) => name!),
+    );
+  const imported = readdirSync("src", { recursive: true, encoding: "utf8" })
+    .filter((path) => path.endsWith(".ts"))
+    .flatMap((path) => namesIn(readFileSync(`src/${path}`, "utf8"), '[^"]*/queue/internal\\.js'));
+  const exported = namesIn(readFileSync("src/queue/internal.ts", "utf8"), '[^"]*');
+  expect(exported).toContain("Transfer");
+  expect(exported.filter((name) => !imported.includes(name))).toEqual([]);
+});

@@ -31,6 +31,8 @@ const refused: readonly Planted[] = [
   ["src/queue/replication/up.ts", 'import "../leader/x.js";', "plugin"],
   ["src/queue/leader/commands/beside.ts", 'import "../../worker/x.js";', "plugin"],
   ["src/queue/client/owner.ts", 'import "../endpoint.js";', "plugin"],
+  ["src/queue/endpoint.ts", 'import "./host/x.js";', "plugin"],
+  ["src/queue/event-expiry.ts", 'export type { X } from "./host/x.js";', "plugin"],
   ["tools/lab/experiments/sockets.ts", 'import "../../../src/net/x.js";', "plugin"],
   ["web/graph/page.ts", 'import "../dashboard/x.js";', "plugin"],
   ["web/dashboard/core.ts", 'import "../../src/core/x.js";', "plugin"],
@@ -52,6 +54,7 @@ const accepted = {
   "src/core/timing/fine.ts": "if (load.isOverloaded) wait();",
   "src/core/plumtree/fine.ts": 'import "../links/x.js";\nimport "../random.js";\nimport "./x.js";',
   "src/queue/leader/commands/fine.ts": 'import "../../replication/x.js";\nimport "../../types.js";\nimport "../x.js";',
+  "src/queue/open-queue.ts": 'import "./host/x.js";',
   "src/net/security/fine.ts": 'import "node:tls";\nimport "../../wire/x.js";\nimport "../x.js";\nDate.now();',
   "web/dashboard/fine.ts": 'import type { X } from "../../src/http/schemas.js";\nexport type Y = X;',
 };

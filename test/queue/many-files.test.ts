@@ -3,10 +3,10 @@ import { expect, test } from "vitest";
 import { asFileBytes } from "../../src/queue/file/file-bytes.js";
 import { inTurn } from "../../src/queue/file/read-turns.js";
 import { SharedSlack } from "../../src/queue/file/slack.js";
-import { Requests } from "../../src/queue/host/requests.js";
 import { StoredQueues } from "../../src/queue/host/stored-queues.js";
 import { openQueue } from "../../src/queue/index.js";
 import { HeapShare } from "../../src/queue/model/heap-share.js";
+import { Requests } from "../../src/queue/storage-requests.js";
 import { hooksOf, listed, numbers, queueWorld, sleep, TestDisk } from "./world.js";
 
 /** A process that finds these files, each of which takes a while to read. */

@@ -10,9 +10,15 @@ import type { Standing } from "../group/members.js";
 import { registryOf } from "../local-queues.js";
 import { HeapShare } from "../model/heap-share.js";
 import { defaultLimits } from "../options.js";
+import {
+  mergedOptions,
+  type ProcessTraits,
+  type Published,
+  type ReplicaOptions,
+  Requests,
+} from "../storage-requests.js";
 import { DirectoryCopies } from "./directory-copies.js";
 import { Holder } from "./holder.js";
-import { mergedOptions, type ProcessTraits, type Published, type ReplicaOptions, Requests } from "./requests.js";
 import { awaitSeat } from "./seat-wait.js";
 import { type Interest, needsReplicas, type QueueFacts, type StoragePolicy, StoredQueues } from "./stored-queues.js";
 

@@ -15,10 +15,10 @@ import { Condition } from "../group/condition.js";
 import { containsAll, type History } from "../model/history.js";
 import type { TermSpan } from "../model/records.js";
 import { checkName } from "../options.js";
+import { isBullmqName, type PublishedFactory } from "../storage-requests.js";
 import { answerFactories, askFactory, type CopyReply, type CopyRequest, copyStepMs } from "./copy-messages.js";
 import { IncomingFile, type Offer, sendFile } from "./copy-transfer.js";
 import { Obliterations } from "./obliterations.js";
-import { isBullmqName, type PublishedFactory } from "./requests.js";
 import type { StorageContext, StoredQueue } from "./stored-queue.js";
 import type { ClosedFiles, StoredQueues } from "./stored-queues.js";
 

@@ -9,9 +9,9 @@ import { inUseMessage, type QueueFolder, type StoredFile } from "../file/queue-f
 import type { Standing } from "../group/members.js";
 import { HeapShare } from "../model/heap-share.js";
 import { checkName, type ReplicaSettings, replicaSettingsOf, sharedLimitsOf } from "../options.js";
+import type { HostedReplica, ReplicaHold } from "../replica-slot.js";
+import type { ReplicaOptions, Requests } from "../storage-requests.js";
 import type { Obliterations } from "./obliterations.js";
-import type { HostedReplica, ReplicaHold } from "./replica-slot.js";
-import type { ReplicaOptions, Requests } from "./requests.js";
 
 /**
  * The backoff after a file could not be opened. The file may be large, and stays unusable until an operator repairs it.

@@ -5,9 +5,9 @@ import { isBinding } from "../consensus/voter-list.js";
 import type { Standing } from "../group/members.js";
 import { deletionOf } from "../model/deletion.js";
 import type { History } from "../model/history.js";
+import type { HostedReplica } from "../replica-slot.js";
+import type { Published, QueueRequest, ReplicaOptions } from "../storage-requests.js";
 import { Obliterations } from "./obliterations.js";
-import type { HostedReplica } from "./replica-slot.js";
-import type { Published, QueueRequest, ReplicaOptions } from "./requests.js";
 import { type StorageContext, StoredQueue } from "./stored-queue.js";
 
 /** Within this time, the other replicas get the last changes, and see what this process has published. */

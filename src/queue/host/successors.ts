@@ -5,10 +5,10 @@
  */
 import { hasContent, isNeeded, storeOf, withClosedFile } from "../file/closed-file.js";
 import { inUseMessage, type QueueFolder } from "../file/queue-folder.js";
+import { isBullmqName, type PublishedFactory } from "../storage-requests.js";
 import { type CopyReply, copyStepMs, noAnswer } from "./copy-messages.js";
 import type { DormantCopies } from "./dormant-copies.js";
 import { type Kinship, kinshipOf } from "./kinship.js";
-import { isBullmqName, type PublishedFactory } from "./requests.js";
 import type { StorageContext } from "./stored-queue.js";
 import type { StoredQueues } from "./stored-queues.js";
 

@@ -1,12 +1,12 @@
 /** A process has at most one replica of a queue, although a handle, a data directory and a factory may each want one. */
-import { HearsayError } from "../../api/errors.js";
-import type { Peer } from "../../api/peer.js";
-import { placeOf } from "../file/locked-storage.js";
-import type { StoredFile } from "../file/queue-folder.js";
-import type { Group } from "../group/group.js";
-import type { ReplicaSettings } from "../options.js";
-import { Replica } from "../replica.js";
-import type { Totals } from "../replication/term.js";
+import { HearsayError } from "../api/errors.js";
+import type { Peer } from "../api/peer.js";
+import { placeOf } from "./file/locked-storage.js";
+import type { StoredFile } from "./file/queue-folder.js";
+import type { Group } from "./group/group.js";
+import type { ReplicaSettings } from "./options.js";
+import { Replica } from "./replica.js";
+import type { Totals } from "./replication/term.js";
 
 /** A replica as others see it. Only its slot may open or end it. */
 export type HostedReplica = Omit<Replica, "open" | "end">;

@@ -1,8 +1,8 @@
 /** Reports a drain that stops a queue for the processes that keep running. They would only see their calls time out. */
-import type { Group } from "../group/group.js";
-import { shellWord } from "../model/shell-word.js";
+import type { Group } from "./group/group.js";
+import { shellWord } from "./model/shell-word.js";
 import type { HostedReplica } from "./replica-slot.js";
-import type { Requests } from "./requests.js";
+import type { Requests } from "./storage-requests.js";
 
 /** Emits `storage` if a voter has drained, the majority leaves with it, and another process has the queue open. */
 export function reportLostMajority(replica: HostedReplica, group: Group, requests: Requests, peerId: string): void {

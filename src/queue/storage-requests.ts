@@ -3,16 +3,15 @@
  * directories, and BullMQ's factories with `store: true`. Their own code may never open a queue that needs their copy.
  */
 
-import { processName } from "../../api/data-directory.js";
-import type { ExtensionHooks } from "../../api/extension.js";
-import type { Change } from "../../api/maps/changes.js";
-import type { Presence, Present } from "../../api/maps/shared-maps.js";
-import { json } from "../../api/messages/payload.js";
-import type { Peer } from "../../api/peer.js";
-import type { Writable } from "../../core/writable.js";
-import { repeatDelayMs } from "../group/condition.js";
-import type { QueueOptions } from "../types.js";
-import type { Named } from "./kinship.js";
+import { processName } from "../api/data-directory.js";
+import type { ExtensionHooks } from "../api/extension.js";
+import type { Change } from "../api/maps/changes.js";
+import type { Presence, Present } from "../api/maps/shared-maps.js";
+import { json } from "../api/messages/payload.js";
+import type { Peer } from "../api/peer.js";
+import type { Writable } from "../core/writable.js";
+import { repeatDelayMs } from "./group/condition.js";
+import type { QueueOptions } from "./types.js";
 
 const listName = "\u0001hearsay/storage";
 const processKey = "process";
@@ -72,7 +71,9 @@ export interface ProcessTraits {
 }
 
 /** What a factory that stores jobs says about itself. Releases before 0.9 say nothing. */
-export interface FactoryTraits extends Named {
+export interface FactoryTraits {
+  /** The services that it belongs to. */
+  readonly services?: readonly string[] | undefined;
   /** Counts the factories of its peer from 1. */
   readonly number: number;
   readonly hasFiles: boolean;
