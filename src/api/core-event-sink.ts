@@ -11,6 +11,7 @@ import { isPart, type MultipartAssembler } from "./outbound/multipart.js";
 import type { Publications } from "./outbound/publications.js";
 import type { Unicast, UnicastEvent } from "./outbound/unicast.js";
 import type { Schedule } from "./scheduling/schedule.js";
+import type { InternalCalls } from "./short-path/internal-calls.js";
 import type { SubscriptionIndex } from "./subscribe/subscription-index.js";
 
 const memberEvents: ReadonlySet<string> = new Set(["joined", "join", "update", "alive", "dead", "leave"]);
@@ -32,6 +33,7 @@ export interface EventConsumers {
   readonly maps: SharedMaps;
   readonly server: Server;
   readonly caller: Caller;
+  readonly internalCalls: InternalCalls;
   onMembersChange(): void;
   emit(event: ApplicationEvent): void;
 }
@@ -87,7 +89,10 @@ export class CoreEventSink {
     if (event.type === "dead" || event.type === "leave") {
       const { id, epoch } = event.peer;
       if (id !== undefined)
-        this.#services.schedule.soon(() => this.#services.server.peerEnded(id, epoch, event.type === "leave"));
+        this.#services.schedule.soon(() => {
+          this.#services.server.peerEnded(id, epoch, event.type === "leave");
+          this.#services.internalCalls.peerEnded({ id, epoch }, event.type === "leave");
+        });
     }
     if (memberEvents.has(event.type)) this.#services.onMembersChange();
     this.#services.emit(event);

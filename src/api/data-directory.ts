@@ -34,6 +34,24 @@ export interface ProcessListener {
   onClose(hasEnded: boolean): void;
 }
 
+/** A stream of bytes between the holder and another process, which carries the short path. */
+export interface Pipe {
+  /** The bytes that were written, and that the kernel has no space for yet. {@link close} drops them. */
+  readonly unsentBytes: number;
+  write(bytes: Uint8Array): void;
+  close(): void;
+}
+
+/** Receives the events of a {@link Pipe}. */
+export interface PipeListener {
+  /** The memory of the bytes is not reused. */
+  onBytes(bytes: Buffer): void;
+  onClose(): void;
+}
+
+/** Takes over a new pipe. */
+export type PipeTaker = (pipe: Pipe) => PipeListener;
+
 /** One process's use of a data directory. Methods throw the errors of the file system. */
 export interface DataDirectory {
   readonly path: string;
@@ -67,7 +85,13 @@ export interface DataDirectory {
   /** The processes that are currently requesting the lock from this one. */
   readonly askers: readonly string[];
   onAsk(listener: () => void): void;
-  /** Ends the connections of the other processes, so that they read the lock again. */
+  /** Connects to the holder. If that fails, `take` is not called, or its pipe closes. The first byte must be 0. */
+  openPipe(holder: string, take: PipeTaker): void;
+  /** Accepts the pipes of other processes while this one is the holder. They stay open when the lock moves on. */
+  onPipe(take: PipeTaker): void;
+  /** A text that no other process can guess. */
+  newTicket(): string;
+  /** Ends the connections of the other processes, apart from their pipes, so that they read the lock again. */
   disconnectAll(): void;
   /** Lists this process again if the directory was deleted, without waiting for the next check. Never rejects. */
   restore(): Promise<void>;

@@ -2,7 +2,6 @@
 
 import type { PeerId } from "../core/model/identity.js";
 import type { PeerState } from "../core/model/record.js";
-import type { QuestionHandler } from "./calls/inbound-call.js";
 import type { DataDirectory } from "./data-directory.js";
 import type { AttemptFailedEvent } from "./events/attempt-failed-event.js";
 import type { HandlerErrorEvent } from "./events/call-events.js";
@@ -13,6 +12,7 @@ import type { Interceptors } from "./interceptors.js";
 import type { Bytes } from "./messages/payload.js";
 import type { PeerServices } from "./peer-services.js";
 import type { Schedule } from "./scheduling/schedule.js";
+import type { InternalResponder } from "./short-path/internal-calls.js";
 
 /** The key of a peer's `ExtensionHooks`. It uses `Symbol.for`, because an extension may be bundled separately. */
 export const extensionKey: unique symbol = Symbol.for("hearsay.extension");
@@ -82,17 +82,18 @@ export class ExtensionHooks {
   }
 
   /** Like `Peer.answer`, but hidden from interceptors and from the topic table. */
-  answer(topic: string, responder: QuestionHandler): () => void {
-    return this.#services.server.answer(topic, responder, "internal");
+  answer(topic: string, responder: InternalResponder): () => void {
+    return this.#services.internalCalls.answer(topic, responder);
   }
 
-  /** Asks one peer, hidden from interceptors. The payload is not copied. @returns undefined if there is no answer */
+  /**
+   * Asks one peer, hidden from interceptors. The payload is not copied. The call keeps no order with other calls, with
+   * messages or with gossip.
+   *
+   * @returns undefined if there is no answer
+   */
   ask(to: string, topic: string, payload: Uint8Array, timeoutMs: number): Promise<Bytes | undefined> {
-    return new Promise((resolve) => {
-      if (this.schedule.isEnded) return resolve(undefined);
-      const asked = { group: ExtensionHooks, answered: resolve, missing: () => resolve(undefined) };
-      this.#services.unicast.question(to as PeerId, "none", { topic, payload, note: undefined }, timeoutMs, asked);
-    });
+    return new Promise((resolve) => this.#services.internalCalls.ask(to as PeerId, topic, payload, timeoutMs, resolve));
   }
 
   /**

@@ -5,6 +5,7 @@ import type { PeerId } from "../core/model/identity.js";
 import { Caller } from "./calls/caller.js";
 import { Server } from "./calls/server.js";
 import { CoreEventSink } from "./core-event-sink.js";
+import type { DataDirectory } from "./data-directory.js";
 import { closedError } from "./errors.js";
 import type { HandlerErrorEvent, NoWorkerEvent } from "./events/call-events.js";
 import { Emitter } from "./events/emitter.js";
@@ -21,6 +22,7 @@ import { Sender, type UnsentEvent } from "./outbound/sender.js";
 import { Unicast } from "./outbound/unicast.js";
 import type { PeerRunner } from "./runner.js";
 import { Schedule } from "./scheduling/schedule.js";
+import { InternalCalls } from "./short-path/internal-calls.js";
 import { DrainHooks } from "./shutdown/drain-hooks.js";
 import { Listeners } from "./subscribe/listeners.js";
 import { LiveSubscription, type SubscriptionRequest } from "./subscribe/subscription.js";
@@ -55,11 +57,12 @@ export class PeerServices {
   /** Receives the core's effects. */
   readonly sink: CoreEventSink = new CoreEventSink(this);
   /**
-   * These three are created by {@link start}. `server` handles inbound requests and jobs, and `caller` outbound ones.
+   * These four are created by {@link start}. `server` handles inbound requests and jobs, and `caller` outbound ones.
    */
   sender!: Sender;
   server!: Server;
   caller!: Caller;
+  internalCalls!: InternalCalls;
   /** Prints a warning. The runtime replaces this default. */
   warn: (message: string) => void = () => {};
   /** Logs what a slow operation, such as a drain, is waiting for. Unlike `warn`, it is silent without a logger. */
@@ -72,7 +75,7 @@ export class PeerServices {
   }
 
   /** Connects the services to the core, and creates those that need it. */
-  start(runner: PeerRunner, id: PeerId, maxPayloadBytes: number): void {
+  start(runner: PeerRunner, id: PeerId, maxPayloadBytes: number, directory?: DataDirectory): void {
     const { schedule, unicast, interceptors, counts, handlerWarnings } = this;
     const report = (event: HandlerErrorEvent | NoWorkerEvent): void =>
       this.emit(event.type === "no-worker" ? this.queueHints.explain(event) : event);
@@ -88,7 +91,9 @@ export class PeerServices {
       subscribes: (topic) => this.inOrder.isWanted(topic) || this.inAnyOrder.isWanted(topic),
       topics: () => this.topics(),
       credit: (from, credit) => this.caller.credit(from, credit),
+      takeDiverted: (answer) => this.internalCalls.takeDiverted(answer),
     });
+    this.internalCalls = new InternalCalls(this, directory);
     this.caller = new Caller(context, this.server);
     table.onChange((isOfPeers) => this.caller.providers.invalidate(isOfPeers));
   }
@@ -145,6 +150,7 @@ export class PeerServices {
     this.schedule.end(() => {
       this.publications.end();
       this.unicast.end();
+      this.internalCalls.end();
       this.caller.end();
       this.sender.end();
       this.server.runs.abortAll(closedError());

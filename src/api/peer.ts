@@ -150,7 +150,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
       candidates: () => this.#candidates(),
     });
     services.onMembersChange = () => this.#followers.invalidate();
-    services.start(runner, traits.id, traits.maxPayloadBytes);
+    services.start(runner, traits.id, traits.maxPayloadBytes, traits.dataDirectory);
   }
 
   /**

@@ -225,6 +225,12 @@ export class VirtualNetwork<Message> {
     this.#tcp.post(from, to, message);
   }
 
+  /** Draws how long bytes take that bypass the links, but not the partitions. Undefined while the path is cut. */
+  drawLatency(from: Address, to: Address): number | undefined {
+    const { now } = this.#tcp.queue;
+    return this.#paths.isOpen(from, to) ? this.#paths.arrival(now, from, to) - now : undefined;
+  }
+
   /** Whether the process at this address can't send at the moment. False if none listens there. */
   isBlocked(address: Address): boolean {
     return this.#tcp.listeners.get(address)?.blocked === true;

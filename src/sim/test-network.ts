@@ -257,7 +257,14 @@ export class TestNetwork implements AsyncDisposable {
     const self = { contact, epoch: this.now, network: networkName, tags, testsAddress };
     const onActivity = (): void => void this.#activity++;
     const user =
-      volume && new TestDirectoryUser(volume, self, { maxPauseMs, service, isObserver: options.observer }, onActivity);
+      volume &&
+      new TestDirectoryUser(
+        this.#network,
+        volume,
+        self,
+        { maxPauseMs, service, isObserver: options.observer },
+        onActivity,
+      );
     const peers = hasContacts && this.#seeds.length === 0 ? this.#joinAddresses() : [];
     const virtual: VirtualPeer = new VirtualPeer(this.#network, {
       self,

@@ -5,6 +5,9 @@ import { json } from "../messages/payload.js";
 /** Never routed to the application's responders. */
 export const controlTopic = "hearsay/calls";
 
+/** The topic of a request that carries an answer which the short path could not. */
+export const divertedTopic = "\u0001hearsay/short-path/answer";
+
 /** The failure that answers a credit for a stream that the responder no longer has. All releases send this text. */
 export const streamEnded = "its stream has ended";
 

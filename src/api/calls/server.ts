@@ -20,6 +20,7 @@ import {
   type Credit,
   contentOf,
   controlTopic,
+  divertedTopic,
   type OfferList,
   readControl,
 } from "./control.js";
@@ -37,6 +38,8 @@ export interface ServerSources extends CallContext {
   topics(): TopicState[];
   /** A worker gives this peer a credit. @returns the number of jobs that still wait for that worker */
   credit(from: InboundCall, credit: Credit): number;
+  /** An answer to a call of this peer, which the short path could not carry. It is taken in every phase. */
+  takeDiverted(answer: InboundCall): void;
 }
 
 /** A request, or a callback that must run in order with the requests from the same peer. */
@@ -96,6 +99,10 @@ export class Server {
   /** Whether all callers have acknowledged {@link withdraw}, so that none of their calls is still in transit. */
   get isWithdrawalKnown(): boolean {
     return !this.#isPolling && this.#offers.areKnown((id) => this.#sources.table.needsDirectQuery(id));
+  }
+
+  get isClosing(): boolean {
+    return this.#phase === "closing";
   }
 
   /** Like `TopicSet.match`, for calls that this peer makes to itself. */
@@ -267,7 +274,10 @@ export class Server {
     const { topic, call, attempt } = request;
     const isAdmitted = this.#isAdmitted(request);
     if (topic === controlTopic) this.#control(request);
-    else if (!isAdmitted && call !== undefined) this.runs.refuse(request);
+    else if (topic === divertedTopic) {
+      this.#sources.takeDiverted(request);
+      this.#answer(request, null);
+    } else if (!isAdmitted && call !== undefined) this.runs.refuse(request);
     // Ignore an `ask`, whose caller gets `left` when this peer leaves. If it were refused now, the caller would still
     // see this peer as the owner of its keys, and ask again.
     else if (!isAdmitted && this.#phase === "closing") return;

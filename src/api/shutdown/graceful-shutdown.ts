@@ -109,15 +109,16 @@ export class GracefulShutdown {
 
   /** @param refuseCalls - is called when responders and listeners no longer need the peer */
   async close(refuseCalls: () => void): Promise<void> {
-    const { publications, server, maps, schedule, drainHooks } = this.#services;
+    const { publications, server, internalCalls, maps, schedule, drainHooks } = this.#services;
     const { closeHooks } = drainHooks;
     try {
       server.withdraw("closing");
-      const awaited = (): number => server.running - (drainHooks.phase === "finished" ? server.runs.unawaited : 0);
+      const running = (): number => server.running + internalCalls.running;
+      const awaited = (): number => running() - (drainHooks.phase === "finished" ? server.runs.unawaited : 0);
       if (awaited() > 0) await this.#waitUntil(() => awaited() === 0, stepTimeoutMs);
       // A responder with `awaitOnDrain: false` may itself have started the drain. Give it time to send its reply.
       if (drainHooks.phase === "finished" && server.runs.unawaited > 0) {
-        await this.#waitUntil(() => server.running === 0, stepTimeoutMs, stepTimeoutMs);
+        await this.#waitUntil(() => running() === 0, stepTimeoutMs, stepTimeoutMs);
       }
       this.#admitMessages(() => false);
       if (schedule.queue.isBehind) await this.#finishListeners();
@@ -223,10 +224,10 @@ export class GracefulShutdown {
 
   /** Number of unacknowledged messages and replies. As a side effect, it asks fan-out receivers to acknowledge. */
   get #unacked(): number {
-    const { publications, unicast, sender, schedule } = this.#services;
+    const { publications, unicast, internalCalls, sender, schedule } = this.#services;
     if (schedule.isEnded) return 0;
     const fanout = this.#runner.call((core, now) => core.fanout.drain(now));
-    return sender.waiting + publications.size + unicast.unacked + fanout;
+    return sender.waiting + publications.size + unicast.unacked + internalCalls.unsent + fanout;
   }
 
   /**

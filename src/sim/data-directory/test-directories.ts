@@ -2,12 +2,17 @@
 import { processName, queueStorage } from "../../api/data-directory.js";
 import { HearsayError } from "../../api/errors.js";
 import { type ExtensionHooks, extensionKey } from "../../api/extension.js";
+import type { Contact } from "../../core/model/identity.js";
 import type { PeerCore } from "../../core/peer-core.js";
 import type { PeerSelf } from "../../core/peer-events.js";
+import type { VirtualNetwork } from "../network.js";
 import type { VirtualProcess } from "../process.js";
-import type { VirtualPeer } from "../virtual-peer.js";
+import type { AnyMessage, VirtualPeer } from "../virtual-peer.js";
 import { VirtualDirectory, type VirtualDirectoryUser } from "./virtual-directory.js";
 import { type ListedProcess, VirtualVolume } from "./virtual-volume.js";
+
+/** How often bytes that a partition holds up look whether it has ended. */
+const retransmitMs = 200;
 
 /** @throws HearsayError `bad-option` */
 function checkName(name: string): void {
@@ -67,12 +72,14 @@ export class TestDirectories {
 /** Connects one test peer with its directory. */
 export class TestDirectoryUser implements VirtualDirectoryUser {
   readonly directory: VirtualDirectory;
+  readonly #network: VirtualNetwork<AnyMessage>;
   readonly #onActivity: () => void;
   /** The system calls that have returned while the process was frozen. */
   readonly #parked: (() => void)[] = [];
   #virtual!: VirtualPeer;
 
   constructor(
+    network: VirtualNetwork<AnyMessage>,
     volume: VirtualVolume,
     { contact, epoch }: PeerSelf,
     traits: Pick<ListedProcess, "maxPauseMs" | "service" | "isObserver">,
@@ -80,6 +87,7 @@ export class TestDirectoryUser implements VirtualDirectoryUser {
   ) {
     const name = processName({ id: contact.id, epoch });
     this.directory = new VirtualDirectory(volume, name, { ...traits, contact, secret: "", startedAt: epoch }, this);
+    this.#network = network;
     this.#onActivity = onActivity;
   }
 
@@ -110,6 +118,15 @@ export class TestDirectoryUser implements VirtualDirectoryUser {
     this.#onActivity();
     await undefined;
     while (this.process.frozen) await new Promise<void>((resolve) => this.#parked.push(resolve));
+  }
+
+  /** A test's latency and partitions apply to all traffic between its peers, and so to the short path too. */
+  async transit({ address }: Contact): Promise<void> {
+    for (let latencyMs: number | undefined; latencyMs === undefined; ) {
+      await this.systemCall();
+      latencyMs = this.#network.drawLatency(address, this.process.address);
+      await this.sleep(latencyMs ?? retransmitMs);
+    }
   }
 
   /** Completes the system calls that returned during a freeze. Call this when the process is thawed. */

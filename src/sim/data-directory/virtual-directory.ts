@@ -4,6 +4,7 @@ import {
   type DirectoryLock,
   type DirectoryProfile,
   isSameProfile,
+  type PipeTaker,
   type ProcessListener,
   processName,
 } from "../../api/data-directory.js";
@@ -13,6 +14,7 @@ import type { PeerCore } from "../../core/peer-core.js";
 import type { QueueFolder } from "../../queue/file/queue-folder.js";
 import type { VirtualProcess } from "../process.js";
 import { virtualFolder } from "./virtual-folder.js";
+import { VirtualPipe } from "./virtual-pipe.js";
 import type { ListedProcess, SocketClient, VirtualVolume, VolumeUser } from "./virtual-volume.js";
 
 const checkIntervalMs = 2_000;
@@ -25,6 +27,8 @@ export interface VirtualDirectoryUser extends VolumeUser {
   readonly process: VirtualProcess<PeerCore>;
   /** The promise does not resolve while the process is frozen, or after its death. */
   sleep(forMs: number): Promise<void>;
+  /** Resolves when this process reads what another one writes to a pipe now. Default: after one system call. */
+  transit?(from: Contact): Promise<void>;
 }
 
 /** The lock, the sockets and the process list of a {@link VirtualVolume}, as one process sees them. */
@@ -39,6 +43,9 @@ export class VirtualDirectory implements DataDirectory {
   readonly #clients = new Set<SocketClient>();
   readonly #profileListeners = new Set<() => void>();
   #onAsk: (() => void) | undefined;
+  readonly #pipes = new Set<VirtualPipe>();
+  #takePipe: PipeTaker | undefined;
+  #tickets = 0;
   #hasEnded = false;
   restores = 0;
   profile: DirectoryProfile;
@@ -131,6 +138,29 @@ export class VirtualDirectory implements DataDirectory {
     this.#onAsk = listener;
   }
 
+  openPipe(holder: string, take: PipeTaker): void {
+    const [socket, entry] = [this.#volume.sockets.get(holder), this.#volume.processes.get(holder)];
+    if (socket?.acceptPipe === undefined || entry === undefined) return;
+    const pipe = this.#newPipe(entry.contact);
+    socket.acceptPipe(pipe, this.#entry.contact);
+    pipe.arrive(() => {
+      pipe.listener = take(pipe);
+    });
+  }
+
+  onPipe(take: PipeTaker): void {
+    this.#takePipe = take;
+  }
+
+  newTicket(): string {
+    return `${this.self}/${++this.#tickets}`;
+  }
+
+  /** A fault: the pipes of this process fail, although both sides keep running. */
+  resetPipes(): void {
+    for (const pipe of this.#pipes) pipe.reset();
+  }
+
   disconnectAll(): void {
     for (const client of this.#clients) client.close();
     this.#clients.clear();
@@ -157,6 +187,7 @@ export class VirtualDirectory implements DataDirectory {
     this.#hasEnded = true;
     this.#volume.sockets.delete(this.self);
     this.disconnectAll();
+    for (const pipe of this.#pipes) pipe.close();
   }
 
   /** Whether the peer knows a process as a member of its network. */
@@ -168,7 +199,10 @@ export class VirtualDirectory implements DataDirectory {
   #list(): void {
     this.disconnectAll();
     this.#volume.processes.set(this.self, this.#entry);
-    this.#volume.sockets.set(this.self, { accept: (client) => void this.#accept(client) });
+    this.#volume.sockets.set(this.self, {
+      accept: (client) => void this.#accept(client),
+      acceptPipe: (dialed, from) => this.#acceptPipe(dialed, from),
+    });
     if (this.#entry.isObserver) return;
     const { createdAt, services } = this.#volume.profile ?? this.profile;
     this.#volume.profile = { createdAt, services: withService(services, this.#entry.service) };
@@ -194,6 +228,22 @@ export class VirtualDirectory implements DataDirectory {
     if (this.readLock().holder === this.self) return;
     this.#clients.delete(client);
     client.close();
+  }
+
+  #newPipe(other: Contact): VirtualPipe {
+    const transit = (): Promise<void> => this.#user.transit?.(other) ?? this.#user.systemCall(1);
+    const pipe: VirtualPipe = new VirtualPipe(transit, () => this.#pipes.delete(pipe));
+    this.#pipes.add(pipe);
+    return pipe;
+  }
+
+  #acceptPipe(dialed: VirtualPipe, from: Contact): void {
+    const pipe = this.#newPipe(from);
+    pipe.connect(dialed);
+    pipe.arrive(() => {
+      if (this.readLock().holder === this.self) pipe.listener = this.#takePipe?.(pipe);
+      else pipe.close();
+    });
   }
 
   /** The contacts of the other running processes that share our secret. Also removes the entries of ended processes. */

@@ -1,6 +1,7 @@
 /** What a data directory contains in the simulator. It outlives the processes that use it. */
 import type { DirectoryLock, DirectoryProfile } from "../../api/data-directory.js";
 import type { Contact } from "../../core/model/identity.js";
+import type { VirtualPipe } from "./virtual-pipe.js";
 
 /** What the processes of a data directory have done on its disk. */
 export type DiskEvent =
@@ -42,6 +43,8 @@ export interface SocketClient {
 /** The socket of a process that runs. */
 export interface ProcessSocket {
   accept(client: SocketClient): void;
+  /** Missing in a process of release 0.8. */
+  acceptPipe?(dialed: VirtualPipe, from: Contact): void;
 }
 
 /** The content of a file. A process that has it open keeps it after it was deleted or replaced. */

@@ -1,6 +1,13 @@
 /** A data directory on a real disk, from the start of a peer to its end. */
 
-import type { DataDirectory, DirectoryLock, DirectoryProfile, ProcessListener } from "../../api/data-directory.js";
+import { randomBytes } from "node:crypto";
+import type {
+  DataDirectory,
+  DirectoryLock,
+  DirectoryProfile,
+  PipeTaker,
+  ProcessListener,
+} from "../../api/data-directory.js";
 import { HearsayError } from "../../api/errors.js";
 import type { StorageReport } from "../../api/events/storage-event.js";
 import { fileTrouble } from "../file-trouble.js";
@@ -55,6 +62,7 @@ export class DiskDirectory implements DataDirectory {
   #listing: Listing | undefined;
   #timer: NodeJS.Timeout | undefined;
   #onAsk: (() => void) | undefined;
+  #takePipe: PipeTaker | undefined;
   #restoring: Promise<void> | undefined;
   /** The failure of the last check, which is reported once. */
   #failure: string | undefined;
@@ -75,7 +83,7 @@ export class DiskDirectory implements DataDirectory {
   /** Creates the socket of this process. @throws HearsayError `storage` as a rejection */
   async listen(): Promise<void> {
     try {
-      const owner = { isHolder: () => this.#isHolder(), onAsk: () => this.#onAsk?.() };
+      const owner = { isHolder: () => this.#isHolder(), onAsk: () => this.#onAsk?.(), takePipe: this.#takePipe };
       this.#listing = new Listing(this.#list, this.self, owner, this.#user.report);
       await this.#listing.listen();
     } catch (error) {
@@ -141,6 +149,19 @@ export class DiskDirectory implements DataDirectory {
 
   onAsk(listener: () => void): void {
     this.#onAsk = listener;
+  }
+
+  openPipe(holder: string, take: PipeTaker): void {
+    this.#list.openPipe(holder, take);
+  }
+
+  /** Call it before {@link listen}. */
+  onPipe(take: PipeTaker): void {
+    this.#takePipe = take;
+  }
+
+  newTicket(): string {
+    return randomBytes(16).toString("hex");
   }
 
   disconnectAll(): void {

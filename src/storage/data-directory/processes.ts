@@ -3,12 +3,14 @@ import { readdirSync, statSync } from "node:fs";
 import { uptime } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ProcessListener } from "../../api/data-directory.js";
+import type { PipeTaker, ProcessListener } from "../../api/data-directory.js";
+import { isolated } from "../../net/platform/async-context.js";
 import { machineId } from "../../net/platform/machine.js";
 import { realPathOf } from "../real-path.js";
 import { entryFileOf, hiddenNameOf, listProcesses, type ProcessEntry, readEntry } from "./entries.js";
 import { heartbeatFileOf, heartbeatIntervalMs, lastHeartbeatOf, silenceMsOf } from "./heartbeat.js";
 import { layoutOf, removeIfPossible } from "./layout.js";
+import { pipeOver } from "./socket-pipe.js";
 import { connectTo, type SocketEnd, socketNameOf } from "./sockets.js";
 
 /** A process creates its socket just before its entry, so a socket this old without an entry is an orphan. */
@@ -148,6 +150,11 @@ export class ProcessList {
       clearTimeout(timer);
       disconnect();
     };
+  }
+
+  /** See `DataDirectory.openPipe`. The pipe begins after the byte with which the process accepts the connection. */
+  openPipe(name: string, take: PipeTaker): void {
+    isolated(() => connectTo(this.socketFolders, name, { onAnswer: (socket) => pipeOver(socket, take), onClose() {} }));
   }
 
   #probe(name: string): Promise<Verdict> {

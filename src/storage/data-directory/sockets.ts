@@ -9,7 +9,9 @@ import { createHash, randomBytes } from "node:crypto";
 import { closeSync, existsSync, openSync, symlinkSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
+import type { PipeTaker } from "../../api/data-directory.js";
 import { removeIfPossible } from "./layout.js";
+import { pipeOver } from "./socket-pipe.js";
 
 /** The path of a socket has at most 103 bytes on macOS, and a longer one is cut off without an error. */
 const pathMaxBytes = 100;
@@ -43,6 +45,7 @@ export interface SocketOwner {
   isHolder(): boolean;
   onAsk(): void;
   onConnection?(): void;
+  readonly takePipe?: PipeTaker | undefined;
 }
 
 /** The socket of this process. It never keeps the process running. */
@@ -74,7 +77,14 @@ export class ProcessSocket {
   #accept(socket: Socket): void {
     this.#connections.set(socket, "");
     socket.on("error", () => {}).on("close", () => this.#connections.delete(socket));
-    socket.on("data", (bytes) => {
+    socket.on("data", (bytes: Buffer) => {
+      const { takePipe } = this.#owner;
+      // No name begins with a zero byte.
+      if (bytes[0] === 0 && this.#connections.get(socket) === "" && takePipe !== undefined) {
+        this.#connections.delete(socket);
+        if (socket.writable) pipeOver(socket, takePipe).onBytes(bytes);
+        return;
+      }
       this.#connections.set(socket, `${this.#connections.get(socket)}${bytes}`.slice(0, nameMax));
       this.#owner.onAsk();
     });
@@ -119,7 +129,7 @@ export interface SocketListener {
   /** The name with which to ask for the lock. */
   readonly asker?: string | undefined;
   onConnect?(): void;
-  onAnswer?(): void;
+  onAnswer?(socket: Socket): void;
   onClose(end: SocketEnd): void;
 }
 
@@ -152,7 +162,7 @@ export function connectTo([folder, ...others]: readonly string[], name: string, 
       if (listener.asker !== undefined) socket!.write(`${listener.asker}\n`);
       listener.onConnect?.();
     });
-    socket.on("data", () => listener.onAnswer?.());
+    socket.on("data", () => listener.onAnswer?.(socket!));
   } catch (error) {
     short?.release();
     onError(error as Error);

@@ -117,7 +117,7 @@ export type DiskFault = "power-loss" | "stale" | "bit-flip" | "truncated";
  * A temporary fault of a slot's machine. `freeze` stops the process, and `suspend` its kernel too. `partition` separates
  * it from the `others`, and `cut` only drops what they send to it. `reset` breaks its connections. `clock` sets its
  * clock wrong until the fault ends. `skip` moves the clocks of all machines for good, as if they had slept that long.
- * `delete` removes its data directory.
+ * `delete` removes its data directory. `reset-pipes` closes the sockets of its short path, with what they carry.
  */
 export type Outage = {
   readonly slot: number;
@@ -125,7 +125,7 @@ export type Outage = {
   /** How often the outage recurs in the middle of its recovery, just as a peer has had the event `alive`. */
   readonly relapses?: number;
 } & (
-  | { readonly do: "freeze" | "suspend" | "reset" | "full-disk" | "delete" }
+  | { readonly do: "freeze" | "suspend" | "reset" | "full-disk" | "delete" | "reset-pipes" }
   | { readonly do: "partition" | "cut"; readonly others: readonly number[] }
   | { readonly do: "bandwidth"; readonly bytesPerS: number }
   | { readonly do: "loss"; readonly rate: number }

@@ -10,6 +10,7 @@ import {
   type VirtualDirectoryUser,
 } from "../../../src/sim/data-directory/virtual-directory.js";
 import { VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.js";
+import { Dice } from "../common/dice.js";
 import { ownLibrary } from "../common/library.js";
 import type { Outage } from "../common/plan.js";
 import { type StartApp, VirtualCluster } from "../common/virtual-cluster.js";
@@ -29,11 +30,14 @@ export class DirectoryCluster extends VirtualCluster {
   /** Each process's view of its directory, by the number of the process. */
   readonly #directories = new Map<number, VirtualDirectory>();
   readonly #addressesBySecret = { generated: new Set<Address>(), given: new Set<Address>() };
-  readonly #deletions = new Set<Outage>();
+  /** The faults that take effect only at their start, and have done so. */
+  readonly #applied = new Set<Outage>();
+  readonly #latencies: Dice;
 
   constructor(plan: DirectoryPlan, startApp: StartApp) {
     super(plan, ownLibrary, startApp);
     this.#plan = plan;
+    this.#latencies = new Dice(plan.randomSeed);
     this.volumes = plan.directories.map((syncMs, index) => new VirtualVolume(`/data${index}`, syncMs));
   }
 
@@ -55,9 +59,11 @@ export class DirectoryCluster extends VirtualCluster {
     );
     for (const volume of this.volumes)
       volume.isFull = outages.some((one) => one.do === "full-disk" && volumeOf(one.slot) === volume);
-    for (const outage of outages.filter((one) => one.do === "delete" && !this.#deletions.has(one))) {
-      this.#deletions.add(outage);
-      volumeOf(outage.slot).delete();
+    for (const outage of outages.filter((one) => !this.#applied.has(one))) {
+      this.#applied.add(outage);
+      if (outage.do === "delete") volumeOf(outage.slot).delete();
+      if (outage.do !== "reset-pipes") continue;
+      for (const { slot, number } of this.hosts) if (slot === outage.slot) this.#directories.get(number)!.resetPipes();
     }
     for (const one of this.#addressesBySecret.generated) {
       for (const other of this.#addressesBySecret.given) {
@@ -69,7 +75,7 @@ export class DirectoryCluster extends VirtualCluster {
 
   protected override createHost(options: VirtualHostOptions): VirtualHost {
     const { number, slot, library } = options;
-    const { growth, slots } = this.#plan;
+    const { growth, slots, pipeLatencyMaxMs = 1 } = this.#plan;
     const { maxPauseMs = defaultMaxPauseMs } = slots[slot]!;
     const volume = this.volumes[directoryOf(slots[slot]!)]!;
     const isBeforeGrowth = this.now < (growth?.atMs ?? 0);
@@ -81,6 +87,7 @@ export class DirectoryCluster extends VirtualCluster {
     const user: VirtualDirectoryUser = {
       sleep: (forMs) => host.sleep(forMs),
       systemCall: (takesMs) => host.sleep(takesMs),
+      transit: () => host.sleep(this.#latencies.between(0, pipeLatencyMaxMs)),
       record: (event) => options.record({ event: "disk", ...event }),
       get process() {
         return host.virtual.process;

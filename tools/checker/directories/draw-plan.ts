@@ -26,9 +26,12 @@ export function drawDirectoryPlan(randomSeed: number): DirectoryPlan {
   if (growth !== undefined) atMs = grow(draft, growth.atMs);
   for (let left = dice.between(growth ? 0 : 1, 4); left > 0; left--)
     atMs = play(draft, dice.pick(count === 1 ? localEpisodes : networkEpisodes), dice.between(0, count - 1), atMs);
+  const latencyMaxMs = dice.pick([1, 2, 10]);
+  if (dice.oneIn(2)) resetSockets(draft);
   return {
     randomSeed,
-    latencyMaxMs: dice.pick([1, 2, 10]),
+    latencyMaxMs,
+    pipeLatencyMaxMs: dice.pick([0, 0, 2, 25]),
     seeds: 0,
     contacts: count === 1 ? 0 : count,
     directories,
@@ -46,6 +49,24 @@ function play(draft: Draft, episode: Episode, directory: number, fromMs: number)
   draft.addCalls(3, atMs - 20, atMs + 20);
   draft.addCalls(12, atMs, endMs);
   return endMs + draft.dice.pick([0, 2_000, settleMs]);
+}
+
+/**
+ * Closes the short path or the peer's connections of a process, just as a call is on its way or its job starts. No
+ * check counts that as an excuse.
+ */
+function resetSockets(draft: Draft): void {
+  const { dice, steps } = draft;
+  const calls = steps.filter((step) => step.do === "calls");
+  dice.repeat(1, 12, () => {
+    const { atMs, slot } = dice.pick(calls);
+    steps.push({
+      atMs: atMs + dice.between(0, dice.pick([2, 40])),
+      slot: dice.oneIn(2) ? slot : dice.pick(draft.services),
+      do: dice.pick(["reset-pipes", "reset-pipes", "reset"]),
+      forMs: 1,
+    });
+  });
 }
 
 /** Two machines start, and the processes of the first restart with peers, under load. @returns when that is over */

@@ -16,6 +16,8 @@ export interface DirectoryPlan extends Plan {
   readonly slots: readonly DirectorySlot[];
   /** For each directory, how long a sync of its disk takes. */
   readonly directories: readonly number[];
+  /** The longest delay on the short path. It is unrelated to that of gossip, so either can overtake. Default: 1. */
+  readonly pipeLatencyMaxMs?: number;
   /** Processes that start before this time know no peers. With `changesSecret`, they can't reach the later ones. */
   readonly growth?: { readonly atMs: number; readonly changesSecret: boolean };
 }

@@ -1,0 +1,147 @@
+/**
+ * Opens the channels between the holder of a data directory and its other processes, and decides who may use them.
+ *
+ * Anyone who may enter the directory can connect to its sockets, even with another secret. So a channel proves nothing
+ * by itself. It is opened with a ticket that has come over the peer's connection, and is used only while the peer has
+ * such a connection to that process.
+ *
+ * Specification: docs/internals/protocol/short-path.md, "Opening a channel".
+ */
+import type { PeerId } from "../../core/model/identity.js";
+import { type DataDirectory, type Pipe, processName } from "../data-directory.js";
+import type { Bytes } from "../messages/payload.js";
+import type { PeerRequests } from "../runner.js";
+import { Channel, type ChannelListener, isSame, type Remote } from "./channel.js";
+import type { Frame } from "./frames.js";
+
+/** What the channels need of their peer. It gets the frames of the open channels. */
+export interface ChannelOwner extends ChannelListener {
+  /** Only read, so that it needs no core input. */
+  readonly core: Pick<PeerRequests, "peer" | "isLinkedTo">;
+  /** Asks a process for {@link Channels.ticketFor}. @returns undefined or an empty string if it has none */
+  askForTicket(holder: PeerId): Promise<string | undefined>;
+}
+
+/** The channels of one process. */
+export class Channels implements ChannelListener {
+  readonly #directory: DataDirectory;
+  readonly #owner: ChannelOwner;
+  readonly #all = new Set<Channel>();
+  /** The channel for new calls to each process. Two that have both been the holder may have a second one. */
+  readonly #open = new Map<PeerId, Channel>();
+  /** The unused tickets, of which each process has at most one. */
+  readonly #tickets = new Map<string, Remote>();
+  /** The peers to which a channel was wanted since the directory's last check. Reading the lock is a system call. */
+  readonly #tried = new Set<PeerId>();
+  /** The holders that have yet to answer the request for a ticket. */
+  readonly #asked = new Set<PeerId>();
+  #isEnded = false;
+
+  constructor(directory: DataDirectory, owner: ChannelOwner) {
+    this.#directory = directory;
+    this.#owner = owner;
+    directory.onPipe((pipe) => this.#add(pipe, undefined));
+    directory.onCheck(() => this.#tried.clear());
+  }
+
+  /** The bytes that this process has written, and the kernel has not taken yet. */
+  get unsentBytes(): number {
+    return [...this.#all].reduce((sum, { unsentBytes }) => sum + unsentBytes, 0);
+  }
+
+  /** The channel for a call to a peer. If there is none, one may be opened for later calls. */
+  to(id: PeerId): Channel | undefined {
+    const channel = this.#open.get(id);
+    if (channel !== undefined) return this.isTrusted(channel) ? channel : undefined;
+    if (!this.#tried.has(id)) void this.#dial(id);
+    return undefined;
+  }
+
+  /** Whether the other side is still admitted. The peer drops its connections when a secret is revoked, or expires. */
+  isTrusted({ remote }: Channel): boolean {
+    return this.#owner.core.isLinkedTo(remote!.id);
+  }
+
+  /** Issues a ticket, which opens one channel. @returns an empty string unless the process is a member */
+  ticketFor(process: Remote): string {
+    if (!this.#isMember(process)) return "";
+    this.#revokeTicketOf(process);
+    const ticket = this.#directory.newTicket();
+    this.#tickets.set(ticket, process);
+    return ticket;
+  }
+
+  /** A process has died or left. One that has left closes its channels itself, after its last answers. */
+  peerEnded(process: Remote, hasLeft: boolean): void {
+    this.#revokeTicketOf(process);
+    if (!hasLeft) for (const channel of this.#all) if (isSame(channel.remote, process)) channel.close();
+  }
+
+  end(): void {
+    this.#isEnded = true;
+    for (const channel of this.#all) channel.close();
+  }
+
+  onFrame(channel: Channel, frame: Frame & { readonly payload: Bytes }): boolean {
+    if (channel.state === "open") return this.#owner.onFrame(channel, frame);
+    const isAccepted = channel.state === "accepted";
+    if (frame.kind !== (isAccepted ? "hello" : "welcome")) return false;
+    if (isAccepted) channel.remote = this.#tickets.get(frame.text);
+    if (isAccepted) this.#tickets.delete(frame.text);
+    if (channel.remote === undefined || !this.#isMember(channel.remote)) return false;
+    if (isAccepted) channel.signal("welcome");
+    channel.state = "open";
+    this.#open.set(channel.remote.id, channel);
+    return true;
+  }
+
+  onClose(channel: Channel): void {
+    this.#all.delete(channel);
+    if (channel.remote !== undefined && this.#open.get(channel.remote.id) === channel)
+      this.#open.delete(channel.remote.id);
+    this.#owner.onClose(channel);
+  }
+
+  /** Only the holder keeps the connections to its socket, and all frequent calls begin or end there. */
+  async #dial(id: PeerId): Promise<void> {
+    this.#tried.add(id);
+    const epoch = this.#owner.core.peer(id)?.epoch;
+    if (epoch === undefined || this.#asked.has(id)) return;
+    const holder = { id, epoch };
+    if (!this.#isHolder(holder) || [...this.#all].some(({ remote }) => isSame(remote, holder))) return;
+    this.#asked.add(id);
+    const ticket = await this.#owner.askForTicket(id);
+    this.#asked.delete(id);
+    if (!ticket || this.#isEnded) return;
+    this.#directory.openPipe(processName(holder), (pipe) => {
+      const channel = this.#add(pipe, holder);
+      channel.signal("hello", 0, ticket);
+      return channel;
+    });
+  }
+
+  #add(pipe: Pipe, holder: Remote | undefined): Channel {
+    const channel = new Channel(pipe, holder, this);
+    this.#all.add(channel);
+    if (this.#isEnded) channel.close();
+    return channel;
+  }
+
+  #isHolder(process: Remote): boolean {
+    try {
+      return this.#directory.readLock().holder === processName(process);
+    } catch {
+      // The next check of the directory reports the error.
+      return false;
+    }
+  }
+
+  #isMember({ id, epoch }: Remote): boolean {
+    const state = this.#owner.core.peer(id);
+    return state?.epoch === epoch && (state.status === "alive" || state.status === "suspect");
+  }
+
+  #revokeTicketOf(process: Remote): void {
+    for (const [ticket, owner] of this.#tickets) if (isSame(owner, process)) this.#tickets.delete(ticket);
+  }
+}

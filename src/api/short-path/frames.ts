@@ -1,0 +1,107 @@
+/**
+ * The frames of the short path.
+ *
+ * Specification: docs/internals/protocol/short-path.md, "Frames".
+ */
+
+/** The kinds of frames. The index is the code. */
+const kinds = ["hello", "welcome", "request", "answer", "failed", "declined", "diverted"] as const;
+
+/** One frame. Only `hello` and `request` have a `text`, and only `request` and `answer` a payload. */
+export interface Frame {
+  readonly kind: (typeof kinds)[number];
+  /** The number of the call, as its caller has chosen it. */
+  readonly call: number;
+  /** The ticket of a `hello`, or the topic of a `request`. */
+  readonly text: string;
+  readonly payload: Uint8Array;
+}
+
+/** The length of the frame, its kind, the number of its call, and the length of its text. */
+const headBytes = 11;
+
+/**
+ * The limit for a frame. A Unix socket buffers little, and a frame that does not fit needs several turns of both event
+ * loops. In a busy process each turn can take a whole job, so larger payloads take the peer's connection.
+ */
+export const frameMaxBytes = 65_536;
+
+/** The highest number of a call. */
+export const callMax = 2 ** 30;
+
+/** For a frame without a payload. */
+export const noBytes: Uint8Array = new Uint8Array(0);
+
+/** @returns undefined if the frame would exceed {@link frameMaxBytes} */
+export function encodeFrame({ kind, call, text, payload }: Frame): Buffer | undefined {
+  const textBytes = text === "" ? 0 : Buffer.byteLength(text);
+  const length = headBytes + textBytes + payload.length;
+  if (length > frameMaxBytes) return undefined;
+  const bytes = Buffer.allocUnsafe(length);
+  bytes.writeUInt32BE(length, 0);
+  bytes[4] = kinds.indexOf(kind);
+  bytes.writeUInt32BE(call, 5);
+  bytes.writeUInt16BE(textBytes, 9);
+  if (textBytes > 0) bytes.write(text, headBytes);
+  bytes.set(payload, headBytes + textBytes);
+  return bytes;
+}
+
+/** The length of the frame that begins at `at`. Undefined if its head is malformed. */
+function lengthAt(bytes: Buffer, at: number): number | undefined {
+  const length = bytes.readUInt32BE(at);
+  const isValid =
+    length <= frameMaxBytes && length >= headBytes + bytes.readUInt16BE(at + 9) && bytes[at + 4]! < kinds.length;
+  return isValid ? length : undefined;
+}
+
+/** Splits a stream of bytes into frames. It keeps at most one incomplete frame. */
+export class FrameReader {
+  readonly #take: (frame: Frame & { readonly payload: Buffer }) => void;
+  /** The beginning of a frame, in the pieces in which it has arrived. */
+  readonly #pieces: Buffer[] = [];
+  /** How many more bytes complete the head of that frame, or else the frame. */
+  #missingBytes = 0;
+  #isBroken = false;
+
+  /** @param take - its payloads share memory with the bytes that were read */
+  constructor(take: (frame: Frame & { readonly payload: Buffer }) => void) {
+    this.#take = take;
+  }
+
+  /**
+   * Passes on the frames that these bytes complete. A frame is judged by its head, without waiting for the rest.
+   *
+   * @returns false from the first malformed or oversized frame on, after which no frame is passed on
+   */
+  read(chunk: Buffer): boolean {
+    if (this.#isBroken) return false;
+    let bytes = chunk;
+    if (this.#pieces.length > 0) {
+      this.#pieces.push(chunk);
+      this.#missingBytes -= chunk.length;
+      if (this.#missingBytes > 0) return true;
+      bytes = Buffer.concat(this.#pieces.splice(0));
+    }
+    for (let at = 0; at < bytes.length; ) {
+      const leftBytes = bytes.length - at;
+      const length = leftBytes < headBytes ? headBytes : lengthAt(bytes, at);
+      this.#isBroken = length === undefined;
+      if (length === undefined) return false;
+      if (length > leftBytes) {
+        this.#pieces.push(bytes.subarray(at));
+        this.#missingBytes = length - leftBytes;
+        break;
+      }
+      const textEnd = at + headBytes + bytes.readUInt16BE(at + 9);
+      this.#take({
+        kind: kinds[bytes[at + 4]!]!,
+        call: bytes.readUInt32BE(at + 5),
+        text: textEnd === at + headBytes ? "" : bytes.toString("utf8", at + headBytes, textEnd),
+        payload: bytes.subarray(textEnd, at + length),
+      });
+      at += length;
+    }
+    return true;
+  }
+}
