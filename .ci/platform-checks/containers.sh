@@ -59,6 +59,11 @@ await has_run first
 podman exec $api hearsay queue status mail
 [ "$(podman exec $api node -p 'process.constrainedMemory() / 2 ** 20')" = 256 ]
 
+echo "Another container reaches the holder on the short path"
+podman run --rm --interactive "${limits[@]}" --volume shop_data:/var/lib/hearsay --network shop_default \
+  --env HEARSAY_DATA_DIR=/var/lib/hearsay --env HEARSAY_LISTEN=0.0.0.0 \
+  --entrypoint node "$image" --input-type=module < .ci/platform-checks/short-path.mjs
+
 echo "Jobs survive the kill of either container"
 podman kill $worker
 add_jobs killed

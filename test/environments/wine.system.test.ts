@@ -4,7 +4,7 @@
 
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { closeSync, cpSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { beforeAll, describe, expect, test } from "vitest";
@@ -108,6 +108,12 @@ describe.skipIf(!node)("under Wine", () => {
     expect(await outputOf(...example)).toContain("created the data directory");
     expect(await outputOf(...example)).toBe("new order: tea\nreceipt: tea costs 3\n");
     expect(await outputOf(programOf("docs/guarantees.md", '"price"'))).toBe("tea\ntea costs 3\nmail sent to ann\n");
+  });
+
+  test("an API and a worker call each other on a named pipe", async () => {
+    cpSync("test/data-directory/short-path-program.mjs", join(options.cwd, "short-path.mjs"));
+    const printed = await outputOf("short-path.mjs", `Z:${tempFolder()}`);
+    expect(JSON.parse(printed)).toMatchObject({ paths: ["short", "short"], sizes: { length: 8 } });
   });
 
   function startApp(name: string, ...args: string[]) {

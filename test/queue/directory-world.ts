@@ -114,7 +114,10 @@ export class DirectoryWorld {
    * Starts an outage of a process or its machine. A partition separates it from all other machines. @returns a function
    * that ends it
    */
-  disturb({ slot }: DirectoryProcess, kind: "freeze" | "full-disk" | "delete" | "partition"): () => void {
+  disturb(
+    { slot }: DirectoryProcess,
+    kind: "freeze" | "full-disk" | "delete" | "reset-pipes" | "partition",
+  ): () => void {
     const others = [...this.#cluster.volumes.keys()];
     const outage: Outage = kind === "partition" ? { slot, forMs: 0, do: kind, others } : { slot, forMs: 0, do: kind };
     const set = (outages: readonly Outage[]): void => {

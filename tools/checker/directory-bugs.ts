@@ -48,6 +48,12 @@ export const directoryBugs = {
     from: 'this.#checkLock();\n    if (this.isGone()) throw new Error("it was deleted or replaced");',
     to: "",
   }),
+  // A call waits for its timeout although its socket has closed.
+  "unnoticed-reset": directoryBug("prompt takeover", 1, {
+    file: "src/api/short-path/internal-calls.ts",
+    from: "this.#giveUp(({ channel }) => channel === closed);",
+    to: "",
+  }),
   "restless-files": directoryBug("files stay", 1, {
     file: holder,
     from: "holderNow()?.hasWorked === true",

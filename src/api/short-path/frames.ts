@@ -5,7 +5,7 @@
  */
 
 /** The kinds of frames. The index is the code. */
-const kinds = ["hello", "welcome", "request", "answer", "failed", "declined", "diverted"] as const;
+const kinds = ["hello", "welcome", "request", "answer", "failed", "declined"] as const;
 
 /** One frame. Only `hello` and `request` have a `text`, and only `request` and `answer` a payload. */
 export interface Frame {

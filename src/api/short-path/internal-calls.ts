@@ -36,13 +36,11 @@ export type InternalResponder = (call: {
 
 /** A call that was sent on the short path, and has not ended. */
 interface OpenCall {
-  readonly to: Remote;
+  readonly channel: Channel;
   readonly topic: string;
   readonly payload: Uint8Array;
   readonly end: (answer?: Bytes) => void;
   leftMs: number;
-  /** Undefined once its answer was diverted. */
-  channel: Channel | undefined;
 }
 
 /** The internal calls of one peer, in both directions. */
@@ -103,7 +101,7 @@ export class InternalCalls implements ChannelListener {
     if (channel?.offer({ kind: "request", call, text: topic, payload })) {
       this.#lastCall = call;
       // The next tick may be due at once, and must not shorten the timeout.
-      this.#calls.set(call, { to: channel.remote!, topic, payload, end, leftMs: timeoutMs + tickMs, channel });
+      this.#calls.set(call, { channel, topic, payload, end, leftMs: timeoutMs + tickMs });
       if (!this.#isTicking) this.#tickLater();
     } else this.#askPeer(id, topic, payload, timeoutMs, end);
   }
@@ -111,18 +109,17 @@ export class InternalCalls implements ChannelListener {
   /** Takes an answer that has come over the peer's connection. */
   takeDiverted({ origin, epoch, call = 0, payload }: InboundCall): void {
     // The memory of a request is reused.
-    if (isSame(this.#calls.get(call)?.to, { id: origin, epoch })) this.#take(call)!.end(Buffer.from(payload));
+    if (isSame(this.#calls.get(call)?.channel.remote, { id: origin, epoch }))
+      this.#take(call)!.end(Buffer.from(payload));
   }
 
   /** A process has died or left. Must not be called during a core input. */
   peerEnded(process: Remote, hasLeft: boolean): void {
     this.#channels?.peerEnded(process, hasLeft);
-    this.#giveUp(({ to, channel }) => channel === undefined && isSame(to, process));
   }
 
   end(): void {
     this.#channels?.end();
-    this.#giveUp(() => true);
   }
 
   onFrame(channel: Channel, { kind, call, text, payload }: Frame & { readonly payload: Bytes }): boolean {
@@ -130,9 +127,8 @@ export class InternalCalls implements ChannelListener {
     const open = this.#calls.get(call);
     if (kind === "request") this.#schedule.runner.isolated(() => this.#respond(channel, call, text, payload));
     else if (open?.channel !== channel) return true;
-    else if (kind === "diverted") open.channel = undefined;
     else if (kind === "declined")
-      this.#askPeer(open.to.id, open.topic, open.payload, open.leftMs, this.#take(call)!.end);
+      this.#askPeer(channel.remote!.id, open.topic, open.payload, open.leftMs, this.#take(call)!.end);
     else this.#take(call)!.end(kind === "answer" ? payload : undefined);
     return true;
   }
@@ -182,9 +178,9 @@ export class InternalCalls implements ChannelListener {
     answer.then(end, () => end());
   }
 
+  /** An answer that the channel can't carry is *diverted*: it travels as a request on the peer's connection. */
   #reply(channel: Channel, call: number, payload: Uint8Array): void {
     if (channel.state === "closed" || channel.offer({ kind: "answer", call, text: "", payload })) return;
-    channel.signal("diverted", call);
     this.#divertedAnswers++;
     const end = (): void => void this.#divertedAnswers--;
     this.#askPeer(channel.remote!.id, divertedTopic, payload, ownTimeoutMs, end, writeNote({ call }));

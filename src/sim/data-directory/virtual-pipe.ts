@@ -53,7 +53,7 @@ export class VirtualPipe implements Pipe {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#lostFrom = this.#readBytes + bufferBytes;
+    this.#lostFrom = Math.min(this.#lostFrom, this.#readBytes + bufferBytes);
     this.#onClose();
     this.#other.#arriveEnd();
   }

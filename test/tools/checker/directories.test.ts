@@ -8,7 +8,19 @@ test("the plans of CI have every layout and every kind of step", () => {
   const layouts = plans.map(({ directories, growth }) => (growth ? "growth" : directories.length));
   expect(new Set(layouts)).toEqual(new Set([1, 3, "growth"]));
   expect(new Set(plans.flatMap(({ steps }) => steps.map((step) => step.do)))).toEqual(
-    new Set(["calls", "crash", "drain", "close", "retire", "freeze", "partition", "full-disk", "delete"]),
+    new Set([
+      "calls",
+      "crash",
+      "drain",
+      "close",
+      "retire",
+      "freeze",
+      "partition",
+      "full-disk",
+      "delete",
+      "reset",
+      "reset-pipes",
+    ]),
   );
 });
 

@@ -1,0 +1,95 @@
+/** The short path on real sockets. */
+import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { connect } from "node:net";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { expect, test } from "vitest";
+import { encodeFrame, noBytes } from "../../src/api/short-path/frames.js";
+import { createPeer } from "../../src/index.js";
+import { createSecret } from "../../src/net/security/secret.js";
+import { openQueue } from "../../src/queue/index.js";
+import { socketNameOf } from "../../src/storage/data-directory/sockets.js";
+import { projectWith } from "../environments/project.js";
+import { others } from "../environments/runtimes.js";
+import { hooksOf } from "../queue/world.js";
+import { closedAtEnd, tempFolder } from "../support/cleanup.js";
+import { until } from "../support/patience.js";
+
+const topic = "\u0001hearsay/test";
+const ask = async (from, to, timeoutMs = 60_000) =>
+  (await hooksOf(from).ask(to.id, topic, noBytes, timeoutMs))?.toString();
+
+/** A holder and another peer, with an open channel. */
+async function pair(optionsOf: (name: string) => object = () => ({})) {
+  const dataDir = tempFolder();
+  const start = async (name) => closedAtEnd(await createPeer({ dataDir, maxPauseMs: 120_000, ...optionsOf(name) }));
+  const holder = await start("holder");
+  await (await openQueue(holder, "mail")).add("a");
+  const other = await start("other");
+  const paths: string[] = [];
+  for (const peer of [holder, other]) {
+    peer.on("storage", () => {});
+    hooksOf(peer).answer(topic, (call) => {
+      paths.push("epoch" in call ? "peer" : "short");
+      return Buffer.from(paths.at(-1)!);
+    });
+  }
+  await until(async () => (await ask(other, holder)) === "short", "the short path");
+  return { dataDir, holder, other, paths };
+}
+
+test.each(Object.entries({ "this Node.js": [process.execPath], ...others }))(
+  "on %s, an API and a worker use it, with jobs on both sides of its frame limit",
+  async (_name, [program, ...args]) => {
+    const cwd = projectWith({ "main.mjs": readFileSync(join(import.meta.dirname, "short-path-program.mjs"), "utf8") });
+    const { stdout, stderr } = await promisify(execFile)(program!, [...args, "main.mjs", tempFolder()], { cwd });
+    expect([JSON.parse(stdout), stderr]).toEqual([
+      { paths: ["short", "short"], sizes: [1, 60_000, 70_000, 900_000].flatMap((size) => [size, size]) },
+      "",
+    ]);
+  },
+);
+
+test("a program that can open the holder's socket, but is no member, gets no call through", async () => {
+  const { dataDir, holder, other, paths } = await pair();
+  paths.length = 0;
+  const frame = (kind, text) => encodeFrame({ kind, call: 1, text, payload: noBytes })!;
+  const socket = connect(join(dataDir, "processes", socketNameOf(hooksOf(holder).dataDirectory!.self)));
+  let received = "";
+  socket.on("data", (bytes) => (received += bytes)).on("error", () => {});
+  socket.write(Buffer.concat([frame("hello", other.id), frame("request", topic)]));
+  await once(socket, "close");
+  expect([received, paths]).toEqual(["\n", []]);
+  expect(await ask(other, holder)).toBe("short");
+});
+
+test("a process whose secret is revoked loses the short path with its connections, before it is declared dead", async () => {
+  const [folder, old] = [tempFolder(), createSecret()];
+  const write = (name, secret) => writeFileSync(join(folder, name), `${secret}\n`, { mode: 0o600 });
+  for (const name of ["holder", "other"]) write(name, old);
+  const { holder, other, paths } = await pair((name) => ({
+    secret: { file: join(folder, name) },
+    listen: "127.0.0.1",
+  }));
+  write("holder", createSecret());
+  await until(
+    async () => (await ask(other, holder, 1_000)) === undefined && holder.neighbors().length === 0,
+    "the refusal",
+  );
+  paths.length = 0;
+  expect([await ask(other, holder, 1_000), await ask(holder, other, 1_000), paths]).toEqual([undefined, undefined, []]);
+});
+
+test("a channel outlasts its socket file, and a later process uses the restored one", async () => {
+  const { dataDir, holder, other } = await pair();
+  const directory = hooksOf(holder).dataDirectory!;
+  for (const file of readdirSync(join(dataDir, "processes")))
+    if (file === socketNameOf(directory.self)) rmSync(join(dataDir, "processes", file));
+  expect(await ask(other, holder)).toBe("short");
+  await until(() => directory.restores > 0, "the new socket");
+  expect(await ask(holder, other)).toBe("short");
+  const later = closedAtEnd(await createPeer({ dataDir }));
+  await until(async () => (await ask(later, holder)) === "short", "the short path of the later process");
+});
