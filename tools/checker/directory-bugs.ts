@@ -49,7 +49,7 @@ export const directoryBugs = {
     to: "",
   }),
   // A call waits for its timeout although its socket has closed.
-  "unnoticed-reset": directoryBug("prompt takeover", 1, {
+  "unnoticed-reset": directoryBug("prompt takeover", 2, {
     file: "src/api/short-path/internal-calls.ts",
     from: "this.#giveUp(({ channel }) => channel === closed);",
     to: "",
