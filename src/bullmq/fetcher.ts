@@ -1,10 +1,10 @@
 /** Claims jobs for one `Worker`, and lets it sleep until the leader has another one. */
 import type { JobJson, WorkerOptions } from "bullmq";
 import { deferred } from "../api/scheduling/waiting.js";
-import { type Claims, type ClaimTerms, checkedKey, type Grant } from "../queue/internal.js";
+import { type Claims, type ClaimTerms, checkedKey, extensionOf, type Grant } from "../queue/internal.js";
 import type { Connection } from "./connection.js";
 import type { FailureWarnings, WatchedWorker } from "./failure-warnings.js";
-import { clampedInteger, durationOf, jobJsonOf } from "./translate.js";
+import { clampedInteger, durationOf, jobJsonOf, movedStallsOf } from "./translate.js";
 
 /** What the adapter needs of a `Worker`. */
 export interface BullWorker extends WatchedWorker {
@@ -36,6 +36,16 @@ export function nextJobOf({ job: view, isOverCrashLimit, limitedMs = 0 }: Grant)
   const job = jobJsonOf(view, "running");
   if (isOverCrashLimit) job.deferredFailure = "job stalled more than allowable limit";
   return [job, job.id, 0, 0];
+}
+
+/** The leader counts only the stalls in this queue. A moved job's earlier ones count towards the limit too. */
+function withMovedStalls(grant: Grant, maxStalls: number): Grant {
+  const { job: view } = grant;
+  if (view === undefined || movedStallsOf(view) === 0) return grant;
+  const { claims, isStalled } = extensionOf(view);
+  const { stalledCounter = 0, repeatJobKey } = jobJsonOf(view, "running");
+  const isOver = (claims === 1 || isStalled) && stalledCounter > maxStalls && !repeatJobKey;
+  return isOver ? { ...grant, isOverCrashLimit: true } : grant;
 }
 
 /** Claims jobs for one connection, and waits for the leader's wake-up while there are none. */
@@ -77,11 +87,12 @@ export class Fetcher {
   }
 
   async claim(claims: Claims, token: string, followsFinish = false): Promise<Grant> {
-    const claiming = claims.claim(this, this.#termsOf(token, followsFinish), this.#wantsJobs);
+    const terms = this.#termsOf(token, followsFinish);
+    const claiming = claims.claim(this, terms, this.#wantsJobs);
     // A claim that overtakes the announcement of its worker is refused, and repeated after a backoff. On a stopped test
     // clock, that backoff would never end.
     this.#connection.lease.testClock?.skipBackoffs(claiming);
-    const grant = await claiming;
+    const grant = withMovedStalls(await claiming, terms.maxCrashes);
     this.#emptyAt = grant.emptyAt;
     // Node.js prints a warning in the next tick, and the job may end the process before that.
     if (grant.job !== undefined && !grant.isOverCrashLimit && this.#warnings.starting(grant.job))

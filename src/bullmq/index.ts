@@ -8,7 +8,14 @@ import { Queues } from "./queues.js";
 import { checkVersion } from "./version.js";
 
 export { moveQueue } from "./move/move-queue.js";
-export type { MovableQueue, MoveOptions, MoveProgress, MoveReport, SkippedItem } from "./move/types.js";
+export type {
+  DeduplicatedJob,
+  MovableQueue,
+  MoveOptions,
+  MoveProgress,
+  MoveReport,
+  SkippedItem,
+} from "./move/types.js";
 export type { BackendOptions } from "./options.js";
 
 const entryPoint = "hearsay/bullmq";

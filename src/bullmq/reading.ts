@@ -1,8 +1,8 @@
 /** The methods with which BullMQ reads jobs. */
 import type { IQueueBackend, JobJson, JobState } from "bullmq";
-import { countSchedules, readLog, readNames, type Selection, viewsOf } from "../queue/internal.js";
+import { countSchedules, extensionOf, readLog, readNames, type Selection, viewsOf } from "../queue/internal.js";
 import type { Connection } from "./connection.js";
-import { clampedInteger, jobJsonOf, rangeOf, selections, sliced, stateOf } from "./translate.js";
+import { clampedInteger, jobJsonOf, movedStallsOf, rangeOf, selections, sliced, stateOf } from "./translate.js";
 
 type Methods =
   | "getJobData"
@@ -16,17 +16,21 @@ type Methods =
   | "getDeduplicationJobId"
   | "getMetrics";
 
-/** A method beyond BullMQ's interface, for `moveQueue`. */
-export interface DueTimes {
+/** Methods beyond BullMQ's interface, for `moveQueue`. */
+export interface MoveReads {
   /** When a job is due, in milliseconds since 1970. Undefined unless it is delayed. */
   getDueTime(jobId: string): Promise<number | undefined>;
+  /** The lock duration of a job's latest attempt, and whether that attempt has stalled. */
+  getLastClaim(jobId: string): Promise<{ leaseMs: number; hasStalled: boolean } | undefined>;
+  /** The job that `keepLastIfActive` holds back behind this deduplication ID. */
+  getFollower(deduplicationId: string): Promise<JobJson | undefined>;
 }
 
 /** Redis keeps these states as lists with the newest job first, and BullMQ reverses them itself for ascending order. */
 const listTypes: ReadonlySet<string> = new Set(["wait", "waiting", "active"]);
 
 /** Builds the methods that read jobs, logs, counts and metrics. Their results have the shapes of Redis's replies. */
-export function reading(connection: Connection): Pick<IQueueBackend, Methods> & DueTimes {
+export function reading(connection: Connection): Pick<IQueueBackend, Methods> & MoveReads {
   const { send, name } = connection;
 
   async function read(jobId: string): Promise<{ job: JobJson; state: string } | undefined> {
@@ -67,6 +71,21 @@ export function reading(connection: Connection): Pick<IQueueBackend, Methods> & 
       const { timestamp, opts } = jobJsonOf(view, value.state);
       // The leader counts a first delay from the job's arrival, which is a little later than BullMQ's timestamp.
       return Math.round(at === view.record.dueAt && opts.delay ? timestamp + Number(opts.delay) : at - value.skewMs);
+    },
+
+    async getLastClaim(jobId) {
+      const { value, records } = await send("get", { job: jobId });
+      if (value === undefined) return undefined;
+      const view = viewsOf(records)[0]!;
+      const { leaseMs, isStalled, claims } = extensionOf(view);
+      return { leaseMs, hasStalled: isStalled || (claims === 0 && movedStallsOf(view) > 0) };
+    },
+
+    async getFollower(id) {
+      const { value } = await send("dedupeHolder", { dedupeKey: id, isParked: true });
+      // A leader of release 0.8 names the holder instead.
+      const isParked = value !== undefined && value !== (await send("dedupeHolder", { dedupeKey: id })).value;
+      return isParked ? (await read(value))?.job : undefined;
     },
 
     async isJobInState(state, jobId) {

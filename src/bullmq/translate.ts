@@ -90,6 +90,33 @@ export interface NewJob extends Pick<JobJson, "name" | "data" | "opts" | "timest
    * Set for a job that is moved from another queue. Its timestamp is in the past, although `opts.timestamp` is not set.
    */
   readonly isBackdated?: boolean;
+  /** What a moved job brings along from its earlier queue. */
+  readonly moved?: {
+    /** How often it has stalled. It is set only if its last attempt has. */
+    readonly stalls?: number;
+    /** The options that it shows. Those in `opts` decide how it is added. */
+    readonly deduplication?: JobsOptions["deduplication"];
+  };
+}
+
+/** A job's options as they are stored. */
+type StoredOptions = JobsOptions & { readonly movedStalls?: number };
+
+function storedOptionsOf({ opts, moved }: NewJob): StoredOptions {
+  // JSON would turn Infinity into null, which means no retries.
+  const finite = opts.attempts === Number.POSITIVE_INFINITY ? { ...opts, attempts: Number.MAX_SAFE_INTEGER } : opts;
+  if (moved === undefined) return finite;
+  const { stalls, deduplication } = moved;
+  return { ...finite, ...(deduplication && { deduplication }), ...(stalls && { movedStalls: stalls }) };
+}
+
+function withoutMovedStalls({ movedStalls: _, ...opts }: StoredOptions): JobsOptions {
+  return opts;
+}
+
+/** How often a job had stalled in the queue from which it was moved. */
+export function movedStallsOf({ record }: JobView): number {
+  return (settingsOf(record).adapter as StoredOptions | undefined)?.movedStalls ?? 0;
 }
 
 /**
@@ -125,8 +152,7 @@ export function recordOf(
     schedule: repeatJobKey,
     isFirst: (lifo && !priority) || undefined,
     dedupe: deduplication ? dedupeModeOf(deduplication) : undefined,
-    // JSON would turn Infinity into null, which means no retries.
-    adapter: opts.attempts === Number.POSITIVE_INFINITY ? { ...opts, attempts: Number.MAX_SAFE_INTEGER } : opts,
+    adapter: storedOptionsOf(job),
   });
 }
 
@@ -148,7 +174,8 @@ function dataOf(record: JobRecord): string {
 export function jobJsonOf(view: JobView, listState: JobListState): JobJson {
   const { record, state, attributes } = view;
   const { label = "", createdAt = record.addedAt, schedule, adapter = {} } = settingsOf(record);
-  const opts = adapter as JobsOptions;
+  const { movedStalls = 0 } = adapter as StoredOptions;
+  const opts = movedStalls > 0 ? withoutMovedStalls(adapter as StoredOptions) : (adapter as JobsOptions);
   const { priority, delayMs, claims, claimedAt, finishedAt, claimer } = extensionOf(view);
   const hasFirstDelay = delayMs === record.dueAt - record.addedAt;
   const fields: { [Name in keyof JobJson]: JobJson[Name] | undefined } = {
@@ -163,7 +190,7 @@ export function jobJsonOf(view: JobView, listState: JobListState): JobJson {
     // The queue counts an attempt when it starts, and BullMQ when it ends.
     attemptsMade: (state?.attempts ?? 0) - Number(listState === "running"),
     attemptsStarted: claims,
-    stalledCounter: state?.crashes ?? 0,
+    stalledCounter: movedStalls + (state?.crashes ?? 0),
     processedOn: claimedAt < 0 ? undefined : claimedAt,
     finishedOn: finishedAt < 0 ? undefined : finishedAt,
     processedBy: claimer || undefined,

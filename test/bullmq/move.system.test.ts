@@ -1,64 +1,32 @@
 /** `moveQueue` between Hearsay, a real Redis and a real PostgreSQL. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { tmpdir } from "node:os";
-import { createPostgresBackend, createRedisBackend, FlowProducer } from "bullmq";
+import { FlowProducer } from "bullmq";
 import { beforeAll, describe, expect, test, vi } from "vitest";
-import { findPostgres, startPostgres } from "../../bench/systems/servers.js";
 import { moveQueue } from "../../src/bullmq/index.js";
-import { hasRedisServer, isInstalled, startRedisServer } from "../redis/redis-server.js";
-import { atFileEnd, closedAtEnd, killedAtEnd } from "../support/cleanup.js";
+import { closedAtEnd, killedAtEnd } from "../support/cleanup.js";
+import {
+  addNumbers,
+  connections,
+  dataOf,
+  day,
+  dueBefore,
+  factories,
+  hasServers,
+  kinds,
+  listed,
+  nothing,
+  numbers,
+  open,
+  startServers,
+} from "./move-world.js";
 import { bullProject } from "./project.js";
 import { jobsOf } from "./virtual-world.js";
-import { alone, bullOn, bullPeers } from "./world.js";
+import { alone, bullPeers } from "./world.js";
 
-const programs = findPostgres(undefined);
-const hasServers = hasRedisServer && isInstalled("postgresql", `${programs}/postgres`, "--version");
-const factories = { Redis: createRedisBackend, PostgreSQL: createPostgresBackend };
-const kinds = ["Hearsay", "Redis", "PostgreSQL"];
-const connections = {};
-const day = 86_400_000;
-const nothing = {
-  waiting: 0,
-  prioritized: 0,
-  delayed: 0,
-  active: 0,
-  "waiting-children": 0,
-  completed: 0,
-  failed: 0,
-  schedulers: 0,
-};
-let queues = 0;
+const complete = { isComplete: true, left: nothing, skipped: [], deduplicated: [] };
 
-beforeAll(async () => {
-  if (!hasServers) return;
-  const postgres = await startPostgres(tmpdir(), programs);
-  atFileEnd(postgres.stop);
-  connections.PostgreSQL = postgres.connection;
-  connections.Redis = { host: "127.0.0.1", port: (await startRedisServer()).port };
-});
-
-/** A new queue on one backend. `take` starts its next job. */
-async function open(kind: string) {
-  const bull = kind === "Hearsay" ? (await bullPeers(alone))[0] : bullOn(factories[kind], connections[kind]);
-  const queue = bull.queue(`mail${++queues}`);
-  await queue.waitUntilReady();
-  let manual: ReturnType<typeof bull.worker>;
-  return Object.assign(queue, {
-    again: () => bull.queue(queue.name),
-    work: (processor) => bull.worker(processor, {}, queue.name),
-    take() {
-      manual ??= bull.worker(null, { lockDuration: day }, queue.name);
-      return manual.getNextJob("token", { block: false });
-    },
-  });
-}
-
-const listed = (queue) => queue.getJobs(["waiting", "prioritized", "delayed"], 0, -1, true);
-const dataOf = async (queue) => (await listed(queue)).map(({ data }) => data);
-const numbers = (count: number) => Array.from({ length: count }, (_, index) => index);
-const addNumbers = (queue, count: number) => queue.addBulk(numbers(count).map((data) => ({ name: "job", data })));
-const dueBefore = async (queue, at: number) => (await queue.getBackend().getCounts(["delayed"], at))[0];
+beforeAll(startServers);
 
 /** Makes the next call of a backend's method fail, before or after it has taken effect. */
 function breakOnce(queue, method: string, takesEffect: boolean): void {
@@ -100,9 +68,8 @@ describe.runIf(hasServers).each(kinds.flatMap((from) => kinds.map((to) => [from,
     const before = await summary(source);
     const onProgress = vi.fn();
     expect(await moveQueue(source, target, { onProgress })).toEqual({
+      ...complete,
       moved: { jobs: 65, schedulers: 0 },
-      left: nothing,
-      skipped: [],
     });
     expect(await summary(target)).toEqual(before);
     expect((await target.getJob("order-1")).name).toBe("custom");
@@ -144,7 +111,7 @@ describe.runIf(hasServers).each(kinds.flatMap((from) => kinds.map((to) => [from,
     const before = await summary(source);
     for (const [data, queue] of [source, target].entries())
       await queue.upsertJobScheduler("both", { pattern: "0 0 29 2 *" }, { data });
-    expect(await moveQueue(source, target)).toEqual({ moved: { jobs: 1, schedulers: 3 }, left: nothing, skipped: [] });
+    expect(await moveQueue(source, target)).toEqual({ ...complete, moved: { jobs: 1, schedulers: 3 } });
     expect((await target.getJobScheduler("both")).template.data).toBe(1);
     await target.removeJobScheduler("both");
     // The retry of the first run must not advance its scheduler again.
@@ -166,7 +133,10 @@ describe.runIf(hasServers).each(kinds.flatMap((from) => kinds.map((to) => [from,
     await expect.poll(() => target.getJobCounts()).toMatchObject({ completed: 5, delayed: 2, waiting: 0, active: 0 });
     expect(runs.sort()).toEqual(["daily", "leap", "limited", "limited", "limited"]);
     expect((await target.getJobScheduler("daily")).next).toBe(next + day);
-    expect((await moveQueue(target, source)).skipped).toMatchObject([{ id: "limited", code: "no-next-run" }]);
+    expect(await moveQueue(target, source)).toMatchObject({
+      isComplete: true,
+      skipped: [{ id: "limited", code: "no-next-run" }],
+    });
   });
 
   test("a move that fails at each of its steps loses and duplicates nothing", async () => {
@@ -174,8 +144,8 @@ describe.runIf(hasServers).each(kinds.flatMap((from) => kinds.map((to) => [from,
     await addNumbers(source, 60);
     await source.upsertJobScheduler("daily", { every: day }, { data: "run" });
     const steps = [
-      [target, "addJob"],
       [target, "addJobScheduler"],
+      [target, "addJobs"],
       [source, "removeJobScheduler"],
       [target, "addJobs"],
       [source, "remove"],
@@ -208,29 +178,29 @@ describe.runIf(hasServers).each(kinds.flatMap((from) => kinds.map((to) => [from,
   test("reversing a move that has failed between copying and removing duplicates nothing", async () => {
     const [source, target] = await pair();
     await addNumbers(source, 3);
-    for (const method of ["addJobs", "addJob"]) {
-      if (method === "addJob") await source.upsertJobScheduler("daily", { every: day }, { data: "run" });
+    for (const hasScheduler of [false, true]) {
+      if (hasScheduler) await source.upsertJobScheduler("daily", { every: day }, { data: "run" });
       const before = await dataOf(source);
-      breakOnce(target, method, true);
+      breakOnce(target, "addJobs", true);
       await expect(moveQueue(source, target)).rejects.toThrow("connection lost");
       expect((await moveQueue(target, source)).left).toEqual(nothing);
       expect(await dataOf(source)).toEqual(before);
     }
   });
 
-  test("neither a taken ID nor deduplication drops a job", async () => {
+  test("a taken ID drops no job, and neither does a deduplication ID that the source has accepted twice", async () => {
     const [source, target] = await pair();
     const deduplicated = (id: string) => ({ delay: day, deduplication: { id, replace: true } });
-    for (const [name, queue] of Object.entries({ source, target })) {
+    for (const [name, queue] of Object.entries({ source, target }))
       await queue.add("job", `${name} id`, { jobId: "same", timestamp: 1 });
-      await queue.add("job", `${name} holder`, deduplicated("both"));
-    }
     await source.add("job", "former", deduplicated("twice"));
     await source.removeDeduplicationKey("twice");
     await source.add("job", "holder", deduplicated("twice"));
-    expect((await moveQueue(source, target)).skipped).toMatchObject([{ kind: "job", id: "same", code: "id-taken" }]);
+    const report = await moveQueue(source, target);
+    expect(report).toMatchObject({ isComplete: false, skipped: [{ kind: "job", id: "same", code: "id-taken" }] });
+    expect(report.retryAfterMs).toBeUndefined();
     expect(await dataOf(source)).toEqual(["source id"]);
-    expect((await dataOf(target)).sort()).toEqual(["former", "holder", "source holder", "target holder", "target id"]);
+    expect((await dataOf(target)).sort()).toEqual(["former", "holder", "target id"]);
     expect((await target.getJob(await target.getDeduplicationJobId("twice"))).data).toBe("holder");
   });
 
@@ -259,7 +229,7 @@ describe.runIf(hasServers)("moveQueue", () => {
     const [source, target] = [await open(kind), await open("Redis")];
     const job = await source.add("reminder", 1, { delay: day });
     vi.spyOn(target.getBackend(), "getJobData").mockImplementationOnce(() => job.remove());
-    expect(await moveQueue(source, target)).toEqual({ moved: { jobs: 0, schedulers: 0 }, left: nothing, skipped: [] });
+    expect(await moveQueue(source, target)).toEqual({ ...complete, moved: { jobs: 0, schedulers: 0 } });
     expect(await dataOf(target)).toEqual([]);
   });
 
@@ -290,7 +260,11 @@ describe.runIf(hasServers)("moveQueue", () => {
     for (const args of [
       ["mail", other],
       [one],
-      ...[null, { signal: 1 }, { onProgress: 1 }, { dryRun: true }].map((bad) => [one, other, bad]),
+      ...[null, { signal: 1 }, { onProgress: 1 }, { maxStalledCount: -1 }, { dryRun: true }].map((bad) => [
+        one,
+        other,
+        bad,
+      ]),
     ])
       await expect(moveQueue(...args)).rejects.toMatchObject({ code: "bad-option" });
   });
@@ -322,6 +296,7 @@ describe.runIf(hasServers)("moveQueue", () => {
     for (const _ of numbers(2)) await flows.add({ ...job, children: [job] });
     await (await source.take()).moveToCompleted(1, "token", false);
     expect(await moveQueue(source, target)).toMatchObject({
+      isComplete: false,
       left: { waiting: 2, "waiting-children": 1 },
       skipped: [{ code: "flow" }, { code: "flow" }],
     });

@@ -1,197 +1,189 @@
 /**
  * Moves jobs in batches. Two backends share no transaction, so a job is removed only after the target has confirmed its
- * copy. The copy's ID follows from the job, which lets a repeated move find it instead of adding another.
+ * copy.
  */
-import { isDeepStrictEqual } from "node:util";
-import type { IQueueBackend, JobJson } from "bullmq";
-import { runKeyPrefix } from "../../queue/internal.js";
-import type { NewJob } from "../translate.js";
-import { dueTimeOf, isHearsay, isRefusal, removeJob } from "./backends.js";
-import type { MovableQueue, SkippedItem } from "./types.js";
+import type { JobJson } from "bullmq";
+import { copyOf, placeOf } from "./copies.js";
+import type { Deduplication, Verdict } from "./deduplication.js";
+import type { MoveLock } from "./lock.js";
+import type { Receipts } from "./receipts.js";
+import { allEnded, isRefusal, type Side } from "./side.js";
+import type { Copy, Follower } from "./storage/storage.js";
+import type { Skip } from "./types.js";
 
-/** Why something stays in the source. */
-export type Skip = Pick<SkippedItem, "code" | "message">;
-
-/** What has become of a job or scheduler. It is `gone` if the application has removed it during the move. */
+/**
+ * What has become of a job or scheduler. It is `gone` if it has left the source without a copy, or is no longer in the
+ * state in which it was listed.
+ */
 export type Outcome = "moved" | "gone" | Skip;
 
-/** A job as the target gets it. */
-type Copy = JobJson & NewJob;
-
-/** One job of a batch. It has a `copy` unless it is skipped, or an interrupted move has already stored one. */
-interface Transfer {
-  readonly job: JobJson;
-  readonly copy?: Copy;
-  skip?: Skip | "gone";
+/** What the steps of a move share while it has the lock. */
+export interface Route {
+  readonly source: Side;
+  readonly target: Side;
+  readonly lock: MoveLock;
+  readonly receipts: Receipts;
+  readonly deduplication: Deduplication;
+  readonly maxStalledCount: number;
 }
 
-/** Reads a job. Redis leaves out its ID. */
-export async function readJob(backend: IQueueBackend, id: string): Promise<JobJson | undefined> {
-  const job = await backend.getJobData(id);
-  return job && { ...job, id };
+/** A job that can leave the source. */
+interface Transfer {
+  readonly job: JobJson;
+  readonly copy: Copy;
+  /** Whether an interrupted move has stored the copy. */
+  readonly isStored: boolean;
+  readonly verdict: Verdict | undefined;
+  /** The copy of the job that waits for this one. */
+  readonly follower: Copy | undefined;
+  /** The ID of the target's job whose duplicate this one is. */
+  lostTo: string | undefined;
+  outcome?: Outcome;
+}
+
+const started: Skip = { code: "started", message: "a worker has started it during the move, so it is in both queues" };
+
+/** Why an active job stays. Undefined if it has stalled. */
+export async function whyActive({ backend, storage }: Side, job: JobJson): Promise<Skip | "gone" | undefined> {
+  const leftMs = await storage.lockLeftMs(job);
+  if (leftMs > 0) {
+    const message = `a worker has locked it: call again once it has ended, or in ${leftMs} ms if that worker has stopped`;
+    return { code: "active", message, retryAfterMs: leftMs };
+  }
+  // A job that has just ended has no lock either. The source is paused, so it can't have started again.
+  return (await backend.getState(job.id)) === "active" ? undefined : "gone";
 }
 
 /**
- * Converts a job into a new job for the target, with its current priority and due time, and without deduplication.
+ * Moves jobs of one state in their order.
  *
- * @param dueAt - undefined for a job that is not delayed
+ * @param endsSchedulers - whether a scheduler's next run moves too, which removes that scheduler from the source
+ * @returns the outcome of each
  */
-function copyOf(job: JobJson, id: string, dueAt: number | undefined): Copy {
-  const { name, data, timestamp, priority, repeatJobKey } = job;
-  const { deduplication: _, ...opts } = job.opts;
-  // Redis and PostgreSQL count the delay from the timestamp.
-  if (dueAt !== undefined) opts.delay = Math.max(1, dueAt - timestamp);
-  else if (opts.delay) opts.delay = 0;
-  if (priority !== undefined && priority !== (opts.priority ?? 0)) opts.priority = priority;
-  return { id, name, data, opts, timestamp, repeatJobKey, isBackdated: true } as Copy;
-}
-
-/** Moves the jobs in their order. @returns the outcome of each */
 export async function moveJobs(
-  source: MovableQueue,
-  target: IQueueBackend,
+  route: Route,
   jobs: readonly JobJson[],
-  areDelayed: boolean,
+  state: string,
+  endsSchedulers = false,
 ): Promise<Outcome[]> {
-  const transfers = await Promise.all(jobs.map((job) => prepare(source, target, job, areDelayed)));
-  await store(
-    target,
-    transfers.filter(({ copy }) => copy !== undefined),
+  const prepared = await Promise.all(jobs.map((job) => prepare(route, job, state, endsSchedulers)));
+  const transfers = prepared.filter(isTransfer);
+  if (transfers.length > 0) await route.lock.check();
+  await allEnded(
+    transfers.map(async (one) => {
+      if (one.verdict) one.lostTo ??= await route.deduplication.evict(one.verdict, one.copy.id);
+    }),
   );
-  const started: Skip = {
-    code: "started",
-    message: "a worker has started it during the move, so it is in both queues",
+  // A copy gets its deferred failure in a second step, before which it must not start.
+  const mustPause = transfers.some(({ copy }) => copy.deferredFailure);
+  await (mustPause ? route.target.whilePaused(() => transfer(route, transfers, false)) : transfer(route, transfers));
+  return prepared.map((one) => (isTransfer(one) ? one.outcome! : one));
+}
+
+function isTransfer(prepared: Transfer | Outcome): prepared is Transfer {
+  return typeof prepared === "object" && "job" in prepared;
+}
+
+/** Reads what a job's move needs, and changes nothing. */
+async function prepare(route: Route, job: JobJson, state: string, endsScheduler: boolean): Promise<Transfer | Outcome> {
+  const { source, target, deduplication } = route;
+  const whyStays = state === "active" ? await whyActive(source, job) : undefined;
+  if (whyStays !== undefined) return whyStays;
+  if (await isInFlow(source, job)) return { code: "flow", message: "it is part of a flow" };
+  if (!endsScheduler && (await source.isNextRun(job)))
+    return { code: "scheduler", message: "its job scheduler has not been moved" };
+  const place = await placeOf(job, source, target);
+  if ("code" in place) return place;
+  const dueAt = state === "delayed" ? await source.storage.dueTimeOf(job) : undefined;
+  // A removed job has no due time either, and its copy would start at once.
+  if (state === "delayed" && dueAt === undefined && !(await source.read(job.id))) return "gone";
+  const { id, isStored } = place;
+  const verdict = isStored ? undefined : await deduplication.judge(job, state, id);
+  const follower = verdict ? verdict.follower : await deduplication.followerOf(job);
+  const copy = withDeduplication(await withStalls(route, copyOf(job, id, dueAt), job, state), job, verdict);
+  return {
+    job,
+    copy,
+    isStored,
+    verdict,
+    follower: follower && followerCopyOf(follower, job, id),
+    lostTo: verdict?.lostTo,
   };
-  const outcomes = transfers.map(async ({ job, skip }) => skip ?? ((await removeJob(source, job)) ? "moved" : started));
-  // All removals must settle before an error is thrown. If one were still pending, a move in the opposite direction
-  // would see that job as already copied, and delete it from the target, so that both copies would be lost.
-  await Promise.allSettled(outcomes);
-  return Promise.all(outcomes);
-}
-
-/** Copies a scheduler's overdue run as a job of its own, unless the target has it. */
-export async function copyRun(target: IQueueBackend, run: JobJson): Promise<void> {
-  const id = idsFor(run, target)[0]!;
-  if (!(await hasOwnRun(target, run))) await target.addJob(copyOf(run, id, undefined), id);
-}
-
-/** The ID of a run names its scheduler and its time, so the target's scheduler may have planned the same run. */
-async function hasOwnRun(target: IQueueBackend, job: JobJson): Promise<boolean> {
-  return isRun(job) && (await target.getJobData(job.id)) !== undefined;
-}
-
-function isRun({ id, opts, repeatJobKey }: JobJson): boolean {
-  return id.startsWith(runKeyPrefix) && (Boolean(repeatJobKey) || "repeat" in opts);
-}
-
-async function prepare(
-  source: MovableQueue,
-  target: IQueueBackend,
-  job: JobJson,
-  isDelayed: boolean,
-): Promise<Transfer> {
-  const from = source.getBackend();
-  if (await isInFlow(from, job)) return { job, skip: { code: "flow", message: "it is part of a flow" } };
-  if (job.repeatJobKey && (await from.isJobScheduler(job.repeatJobKey)))
-    return { job, skip: { code: "scheduler", message: "its job scheduler has not been moved" } };
-  if (await hasOwnRun(target, job)) return { job };
-  const original = await originalIn(target, job, from);
-  if (original !== undefined && mayBeCopy(original, job)) return withoutNewCopy(original, job);
-  for (const id of idsFor(job, target)) {
-    const existing = await target.getJobData(id);
-    if (existing === undefined) {
-      const dueAt = isDelayed ? await dueTimeOf(source, job) : undefined;
-      // A removed job has no due time either, and its copy would start at once.
-      if (isDelayed && dueAt === undefined && !(await from.getJobData(job.id))) return { job, skip: "gone" };
-      return { job, copy: await withDeduplication(copyOf(job, id, dueAt), job, from, target) };
-    }
-    if (mayBeCopy(existing, job)) return withoutNewCopy(existing, job);
-  }
-  return { job, skip: { code: "id-taken", message: "the target has another job with this ID" } };
 }
 
 /**
  * Whether a job has a parent or children. Finished children count too: their parent looks like any waiting job, but its
  * processor needs their results.
  */
-async function isInFlow(backend: IQueueBackend, { id, parentKey }: JobJson): Promise<boolean> {
+async function isInFlow({ backend }: Side, { id, parentKey }: JobJson): Promise<boolean> {
   if (parentKey) return true;
   return (await backend.getDependencyCounts(id, ["processed", "unprocessed", "ignored", "failed"])).some(
     (count) => count > 0,
   );
 }
 
-/**
- * The IDs that a copy may get, best first. Redis and PostgreSQL number their jobs, and when their counter reached a copied
- * integer, one of the two jobs would be lost.
- */
-function idsFor(job: JobJson, target: IQueueBackend): string[] {
-  const { id, timestamp } = job;
-  // The IDs of runs belong to the target's scheduler. Hearsay deletes a run that this scheduler has not planned.
-  if (isRun(job)) return [`moved-${id}`];
-  if (!/^[1-9]\d*$/.test(id)) return [id];
-  return [...(isHearsay(target) ? [id] : []), `${id}-${timestamp}`];
+/** Counts the stall of a job, so that the target fails it if one queue would have. BullMQ spares a scheduler's runs. */
+async function withStalls(route: Route, copy: Copy, job: JobJson, state: string): Promise<Copy> {
+  const { source, target, maxStalledCount } = route;
+  if (state !== "active" && !(await source.storage.hasJustStalled(job))) return copy;
+  const stalls = (job.stalledCounter ?? 0) + Number(state === "active");
+  const isOverLimit = Boolean(job.deferredFailure) || (stalls > maxStalledCount && !job.repeatJobKey);
+  const fails = isOverLimit && !target.storage.judgesStalls;
+  return { ...copy, moved: { stalls }, ...(fails && { deferredFailure: "job stalled more than allowable limit" }) };
 }
 
-/**
- * Looks for a job's original, which an interrupted move in the opposite direction may have left in the target.
- * {@link idsFor} never leads back to an integer of Redis or PostgreSQL, or to the ID of a run.
- */
-async function originalIn(target: IQueueBackend, job: JobJson, source: IQueueBackend): Promise<JobJson | undefined> {
-  const id = job.id.startsWith(`moved-${runKeyPrefix}`) ? job.id.slice("moved-".length) : /^\d+/.exec(job.id)?.[0];
-  if (id === undefined || !idsFor({ ...job, id }, source).includes(job.id)) return undefined;
-  return target.getJobData(id);
+/** Only a job that holds its deduplication ID keeps it. The target would drop all but one of the others. */
+function withDeduplication(copy: Copy, { opts }: JobJson, verdict: Verdict | undefined): Copy {
+  if (verdict?.takes === undefined) return copy;
+  return {
+    ...copy,
+    deduplicationId: verdict.id,
+    opts: { ...copy.opts, deduplication: verdict.takes },
+    moved: { ...copy.moved, deduplication: opts.deduplication },
+  };
 }
 
-function mayBeCopy(existing: JobJson, job: JobJson): boolean {
-  if (existing.name !== job.name || existing.timestamp !== job.timestamp) return false;
-  return existing.attemptsStarted > 0 || hasSameData(existing, job);
+/** No backend holds a job back for one that is not active, so a follower becomes an ordinary job behind its holder. */
+function followerCopyOf(follower: Follower, { timestamp }: JobJson, holderId: string): Copy {
+  const { delay } = follower.opts;
+  const id = /^\d+$/.test(follower.id) ? `after-${holderId}` : follower.id;
+  return copyOf({ ...follower, timestamp } as JobJson, id, delay ? Date.now() + delay : undefined);
 }
 
-/**
- * A started job with different data is either a copy that its processor has updated, or an unrelated job. Copying could
- * repeat the source's job, and removing could lose it, so it stays and is reported.
- */
-function withoutNewCopy(existing: JobJson, job: JobJson): Transfer {
-  if (hasSameData(existing, job)) return { job };
-  const message = "the target has started a job with this ID and other data, which may be an updated copy";
-  return { job, skip: { code: "id-taken", message } };
-}
-
-/** Compares the parsed data, because PostgreSQL reorders keys. */
-function hasSameData(one: JobJson, other: JobJson): boolean {
-  return isDeepStrictEqual(JSON.parse(one.data), JSON.parse(other.data));
-}
-
-/**
- * Accepted jobs can share a deduplication ID, for example after its `ttl`. The target would drop or replace all but one.
- * So only the ID's holder keeps it, and only if no job of the target holds it.
- */
-async function withDeduplication(
-  copy: Copy,
-  job: JobJson,
-  source: IQueueBackend,
-  target: IQueueBackend,
-): Promise<Copy> {
-  const { deduplication } = job.opts;
-  if (!deduplication) return copy;
-  const { id } = deduplication;
-  const keepsId = (await source.getDeduplicationJobId(id)) === job.id && !(await target.getDeduplicationJobId(id));
-  return keepsId ? { ...copy, deduplicationId: id, opts: { ...copy.opts, deduplication } } : copy;
-}
-
-/** Adds the copies, and marks those that the target has not taken. A refused batch is halved to find the cause. */
-async function store(target: IQueueBackend, transfers: readonly Transfer[]): Promise<void> {
-  if (transfers.length === 0) return;
+/** Adds the copies, removes the originals, and sets each outcome. A refused batch is halved to find the cause. */
+async function transfer(route: Route, transfers: readonly Transfer[], hasReceipt = true): Promise<void> {
+  const { source, target, receipts, deduplication } = route;
+  const added = transfers.filter(({ isStored, lostTo }) => !isStored && lostTo === undefined);
+  const followers = transfers.flatMap(({ follower }) => follower ?? []);
+  const copies = [...added.map(({ copy }) => copy), ...followers];
+  const receipt = hasReceipt && copies.length > 0 ? receipts.of(transfers) : undefined;
   try {
-    const ids = await target.addJobs(transfers.map(({ copy }) => ({ job: copy!, jobId: copy!.id })));
-    for (const [index, transfer] of transfers.entries())
-      if (ids[index] !== transfer.copy!.id)
-        transfer.skip = { code: "id-taken", message: "the target has taken it for a duplicate of another job" };
+    const entries = [...copies, ...(receipt ? [receipt] : [])].map((job) => ({ job, jobId: job.id }));
+    const ids = entries.length === 0 ? [] : await target.backend.addJobs(entries);
+    // The target answers with the holder's ID both for a duplicate and for a job that waits for that holder.
+    for (const [index, one] of added.entries())
+      if (ids[index] !== one.copy.id && !one.verdict?.takes?.keepLastIfActive) one.lostTo = String(ids[index]);
   } catch (error) {
+    // Redis goes on after it has refused one job of a bulk, so the receipt may list a job that it lacks.
+    if (receipt && (isRefusal(error) || isRedisReply(error))) await receipts.remove();
     if (!isRefusal(error)) throw error;
     const half = transfers.length >> 1;
-    if (half === 0) transfers[0]!.skip = { code: "refused", message: error.message };
-    else for (const part of [transfers.slice(0, half), transfers.slice(half)]) await store(target, part);
+    if (half === 0) transfers[0]!.outcome = { code: "refused", message: error.message };
+    else for (const part of [transfers.slice(0, half), transfers.slice(half)]) await transfer(route, part, hasReceipt);
+    return;
   }
+  await allEnded(
+    transfers.map(async (one) => {
+      const { job, copy, verdict, lostTo } = one;
+      if (lostTo === undefined && copy.moved) await target.storage.completeCopy(copy);
+      one.outcome = !(await source.remove(job)) ? started : lostTo === undefined ? "moved" : "gone";
+      if (lostTo !== undefined && verdict) deduplication.record(verdict.id, "source", job.id, lostTo);
+    }),
+  );
+  if (receipt) await receipts.remove();
+}
+
+/** Redis begins its errors with a word in capitals, such as `OOM`. Clients pass that on as the message. */
+function isRedisReply(error: unknown): boolean {
+  return /^[A-Z]{3,} /.test(String(Object(error).message));
 }

@@ -1,9 +1,12 @@
 /** Lists and reads the jobs that a move takes, in the order in which the target must get them. */
-import type { IQueueBackend, JobJson, JobType } from "bullmq";
-import { readJob } from "./jobs.js";
+import type { JobJson, JobType } from "bullmq";
+import type { Side } from "./side.js";
 
-/** `paused` is the list in which BullMQ 5 kept the waiting jobs of a paused queue. It survives an upgrade. */
-export const movableStates = ["paused", "waiting", "prioritized", "delayed"] as JobType[];
+/**
+ * Stalled jobs come first, as in one queue. `paused` is the list in which BullMQ 5 kept the waiting jobs of a paused
+ * queue. It survives an upgrade.
+ */
+export const movableStates = ["active", "paused", "waiting", "prioritized", "delayed"] as JobType[];
 
 const idsPerPage = 20_000;
 /** The size of jobs is unknown until they are read, so batches begin small, and double while they stay within both limits. */
@@ -11,22 +14,32 @@ const firstBatchJobs = 16;
 const batchMaxJobs = 500;
 const batchMaxBytes = 4 * 2 ** 20;
 
-/** The IDs of the jobs in one state. */
-export async function listIds(backend: IQueueBackend, state: JobType): Promise<string[]> {
+/** The IDs of the jobs in one state, in the order in which they move. */
+export async function listIds(side: Side, state: JobType): Promise<string[]> {
   // Backends return each page of a list with its newest job first.
   const isList = state !== "prioritized" && state !== "delayed";
+  const ids = await listUnordered(side, state, (page) => (isList ? page.reverse() : page));
+  return isList ? withLifoReversed(side, ids) : ids;
+}
+
+/** The IDs of the jobs in one state. @param arrange - orders each page */
+export async function listUnordered(
+  { backend }: Side,
+  state: JobType,
+  arrange: (page: string[]) => string[] = (page) => page,
+): Promise<string[]> {
   const ids = new Set<string>();
   for (let start = 0; ; start += idsPerPage) {
     const page: string[] = (await backend.getRanges([state], start, start + idsPerPage - 1, true))[0] ?? [];
-    for (const id of isList ? page.reverse() : page) ids.add(id);
-    if (page.length < idsPerPage) return isList ? withLifoReversed(backend, [...ids]) : [...ids];
+    for (const id of arrange(page)) ids.add(id);
+    if (page.length < idsPerPage) return [...ids];
   }
 }
 
 /** Reads jobs in batches, without those that have been removed since they were listed. */
-export async function* readBatches(backend: IQueueBackend, ids: readonly string[]): AsyncGenerator<JobJson[]> {
+export async function* readBatches(side: Side, ids: readonly string[]): AsyncGenerator<JobJson[]> {
   for (let start = 0, size = firstBatchJobs; start < ids.length; ) {
-    const read = await Promise.all(ids.slice(start, start + size).map((id) => readJob(backend, id)));
+    const read = await Promise.all(ids.slice(start, start + size).map((id) => side.read(id)));
     const jobs = read.filter((job) => job !== undefined);
     yield jobs;
     const bytes = jobs.reduce((sum, { data }) => sum + data.length, 0);
@@ -39,8 +52,8 @@ export async function* readBatches(backend: IQueueBackend, ids: readonly string[
  * Reverses the `lifo` jobs at the head of the queue. The target puts each such job first, so they keep their order only
  * if they are added in reverse.
  */
-async function withLifoReversed(backend: IQueueBackend, ids: string[]): Promise<string[]> {
-  for await (const jobs of readBatches(backend, ids)) {
+async function withLifoReversed(side: Side, ids: string[]): Promise<string[]> {
+  for await (const jobs of readBatches(side, ids)) {
     const firstOther = jobs.find(({ opts }) => !opts.lifo);
     if (firstOther !== undefined) return ids.splice(0, ids.indexOf(firstOther.id)).reverse().concat(ids);
   }

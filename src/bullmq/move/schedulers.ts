@@ -2,84 +2,182 @@
  * Moves a job scheduler with its next run. `upsertJobScheduler` would start an interval at once, drop an overdue run, and
  * count towards `limit` from zero, so this calls the backend directly.
  */
-import type { IQueueBackend, JobJson, JobSchedulerJson, JobsOptions, RepeatOptions } from "bullmq";
+import type { JobJson, JobSchedulerJson, MinimalJob } from "bullmq";
 import { runKeyOf } from "../../queue/internal.js";
-import { isRefusal, removeJob } from "./backends.js";
-import { copyRun, type Outcome, readJob } from "./jobs.js";
-import type { MovableQueue } from "./types.js";
+import { isSameJson } from "./copies.js";
+import { moveJobs, type Outcome, type Route, whyActive } from "./jobs.js";
+import { haveSameTimes, type Plan, planOf, type RunOptions, type Scheduler } from "./scheduler-plan.js";
+import { isPending, isRefusal, type Side } from "./side.js";
 
-/** A worker plans the following run from these options of the run that it starts. */
-type RunOptions = JobsOptions & { repeat?: RepeatOptions & { count?: number } };
+/**
+ * A field of the source's metadata, about the scheduler that is moving. The steps of a plan change what it was decided
+ * from, so a repeated move could not always make it again.
+ */
+export const planField = "hearsay-move-plan";
+
+/** A run whose due time is closer than this to the time in its ID has not been given another delay. */
+const dueToleranceMs = 100;
+
+interface SavedPlan extends Pick<Plan, "keepsRun"> {
+  readonly runId: string;
+  /** The target's own scheduler, if the plan replaces it. */
+  readonly replaced: Scheduler | undefined;
+}
+
+/** A plan, with the target's scheduler from which it was made. */
+type Decision = Plan & { readonly own: Scheduler | undefined };
+
+async function savedPlanOf({ backend }: Side): Promise<SavedPlan | undefined> {
+  return JSON.parse((await backend.getQueueMetaField(planField)) ?? "null") ?? undefined;
+}
+
+/**
+ * Removes the runs that an interrupted move from `side` to `other` has left without their scheduler.
+ *
+ * @returns the key of a scheduler that is half moved, and must come first
+ */
+export async function settleScheduler(side: Side, other: Side): Promise<string | undefined> {
+  const saved = await savedPlanOf(side);
+  const replaced = saved?.replaced?.run;
+  if (replaced && isPending(await other.backend.getState(replaced.id)) && !(await other.isNextRun(replaced)))
+    await other.remove(replaced);
+  const run = saved && (await side.read(saved.runId));
+  if (saved === undefined || run === undefined || run.finishedOn) return undefined;
+  if (await side.isNextRun(run)) return run.repeatJobKey;
+  if (!saved.keepsRun) await side.remove(run);
+  return undefined;
+}
 
 /** Moves a scheduler. If the target already runs one with its ID, that definition stays. */
-export async function moveScheduler(
-  source: MovableQueue,
-  target: IQueueBackend,
-  scheduler: JobSchedulerJson,
-): Promise<Outcome> {
-  const from = source.getBackend();
-  const { key, next = 0 } = scheduler;
-  const run = await readJob(from, runKeyOf(key, next));
-  if (run === undefined || run.attemptsStarted > 0)
+export async function moveScheduler(route: Route, listed: JobSchedulerJson): Promise<Outcome> {
+  const { source, target } = route;
+  const { key, next = 0, template, iterationCount = 1, ...rule } = listed;
+  const stored = { rule, next, iterations: iterationCount, data: JSON.stringify(template?.data ?? {}) };
+  const scheduler = await withRun(source, key, { ...stored, opts: template?.opts ?? {} });
+  const { run, state } = scheduler;
+  if (run === undefined || !(isPending(state) || state === "active"))
     return { code: "no-next-run", message: "it has ended, or its next run has been deleted" };
+  // The worker is about to plan the following run, unless this is the last.
+  const whyStays = state === "active" ? await whyActive(source, run) : undefined;
+  if (whyStays !== undefined) return whyStays;
+  const dueAt = state === "delayed" ? await source.storage.dueTimeOf(run) : undefined;
+  const saved = await savedPlanOf(source).then((plan) => (plan?.runId === run.id ? plan : undefined));
+
+  async function decide(): Promise<Decision> {
+    // A target whose scheduler was being replaced has been paused since.
+    const own = saved?.replaced ?? (await ownScheduler(target, key));
+    const plan = { ...planOf(scheduler, dueAt, own, Date.now()), own };
+    const isFromSavedPlan = saved && !saved.replaced && own && haveSameTimes(scheduler, own);
+    return isFromSavedPlan ? { ...plan, keepsRun: saved.keepsRun } : plan;
+  }
+
+  const first = await decide();
+  // A worker must start neither a run that is being replaced, nor one that still lacks its data.
+  const mustPause = first.replaces || (first.editsRunAt !== undefined && !isSameJson(run.data, scheduler.data));
+  const outcome = await (mustPause
+    ? target.whilePaused(async () => carryOut(route, key, scheduler, dueAt, await decide()))
+    : carryOut(route, key, scheduler, dueAt, first));
+  await source.backend.removeQueueMetaFields([planField]);
+  return outcome;
+}
+
+async function withRun(
+  side: Side,
+  key: string,
+  stored: Omit<Scheduler, "run" | "state" | "runOptions">,
+): Promise<Scheduler> {
+  const id = runKeyOf(key, stored.next);
+  const run = await side.read(id);
+  return { ...stored, run, runOptions: (run?.opts ?? {}) as RunOptions, state: await side.backend.getState(id) };
+}
+
+/** Reads the target's scheduler. Its template's options stay in the backend's encoding, which only that one gets back. */
+async function ownScheduler(target: Side, key: string): Promise<Scheduler | undefined> {
+  const [flat, next] = await target.backend.getJobScheduler(key);
+  if (!flat || !next) return undefined;
+  const fields: Record<string, string> = {};
+  for (let index = 0; index < flat.length; index += 2) fields[flat[index]] = flat[index + 1];
+  const { name = key, pattern, tz, data = "{}", opts = "{}", ic = 1 } = fields;
+  const numbers = ["every", "limit", "startDate", "endDate"].filter((field) => Number(fields[field]));
+  const rule = {
+    name,
+    ...(pattern && { pattern }),
+    ...(tz && { tz }),
+    ...Object.fromEntries(numbers.map((field) => [field, Number(fields[field])])),
+  };
+  const own = await withRun(target, key, { rule, data, opts: JSON.parse(opts), next: +next, iterations: +ic });
+  // A worker may have run and deleted that job meanwhile, so that the scheduler would seem to have ended.
+  const hasAdvanced = !isPending(own.state) && (await target.backend.getJobScheduler(key))[1] !== next;
+  return hasAdvanced ? ownScheduler(target, key) : own;
+}
+
+async function carryOut(
+  route: Route,
+  key: string,
+  scheduler: Scheduler,
+  dueAt: number | undefined,
+  plan: Decision,
+): Promise<Outcome> {
+  const { source, target, lock } = route;
+  const run = scheduler.run!;
+  await lock.check();
   try {
-    await copyScheduler(target, scheduler, run);
+    const saved: SavedPlan = { runId: run.id, keepsRun: plan.keepsRun, replaced: plan.replaces ? plan.own : undefined };
+    await source.backend.setQueueMeta({ [planField]: JSON.stringify(saved) });
+    if (plan.replaces) await removeOwn(target, key);
+    if (plan.creates) await create(target, key, plan.creates);
+    if (plan.editsRunAt !== undefined) await copyChanges(target, runKeyOf(key, plan.editsRunAt), scheduler, dueAt);
   } catch (error) {
     if (!isRefusal(error)) throw error;
     return { code: "refused", message: error.message };
   }
-  await from.removeJobScheduler(key);
-  // Removing a scheduler leaves a run that is already waiting.
-  await removeJob(source, run);
+  if (plan.keepsRun) return (await moveJobs(route, [run], scheduler.state, true))[0]!;
+  await source.remove(run);
   return "moved";
 }
 
-async function copyScheduler(target: IQueueBackend, scheduler: JobSchedulerJson, run: JobJson): Promise<void> {
-  const { key, next = 0, every, limit = Number.POSITIVE_INFINITY, endDate = Number.POSITIVE_INFINITY } = scheduler;
-  const exists = await isRunning(target, key);
-  const count = (run.opts as RunOptions).repeat?.count ?? 1;
-  const lateMs = Date.now() - next;
-  if (!exists && (lateMs < 0 || !every)) return create(target, scheduler, run, next, count);
-  // No backend starts an interval in the past, and starting it now would shift all its runs. So an overdue run is
-  // copied as a separate job. The same applies if the target has already planned a later one.
-  if (lateMs >= 0) await copyRun(target, run);
-  if (exists || !every || count >= limit || Date.now() > endDate) return;
-  await create(target, scheduler, run, next + (Math.floor(lateMs / every) + 1) * every, count + 1);
+/** Removes the target's scheduler, and its next run unless that has started. */
+async function removeOwn(target: Side, key: string): Promise<void> {
+  const own = await ownScheduler(target, key);
+  if (own === undefined) return;
+  await target.backend.removeJobScheduler(key);
+  if (own.run && isPending(own.state)) await target.remove(own.run);
 }
 
-/** A scheduler stays listed after its last run, and must then not displace one that still has runs. */
-async function isRunning(backend: IQueueBackend, key: string): Promise<boolean> {
-  const [, next] = await backend.getJobScheduler(key);
-  return (
-    Boolean(next) && !["completed", "failed", "unknown"].includes(await backend.getState(runKeyOf(key, Number(next))))
-  );
-}
-
-/** @param count - the number of the run at `nextAt`, from 1 */
 async function create(
-  target: IQueueBackend,
-  scheduler: JobSchedulerJson,
-  run: JobJson,
-  nextAt: number,
-  count: number,
+  { backend }: Side,
+  key: string,
+  { definition: { rule, data, opts, runOptions }, nextAt, count }: NonNullable<Plan["creates"]>,
 ): Promise<void> {
-  const { key, template, next: _next, iterationCount: _count, ...rule } = scheduler;
   const now = Date.now();
-  const runOptions: RunOptions = {
-    ...run.opts,
+  const options: RunOptions = {
+    ...runOptions,
     jobId: runKeyOf(key, nextAt),
     timestamp: now,
     delay: Math.max(0, nextAt - now),
-    repeat: { ...(run.opts as RunOptions).repeat, count },
+    ...(rule.pattern && { prevMillis: nextAt }),
+    repeat: { ...runOptions.repeat, count },
   };
   // For an interval, backends ignore the given time, and begin at `startDate`.
-  const repeat = rule.every ? { ...rule, startDate: nextAt } : rule;
-  await target.addJobScheduler(
-    key,
-    nextAt,
-    JSON.stringify(template?.data ?? {}),
-    template?.opts ?? {},
-    repeat,
-    runOptions,
-  );
+  await backend.addJobScheduler(key, nextAt, data, opts, rule.every ? { ...rule, startDate: nextAt } : rule, options);
+}
+
+/** Repeats on the target's run what has been done to the source's since it was planned. The due time comes last. */
+async function copyChanges(
+  { backend }: Side,
+  id: string,
+  { run, data, next }: Scheduler,
+  dueAt: number | undefined,
+): Promise<void> {
+  const { data: runData, priority = 0, opts }: JobJson = run!;
+  try {
+    if (!isSameJson(runData, data)) await backend.updateData({ id } as MinimalJob, JSON.parse(runData));
+    if (priority !== (opts.priority ?? 0)) await backend.changePriority(id, priority, false);
+    if (dueAt !== undefined && Math.abs(dueAt - next) < dueToleranceMs) return;
+    const delayMs = (dueAt ?? 0) - Date.now();
+    await (delayMs > 0 ? backend.changeDelay(id, delayMs) : backend.promote(id));
+  } catch (error) {
+    // BullMQ's codes for a job that is gone, and for one that is no longer delayed.
+    if (![-1, -3].includes(Object(error).code)) throw error;
+  }
 }

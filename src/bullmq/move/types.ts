@@ -8,10 +8,15 @@ export interface MovableQueue extends Pick<Queue, "name" | "waitUntilReady" | "g
 
 /** Options of `moveQueue`. */
 export interface MoveOptions {
-  /** Ends the move after the current batch, so that no job is in both queues. */
+  /** Ends the move after the current batch, so that no job is in both queues, or while it waits for a queue. */
   readonly signal?: AbortSignal | undefined;
   /** Called after each batch of jobs. If it throws, the move ends with that error. */
   readonly onProgress?: ((progress: MoveProgress) => unknown) | undefined;
+  /**
+   * The `maxStalledCount` of the target's workers, 1 by default. A stalled job that exceeds it fails in the target. Only
+   * Redis and PostgreSQL need it, because workers on Hearsay apply their own.
+   */
+  readonly maxStalledCount?: number | undefined;
 }
 
 /** How far one call of `moveQueue` has got. */
@@ -27,19 +32,43 @@ export interface SkippedItem {
   readonly kind: "job" | "scheduler";
   readonly id: string;
   /**
+   * - `active`: a worker has a valid lock on it, or on the scheduler's run.
    * - `flow`: it has a parent or children.
    * - `id-taken`: the target has another job with its ID.
    * - `refused`: the target can't store it, for example because of its size.
    * - `started`: a worker has started it after it was copied, so it runs in both queues.
    * - `no-next-run`: the scheduler has ended, or its next run was deleted.
-   * - `scheduler`: it is a run of a scheduler that was skipped.
+   * - `scheduler`: it is the next run of a scheduler that was skipped.
    */
-  readonly code: "flow" | "id-taken" | "refused" | "started" | "no-next-run" | "scheduler";
+  readonly code: "active" | "flow" | "id-taken" | "refused" | "started" | "no-next-run" | "scheduler";
   readonly message: string;
+  /** For `active`: when the lock expires, unless its worker renews it. */
+  readonly retryAfterMs?: number;
+}
+
+/** Why something stays in the source. */
+export type Skip = Omit<SkippedItem, "kind" | "id">;
+
+/** A job that a move has deleted, because a job of the other queue has the same deduplication ID. */
+export interface DeduplicatedJob {
+  /** The queue that had the job. */
+  readonly queue: "source" | "target";
+  readonly id: string;
+  readonly deduplicationId: string;
+  /** The ID in the target of the job that takes its place. */
+  readonly keptId: string;
 }
 
 /** What one call of `moveQueue` has done. */
 export interface MoveReport {
+  /**
+   * Whether the source has nothing left to run: only completed and failed jobs, and schedulers that have ended. It is
+   * always set, and optional only so that existing test doubles compile. The same goes for `deduplicated`.
+   */
+  readonly isComplete?: boolean;
+  /** When to call again. It is set if the source has active jobs, or new ones have arrived during the move. */
+  readonly retryAfterMs?: number;
+  readonly deduplicated?: readonly DeduplicatedJob[];
   /** A scheduler's next run moves with it, and is not counted as a job. */
   readonly moved: { readonly jobs: number; readonly schedulers: number };
   /** What the source still has: its jobs by state, and its schedulers. */

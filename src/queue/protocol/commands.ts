@@ -221,7 +221,8 @@ interface Signatures {
   schedule: [Named, { isPending: boolean; runKey: string | undefined }];
   /** Replies with entries. `byTime`: a range in the order of their next runs, which `page` then describes. */
   schedules: [{ after?: string | undefined; byTime?: Range }, { hasMore: boolean; skewMs: number; page?: RangePage }];
-  dedupeHolder: [{ dedupeKey: string }, string];
+  /** `isParked`: name the job that is parked behind the holder instead. */
+  dedupeHolder: [{ dedupeKey: string; isParked?: boolean }, string];
   /** `minutes` begins with the latest full minute. */
   history: [{ state: "completed" | "failed" }, History & { minutes: number[] }];
   /**

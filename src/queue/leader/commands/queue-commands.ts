@@ -3,7 +3,7 @@
 import { type EntryKind, erasedLabel } from "../../model/entries.js";
 import { sourceOf, takePage } from "../../model/pages.js";
 import type { EventRecord, JobRecord } from "../../model/records.js";
-import { recordBytes } from "../../model/records.js";
+import { nameOf, recordBytes } from "../../model/records.js";
 import { jobListStates } from "../../options.js";
 import type { Handlers } from "../../protocol/commands.js";
 import type { LeaderParts } from "../leader-parts.js";
@@ -118,7 +118,11 @@ export function queueCommands({ term, writer, admission, limits, schedules, rang
     planRun: (args, { records }) => schedules.plan(args, records[0] as JobRecord),
     removeSchedule: ({ name }) => ({ value: schedules.remove(name) }),
 
-    dedupeHolder: ({ dedupeKey }) => ({ value: admission.holderOf(dedupeKey)?.name }),
+    dedupeHolder({ dedupeKey, isParked }) {
+      if (!isParked) return { value: admission.holderOf(dedupeKey)?.name };
+      const job = store.index.parkedByDedupeKey.first(dedupeKey);
+      return { value: job && nameOf(job.record) };
+    },
     releaseDedupeKey: ({ dedupeKey, holder }) => ({ value: admission.release(dedupeKey, holder) }),
 
     subscribe: () => ({ value: writer.events.subscribe() }),

@@ -1,0 +1,54 @@
+/** What a move needs beyond BullMQ's interface for backends, and therefore does differently on each of them. */
+import type { JobJson } from "bullmq";
+import type { NewJob } from "../../translate.js";
+
+/** A job as the target gets it. */
+export type Copy = JobJson & NewJob;
+
+/** A job that `keepLastIfActive` holds back until the holder of its deduplication ID has finished. */
+export type Follower = Pick<JobJson, "id" | "name" | "data" | "opts">;
+
+/** Direct access to the data of one queue. */
+export interface Storage {
+  /** Whether `addJobs` stores its last job only if it has stored the others, even if the caller crashes. */
+  readonly hasOrderedBulks: boolean;
+  /** Whether workers compare a job's stalls with their `maxStalledCount` when they start it. */
+  readonly judgesStalls: boolean;
+  /**
+   * When a delayed job is due, in milliseconds since 1970. Undefined if it is no longer delayed. The job itself has only
+   * its latest delay, but not the time of the failure or the `changeDelay` from which that delay counts.
+   */
+  dueTimeOf(job: JobJson): Promise<number | undefined>;
+  /** The longest that an active job's lock can last without a renewal. It is 0 if the job has no valid lock. */
+  lockLeftMs(job: JobJson): Promise<number>;
+  /** Whether a waiting job's last attempt has stalled, and the limit for stalls has yet to be applied. */
+  hasJustStalled(job: JobJson): Promise<boolean>;
+  /** For how much longer a job holds its deduplication ID. Undefined if it does so until it has finished. */
+  windowLeftMs(job: JobJson, deduplicationId: string): Promise<number | undefined>;
+  followerOf(deduplicationId: string): Promise<Follower | undefined>;
+  /** Stores what `addJobs` has ignored: the copy's `moved` fields and its `deferredFailure`. */
+  completeCopy(copy: Copy): Promise<void>;
+  /** Called before the backend's `remove`. */
+  prepareRemoval(job: JobJson): Promise<void>;
+}
+
+/** An active job of an unknown backend counts as locked for BullMQ's default `lockDuration`. */
+export const defaultLockMs = 30_000;
+
+/** The estimates for a third-party backend. */
+export const unknownStorage: Storage = {
+  hasOrderedBulks: false,
+  judgesStalls: false,
+  dueTimeOf: async (job) => (job.processedOn ?? job.timestamp) + (job.delay ?? 0),
+  lockLeftMs: async () => defaultLockMs,
+  hasJustStalled: async ({ deferredFailure }) => Boolean(deferredFailure),
+  async windowLeftMs({ timestamp, opts: { deduplication } }) {
+    if (!deduplication?.ttl || deduplication.keepLastIfActive) return undefined;
+    const leftMs = timestamp + deduplication.ttl - Date.now();
+    // A window that is still open after its first end has been extended.
+    return leftMs > 0 ? Math.min(leftMs, deduplication.ttl) : deduplication.ttl;
+  },
+  followerOf: async () => undefined,
+  completeCopy: async () => {},
+  prepareRemoval: async () => {},
+};
