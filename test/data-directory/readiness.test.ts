@@ -1,5 +1,6 @@
 /** How long a process that has just started waits for its directory's seat before it is ready. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { extensionKey } from "../../src/api/extension.js";
 import { SeatReadiness } from "../../src/http/seat-readiness.js";
 import { createTestNetwork, type Peer, type TestPeerOptions } from "../../src/index.js";
 import { openQueue } from "../../src/queue/index.js";
@@ -90,6 +91,27 @@ test("a queue that gets stuck while it fills the directory is not awaited", asyn
   for (const peer of [a, b]) network.freeze(peer);
   expect(isReady(d)).toBe(false);
   expect(await readyAfterMs(d)).toBeLessThan(25_000);
+});
+
+test("a directory that can't finish joining a working queue is ready after five minutes, with a warning", async () => {
+  const { network, c, readyAfterMs, start, status } = await fleet();
+  await network.until(c.drain());
+  const d = start("d");
+  const warn = vi.spyOn(d[extensionKey], "warn").mockImplementation(() => {});
+  const { folder } = d[extensionKey].dataDirectory;
+  const fileOf = folder.fileOf.bind(folder);
+  let resume!: () => void;
+  const stall = new Promise<void>((resolve) => {
+    resume = resolve;
+  });
+  folder.fileOf = (queue) => {
+    const file = fileOf(queue);
+    return Object.assign(Object.create(file), { open: () => stall.then(() => file.open()) });
+  };
+  expect(Math.round((await readyAfterMs(d)) / 10_000)).toBe(30);
+  expect((await status()).voting!.failuresTolerated).toBe(0);
+  expect(warn.mock.calls).toEqual([[expect.stringContaining('not yet a voter of the queue "mail" after 5 minutes')]]);
+  resume();
 });
 
 test("a standby that is ready stays so while it is filled for a seat", async () => {
