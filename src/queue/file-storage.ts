@@ -1,6 +1,5 @@
 /** Connects the queues with the real disk. */
 
-import { join } from "node:path";
 import { queueStorage } from "../api/data-directory.js";
 import { type ExtensionHooks, extensionKey } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
@@ -9,7 +8,6 @@ import { heapBudget } from "./client/heap-budget.js";
 import { DiskFile } from "./file/disk-file.js";
 import { DiskFolder, type FolderOptions } from "./file/disk-folder.js";
 import { foreignMarksIn } from "./file/foreign-marks.js";
-import { nameListAt } from "./file/name-list.js";
 import type { FactoryFiles } from "./file/queue-folder.js";
 import { heapLimitOf, memoryFacts } from "./heap-limit.js";
 import { DirectoryStorage } from "./host/directory-storage.js";
@@ -64,7 +62,6 @@ export function factoryFilesAt(peer: Peer, dataDir: string): FactoryFiles {
   return {
     folder: folderAt(peer, root, { prefersOlderNames: true }),
     marks: foreignMarksIn(root, report),
-    obliteratedTerms: nameListAt(join(root, "hearsay.obliterated-terms"), report),
   };
 }
 

@@ -175,11 +175,11 @@ export class Replica implements OwnReplica, Tenant {
 
   /** Changes the options that don't concern the file. If the limits change, a leader begins a new term. */
   configure(settings: ReplicaSettings): void {
-    const { copies, asksForCopies, maxJobs, maxBytes, sharesHeap, needsHandover } = settings;
+    const { copies, asksForCopies, maxJobs, maxBytes, sharesHeap, needsHandover, deletions } = settings;
     const before = this.settings;
     const limits = { maxJobs, maxBytes, sharesHeap };
     const use = { standing: settings.standing, openedBy: settings.openedBy, isDedicated: settings.isDedicated };
-    this.#writable.settings = { ...before, ...limits, ...use, copies, asksForCopies, needsHandover };
+    this.#writable.settings = { ...before, ...limits, ...use, copies, asksForCopies, needsHandover, deletions };
     if (maxJobs !== before.maxJobs || maxBytes !== before.maxBytes || sharesHeap !== before.sharesHeap) this.#resign();
     else if (JSON.stringify(this.#traits) === JSON.stringify(this.#announced)) return;
     if (isMember(this.state)) this.#announce();

@@ -16,6 +16,7 @@ import type { QueueOptions } from "./types.js";
 const listName = "\u0001hearsay/storage";
 const processKey = "process";
 const factoryKeyPrefix = "factory/";
+const endingsKeyPrefix = "endings/";
 const queueKeyPrefix = "queue/";
 /** The symbol is global, because a process may load several copies of this module. */
 const requestsKey = Symbol.for("hearsay.queues.requests");
@@ -81,6 +82,13 @@ export interface FactoryTraits {
   readonly isLeaving: boolean;
 }
 
+/** What a folder says about its list of endings, unless that is empty. */
+export interface PublishedEndings {
+  /** Tells the folders of one peer apart. */
+  readonly number: number;
+  readonly digest: number;
+}
+
 /** A factory of any process. */
 export type PublishedFactory = Published<FactoryTraits>;
 
@@ -111,6 +119,10 @@ export class Requests {
   /** By process and key, including this peer's. */
   readonly #factories = new Map<string, PublishedFactory>();
   readonly #ownFactories = new Map<string, FactoryTraits>();
+  /** By process and key, including this peer's. */
+  readonly #endings = new Map<string, Published<PublishedEndings>>();
+  readonly #ownEndings = new Map<string, PublishedEndings>();
+  #folders = 0;
   readonly #byQueue = new Map<string, readonly Published<QueueRequest>[]>();
   /** By queue, including this peer's. */
   readonly byQueue: ReadonlyMap<string, readonly Published<QueueRequest>[]> = this.#byQueue;
@@ -188,6 +200,25 @@ export class Requests {
     this.#refreshSoon();
   }
 
+  get endings(): Published<PublishedEndings>[] {
+    return [...this.#endings.values()];
+  }
+
+  /** A number for {@link setEndings} that no other folder of this peer has. */
+  takeFolderNumber(): number {
+    return ++this.#folders;
+  }
+
+  /** Publishes the digest of a folder's endings. Undefined withdraws it. */
+  setEndings(number: number, digest: number | undefined): void {
+    const key = endingsKeyPrefix + number;
+    if (this.#ownEndings.get(key)?.digest === digest) return;
+    if (digest === undefined) this.#ownEndings.delete(key);
+    else this.#ownEndings.set(key, { number, digest });
+    this.#unpublished.add(key);
+    this.#refreshSoon();
+  }
+
   /** This peer's request for a queue, which it may not have published yet. */
   own(queue: string): QueueRequest {
     const parts = [...(this.#own.get(queue)?.values() ?? [])];
@@ -244,11 +275,13 @@ export class Requests {
       ...(value === undefined ? [] : [{ ...value, ...publisher } as Published<Value>]),
     ];
     if (key === processKey) this.#writable.processes = replace(this.processes);
-    if (key.startsWith(factoryKeyPrefix)) {
+    const put = <Value>(all: Map<string, Published<Value>>): void => {
       const name = `${publisher.process} ${key}`;
-      if (value === undefined) this.#factories.delete(name);
-      else this.#factories.set(name, { ...value, ...publisher } as PublishedFactory);
-    }
+      if (value === undefined) all.delete(name);
+      else all.set(name, { ...value, ...publisher } as Published<Value>);
+    };
+    if (key.startsWith(factoryKeyPrefix)) put(this.#factories);
+    if (key.startsWith(endingsKeyPrefix)) put(this.#endings);
     if (!key.startsWith(queueKeyPrefix)) return;
     const queue = key.slice(queueKeyPrefix.length);
     const requests = replace(this.#byQueue.get(queue) ?? []);
@@ -280,6 +313,7 @@ export class Requests {
   #ownValue(key: string): object | undefined {
     if (key === processKey) return this.#traits;
     if (key.startsWith(factoryKeyPrefix)) return this.#ownFactories.get(key);
+    if (key.startsWith(endingsKeyPrefix)) return this.#ownEndings.get(key);
     const queue = key.slice(queueKeyPrefix.length);
     return this.#own.has(queue) && (this.#hasDirectories || isBullmqName(queue)) ? this.own(queue) : undefined;
   }

@@ -249,7 +249,11 @@ test.each(["has no dataDir", "runs a release before 0.9", "cannot store it: the 
     if (why === "has no dataDir") await start({ store: true });
     else if (why.includes("0.9")) {
       const { peer } = await start();
-      Requests.of(peer, peer[extensionKey]).set("bull:bob", {}, { stored: "serving", isBullmq: true });
+      Requests.of(peer, peer[extensionKey]).set(
+        "bull:bob",
+        {},
+        { stored: "serving", isBullmq: true, isVolunteer: true },
+      );
     } else {
       const { folder } = (await stranger("next")).disk;
       const { fileOf } = folder;
@@ -306,5 +310,98 @@ test.each(["leader", "follower"])(
     await service("old", "ann", one);
     await network.advance(15_000);
     expect(await count(next, "ann")).toBe(0);
+  },
+);
+
+test.each([
+  ["was emptied", (queue) => queue.drain()],
+  ["was obliterated", (queue) => queue.obliterate()],
+])("a stale copy of a queue that %s is deleted, although all folders were replaced since", async (_how, change) => {
+  const { returned, stranger, use } = await staleCopy(change);
+  let running = returned;
+  for (const disk of "abc") {
+    const next = await stranger(disk);
+    await running.drain();
+    running = next;
+  }
+  expect(running.disk.folder.queues()).not.toContain("bull:ann");
+  const mail = await stranger("mail");
+  await running.drain();
+  expect(await use(mail, "ann", allJobs)).toEqual([]);
+});
+
+test("a copy with a job that the emptied queue never had is not deleted", async () => {
+  const { owner, stranger, use } = await world();
+  const old = await owner();
+  const next = await stranger("next");
+  await old.drain();
+  await use(next, "ann", (queue) => queue.add("job", "new"));
+  const mail = await stranger("mail");
+  await next.drain();
+  await mail.drain();
+  const returned = await stranger("old");
+  await use(returned, "ann", (queue) => queue.drain());
+  await stranger("other");
+  await returned.drain();
+  expect(await use(await stranger("mail"), "ann", allJobs)).toContain("new");
+});
+
+/** Leaves the queue "ann" with one completed job, or with one in another state. */
+async function finishedOwner(all, disk: string, state = "completed") {
+  const old = await all.stranger(disk);
+  await all.use(old, "ann", (queue) => queue.add("job", 0));
+  const { worker, run } = old.worker("ann");
+  await run(1, state === "failed" ? "failed" : "completed");
+  await all.until(worker.close());
+  if (state === "waiting") await all.use(old, "ann", async (queue) => (await queue.getJobs())[0].retry("completed"));
+  return old;
+}
+
+test.each([
+  ["completed", false],
+  ["failed", true],
+  ["waiting", true],
+])("a dormant copy whose only job is %s is passed on: %s", async (state, isPassedOn) => {
+  const all = await world();
+  const old = await finishedOwner(all, "old", state);
+  const holder = await all.stranger("holder");
+  await old.drain();
+  expect(holder.disk.folder.queues()).toContain("bull:ann");
+  const next = await all.stranger("next");
+  await holder.drain();
+  expect([next.disk.folder.queues().includes("bull:ann"), codesOf(old, holder)]).toEqual([isPassedOn, []]);
+});
+
+test.each(["keeps running", "has restarted", "has drained"])(
+  "a new factory creates a client's queue if the holder of a copy without jobs %s",
+  async (how) => {
+    const all = await world();
+    const old = await finishedOwner(all, "old");
+    const holder = await all.stranger("holder");
+    await old.drain();
+    if (how === "has restarted") await holder.drain().then(() => all.stranger("holder"));
+    await all.stranger("next");
+    if (how === "has drained") await holder.drain();
+    const client = (await all.start()).queue("ann");
+    await all.until(client.add("job", 1));
+    expect(await all.until(client.getWaitingCount())).toBe(1);
+  },
+);
+
+test.each([
+  ["only a queue of its own", undefined, ["other"], []],
+  ["a queue in common", undefined, ["other", "shared"], ["jobs-left-behind"]],
+  ["the same service name", "shop", ["other"], ["jobs-left-behind"]],
+])(
+  "a drain reports jobs left behind only beside a possible successor: a factory in memory with %s",
+  async (_what, name, opened, codes) => {
+    const { service, start, fill, until, network } = await world();
+    const old = await service("old", "shared", { ...one, service: name });
+    await fill(old, "ann");
+    const other = await start({ store: true, ...one, service: name });
+    for (const queue of opened) await until(other.queue(queue).count());
+    await network.advance(3_000);
+    await old.drain();
+    expect(codesOf(old)).toEqual(codes);
   },
 );

@@ -15,9 +15,9 @@ function virtualDisk() {
     const close = async () => (deletes ? void logs.delete(queue) : file.close());
     return { ...file, close, deleteOnClose: () => (deletes = true) };
   };
-  let terms = [];
-  const obliteratedTerms = { read: () => terms, write: (names) => (terms = names) };
-  return { logs, folder: { queues: () => [...logs.keys()], fileOf }, marks: new Set<string>(), obliteratedTerms };
+  let entries = [];
+  const obliterated = { read: () => entries, write: (names) => (entries = names) };
+  return { logs, folder: { queues: () => [...logs.keys()], fileOf, obliterated }, marks: new Set<string>() };
 }
 
 type Options = ReplicaOptions & { readonly service?: string };

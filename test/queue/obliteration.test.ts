@@ -59,6 +59,47 @@ test.each([
   expect([await world.until(listed(await returned.open(), "waiting")), warnings]).toEqual([added, []]);
 });
 
+test.each([
+  ["drain", ["b"]],
+  ["drain", []],
+  ["kill", ["b"]],
+] as const)("no obliterated job returns after all other directories were replaced by a %s: %j", async (end, added) => {
+  const { world, processes, obliterate } = await threeReplicas(7);
+  const others = [processes[0], processes[2], await world.start(3)];
+  await world.advance(2_000);
+  await world.until(processes[1].peer.drain());
+  await obliterate();
+  await world.advance(10_000);
+  const successors = [];
+  for (const [index, old] of others.entries()) {
+    successors.push(await world.start(4 + index));
+    await world.advance(2_000);
+    await world.until(ends[end](old));
+  }
+  await world.advance(40_000);
+  for (const payload of added) await world.until((await successors[0].open()).add(payload));
+  const returned = await world.restart(processes[1]);
+  await world.advance(15_000);
+  const warnings = [...successors, returned].flatMap((process) => process.warnings);
+  expect([await world.until(listed(await returned.open(), "waiting")), warnings]).toEqual([added, []]);
+});
+
+test("folders that merge their endings keep the same latest 1,000, and skip what they can't read", () => {
+  const [one, other] = [new Obliterations().endings, new Obliterations().endings];
+  const deletion = { lineage: "l", term: 1, position: 1 };
+  for (let index = 0; index < 600; index++) {
+    one.addDeleted(2 * index, `one${index}`, deletion);
+    other.addDeleted(2 * index, `other${index}`, deletion);
+  }
+  const [first, second] = [one.all, other.all];
+  one.merge([...second, null, [1, "later kind", "mail", "l", 1, 1], ["soon"]]);
+  other.merge(first);
+  one.merge(first);
+  expect([one.all.length, one.digest]).toEqual([1_000, other.digest]);
+  one.addDeleted(0, "slow clock", deletion);
+  expect(["one0", "one599", "slow clock"].map((queue) => one.deletionsOf(queue).length)).toEqual([0, 1, 1]);
+});
+
 test.each(endsAfter(0, 500))(
   "a replica deletes its file after a %s %i ms later, even if the others have restarted since",
   async (end, delayMs) => {

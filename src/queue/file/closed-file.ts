@@ -1,7 +1,7 @@
 /** Reads a queue's file that no replica has open. */
 import type { Schedule } from "../../api/scheduling/schedule.js";
 import type { History } from "../model/history.js";
-import type { QueueRecord } from "../model/records.js";
+import type { JobKey, QueueRecord } from "../model/records.js";
 import { Store } from "../model/store.js";
 import { asFileBytes, type FileBytes } from "./file-bytes.js";
 import { blockOf } from "./format.js";
@@ -15,6 +15,8 @@ import { readPages } from "./read-pages.js";
 export interface CopySummary {
   readonly history: History;
   readonly horizon: number;
+  /** See {@link isNeeded}. */
+  readonly isNeeded: boolean;
 }
 
 /** A file's summary, and what is needed to copy it. */
@@ -57,11 +59,42 @@ export async function withClosedFile<Result>(
   }
 }
 
+/** Follows the records of a file, which are those that its store has applied, and keeps only the numbers of jobs. */
+class UncompletedJobs {
+  readonly #byProducer = new Map<string, Set<number>>();
+
+  get isEmpty(): boolean {
+    return this.#byProducer.size === 0;
+  }
+
+  take(record: QueueRecord): void {
+    if (record.type === "clear") this.#byProducer.clear();
+    else if (record.type === "done") this.#delete(record, record.last);
+    else if (record.type === "removal" || (record.type === "state" && record.phase === "completed"))
+      this.#delete(record, record.seq);
+    else if (record.type === "job" || record.type === "state" || record.type === "reset")
+      this.#byProducer.set(
+        record.producer,
+        (this.#byProducer.get(record.producer) ?? new Set<number>()).add(record.seq),
+      );
+  }
+
+  #delete({ producer, seq: first }: JobKey, last: number): void {
+    const jobs = this.#byProducer.get(producer);
+    if (jobs === undefined) return;
+    if (last - first < jobs.size) for (let seq = first; seq <= last; seq++) jobs.delete(seq);
+    else for (const seq of jobs) if (first <= seq && seq <= last) jobs.delete(seq);
+    if (jobs.size === 0) this.#byProducer.delete(producer);
+  }
+}
+
 /** Reads a file without keeping its jobs. It may come from another service, whose heap is much larger. */
 export async function summaryOf(content: FileBytes, schedule: Schedule): Promise<FileSummary> {
   const store = new Store();
   let hasHadJobs = false;
+  const uncompleted = new UncompletedJobs();
   const take = (record: QueueRecord): void => {
+    uncompleted.take(record);
     if ("producer" in record) hasHadJobs = true;
     else store.apply(record);
   };
@@ -74,6 +107,7 @@ export async function summaryOf(content: FileBytes, schedule: Schedule): Promise
   return {
     history: store.history,
     horizon: store.horizon,
+    isNeeded: !isIntact || !uncompleted.isEmpty || isNeeded(store),
     hasContent: condition === "damaged" || hasContent(store, hasHadJobs),
     ending: isIntact ? blockOf([{ ...store.vote, copyId: "" }], head.marker!) : undefined,
   };

@@ -46,6 +46,4 @@ export interface ForeignMarks {
 export interface FactoryFiles {
   readonly folder: QueueFolder;
   readonly marks: ForeignMarks;
-  /** Recognizes the dormant copies that are older than an obliteration. Without it, only this process does. */
-  readonly obliteratedTerms?: NameList;
 }

@@ -31,13 +31,15 @@ export async function sendFile(
   hooks: ExtensionHooks,
   { queue, reason, to, deadline }: Offer,
   content: FileBytes,
-  { history, horizon, ending }: FileSummary,
+  { history, horizon, isNeeded, ending }: FileSummary,
 ): Promise<CopyReply[]> {
   if (ending === undefined) throw new Error("its file is damaged or incomplete");
   const ask = (one: FactoryAddress, request: CopyRequest, bytes?: Uint8Array): Promise<CopyReply> =>
     askFactory(hooks, one, request, Math.min(copyStepMs, deadline - hooks.schedule.now), bytes);
   const size = content.size + ending.length;
-  let replies = await Promise.all(to.map((one) => ask(one, { op: "offer", queue, reason, size, history, horizon })));
+  let replies = await Promise.all(
+    to.map((one) => ask(one, { op: "offer", queue, reason, size, history, horizon, isNeeded })),
+  );
   for (let offset = 0; offset < size; ) {
     const limits = replies.flatMap((reply) => (reply.outcome === "more" ? reply.partBytes : []));
     if (limits.length === 0) break;

@@ -6,6 +6,9 @@
  * their completion records have expired, and would restore those of an obliterated queue. So before such a file is
  * opened, its history is compared with those of the other factories, and it is deleted or replaced if it is outdated.
  *
+ * A copy without jobs says only that those of earlier copies are finished. That becomes an ending, so the file need not
+ * outlast its folder, and holds up no client.
+ *
  * Specification: docs/internals/protocol/data-directory.md, "Dormant copies".
  */
 import { type CopySummary, storeOf, summaryOf, withClosedFile } from "../file/closed-file.js";
@@ -13,12 +16,10 @@ import { asFileBytes } from "../file/file-bytes.js";
 import { type FactoryFiles, inUseMessage } from "../file/queue-folder.js";
 import { Condition } from "../group/condition.js";
 import { containsAll, type History } from "../model/history.js";
-import type { TermSpan } from "../model/records.js";
 import { checkName } from "../options.js";
 import { isBullmqName, type PublishedFactory } from "../storage-requests.js";
 import { answerFactories, askFactory, type CopyReply, type CopyRequest, copyStepMs } from "./copy-messages.js";
 import { IncomingFile, type Offer, sendFile } from "./copy-transfer.js";
-import { Obliterations } from "./obliterations.js";
 import type { StorageContext, StoredQueue } from "./stored-queue.js";
 import type { ClosedFiles, StoredQueues } from "./stored-queues.js";
 
@@ -34,9 +35,6 @@ const obsolete: CopyReply = { outcome: "obsolete" };
 const busy: CopyReply = { outcome: "busy" };
 const refused = (why: string): CopyReply => ({ outcome: "refused", why });
 
-const termKeyPrefix = (queue: string): string => `${JSON.stringify(queue)} `;
-const termKey = (queue: string, { term, leader }: TermSpan): string => `${termKeyPrefix(queue)}${term} ${leader}`;
-
 /** Receives, checks, fetches and offers the closed files of one factory's folder. */
 export class DormantCopies implements ClosedFiles {
   readonly #context: StorageContext;
@@ -47,9 +45,11 @@ export class DormantCopies implements ClosedFiles {
   /** Notified when the requests change, or a file has arrived. */
   readonly #changes: Condition;
   readonly #dormant = new Set<string>();
-  /** The terms of obliterated queues in which a copy may have been left with another factory. */
-  readonly #obliteratedTerms: Obliterations;
-  /** By queue, the processes that were asked to check a copy that may be older than its obliteration. */
+  /** The dormant copies that have been read, or wait for that. */
+  readonly #examined = new Set<string>();
+  /** Files are examined one at a time, because a folder may have thousands. */
+  #examining: Promise<void> = Promise.resolve();
+  /** By queue, the processes that were asked to check a copy that may be older than an ending. */
   readonly #notified = new Map<string, readonly string[]>();
   /** By queue, the last of the operations on its closed file, which run one after the other. */
   readonly #operations = new Map<string, Promise<unknown>>();
@@ -77,7 +77,6 @@ export class DormantCopies implements ClosedFiles {
     this.#queues = queues;
     this.#hasReplicas = hasReplicas;
     this.#changes = new Condition(hooks.schedule);
-    this.#obliteratedTerms = new Obliterations(files.obliteratedTerms);
     for (const queue of files.folder.queues()) if (files.marks.has(queue)) this.#dormant.add(queue);
     answerFactories(hooks, number, (request, from, bytes) => this.#respond(request, from, bytes));
     requests.onChange((names) => {
@@ -92,14 +91,17 @@ export class DormantCopies implements ClosedFiles {
   }
 
   suspended(queue: string): void {
+    if (this.#examined.has(queue)) return;
     this.#dormant.add(queue);
-    // `wasSelfSufficient` keeps a new volunteer, also one of release 0.8, from starting the queue without its jobs.
-    this.#context.requests.set(queue, this, { dormantIn: this.#number, wasSelfSufficient: true });
+    this.#examined.add(queue);
+    this.#context.requests.set(queue, this, { dormantIn: this.#number });
+    this.#examining = this.#examining.then(() => this.#examine(queue));
   }
 
   /** Notes that a copy is no longer dormant. */
   wake(queue: string): void {
     this.#dormant.delete(queue);
+    this.#examined.delete(queue);
     this.#context.requests.set(queue, this, undefined);
   }
 
@@ -126,16 +128,23 @@ export class DormantCopies implements ClosedFiles {
     return this.#preparing.get(queue);
   }
 
-  /** A copy is left only when a replica ends, so none can be from the last term. */
+  /** An obliteration also covers the changes that this replica never got. */
   obliterated(queue: string, history: History): void {
-    this.#obliteratedTerms.add(...history.slice(0, -1).map((span) => termKey(queue, span)));
+    this.#addFinished(
+      queue,
+      history.map((span) => ({ ...span, position: Number.MAX_SAFE_INTEGER })),
+    );
+  }
+
+  ended(queue: string): void {
+    this.#notified.delete(queue);
     this.#notifyHolders(queue);
   }
 
   /**
    * Offers a closed file to other factories. A dormant one is deleted if it turns out to be obsolete.
    *
-   * @returns their replies, or undefined if there is no file with any content
+   * @returns their replies, or undefined if there is no file that is worth sending
    * @throws Error as a rejection, if the file can't be read
    */
   offer(offer: Offer): Promise<CopyReply[] | undefined> {
@@ -146,7 +155,8 @@ export class DormantCopies implements ClosedFiles {
       const file = this.#files.folder.fileOf(queue);
       return withClosedFile(file, async (content) => {
         const summary = await summaryOf(content, hooks.schedule);
-        const replies = summary.hasContent ? await sendFile(hooks, offer, content, summary) : undefined;
+        const isSpent = offer.reason === "drain" && this.#dormant.has(queue) && !summary.isNeeded;
+        const replies = summary.hasContent && !isSpent ? await sendFile(hooks, offer, content, summary) : undefined;
         if (this.#dormant.has(queue) && replies?.some(({ outcome }) => outcome === "obsolete")) {
           file.deleteOnClose();
           this.wake(queue);
@@ -162,6 +172,32 @@ export class DormantCopies implements ClosedFiles {
     this.#changes.end();
     for (const incoming of this.#incoming.values()) incoming.abort();
     await Promise.all(this.#operations.values());
+  }
+
+  /** A copy is left only when a replica ends, so no earlier one can be from the last term. */
+  #addFinished(queue: string, history: History): void {
+    this.#queues().endings.addFinished(this.#context.hooks.schedule.clockMs(), queue, history.slice(0, -1));
+  }
+
+  /** Reads a dormant file to learn whether it has jobs. One that can't be read is taken to have some. */
+  async #examine(queue: string): Promise<void> {
+    if (this.#changes.isEnded || !this.#dormant.has(queue)) return;
+    await this.#inTurn(queue, async () => {
+      if (!this.#dormant.has(queue)) return;
+      const { schedule } = this.#context.hooks;
+      const file = this.#files.folder.fileOf(queue);
+      const summary = await withClosedFile(file, (content) => summaryOf(content, schedule)).catch(() => undefined);
+      if (this.#dormant.has(queue)) this.#publish(queue, summary ?? { isNeeded: true, history: [] });
+    });
+    this.#review(queue);
+  }
+
+  /** `wasSelfSufficient` keeps a new volunteer, also one of release 0.8, from starting the queue without its jobs. */
+  #publish(queue: string, { isNeeded, history }: Pick<CopySummary, "isNeeded" | "history">): void {
+    this.#dormant.add(queue);
+    this.#examined.add(queue);
+    this.#context.requests.set(queue, this, { dormantIn: this.#number, wasSelfSufficient: isNeeded || undefined });
+    if (!isNeeded) this.#addFinished(queue, history);
   }
 
   /**
@@ -215,12 +251,12 @@ export class DormantCopies implements ClosedFiles {
     return requests.length > 0 && this.#otherFactories.some(isSender) && !this.#hasReplicas(queue);
   }
 
-  /** Makes the holders of an obliterated queue's copies check them, because this folder may be gone when they are opened. */
+  /** Makes the holders of an ended queue's copies check them, because this folder may be gone when they are opened. */
   #notifyHolders(queue: string): void {
     const holders = this.#holdersOf(queue);
     const before = this.#notified.get(queue) ?? [];
     this.#notified.delete(queue);
-    if (holders.length === 0 || !this.#obliteratedTerms.hasPrefix(termKeyPrefix(queue))) return;
+    if (holders.length === 0 || !this.#queues().endings.hasFinished(queue)) return;
     this.#notified.set(
       queue,
       holders.map(({ process }) => process),
@@ -248,8 +284,7 @@ export class DormantCopies implements ClosedFiles {
     checkName(queue);
     if (!isBullmqName(queue)) return refused("stores only the queues of BullMQ");
     if (this.#context.peer.isDraining) return { outcome: "leaving" };
-    const last = offer.history.at(-1);
-    if (last !== undefined && this.#obliteratedTerms.has(termKey(queue, last))) return obsolete;
+    if (this.#queues().endings.isFinished(queue, offer.history)) return obsolete;
     const stored = this.#queues().get(queue);
     if (stored?.replica?.copy.isOnDisk && containsAll(stored.replica.store.history, offer.history))
       return this.#makesObsolete(stored, offer) ? obsolete : kept;
@@ -289,7 +324,8 @@ export class DormantCopies implements ClosedFiles {
     return replica.copy.isOnDisk ? kept : refused("cannot write its file");
   }
 
-  async #store({ queue, reason, history }: OfferRequest, chunks: AsyncIterable<Uint8Array>): Promise<CopyReply> {
+  async #store(offer: OfferRequest, chunks: AsyncIterable<Uint8Array>): Promise<CopyReply> {
+    const { queue, reason, history } = offer;
     const { folder, marks } = this.#files;
     const file = folder.fileOf(queue);
     try {
@@ -301,15 +337,17 @@ export class DormantCopies implements ClosedFiles {
         if (own.hasContent && !isFurther)
           return refused("has another copy of the queue, with changes that this one lacks");
         // The mark comes first, or a restart would take the file for one of its own. An earlier file keeps its standing.
-        if (content.size === 0) marks.add(queue);
-        if (content.size === 0 && !marks.has(queue)) return refused("cannot write to its folder");
+        // So does a volunteer's that has fetched a copy without jobs, because it could as well have created the queue.
+        const isForeign = content.size === 0 && (reason === "drain" || offer.isNeeded);
+        if (isForeign) marks.add(queue);
+        if (isForeign && !marks.has(queue)) return refused("cannot write to its folder");
         await content.close();
         await file.replace(chunks).catch((error) => {
           if (content.size === 0) file.deleteOnClose();
           throw error;
         });
         if (marks.has(queue)) {
-          this.suspended(queue);
+          this.#publish(queue, offer);
           this.#queues().fileChanged(queue, true);
         }
         return kept;

@@ -103,6 +103,12 @@ export class StoredQueue {
     return store?.isEmpty === true && store.isBlank && !store.isCleared && store.horizon < 0;
   }
 
+  /** Whether the folder has learned of a deletion that the replica does not announce yet. */
+  get lacksDeletions(): boolean {
+    const known = this.#obliterations().endings.deletionsOf(this.name);
+    return JSON.stringify(known) !== JSON.stringify(this.replica?.settings.deletions ?? []);
+  }
+
   /** Whether any process has the queue open. */
   get isOpen(): boolean {
     const { requests } = this.#context;
@@ -250,7 +256,7 @@ export class StoredQueue {
       isDedicated,
       standing: this.standing,
       followsDeletion: this.#obliterations().has(this.name),
-      deletions: this.#obliterations().deletionsOf(this.name),
+      deletions: this.#obliterations().endings.deletionsOf(this.name),
       needsHandover,
       isAwaited,
       directory,

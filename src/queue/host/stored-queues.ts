@@ -7,6 +7,8 @@ import { deletionOf } from "../model/deletion.js";
 import type { History } from "../model/history.js";
 import type { HostedReplica } from "../replica-slot.js";
 import type { Published, QueueRequest, ReplicaOptions } from "../storage-requests.js";
+import { EndingExchange } from "./ending-exchange.js";
+import type { Endings } from "./endings.js";
 import { Obliterations } from "./obliterations.js";
 import { type StorageContext, StoredQueue } from "./stored-queue.js";
 
@@ -43,6 +45,8 @@ export interface ClosedFiles {
   prepare(queue: string): Promise<void> | undefined;
   /** Called before the file of an obliterated queue is deleted. */
   obliterated(queue: string, history: History): void;
+  /** Called when the folder has a new ending of a queue. */
+  ended(queue: string): void;
 }
 
 /** Decides which queues are stored, and how. */
@@ -78,10 +82,13 @@ export class StoredQueues {
   readonly #kept = new Set<string>();
   /** The queues that are about to be dropped. */
   readonly #leaving = new Set<string>();
+  /** The queues that the application is about to open. Their files must not become dormant again meanwhile. */
+  readonly #preparing = new Set<string>();
   /** By queue. Default: `volunteer`. */
   readonly #standings = new Map<string, Standing>();
   /** The obliterated queues that a factory's application had opened. It is still their owner if a client returns. */
   readonly #formerlyOpened = new Map<string, Standing>();
+  readonly #exchange: EndingExchange;
   #obliterations = new Obliterations();
   #isRunning = false;
   #cancelReview: (() => void) | undefined;
@@ -89,6 +96,7 @@ export class StoredQueues {
   constructor(context: StorageContext, policy: StoragePolicy) {
     this.#context = context;
     this.#policy = policy;
+    this.#exchange = new EndingExchange(context);
     let isFirst = true;
     context.requests.onChange((queues) => {
       // The files may have been listed before the requests were known.
@@ -106,6 +114,10 @@ export class StoredQueues {
 
   get replicas(): HostedReplica[] {
     return [...this.#queues.values()].flatMap(({ replica }) => replica ?? []);
+  }
+
+  get endings(): Endings {
+    return this.#obliterations.endings;
   }
 
   get(name: string): StoredQueue | undefined {
@@ -126,7 +138,8 @@ export class StoredQueues {
   /** Opens all files, and the queues that are asked for. */
   start(): void {
     this.#isRunning = true;
-    this.#obliterations = new Obliterations(this.#context.folder?.obliterated);
+    this.#obliterations = new Obliterations(this.#context.folder?.obliterated, (queues) => this.#ended(queues));
+    this.#exchange.share(this.endings);
     for (const name of this.#context.folder?.queues() ?? []) {
       const standing = this.#policy.standingOfFile(name);
       if (standing === undefined) continue;
@@ -163,7 +176,11 @@ export class StoredQueues {
     const known = this.#queues.get(name);
     const isClosed = this.#isRunning && known?.replica === undefined && !known?.isBusy;
     const preparing = isClosed ? this.#policy.closedFiles?.prepare(name) : undefined;
-    if (preparing !== undefined) await preparing;
+    if (preparing !== undefined) {
+      this.#preparing.add(name);
+      await preparing;
+      this.#preparing.delete(name);
+    }
     if (!this.#isRunning) return;
     const { requests, peer } = this.#context;
     const queue = this.#queueOf(name);
@@ -188,6 +205,7 @@ export class StoredQueues {
   /** Ends all replicas without a handover, and closes their files. */
   async stop(): Promise<void> {
     this.#isRunning = false;
+    this.#exchange.share(undefined);
     this.#kept.clear();
     for (const name of this.#names()) this.#context.requests.set(name, this, undefined);
     await Promise.all([...this.#queues.values()].map((queue) => queue.stop()));
@@ -197,6 +215,13 @@ export class StoredQueues {
   async close(): Promise<void> {
     this.#isRunning = false;
     await Promise.all([...this.#queues.values()].map((queue) => queue.whenClosed()));
+  }
+
+  #ended(queues: ReadonlySet<string>): void {
+    if (!this.#isRunning) return;
+    this.#exchange.share(this.endings);
+    for (const name of queues) this.#policy.closedFiles?.ended(name);
+    this.changed([...queues].filter((name) => this.#queues.has(name)));
   }
 
   #start(queue: StoredQueue, options: ReplicaOptions, isAsked = false): Promise<void> {
@@ -241,7 +266,12 @@ export class StoredQueues {
       const facts = this.#factsOf(name);
       const interest = this.#policy.interestIn(facts);
       this.#reviewObliteration(facts, interest);
-      if (known?.replica === undefined && interest === "suspended" && this.#kept.has(name))
+      if (
+        known?.replica === undefined &&
+        interest === "suspended" &&
+        this.#kept.has(name) &&
+        !this.#preparing.has(name)
+      )
         this.#policy.closedFiles?.suspended(name);
       if (known?.replica !== undefined) this.#reviewRunning(known, facts, interest);
       else if (interest === "wanted" || (this.#kept.has(name) && interest !== "suspended")) {
@@ -289,7 +319,8 @@ export class StoredQueues {
     else if (interest === "declined" && (queue.otherReplicas >= settings.copies || copy.store.isBlank))
       this.#makeWay(queue);
     else if (interest === "suspended") void this.#leave(queue, true);
-    else if (!areEqual(options, queue.options) || facts.standing !== queue.standing) void this.#start(queue, options);
+    else if (!areEqual(options, queue.options) || facts.standing !== queue.standing || queue.lacksDeletions)
+      void this.#start(queue, options);
   }
 
   /**
@@ -308,13 +339,18 @@ export class StoredQueues {
     if (this.#isRunning && isUnused()) {
       // A factory that has always been the only replica need not remember the deletion: no other replica will ask about
       // it, and no successor sees its requests.
-      if (others > 0 || queue.mayHaveOtherFiles || !this.#context.isBullmq)
-        this.#obliterations.addDeleted(queue.name, queue.replica && deletionOf(queue.replica.store));
+      if (others > 0 || queue.mayHaveOtherFiles || !this.#context.isBullmq) this.#remember(queue);
       this.#policy.closedFiles?.obliterated(queue.name, queue.replica?.store.history ?? []);
       this.#announceDeletion(queue.name);
       await this.#drop(queue, isUnused);
     }
     this.#leaving.delete(queue.name);
+  }
+
+  #remember({ name, replica }: StoredQueue): void {
+    const deletion = replica && deletionOf(replica.store);
+    this.#obliterations.add(name);
+    if (deletion !== undefined) this.endings.addDeleted(this.#context.hooks.schedule.clockMs(), name, deletion);
   }
 
   /**

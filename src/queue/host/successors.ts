@@ -19,6 +19,19 @@ const concurrentQueuesMax = 8;
 const graceMs = 2_000;
 const busyPauseMs = 100;
 
+/**
+ * The peers that seem to run another application, by the same guess as for heirs: they have opened queues of BullMQ, but
+ * none that this peer has opened. Such a process is no sign of a deployment, so a drain beside it is a plain restart.
+ */
+function otherApplicationsOf({ peer, requests }: StorageContext): Set<string> {
+  const [users, sharing] = [new Set<string>(), new Set<string>()];
+  for (const all of requests.byQueue.values()) {
+    const ids = all.filter((one) => one.isBullmq && (one.use || (one.stored && !one.isVolunteer))).map(({ id }) => id);
+    for (const id of ids) (ids.includes(peer.id) ? sharing : users).add(id);
+  }
+  return new Set([...users].filter((id) => !sharing.has(id)));
+}
+
 /** Leaves the files of one draining factory with the factories that stay. */
 export class Successors {
   readonly #context: StorageContext;
@@ -26,7 +39,7 @@ export class Successors {
   readonly #copies: DormantCopies;
   /** The factories that can take a copy: those of the same service, and then the unnamed ones, youngest first. */
   readonly #able: PublishedFactory[];
-  /** The processes that can take no copy of any queue, with the reason. */
+  /** The processes that may be successors, but can take no copy of any queue, with the reason. */
   readonly #unable = new Map<string, string>();
 
   constructor(context: StorageContext, folder: QueueFolder, copies: DormantCopies) {
@@ -43,14 +56,18 @@ export class Successors {
     this.#able = staying
       .filter(({ hasFiles }) => hasFiles)
       .sort((one, other) => isSame(other) - isSame(one) || startOf(other) - startOf(one));
-    for (const { id, hasFiles } of staying) if (!hasFiles) this.#unable.set(id, "has no dataDir");
+    const named = new Set(staying.filter(isSame).map(({ id }) => id));
+    const others = otherApplicationsOf(context);
+    const note = (id: string, why: string): void => {
+      if (named.has(id) || !others.has(id)) this.#unable.set(id, why);
+    };
+    for (const { id, hasFiles } of staying) if (!hasFiles) note(id, "has no dataDir");
     // A data directory stores each queue that runs, but has no dormant copies.
     for (const { id, isLeaving } of requests.processes)
-      if (id !== peer.id && !isLeaving)
-        this.#unable.set(id, "has a data directory, which takes only queues that are open");
+      if (id !== peer.id && !isLeaving) note(id, "has a data directory, which takes only queues that are open");
     const listed = new Set([...requests.factories, ...requests.processes].map(({ process }) => process));
     for (const { id, process, stored, isBullmq } of [...requests.byQueue.values()].flat())
-      if (stored && isBullmq && !listed.has(process)) this.#unable.set(id, "runs a release before 0.9");
+      if (stored && isBullmq && !listed.has(process)) note(id, "runs a release before 0.9");
   }
 
   /** It must be called while the replicas still run, and waits for their files to be closed. Never rejects. */
