@@ -47,7 +47,10 @@ export const apiAndWorker: Layout = {
     { name: "api", queues: 1, opens: ["Queue", "QueueEvents"], retainedJobs },
     { name: "worker", queues: 1, opens: ["Worker"] },
   ],
-  goals: { "redis-always": { rate: ["ratio", "≥", 1.2], resultMs: ["ratio", "≤", 0.9] } },
+  goals: {
+    "redis-everysec": { rate: ["ratio", "≥", 1.2], resultMs: ["ratio", "≤", 1.1] },
+    "redis-always": { rate: ["ratio", "≥", 1.2], resultMs: ["ratio", "≤", 0.9] },
+  },
 };
 
 /** The API and the worker each hold a replica, and an idle API holds the third. */
