@@ -1,7 +1,9 @@
-/** Runs Vitest, the explorer, the stories and the aging benchmark, and reads what they have found. */
+/** Runs Vitest, the explorer, the stories, the comparison with Redis and the aging benchmark, and reads what they have found. */
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import type { StoryEvent } from "../checker/stories/output.js";
+import { type DifferentialEvent, describe } from "../differential/output.js";
+import type { Workload } from "../differential/workloads.js";
 import { type Exit, runChild } from "./child.js";
 import type { Failure, Outcome } from "./job.js";
 import type { TestLine } from "./reporter.js";
@@ -58,6 +60,16 @@ export class Commands {
     return conclude(folder, exit, `npm run checker -- ${words.join(" ")}`, failures);
   }
 
+  async compareWithRedis(workload: Workload, firstSeed: number, runs: number, signal: AbortSignal): Promise<Outcome> {
+    const folder = mkdtempSync(join(this.#out, "differential-"));
+    const words = ["--workload", workload, "--random-seed", `${firstSeed}`, "--runs", `${runs}`];
+    const program = ["--import", "tsx", "tools/differential/main.ts"];
+    // A difference is printed only after shrinking, which the end of the search could cut off.
+    const exit = await runChild([...program, ...words, "--shrink", "0", "--json"], { log: logIn(folder), signal });
+    const failures = differences(existsSync(logIn(folder)) ? readFileSync(logIn(folder), "utf8") : "");
+    return conclude(folder, exit, `npm run differential -- ${words.join(" ")}`, failures);
+  }
+
   async age(randomSeed: number, signal: AbortSignal): Promise<Outcome> {
     const folder = mkdtempSync(join(this.#out, "aging-"));
     const words = ["aging", "--random-seed", `${randomSeed}`];
@@ -88,13 +100,28 @@ export function savedFailures(folder: string): Failure[] {
     });
 }
 
-/** Reads the checker's `--json`. The log also has its stderr, and may be cut off within a line. */
-export function worseStories(log: string): Failure[] {
+/** Reads a program's `--json`. The log also has its stderr, and may be cut off within a line. */
+function eventsIn<Event>(log: string): Event[] {
   return log
     .split("\n")
     .slice(0, -1)
     .filter((line) => line.startsWith("{"))
-    .map((line): StoryEvent => JSON.parse(line))
+    .map((line) => JSON.parse(line));
+}
+
+/** Reads the log of `npm run differential`. */
+export function differences(log: string): Failure[] {
+  return eventsIn<DifferentialEvent>(log)
+    .filter((one) => one.event === "difference")
+    .map((one) => ({
+      message: `seed ${one.randomSeed} differs from Redis: ${describe(one)}`,
+      reproduce: one.reproduce,
+    }));
+}
+
+/** Reads the checker's log of stories. */
+export function worseStories(log: string): Failure[] {
+  return eventsIn<StoryEvent>(log)
     .filter(({ event }) => event === "worse")
     .map(({ randomSeed, faults, replay }) => ({
       message: `story ${randomSeed} is worse than on the last release: it fails ${faults.changed}`,

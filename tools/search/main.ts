@@ -9,7 +9,7 @@ import { countValue, durationValue } from "../../src/cli/options/values.js";
 import { sample, seededRandom } from "../../src/core/random.js";
 import { Commands } from "./commands.js";
 import { runSchedule } from "./schedule.js";
-import { aging, exploring, freshRanges, stories, wholeFiles } from "./sources.js";
+import { aging, differential, exploring, freshRanges, stories, wholeFiles } from "./sources.js";
 import { Summary } from "./summary.js";
 import { randomizedFiles, testFiles } from "./test-files.js";
 
@@ -27,7 +27,7 @@ const shutdownMs = 2_000;
 
 const command = new Command("npm run search --")
   .description(
-    "Searches for bugs with the explorer, fresh stories, fresh seeds for the randomized tests, test/search/ and bench aging.",
+    "Searches for bugs with the explorer, fresh stories, a comparison with Redis, fresh seeds for the randomized tests, test/search/ and bench aging.",
   )
   .argument("<time>", "time limit, such as 30m", durationValue(1_000, weekMs))
   .option(
@@ -63,6 +63,7 @@ const sources = [
   wholeFiles(commands, testFiles("test/search"), random.below(randomSeedMax)),
   aging(commands, endAt, random.below(randomSeedMax)),
   stories(commands, random.below(randomSeedMax)),
+  differential(commands, random.below(randomSeedMax)),
 ];
 
 const end = new AbortController();

@@ -1,5 +1,6 @@
 /** The kinds of work in a search. Each draws its order and its seeds from one random seed. */
 import { type Random, sample, seededRandom } from "../../src/core/random.js";
+import { workloads } from "../differential/workloads.js";
 import type { Commands } from "./commands.js";
 import type { Source } from "./job.js";
 import type { RandomizedFile } from "./test-files.js";
@@ -133,6 +134,33 @@ export function stories(commands: Commands, randomSeed: number): Source {
         runsAlone: false,
         async run(signal) {
           const outcome = await commands.compareStories(first, storiesPerJob, signal);
+          if (outcome.failures.length > 0) failedTurns++;
+          return outcome;
+        },
+      };
+    },
+  };
+}
+
+/** These take about a turn. */
+const differentialRunsPerJob = 50;
+
+/** Compares fresh programs of BullMQ with Redis, again and again. Calls and moves take turns. */
+export function differential(commands: Commands, randomSeed: number): Source {
+  const random = seededRandom(randomSeed);
+  let turns = 0;
+  let failedTurns = 0;
+  return {
+    notReached: () => workloads.slice(turns).map((workload) => `differential ${workload}`),
+    next() {
+      if (failedTurns >= failedTurnsMax) return undefined;
+      const workload = workloads[turns++ % workloads.length]!;
+      const first = freshSeed(random);
+      return {
+        name: `differential ${workload} from seed ${first}`,
+        runsAlone: false,
+        async run(signal) {
+          const outcome = await commands.compareWithRedis(workload, first, differentialRunsPerJob, signal);
           if (outcome.failures.length > 0) failedTurns++;
           return outcome;
         },

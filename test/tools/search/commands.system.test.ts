@@ -53,7 +53,12 @@ test("a story that is not worse than on the last release passes, and leaves no f
 test("a search without time for any job lists its work as not reached", () => {
   const words = ["--import", "tsx", "tools/search/main.ts", "1s", "--json", "--out", tempFolder()];
   const { status, stdout } = spawnSync(process.execPath, words, { encoding: "utf8" });
-  const notReached = expect.arrayContaining(["explore", "stories", "test/search/planted/patches.test.ts"]);
+  const notReached = expect.arrayContaining([
+    "explore",
+    "stories",
+    "differential moves",
+    "test/search/planted/patches.test.ts",
+  ]);
   expect([status, JSON.parse(stdout)]).toMatchObject([8, { passed: [], failed: [], notReached }]);
 });
 

@@ -1,6 +1,6 @@
 /** Which tests the search finds, and how it reads their failures. */
 import { expect, test } from "vitest";
-import { failuresOfTests, worseStories } from "../../../tools/search/commands.js";
+import { differences, failuresOfTests, worseStories } from "../../../tools/search/commands.js";
 import { randomizedFiles, testFiles } from "../../../tools/search/test-files.js";
 import { repeatCommand, runSeeds } from "../../support/seeded.js";
 
@@ -36,5 +36,13 @@ test("a worse story is a failure even if its job was cut off, and an excused one
   const log = ["a warning", line("excused"), line("worse"), line("worse").slice(0, 30)].join("\n");
   expect(worseStories(log)).toEqual([
     { message: "story 7 is worse than on the last release: it fails early", reproduce: "again" },
+  ]);
+});
+
+test("a difference from Redis is a failure with the command that repeats it", () => {
+  const difference = { after: "add", where: "events" };
+  const line = JSON.stringify({ event: "difference", randomSeed: 7, difference, reproduce: "again" });
+  expect(differences(["[1/2] seed 6: matched", line, '{"event":"summary"}', ""].join("\n"))).toEqual([
+    { message: "seed 7 differs from Redis: after add, events differs", reproduce: "again" },
   ]);
 });

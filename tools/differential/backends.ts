@@ -1,0 +1,47 @@
+/** The two backends that a run compares. */
+import { join } from "node:path";
+import { type BackendFactory, createRedisBackend } from "bullmq";
+import { Redis } from "ioredis";
+import { createBackendFactory } from "../../src/bullmq/index.js";
+import { createTestBackendFactory } from "../../src/bullmq/test/index.js";
+import { createPeer } from "../../src/index.js";
+import { Clock } from "./clock.js";
+import { type RedisAddress, startRedisServer } from "./redis-server.js";
+
+/** What BullMQ's objects need to reach a backend. */
+export interface Backend {
+  /** Undefined for Hearsay. */
+  readonly address?: RedisAddress;
+  readonly factory: BackendFactory;
+}
+
+/** What all runs of a process share. */
+export interface World {
+  readonly redis: Backend;
+  readonly hearsay: Backend;
+  /** A connection to the server of `redis`, for what BullMQ's API does not show. */
+  readonly client: Redis;
+  readonly clock: Clock;
+}
+
+/** Where Hearsay keeps the jobs: in the peer's data directory, at another peer, or in `hearsay/bullmq/test`. */
+export const stores = ["directory", "client", "test"] as const;
+
+/** One of {@link stores}. */
+export type Store = (typeof stores)[number];
+
+/** Starts Redis and Hearsay with their files in `folder`. Both run until the process exits. */
+export async function startWorld(store: Store, folder: string): Promise<World> {
+  const address = await startRedisServer(folder);
+  const client = new Redis(address);
+  const clock = new Clock(client);
+  const redis = { address, factory: createRedisBackend };
+  return { redis, hearsay: { factory: await startHearsay(store, folder) }, client, clock };
+}
+
+async function startHearsay(store: Store, folder: string): Promise<BackendFactory> {
+  if (store === "test") return createTestBackendFactory();
+  const options = { network: `differential-${process.pid}`, listen: "127.0.0.1:0", dataDir: join(folder, "data") };
+  const storing = createBackendFactory(await createPeer(options));
+  return store === "directory" ? storing : createBackendFactory(await createPeer(options), { store: false });
+}

@@ -1,0 +1,211 @@
+/**
+ * Checks that a move has the result that one queue would have had. That queue is the twin: it gets the same calls, and
+ * stays on Redis.
+ */
+import { moveQueue } from "../../../src/bullmq/index.js";
+import type { Backend } from "../backends.js";
+import { runOnBoth, type Setting, situationOf } from "../calls/pair.js";
+import { type Call, perform } from "../calls/program.js";
+import { type Follower, readHidden, type Situation } from "../calls/situation.js";
+import { checkStalled, expireLock, fetchByHand, token } from "../calls/work.js";
+import { type Difference, firstDifference } from "../compare.js";
+import { type Data, type JobView, queueName, type Side, type Snapshot, viewOf } from "../side.js";
+import { backlogOf, type Groups } from "./backlog.js";
+import { killMove } from "./killed-move.js";
+import type { MovePlan } from "./move-plan.js";
+
+/** The hours between the runs of a worker in the two weeks after the last move. */
+const laterHours = [0, 1, 1, 1, 1, 1, 2, 3, 5, 5, 10, 30, 30, 120, 120, 5];
+
+function labelsOf(jobs: readonly JobView[]): string[] {
+  return jobs.map(({ data, name, deferredFailure }) => `${data.n ?? name}${deferredFailure ? " fails" : ""}`).sort();
+}
+
+/** Completes all jobs that can start now. @returns them */
+async function succeedAll(side: Side): Promise<JobView[]> {
+  const ran: JobView[] = [];
+  for (let job = await fetchByHand(side); job !== undefined; job = await fetchByHand(side)) {
+    ran.push(viewOf(job));
+    await job.moveToCompleted(0, token, false);
+  }
+  return ran;
+}
+
+async function liftLimits({ queue }: Side): Promise<void> {
+  await queue.resume();
+  await queue.removeGlobalRateLimit();
+  await queue.removeGlobalConcurrency();
+  await queue.removeRateLimitKey();
+}
+
+/** One run of the workload `moves`, from the end of its program. */
+class MoveRun {
+  readonly #setting: Setting;
+  readonly #plan: MovePlan;
+  readonly #twin: Side;
+  /** What the workers of the twin and of the target have run during the overlap. */
+  readonly #ran: readonly [JobView[], JobView[]] = [[], []];
+  readonly #hasWorkers: boolean;
+  readonly #ignoredHolders = new Set<string>();
+  readonly #stalled: JobView[] = [];
+  /** All that the twin has had. */
+  readonly #followers: Follower[];
+
+  constructor(setting: Setting, plan: MovePlan, twin: Side, history: readonly Situation[]) {
+    this.#followers = history.flatMap(({ followers }) => followers);
+    this.#setting = setting;
+    this.#plan = plan;
+    this.#twin = twin;
+    this.#hasWorkers = plan.overlap.some(([name]) => name === "work");
+  }
+
+  /** Ends the old deployment. The jobs of a killed worker stay active until the move, or the twin's check at that time. */
+  async stopWorkers(source: Side): Promise<void> {
+    const before = await this.#twin.snapshot();
+    this.#stalled.push(...before.active);
+    this.#followers.push(...(await readHidden(this.#setting.world.client, this.#twin, before)).followers);
+    for (const side of [this.#twin, source]) {
+      for (const job of await side.queue.getActive()) {
+        this.#setting.world.clock.tick();
+        // Redis would take its priority from a stalled job: see `keptPriority`.
+        if (this.#plan.killsWorker && !this.#hasWorkers && job.priority === 0) await expireLock(job);
+        else await job.moveToCompleted(0, token, false);
+      }
+      if (!this.#hasWorkers) continue;
+      // The twin's workers would start the backlog before the target's can. So the old workers have kept up.
+      await liftLimits(side);
+      await succeedAll(side);
+    }
+    await this.#correctOffsets();
+  }
+
+  /** Runs the new deployment on the target, and on the twin. */
+  async overlap(target: Side): Promise<void> {
+    const { clock } = this.#setting.world;
+    for (const call of this.#plan.overlap) {
+      clock.tick();
+      const situation = await situationOf(this.#setting, this.#twin, await this.#twin.snapshot(), call, []);
+      if (situation === undefined || this.#setting.rules.some((rule) => rule.skipsOnTarget?.(situation))) {
+        this.#setting.totals.leftOut++;
+        continue;
+      }
+      if (call[0] === "pass") await clock.pass(call[1].hours);
+      else if (call[0] === "work") await this.#work(target);
+      else await Promise.all([perform(this.#twin, call), perform(target, call)]);
+      if (call[0] === "upsertScheduler") await this.#correctOffsets(situation);
+      if (call[0] === "add" && this.#setting.rules.some((rule) => rule.ignoresHolder?.(situation)))
+        this.#ignoredHolders.add(call[1].opts.deduplication!.id);
+    }
+  }
+
+  /** Moves the queue, and compares the result with the twin. */
+  async move(source: Side, target: Side, isFirst: boolean): Promise<Omit<Difference, "after"> | undefined> {
+    const { totals, world } = this.#setting;
+    for (const requests of this.#plan.kills) {
+      world.clock.tick();
+      if (await killMove(source, target, requests)) totals.kills++;
+    }
+    world.clock.tick();
+    await checkStalled(this.#twin);
+    const report = await moveQueue(source.queue, target.queue);
+    totals.moves++;
+    if (isFirst && this.#plan.overlap.length > 0) totals.overlaps++;
+    if (!report.isComplete) return { where: "report", wanted: { isComplete: true }, saw: report };
+    const found = isFirst && this.#hasWorkers ? await this.#compareOverlapRuns(target) : undefined;
+    if (found) return found;
+    return this.#compareBacklogs(target);
+  }
+
+  /** Lets two weeks pass, in which each job succeeds, and compares what runs in which hour. */
+  async compareFuture(side: Side): Promise<Omit<Difference, "after"> | undefined> {
+    const { totals, world } = this.#setting;
+    await Promise.all([liftLimits(this.#twin), liftLimits(side)]);
+    for (const hours of laterHours) {
+      world.clock.tick();
+      await world.clock.pass(hours);
+      const [wanted, saw] = await Promise.all([succeedAll(this.#twin), succeedAll(side)]);
+      const hour = world.clock.hourOf(Date.now());
+      const found = firstDifference(labelsOf(wanted), labelsOf(saw));
+      if (found) return { where: "runs", wanted: { hour, ran: found.wanted }, saw: { hour, ran: found.saw } };
+      totals.laterRuns += wanted.length;
+    }
+    return this.#compareBacklogs(side);
+  }
+
+  async #compareBacklogs(side: Side): Promise<Omit<Difference, "after"> | undefined> {
+    const [twin, moved] = await Promise.all([this.#twin.snapshot(), side.snapshot()]);
+    const groups = await this.#groupsIn(twin);
+    const wanted = backlogOf(this.#twin, twin, groups);
+    this.#setting.totals.movedJobs += wanted.due.length + wanted.later.length;
+    return firstDifference(wanted, backlogOf(side, moved, groups));
+  }
+
+  async #groupsIn(twin: Snapshot): Promise<Groups> {
+    const numbersOf = (jobs: readonly { data: Data }[]) => new Set(jobs.map(({ data }) => data.n));
+    const pending = [...twin.waiting, ...twin.prioritized, ...twin.delayed];
+    const { followers: parked } = await readHidden(this.#setting.world.client, this.#twin, twin);
+    return {
+      late: numbersOf(this.#plan.overlap.flatMap(([name, args]) => (name === "add" ? [args] : []))),
+      stalled: numbersOf(this.#stalled),
+      followers: numbersOf(pending.filter(({ id }) => this.#followers.some((follower) => follower.id === id))),
+      ignoredHolders: this.#ignoredHolders,
+      parked: numbersOf(parked),
+      overdueIntervals: new Set(
+        twin.schedulers.flatMap(({ key, every, next = 0 }) => (every && next <= Date.now() ? key : [])),
+      ),
+    };
+  }
+
+  async #correctOffsets(upsert?: Situation): Promise<void> {
+    const { rules, world } = this.#setting;
+    for (const scheduler of await this.#twin.queue.getJobSchedulers()) {
+      if (!rules.some((rule) => rule.correctsOffset?.(scheduler, upsert))) continue;
+      const { key, next, every } = scheduler;
+      await world.client.hset(`${this.#twin.prefix}:${queueName}:repeat:${key}`, "offset", next! % every!);
+    }
+  }
+
+  async #work(target: Side): Promise<void> {
+    const ran = await Promise.all([succeedAll(this.#twin), succeedAll(target)]);
+    for (const index of [0, 1] as const) this.#ran[index].push(...ran[index]);
+  }
+
+  /**
+   * Once the target has caught up, each job and each time of a pattern must have run once. The runs of intervals are
+   * left out: the target started them without knowing their phase, which the guide warns of.
+   */
+  async #compareOverlapRuns(target: Side): Promise<Omit<Difference, "after"> | undefined> {
+    this.#setting.world.clock.tick();
+    await this.#work(target);
+    const [wanted, saw] = this.#ran.map((jobs) => labelsOf(jobs.filter(({ opts }) => !opts.repeat?.every)));
+    this.#setting.totals.laterRuns += wanted!.length;
+    return firstDifference(wanted, saw, "runs");
+  }
+}
+
+/** Runs a program on the first stop of a route, and moves its queue along the others. @returns the first difference */
+export async function runMove(
+  setting: Setting,
+  program: readonly Call[],
+  plan: MovePlan,
+  open: (backend: Backend) => Side,
+): Promise<Difference | undefined> {
+  const { redis, hearsay } = setting.world;
+  const [first, ...stops] = plan.route;
+  const [twin, origin] = [open(redis), open(first === "redis" ? redis : hearsay)];
+  const history: Situation[] = [];
+  const difference = await runOnBoth(setting, program, twin, origin, history);
+  if (difference !== undefined) return difference;
+  const run = new MoveRun(setting, plan, twin, history);
+  await run.stopWorkers(origin);
+  let source = origin;
+  for (const [index, stop] of stops.entries()) {
+    const target = stop === "back" ? origin : open(stop === "redis" ? redis : hearsay);
+    if (index === 0) await run.overlap(target);
+    const found = await run.move(source, target, index === 0);
+    if (found !== undefined) return { after: stop === "back" ? "the move back" : `the move to ${stop}`, ...found };
+    source = target;
+  }
+  const found = await run.compareFuture(source);
+  return found && { after: "the weeks after the move", ...found };
+}

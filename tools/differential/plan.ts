@@ -1,0 +1,18 @@
+/** A plan is all that a run needs. It is drawn from a random seed, and can be saved as JSON. */
+import { Draw } from "./calls/draw.js";
+import { type Call, drawProgram } from "./calls/program.js";
+import { drawMove, type MovePlan } from "./moves/move-plan.js";
+import type { Workload } from "./workloads.js";
+
+/** A program, and for `moves` what follows it. */
+export interface Plan {
+  readonly program: readonly Call[];
+  readonly move?: MovePlan;
+}
+
+/** The same arguments always give the same plan. */
+export function drawPlan(workload: Workload, randomSeed: number, steps: number): Plan {
+  const draw = new Draw(randomSeed);
+  const program = drawProgram(draw, steps);
+  return workload === "calls" ? { program } : { program, move: drawMove(draw, program) };
+}

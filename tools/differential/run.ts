@@ -1,0 +1,42 @@
+/** Runs one plan on new queues. */
+import type { Backend } from "./backends.js";
+import { runOnBoth, type Setting } from "./calls/pair.js";
+import { runMaxMs } from "./clock.js";
+import type { Difference } from "./compare.js";
+import { runMove } from "./moves/run-move.js";
+import type { Plan } from "./plan.js";
+import { Side } from "./side.js";
+
+/** A run has not ended. It may still be using the clock and the server, so no other can follow in this process. */
+export class HungError extends Error {}
+
+/**
+ * @returns the first difference
+ * @throws HungError as a rejection
+ */
+export async function runPlan(setting: Setting, plan: Plan): Promise<Difference | undefined> {
+  let timer: NodeJS.Timeout | undefined;
+  const hung = new Promise<never>((_resolve, reject) => {
+    timer = setTimeout(() => reject(new HungError(`the run has not ended within ${runMaxMs / 1_000} s`)), runMaxMs);
+  });
+  return Promise.race([runAndClean(setting, plan), hung]).finally(() => clearTimeout(timer));
+}
+
+async function runAndClean(setting: Setting, { program, move }: Plan): Promise<Difference | undefined> {
+  const { clock, client, redis, hearsay } = setting.world;
+  const sides: Side[] = [];
+  function open(backend: Backend): Side {
+    sides.push(new Side(backend, clock));
+    return sides.at(-1)!;
+  }
+  clock.beginRun();
+  try {
+    if (move === undefined) return await runOnBoth(setting, program, open(redis), open(hearsay));
+    return await runMove(setting, program, move, open);
+  } catch (error) {
+    return { after: "the run", where: "error", wanted: undefined, saw: (error as Error).stack };
+  } finally {
+    for (const side of sides) await side.close();
+    await client.flushall();
+  }
+}

@@ -1,0 +1,86 @@
+/** Makes a plan as small as it can be while it shows the same difference. */
+import type { Difference } from "./compare.js";
+import type { Plan } from "./plan.js";
+
+/** A plan with the difference that it shows. */
+export interface Finding {
+  readonly plan: Plan;
+  readonly difference: Difference;
+}
+
+const triesMax = 300;
+/** A call stays valid without any of these fields, and without the fields within the first two. */
+const optionalFields = [
+  "opts",
+  "options",
+  "template",
+  "does",
+  "text",
+  "list",
+  "isBackdated",
+  "limit",
+  "endHour",
+  "startHour",
+  "immediately",
+  "tz",
+  "offset",
+];
+
+/** Each copy of the arguments that lacks one optional field, or one job of a bulk. */
+function* simpler(value: unknown, field = ""): Iterable<unknown> {
+  if (typeof value !== "object" || value === null) return;
+  const isList = Array.isArray(value);
+  for (const [key, item] of Object.entries(value)) {
+    const { [key]: _dropped, ...others } = value as Record<string, unknown>;
+    const isOption = field === "opts" || field === "options";
+    if (isList && field === "jobs" && value.length > 1) yield Object.values(others);
+    else if (isOption || (optionalFields.indexOf(key) > 1 && field !== "")) yield others;
+    else if (key === "template" || key === "isBackdated") yield others;
+    if (!isOption) for (const less of simpler(item, key)) yield Object.assign(structuredClone(value), { [key]: less });
+  }
+}
+
+function* simplerMoves({ program, move }: Plan): Iterable<Plan> {
+  if (move === undefined) return;
+  const { overlap, route } = move;
+  if (move.kills.length > 0) yield { program, move: { ...move, kills: [] } };
+  if (move.killsWorker) yield { program, move: { ...move, killsWorker: false } };
+  if (route.length > 2) yield { program, move: { ...move, route: route.slice(0, -1) } };
+  if (overlap.length > 0) yield { program, move: { ...move, overlap: [] } };
+  // Workers on the target need every scheduler there, or they would miss runs that one queue has.
+  const hasWorkers = overlap.some(([name]) => name === "work");
+  for (const [index, [name]] of overlap.entries())
+    if (name !== "upsertScheduler" || !hasWorkers)
+      yield { program, move: { ...move, overlap: overlap.toSpliced(index, 1) } };
+}
+
+function* simplerArguments(plan: Plan): Iterable<Plan> {
+  for (const [index, [name, args]] of plan.program.entries())
+    for (const less of simpler(args)) yield { ...plan, program: plan.program.with(index, [name, less] as never) };
+}
+
+/** Drops calls, and then fields of their arguments. */
+export async function shrink(first: Finding, run: (plan: Plan) => Promise<Difference | undefined>): Promise<Finding> {
+  let best = first;
+  let tries = 0;
+  async function attempt(plan: Plan): Promise<boolean> {
+    const difference = tries++ < triesMax ? await run(plan) : undefined;
+    if (difference?.after !== first.difference.after || difference.where !== first.difference.where) return false;
+    best = { plan, difference };
+    return true;
+  }
+  async function attemptAll(candidatesOf: (plan: Plan) => Iterable<Plan>): Promise<void> {
+    for (let failed = 0; failed < [...candidatesOf(best.plan)].length; )
+      if (!(await attempt([...candidatesOf(best.plan)][failed]!))) failed++;
+  }
+
+  await attemptAll(simplerMoves);
+  for (const parts of [2, 4, 8, 16, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]) {
+    const size = Math.max(1, Math.floor(best.plan.program.length / parts));
+    for (let end = best.plan.program.length; end >= size; end -= size)
+      await attempt({ ...best.plan, program: best.plan.program.toSpliced(end - size, size) });
+  }
+  await attemptAll(simplerMoves);
+  await attemptAll(simplerArguments);
+  return best;
+}
