@@ -29,7 +29,7 @@ describe.runIf(hasRedisServer)("the comparison with Redis", () => {
     const words = ["--runs", "2", "--steps", "30"];
     const { code, differences } = await run(...words, "--plant", "lost-lifo");
     expect(code).toBe(1);
-    expect(differences[0].plan.program).toEqual([["add", expect.objectContaining({ opts: { lifo: true } })]]);
+    expect(differences[0].plan.program).toMatchObject([["add", { opts: { lifo: true } }]]);
     expect(await run(...words)).toMatchObject({ code: 0, summary: { matched: 2, differed: 0 } });
   });
 
