@@ -44,7 +44,7 @@ const commands = [
 /** Builds the command line. The command that runs sets `process.exitCode`. */
 export function makeProgram(): Command {
   const program = new Command("hearsay")
-    .description("Pub/sub, requests, jobs and membership for your processes, without a broker.")
+    .description("A peer-to-peer gossip network, with pub/sub, requests and job queues.")
     .version(version, "--version", "print the version")
     .helpOption("-h, --help", "print this help")
     .helpCommand(false)

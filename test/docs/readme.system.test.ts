@@ -32,7 +32,7 @@ const gettingStarted = readFileSync("docs/start.md", "utf8");
 const redisGuide = readFileSync("docs/guides/migrating-from-redis.md", "utf8");
 const [glance] = blocksOf(readme, "js");
 const [shop] = blocksOf(gettingStarted, "js");
-const [firstStart] = /^.* node shop\.mjs$/m.exec(gettingStarted)!;
+const firstStart = blocksOf(gettingStarted, "sh").find((block) => block.includes("curl"))!;
 const [listen, tell] = blocksOf(readFileSync("docs/operate/network.md", "utf8"), "js");
 const [, service] = blocksOf(redisGuide, "js");
 const [calls] = blocksOf(readFileSync("docs/guarantees.md", "utf8"), "js");
@@ -129,7 +129,8 @@ describe("in the project that the README's commands create", () => {
       .replace(/\d{4}/g, (port) => String(ports[shown.indexOf(port)]))
       .trim()
       .split("\n")
-      .map((line) => variablesOf(line, cwd));
+      // The reader's shell names no network, so the shops take the directory's.
+      .map((line): NodeJS.ProcessEnv => ({ HEARSAY_NETWORK: undefined, ...variablesOf(line, cwd) }));
     const shops = await Promise.all(own.map((variables) => openShop(variables)));
     await shops[0]!.order("tea");
     for (const { printed } of shops) await expect.poll(printed).toContain("ordered: tea for 3\n");

@@ -5,7 +5,7 @@ import { searchOptions } from "../search-options.mjs";
 
 export default defineConfig({
   title: "Hearsay",
-  description: "Pub/sub, request-reply, job queues and membership for Node.js, without a broker.",
+  description: "A peer-to-peer gossip network for Node.js, with pub/sub, requests and job queues.",
   srcDir: "pages",
   outDir: "dist",
   transformHead: (page) => [["link", { rel: "icon", href: `${page.siteData.base}icon.svg`, type: "image/svg+xml" }]],
