@@ -141,3 +141,17 @@ test("a follower is announced before the end of the job that it follows", async 
   await network.advance(1_000);
   expect(seen).toEqual(["added", "waiting", "completed"]);
 });
+
+test("a follower waits for the active job even after its deduplication ID was removed, and after a failover", async () => {
+  const { network, until, replicas, queue, add, worker } = await setUp();
+  const deduplication = { id: "ann", keepLastIfActive: true };
+  await add("first", { deduplication });
+  const job = await worker.next();
+  await add("follower", { deduplication });
+  await until(queue.removeDeduplicationKey("ann"));
+  network.crash(replicas[0].peer);
+  await network.advance(10_000);
+  expect(await worker.next()).toBeUndefined();
+  await until(job.moveToCompleted(1, job.token!, false));
+  expect((await worker.next()).name).toBe("follower");
+});

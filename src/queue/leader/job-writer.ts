@@ -10,7 +10,15 @@ import type { DedupeWindow, EntryKind } from "../model/entries.js";
 import type { EventHead } from "../model/event-log.js";
 import { priorityOf, type StoredJob, waitsForClaim } from "../model/job-index.js";
 import type { JobSettings } from "../model/records.js";
-import { idOf, isMarkedOverdue, isOfBullmq, type JobRecord, type StateRecord, settingsOf } from "../model/records.js";
+import {
+  idOf,
+  isFinished,
+  isMarkedOverdue,
+  isOfBullmq,
+  type JobRecord,
+  type StateRecord,
+  settingsOf,
+} from "../model/records.js";
 import { amended, done, extensionOf, keptDelayed, next, removal, requeued, versionOf } from "../model/transitions.js";
 import { versionAfter } from "../model/versions.js";
 import type { Term } from "../replication/term.js";
@@ -104,8 +112,16 @@ export class JobWriter {
     for (const job of earlier) this.discard(job);
   }
 
-  /** Makes the job that is parked behind a `dedupeKey` wait for a worker, unless another job holds that key. */
+  /** Makes the job that is parked behind a `dedupeKey` wait for a worker, unless it still has a job to follow. */
   unpark(dedupeKey: string): void {
+    const { store } = this.term.copy;
+    // An application may have freed the key of the job that it follows, which must still end first.
+    const isFollowed = (job: StoredJob): boolean =>
+      job.record.dedupeKey === dedupeKey &&
+      extensionOf(job).claims > 0 &&
+      job.list !== undefined &&
+      !isFinished(job.state);
+    if (store.index.byDedupeKey.first(dedupeKey) !== undefined || store.jobsWhere(isFollowed).length > 0) return;
     const job = this.#announceFollower(dedupeKey, undefined);
     if (job !== undefined) this.#releaseFollower(job);
   }
