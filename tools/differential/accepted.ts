@@ -33,8 +33,12 @@ export interface Accepted {
   readonly reason: string;
   /** Whether to leave the call out. @param earlier - the calls before it, as in {@link Outcome.history} */
   skips?(situation: Situation, earlier: readonly Situation[]): boolean;
-  /** Whether to leave out a call that the target would get before a move. The situation is that of one queue. */
-  skipsOnTarget?(situation: Situation): boolean;
+  /**
+   * Whether to leave out a call that the target would get before a move. The situation is that of one queue.
+   *
+   * @param untilMoveMs - how much time will pass before the move, at least
+   */
+  skipsOnTarget?(situation: Situation, earlier: readonly Situation[], untilMoveMs: number): boolean;
   /** Whether to stop comparing who holds the deduplication ID of an `add` that the target gets before a move. */
   ignoresHolder?(situation: Situation): boolean;
   /** Whether to give a scheduler of the twin the offset of its phase. @param upsert - if the target has just got one */
@@ -46,6 +50,10 @@ export interface Accepted {
 const hasPriority = ({ priority = 0 }: JobView): boolean => priority > 0;
 const isCronRun = ({ opts }: JobView): boolean => opts.repeat?.pattern !== undefined;
 const dueJobs = ({ waiting, prioritized }: Snapshot): JobView[] => [...waiting, ...prioritized];
+const unfinishedJobs = (queue: Snapshot): JobView[] => [...dueJobs(queue), ...queue.delayed, ...queue.active];
+const nextRunOf = (queue: Snapshot, key: string): JobView | undefined =>
+  [...dueJobs(queue), ...queue.delayed].find((job) => job.repeatJobKey === key && isNextRun(queue, job));
+const changesOfJobs = ["promote", "changeDelay", "changePriority", "updateData"];
 const followersIn = (history: readonly Situation[]): string[] =>
   history.flatMap(({ followers }) => followers.map(({ id }) => id));
 
@@ -178,6 +186,18 @@ const incidental = {
       job!.attemptsMade + 1 < (job!.opts.attempts ?? 0) &&
       queue.overdue > 0,
   },
+  followerWithoutId: {
+    reason:
+      "Once its deduplication ID is removed, a follower also waits for a new holder, and outlives a removed job. Not so on Redis.",
+    skips: ({ call: [name, args], queue, followers }) =>
+      followers.some(({ dedupeId }) => {
+        if (queue.holders[dedupeId] !== null) return false;
+        const jobs = name === "add" ? [args] : name === "addBulk" ? args.jobs : [];
+        const isRemoval = name === "remove" || name === "clean" || name === "drain";
+        const isActive = queue.active.some(({ deduplicationId }) => deduplicationId === dedupeId);
+        return jobs.some(({ opts }) => opts.deduplication?.id === dedupeId) || (isRemoval && !isActive);
+      }),
+  },
   orderOfFirsts: {
     reason:
       "Of the prioritized jobs that were put first, the latest starts first. Redis sorts them by the text of their IDs.",
@@ -239,6 +259,39 @@ const ofMoves = {
       return id === key && repeat.offset === undefined && isChanged;
     },
   },
+  endedInterval: {
+    reason: "An interval that has ended in the source starts anew on the target. One queue would continue its times.",
+    skipsOnTarget: ({ call: [name, args], queue }) =>
+      name === "upsertScheduler" &&
+      args.repeat.every !== undefined &&
+      queue.schedulers.some(({ key, every }) => key === args.id && every === args.repeat.every) &&
+      nextRunOf(queue, args.id) === undefined,
+  },
+  changedRun: {
+    reason:
+      "Changes to a scheduler's next run survive a move. In one queue, the target's upsert would have undone them.",
+    skipsOnTarget({ call: [name, args], queue }, earlier) {
+      const run = name === "upsertScheduler" ? nextRunOf(queue, args.id) : undefined;
+      const isRun = (job: JobView | undefined): boolean => job?.id === run?.id && job?.timestamp === run?.timestamp;
+      const isChange = ({ call: [kind], job, queue: { delayed } }: Situation): boolean =>
+        kind === "promoteJobs" ? delayed.some(isRun) : changesOfJobs.includes(kind) && isRun(job);
+      return run !== undefined && earlier.some(isChange);
+    },
+  },
+  expiredWindow: {
+    reason:
+      "Of a window that has expired before the move, only its job's timestamp and ttl are left. They may not give its end.",
+    skipsOnTarget({ call: [name, args], queue, now, windows }, _earlier, untilMoveMs) {
+      const id = name === "add" ? args.opts.deduplication?.id : undefined;
+      return unfinishedJobs(queue).some((job) => {
+        if (id === undefined || job.deduplicationId !== id) return false;
+        const { ttl = 0, replace, extend } = job.opts.deduplication!;
+        const seemsOpen = now < job.timestamp + ttl && (extend || !replace) && !job.attemptsStarted;
+        if (queue.holders[id] === job.id) return !seemsOpen && windows[id]! >= 0 && windows[id]! <= untilMoveMs;
+        return seemsOpen && job.timestamp + ttl <= now + untilMoveMs;
+      });
+    },
+  },
   windowOfSurvivor: {
     reason:
       "Of two duplicates, the survivor keeps its own window. In one queue, the other can extend it, or pass its own on.",
@@ -252,7 +305,7 @@ const ofMoves = {
     reason: "The deduplication window of a finished job stays in the source with that job.",
     skipsOnTarget({ call: [name, args], queue }) {
       const holder = name === "add" && queue.holders[args.opts.deduplication?.id ?? ""];
-      return Boolean(holder) && ![...dueJobs(queue), ...queue.delayed, ...queue.active].some(({ id }) => id === holder);
+      return Boolean(holder) && !unfinishedJobs(queue).some(({ id }) => id === holder);
     },
   },
 } satisfies Record<string, Accepted>;

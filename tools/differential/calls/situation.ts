@@ -18,6 +18,8 @@ export interface Situation {
   readonly queue: Snapshot;
   readonly now: number;
   readonly followers: readonly Follower[];
+  /** By deduplication ID, the rest of its window in milliseconds. Negative if it has none. */
+  readonly windows: Readonly<Record<string, number>>;
   /** The prioritized jobs that were put in front of their priority. */
   readonly putFirst: readonly JobView[];
 }
@@ -30,16 +32,18 @@ export async function readHidden(
   client: Redis,
   { prefix }: Side,
   queue: Snapshot,
-): Promise<Pick<Situation, "followers" | "putFirst">> {
+): Promise<Pick<Situation, "followers" | "windows" | "putFirst">> {
   const base = `${prefix}:${queueName}`;
-  const [parked, scores] = await Promise.all([
+  const [parked, windows, scores] = await Promise.all([
     Promise.all(dedupeIds.map((id) => client.hmget(`${base}:dn:${id}`, "jid", "data"))),
+    Promise.all(dedupeIds.map(async (id) => [id, await client.pttl(`${base}:de:${id}`)] as const)),
     Promise.all(queue.prioritized.map(({ id }) => client.zscore(`${base}:prioritized`, id))),
   ]);
   return {
     followers: parked.flatMap(([id, data], index) =>
       id ? { dedupeId: dedupeIds[index]!, id, data: JSON.parse(data!) } : [],
     ),
+    windows: Object.fromEntries(windows),
     putFirst: queue.prioritized.filter((_job, index) => Number(scores[index]) % scoresPerPriority === 0),
   };
 }

@@ -8,6 +8,7 @@ import { runOnBoth, type Setting, situationOf } from "../calls/pair.js";
 import { type Call, perform } from "../calls/program.js";
 import { type Follower, readHidden, type Situation } from "../calls/situation.js";
 import { checkStalled, expireLock, fetchByHand, token } from "../calls/work.js";
+import { hourMs } from "../clock.js";
 import { type Difference, firstDifference } from "../compare.js";
 import { type Data, type JobView, queueName, type Side, type Snapshot, viewOf } from "../side.js";
 import { backlogOf, type Groups } from "./backlog.js";
@@ -45,13 +46,15 @@ class MoveRun {
   readonly #twin: Side;
   /** What the workers of the twin and of the target have run during the overlap. */
   readonly #ran: readonly [JobView[], JobView[]] = [[], []];
-  readonly #hasWorkers: boolean;
+  readonly #history: readonly Situation[];
+  #hasWorkers: boolean;
   readonly #ignoredHolders = new Set<string>();
   readonly #stalled: JobView[] = [];
   /** All that the twin has had. */
   readonly #followers: Follower[];
 
   constructor(setting: Setting, plan: MovePlan, twin: Side, history: readonly Situation[]) {
+    this.#history = history;
     this.#followers = history.flatMap(({ followers }) => followers);
     this.#setting = setting;
     this.#plan = plan;
@@ -82,11 +85,19 @@ class MoveRun {
   /** Runs the new deployment on the target, and on the twin. */
   async overlap(target: Side): Promise<void> {
     const { clock } = this.#setting.world;
+    let hoursLeft = this.#plan.overlap.reduce((sum, [name, args]) => sum + (name === "pass" ? args.hours : 0), 0);
     for (const call of this.#plan.overlap) {
+      if (call[0] === "pass") hoursLeft -= call[1].hours;
+      if (call[0] === "work" && !this.#hasWorkers) continue;
       clock.tick();
       const situation = await situationOf(this.#setting, this.#twin, await this.#twin.snapshot(), call, []);
-      if (situation === undefined || this.#setting.rules.some((rule) => rule.skipsOnTarget?.(situation))) {
+      if (
+        situation === undefined ||
+        this.#setting.rules.some((rule) => rule.skipsOnTarget?.(situation, this.#history, hoursLeft * hourMs))
+      ) {
         this.#setting.totals.leftOut++;
+        // Without a scheduler of the twin, the target's workers would miss its runs.
+        if (call[0] === "upsertScheduler") this.#hasWorkers = false;
         continue;
       }
       if (call[0] === "pass") await clock.pass(call[1].hours);
