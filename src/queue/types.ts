@@ -394,7 +394,7 @@ export interface QueueStatus {
   /** The copies that the queue lacks. While this is above 0, `add` waits. */
   readonly missingCopies: number;
   readonly replicas: readonly ReplicaStatus[];
-  /** Undefined until the queue has first had enough replicas, and while one of them runs release 0.7. */
+  /** Undefined until the queue has first had enough replicas. */
   readonly voting?: VotingStatus | undefined;
   /** Number of processes that can be given jobs. */
   readonly workers: number;

@@ -88,19 +88,18 @@ describe.runIf(process.env.CI || hasRelease(releases["0.7"]))("without a recover
     release = await buildRelease(releases["0.7"], tempFolder());
   });
 
-  async function roll(fleet: Fleet, to: string | undefined): Promise<void> {
-    for (const machine of "abc") {
-      await fleet.end(machine);
-      await fleet.start(machine, { release: to });
-      await fleet.settles(to === undefined && machine === "c" ? 3 : 0);
-    }
+  /** Its replicas are refused, so all machines change their release at once. */
+  async function restart(fleet: Fleet, to: string | undefined): Promise<void> {
+    await fleet.end("abc");
+    await fleet.start("abc", { release: to });
+    await fleet.settles(to === undefined ? 3 : 0);
   }
 
   test("is upgraded on three machines, rolled back, and upgraded again", async () => {
     const fleet = await Fleet.create();
     await fleet.start("abc", { release });
     await fleet.settles(0);
-    for (const to of [undefined, release, undefined]) await roll(fleet, to);
+    for (const to of [undefined, release, undefined]) await restart(fleet, to);
     await fleet.end("a", "kill");
     await fleet.works();
     await fleet.expectNoLoss("b");
@@ -110,7 +109,7 @@ describe.runIf(process.env.CI || hasRelease(releases["0.7"]))("without a recover
     const fleet = await Fleet.create();
     await fleet.start("abc", when === "never" ? { release } : {});
     await fleet.settles(when === "never" ? 0 : 3);
-    if (when === "once") await roll(fleet, release);
+    if (when === "once") await restart(fleet, release);
     await fleet.end("a");
     await fleet.works();
     await fleet.end("bc", "kill");

@@ -220,6 +220,7 @@ describe("a report of a stall", () => {
   const replica = (rank: number, isDraining = false) => ({
     rank,
     copies: 2,
+    kind: "file" as const,
     hasFile: true,
     isDraining,
     mayPause: true,

@@ -4,6 +4,7 @@ import { availableParallelism } from "node:os";
 import { Command, Option } from "commander";
 import { exitFine, exitUsage } from "../../src/cli/exit-codes.js";
 import { countValue } from "../../src/cli/options/values.js";
+import { releasesSince } from "../build/release.js";
 import { isBullPlan } from "./bullmq/plan.js";
 import type { Plan } from "./common/plan.js";
 import { isDirectoryPlan } from "./directories/plan.js";
@@ -54,8 +55,8 @@ export function parseOptions(): Options {
       new Option("--release <version>", "for machines and stories: run this release instead of the working tree"),
     )
     .addOption(
-      new Option("--upgrade-from <version>", "for machines: start with this release, and from 0.8 on return to it")
-        .choices(machineReleases)
+      new Option("--upgrade-from <version>", "for machines: start with this release, and return to it")
+        .choices(releasesSince("0.8").map(({ version }) => version))
         .conflicts("release"),
     )
     .option("--shrink", "print a smaller plan for each run that fails")

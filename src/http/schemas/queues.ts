@@ -54,7 +54,7 @@ export const queueStatusSchema = z
     usage: z.number().min(0).describe("the share of the capacity that no eviction can free"),
     copies: count.describe("replicas that must have a job before it is accepted"),
     missingCopies: count.describe("above 0, the queue accepts no jobs"),
-    voting: votingSchema.optional().describe("absent before the first election, and while a replica runs release 0.7"),
+    voting: votingSchema.optional().describe("absent before the first election"),
     workers: count.describe("processes that can be given jobs"),
     replicas: z.array(
       z.object({

@@ -25,7 +25,7 @@ export type LinkState = keyof typeof successors;
 export interface Progress {
   readonly name: string;
   readonly state: LinkState;
-  /** The ID of its copy. Undefined until it has voted, and if its release knows no voters. */
+  /** The ID of its copy. Undefined until it has voted. */
   readonly copyId: string | undefined;
   /** False while it can't write its file, so that a restart would make it forget what it has said. */
   readonly isDurable: boolean;

@@ -46,7 +46,7 @@ export interface BindingMark {
 
 /** What a leader may change. */
 export interface Membership {
-  /** Empty while any replica runs a release without voters. */
+  /** Empty before the first election, and after a replica of release 0.7 has led or stored the queue. */
   readonly voters: readonly Voter[];
   readonly copies: number;
   /** Who has chosen `copies`, unless it is a default. An operator does so in a recovery. */

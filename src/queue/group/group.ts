@@ -31,7 +31,7 @@ import {
   reservedBytes,
   rulesVersion,
 } from "./members.js";
-import { isRetired, RetiredMembers, whyRetired } from "./retired-members.js";
+import { hasRetiredFormat, isRetired, RetiredMembers, whyRetired } from "./retired-members.js";
 import { StallDetector } from "./stall-detector.js";
 import { isReportedStalled, stalledReplicasOf } from "./stalled-replicas.js";
 import { describeShortage } from "./voter-shortage.js";
@@ -59,6 +59,7 @@ export class Group {
   /** The name of this process as a member and producer. */
   readonly self: string;
   readonly hooks: ExtensionHooks;
+  readonly retired: RetiredMembers;
   readonly schedule: Schedule;
   /** Notified when the members change. It ends when the queue is closed. */
   readonly changes: Condition;
@@ -81,7 +82,6 @@ export class Group {
   readonly #listener: GroupListener;
   readonly #stop: () => void;
   readonly #stallDetector: StallDetector;
-  readonly #retired: RetiredMembers;
   /** The open calls to leaders that may stall. */
   readonly #leaderCalls = new Set<{ readonly leader: string; giveUp(): void }>();
   #announcement: Announcement | undefined;
@@ -106,7 +106,7 @@ export class Group {
     this.#presence = peer.presence(this.#topic);
     this.#peer = peer;
     this.#listener = listener;
-    this.#retired = new RetiredMembers(names.queue, hooks);
+    this.retired = new RetiredMembers(names.queue, hooks);
     this.#stallDetector = new StallDetector(peer, {
       self: names.self,
       hooks,
@@ -114,7 +114,7 @@ export class Group {
       onReport: () => this.#refresh(),
     });
     const stopAnswering = hooks.answer(this.#topic, ({ payload, origin }) => {
-      if (isRetiredMessage(payload)) return this.#retired.refuse(origin);
+      if (isRetiredMessage(payload)) return this.retired.refuse(origin);
       const request = decodeMessage<Request | StallRequest>(payload);
       const reply = request === undefined ? refusal : this.#respond(request, origin);
       return reply instanceof Promise ? reply.then(encodeReply) : encodeReply(reply);
@@ -240,7 +240,7 @@ export class Group {
       await this.schedule.slices.turnIfOver();
       return this.changes.isEnded ? refusal : (this.#listener.respond(request, to.id) as Reply<Name>);
     }
-    if (isRetired(to)) return { ok: false, reason: whyRetired(to) };
+    if (hasRetiredFormat(to)) return { ok: false, reason: whyRetired(to) };
     return to.replica?.mayPause ? this.#askUnlessStalled(to, request) : this.#ask(to, request);
   }
 
@@ -392,7 +392,7 @@ export class Group {
     if (this.members.some(({ name, listens }) => listens && this.isDead(name)))
       this.#writable.listenerLostAt = this.schedule.now;
     this.#writable.members = members;
-    this.#retired.membersChanged(members);
+    this.retired.membersChanged(members);
     this.#writable.stalled = stalledReplicasOf(members);
     this.#writable.replicas = replicasOf(members).filter((one) => !this.isStalled(one.name));
     for (const { leader, giveUp } of this.#leaderCalls) if (this.isStalled(leader)) giveUp();

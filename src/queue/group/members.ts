@@ -48,7 +48,7 @@ export interface ReplicaTraits {
   readonly wantedCopies?: number | undefined;
   /** Whether the replica's own application has set `copies`, as opposed to a default or another process. */
   readonly asksForCopies?: boolean | undefined;
-  /** Undefined for release 0.7, which has no voters. */
+  /** Undefined before release 0.8. Such a replica is refused. */
   readonly kind?: CopyKind | undefined;
   /** When the replica's data directory was created, in milliseconds since 1970. Only for the kind `directory`. */
   readonly createdAt?: number | undefined;

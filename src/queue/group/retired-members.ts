@@ -1,36 +1,40 @@
 /**
- * Refuses the processes of releases 0.5 and 0.6, whose queue protocol this release does not speak.
+ * Refuses the processes of releases 0.5 and 0.6, whose queue protocol this release does not speak, and the replicas of
+ * 0.7, which would continue without a majority. A process of 0.7 can still call a leader, and run its jobs.
  *
  * They can't be made to ignore our announcements. If we ignored theirs, each side would choose its own leader, and the
- * queue would split. So they stay members and keep their place in the order of succession, but no request passes in
- * either direction. Such a replica never counts as a copy, and is never told that another one has its jobs.
+ * queue would split. So they stay members and keep their place in the order of succession. Such a replica never counts
+ * as a copy, and is never told that another one has its jobs.
  */
 import type { ExtensionHooks } from "../../api/extension.js";
 import { lruSet } from "../../core/collections/lru.js";
-import { encodeRetiredRefusal } from "../protocol/messages.js";
+import { encodeRetiredRefusal, type Refusal } from "../protocol/messages.js";
 import { formatOf, type Member } from "./members.js";
 
-/** The oldest format whose members can share a queue with this release. It is that of release 0.7. */
+/** The oldest format whose requests this release can read. It is that of release 0.7. */
 const oldestFormat = 3;
 const reportedMax = 1_000;
 
 /** What the operator must do about a retired member. */
 export const upgradePath =
-  "upgrade all of the queue's processes to 0.7 first, or stop them all and start the new release on the same files";
+  "first upgrade all of the queue's processes to 0.8, one release at a time, or stop them all and start the new release on the same files";
 
-/** Whether a member's release is too old to share a queue with this one. */
+/** Whether no request can pass between a member and this release. */
+export const hasRetiredFormat = (member: Member): boolean => formatOf(member) < oldestFormat;
+
+/** Whether a member's release is too old for one of its roles. */
 export function isRetired(member: Member): boolean {
-  return formatOf(member) < oldestFormat;
+  return hasRetiredFormat(member) || (member.replica !== undefined && member.replica.kind === undefined);
 }
 
 function explain(subject: string, release: string): string {
-  return `${subject} runs release ${release}, which cannot share a queue with 0.8 or later: ${upgradePath}`;
+  return `${subject} runs release ${release}, which cannot share a queue with 0.9 or later: ${upgradePath}`;
 }
 
 /** The error message for a retired member, with the remedy. */
 export function whyRetired(member: Member): string {
   const role = member.replica ? "replica" : member.worker ? "worker" : "process";
-  return explain(`the ${role} at ${member.address}`, formatOf(member) === 1 ? "0.5" : "0.6");
+  return explain(`the ${role} at ${member.address}`, ["0.5", "0.6"][formatOf(member) - 1] ?? "0.7");
 }
 
 /** Emits `storage` once for each retired process of a queue. */
@@ -46,7 +50,14 @@ export class RetiredMembers {
   }
 
   membersChanged(members: readonly Member[]): void {
-    for (const member of members) if (isRetired(member)) this.#report(member.id, whyRetired(member));
+    for (const member of members) if (hasRetiredFormat(member)) this.report(member);
+  }
+
+  /** A replica of 0.7 is reported only when it meets one of this release, because it may serve all callers until then. */
+  report(member: Member): Refusal {
+    const reason = whyRetired(member);
+    this.#report(member.id, reason);
+    return { ok: false, reason };
   }
 
   /**

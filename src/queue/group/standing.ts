@@ -9,8 +9,8 @@ import type { ReplicaMember, Standing } from "./members.js";
 import { isRetired } from "./retired-members.js";
 
 /**
- * Why a replica stores the queue. A retired release has a replica only where the queue was opened. Undefined for a
- * replica in memory that is not a volunteer, and for release 0.7, which does not say.
+ * Why a replica stores the queue. A retired release does not say, so its file counts as the queue's own. Undefined for a
+ * replica in memory that is not a volunteer.
  */
 export function standingOf(member: ReplicaMember): Standing | undefined {
   return member.replica.hasFile && isRetired(member) ? "opened" : member.replica.standing;

@@ -121,7 +121,7 @@ export class TroubleWatch {
   #noticeToRetired(): PublishedTrouble[] {
     const retired = this.#group.members.find(isRetired);
     if (retired === undefined) return [];
-    const text = `has a leader that refuses releases before 0.7, such as that of the process at ${retired.address}`;
+    const text = `has a leader that refuses the release of the process at ${retired.address}`;
     return [{ cause: retired.replica ? "missing-copies" : "no-worker", text, remedy: upgradePath, isNotice: true }];
   }
 

@@ -8,7 +8,7 @@
  *
  * An empty history gives no information about a copy. Standbys, damaged files and files of release 0.6 have one.
  */
-import { isBinding, type KnownList, noVoters, type VoterList } from "../consensus/voter-list.js";
+import { isBinding, type KnownList, type VoterList } from "../consensus/voter-list.js";
 import type { TermSpan } from "./records.js";
 
 /** The spans of one copy. */
@@ -60,22 +60,22 @@ function containsConfirmed(later: History, earlier: History): boolean {
 
 /** A copy's list of voters, as the consensus compares it. */
 export function knownListOf(
-  copy: { voters?: VoterList | undefined; history: History; isErased?: boolean | undefined },
+  copy: { voters: VoterList; history: History; isErased?: boolean | undefined },
   copyId: string | undefined,
 ): KnownList {
   const { voters: list, history, isErased } = copy;
   const droppedBelow = history.length === spansMax ? history[0]!.term : 0;
   const hasSeen = (term: number): boolean => term < droppedBelow || history.some((span) => span.term === term);
   const term = history.at(-1)?.term ?? 0;
-  const isFromVoter = term > 0 && list?.voters.some(({ id }) => id === copyId);
-  return { list: list ?? { ...noVoters, since: term }, hasSeen, isErased, isFromVoter };
+  const isFromVoter = term > 0 && list.voters.some(({ id }) => id === copyId);
+  return { list, hasSeen, isErased, isFromVoter };
 }
 
 /**
  * Whether every change from one voter list to the other was decided by a majority. If so, the copies that have these
  * lists can't have diverged.
  */
-export function shareOneLog(one: VoterList, other: VoterList = noVoters): boolean {
+export function shareOneLog(one: VoterList, other: VoterList): boolean {
   return isBinding(one) && isBinding(other) && one.lineage === other.lineage && one.since === other.since;
 }
 

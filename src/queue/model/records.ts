@@ -267,7 +267,7 @@ export interface VoteRecord {
   /** The highest term that the replica has voted for, and that term's leader. */
   readonly term: number;
   readonly leader: string;
-  /** The ID of this copy. Empty if it needs a new one. Undefined if release 0.7 has cast the vote, or has received it. */
+  /** The ID of this copy. Empty if it needs a new one. Undefined if release 0.7 has cast the vote. */
   readonly copyId?: string | undefined;
 }
 

@@ -1,7 +1,5 @@
 /** The leader's upkeep of the voters and of `copies`, so that users configure neither. */
 import { type Membership, majorityOf, type Voter, type VoterList } from "../consensus/voter-list.js";
-import type { ReplicaMember } from "../group/members.js";
-import { isRetired } from "../group/retired-members.js";
 import type { ReachableReplica, Replication } from "../replication/replication.js";
 import type { Term } from "../replication/term.js";
 import type { VoterStatus, VotingStatus } from "../types.js";
@@ -11,8 +9,6 @@ import { firstBinding, nextMembership, withLastVotesPassed } from "./voter-chang
 import { wantedVoters } from "./voter-plan.js";
 
 const defaultCopies = 2;
-
-const knowsNoVoters = (member: ReplicaMember): boolean => member.replica.kind === undefined && !isRetired(member);
 
 function textOf({ voters, copies, chosenBy, services, mark }: Membership): string {
   return JSON.stringify([voters.map((voter) => JSON.stringify(voter)).sort(), copies, chosenBy, services, mark]);
@@ -68,7 +64,7 @@ export class Voters {
     return consensus.needsMajority && !lacksReplicas && !consensus.isQuorum((replica) => staying.includes(replica));
   }
 
-  /** Undefined before the first list, and while a replica's release knows no voters. */
+  /** Undefined before the first list. */
   get status(): VotingStatus | undefined {
     const { consensus, reachable, lacksReplicas } = this.#replication;
     const { list, needsMajority, missingFollowers } = consensus;
@@ -89,10 +85,6 @@ export class Voters {
     const { consensus } = replication;
     this.#isAsWanted = false;
     this.#proposal = undefined;
-    if ([...group.replicas, ...group.stalled].some(knowsNoVoters)) {
-      this.#suspend();
-      return;
-    }
     this.#setCopies(copiesInForce(this.#stored, this.#wishes));
     // Each directory deletes the file of an obliterated queue, so its voters may never form a majority again. A
     // leftover copy has nothing to lose, so it recovers automatically.
@@ -180,17 +172,6 @@ export class Voters {
     const link = this.#replication.linkTo(replica.member.name);
     const error = link === undefined ? this.#term.copy.journal?.error?.message : (link.fileError ?? link.unfitError);
     return { id, address: replica.member.address, isPresent: true, ...(error !== undefined && { error }) };
-  }
-
-  /**
-   * Empties the voter list while a replica runs release 0.7. That release continues with any `copies` replicas
-   * regardless of the list, so all replicas follow its rules.
-   */
-  #suspend(): void {
-    const replication = this.#replication;
-    this.#wanted = [];
-    if (replication.consensus.list.voters.length > 0) replication.step({ type: "recover", to: { voters: [] } });
-    this.#setCopies(this.#wishes[0]!.wantedCopies);
   }
 
   #reviewBinding(): void {

@@ -23,5 +23,5 @@ export interface MergedLog {
   /** Whether the leader's own copy had been handed over when the term was proposed: see `wasHandedOver`. */
   readonly wasHandedOver: boolean;
   /** Whether a copy with this list can't have diverged from the leader's. */
-  isOneWith(list: VoterList | undefined): boolean;
+  isOneWith(list: VoterList): boolean;
 }

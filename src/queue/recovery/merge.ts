@@ -48,7 +48,7 @@ function isFurtherRun(record: QueueRecord, other: QueueRecord | undefined): bool
 /** Compares one replica's listing with the leader's copy, and writes the outcome to the log. */
 export class Merge {
   /** The other copy's list. */
-  readonly voters: VoterList | undefined;
+  readonly voters: VoterList;
   /** The jobs that the leader lacks, in the order of the listing. */
   readonly wanted = new Queue<ListedJob>();
   /** The jobs on which the copies agree, each with the leader's revision at that time. */
@@ -80,14 +80,14 @@ export class Merge {
 
   /** @param held - gets the jobs that the replica has */
   constructor(term: MergeTarget, log: MergedLog, vote: Vote, held: JobSet) {
-    const { history, voters, copyId, foundings = [] } = vote;
+    const { history, voters, copyId, foundings } = vote;
     this.#term = term;
     this.#log = log;
     this.#history = history;
     this.#foundings = foundings;
     this.#sharesList = log.isOneWith(voters);
     this.voters = voters;
-    this.#wasHandedOver = voters !== undefined && wasHandedOver(voters, copyId);
+    this.#wasHandedOver = wasHandedOver(voters, copyId);
     this.#held = held;
   }
 

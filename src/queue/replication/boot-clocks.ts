@@ -41,9 +41,9 @@ export class BootClocks {
    * Records the clock reading in a vote. A reading is final if its replica has kept running, or has followed a leader
    * that has, and is then preferred to the median.
    */
-  take({ copyId, voters, clock, history, foundings = [] }: Vote): void {
+  take({ copyId, voters, clock, history, foundings }: Vote): void {
     const { copy } = this.#term;
-    if (!this.isOpen || clock === undefined || voters?.lineage !== this.#consensus.list.lineage) return;
+    if (!this.isOpen || clock === undefined || voters.lineage !== this.#consensus.list.lineage) return;
     // The clock of another founding says nothing about the dates of this copy's jobs.
     if (isStranger(copy.store, { foundings, history, horizon: -1, isBlank: false })) return;
     const { monotonicMs, clockReading: own } = copy;

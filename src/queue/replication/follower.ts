@@ -4,6 +4,7 @@ import { GrantedLeases } from "../consensus/leases.js";
 import { highestTermOf, judge } from "../consensus/votes.js";
 import type { Group } from "../group/group.js";
 import { fits, isSentTo, whyTooLarge } from "../group/members.js";
+import { isRetired } from "../group/retired-members.js";
 import type { Allowance } from "../model/heap-share.js";
 import type { StoredJob } from "../model/job-index.js";
 import { type RecordSource, sourceOf, takeBulkPage } from "../model/pages.js";
@@ -135,10 +136,12 @@ export class Follower {
   async #vote({ term, session }: Request<"vote">): Promise<Reply<"vote">> {
     const copy = this.#copy;
     const { store } = copy;
-    const { name: leader, replica } = this.#group.leader!;
+    const candidate = this.#group.leader!;
+    if (isRetired(candidate)) return this.#group.retired.report(candidate);
+    const leader = candidate.name;
     const verdict = judge(store, { term, leader });
     if (verdict === "refused") return { ok: false, votedTerm: highestTermOf(store) };
-    const copyId = replica.kind === undefined ? undefined : copy.ensureId();
+    const copyId = copy.ensureId();
     if (verdict === "granted") copy.apply({ type: "vote", term, leader, copyId });
     if (store.vote.term !== term || highestTermOf(store) !== term)
       reportBroken(this.#group.schedule, "a session begins with a vote for the highest known term");
@@ -248,7 +251,7 @@ export class Follower {
    */
   #losesId({ isStandby, retiredId }: Request<"append">): boolean {
     const { vote, history } = this.#copy.store;
-    return vote.copyId !== undefined && (retiredId === vote.copyId || (isStandby === true && history.length > 0));
+    return retiredId === vote.copyId || (isStandby === true && history.length > 0);
   }
 
   /** Refuses a leader that can't receive what this replica has, and reports that once for each leader. */

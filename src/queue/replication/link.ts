@@ -3,7 +3,7 @@
 import type { Writable } from "../../core/writable.js";
 import { repeatDelayMs } from "../group/condition.js";
 import type { Member } from "../group/members.js";
-import { isRetired } from "../group/retired-members.js";
+import { hasRetiredFormat } from "../group/retired-members.js";
 import type { Answer, Body, InSession, LeaderOp, Op, Refusal, Request } from "../protocol/messages.js";
 import type { Term } from "./term.js";
 
@@ -113,13 +113,13 @@ export abstract class Link<Remote extends Member = Member> {
     this.term.merged();
   }
 
-  /** Called instead of running any session if the member's release is too old. */
-  protected refuse(): void {
-    this.stopAwaiting();
+  /** Called before the first session. @returns whether the member's release is too old to run any */
+  protected refuses(): boolean {
+    return hasRetiredFormat(this.member);
   }
 
   async #run(): Promise<void> {
-    if (isRetired(this.member)) return this.refuse();
+    if (this.refuses()) return this.stopAwaiting();
     for (let failures = 0; !this.#isClosed; failures++) {
       this.#writable.session = this.term.group.newSession();
       await this.serve().catch((error) => {

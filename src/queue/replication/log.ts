@@ -98,7 +98,7 @@ export class Log {
    * Whether a copy with this list can't have diverged from the leader's. A candidate adopts a later list before it has
    * merged the copy that the list came from, so until it is elected, its original list is checked too.
    */
-  isOneWith(list: VoterList | undefined): boolean {
+  isOneWith(list: VoterList): boolean {
     const isOwn = this.begunAt !== undefined || shareOneLog(this.firstList, list);
     return isOwn && shareOneLog(this.#consensus.list, list);
   }

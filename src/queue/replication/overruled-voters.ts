@@ -11,11 +11,11 @@ import type { Term } from "./term.js";
 export function reportOverruledVoters(
   { group, settings }: Term,
   current: VoterList,
-  merged: readonly (VoterList | undefined)[],
+  merged: readonly VoterList[],
   present: readonly (string | undefined)[],
 ): void {
-  const isOverruled = (list: VoterList | undefined): boolean =>
-    list !== undefined && isBinding(list) && list.lineage !== current.lineage && list.since < current.since;
+  const isOverruled = (list: VoterList): boolean =>
+    isBinding(list) && list.lineage !== current.lineage && list.since < current.since;
   const absent = merged.find(isOverruled)?.voters.filter(({ id }) => !present.includes(id)) ?? [];
   if (absent.length === 0 || settings.isInspected) return;
   const where = absent.map(({ address }) => address).join(", ");

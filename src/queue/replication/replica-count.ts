@@ -1,6 +1,5 @@
 /**
- * Decides whether a leader without a quorum may answer reads, if its voters are not binding. Release 0.7 reads the same
- * record.
+ * Decides whether a leader without a quorum may answer reads, if its voters are not binding.
  *
  * A leader without enough replicas can't learn whether it still leads. Refusing all reads then would hide the queue
  * from whoever runs one or two replicas, or shuts the last one down. So it refuses them only if enough other replicas

@@ -5,7 +5,7 @@ import type { Consensus } from "../consensus/consensus.js";
 import type { Input } from "../consensus/messages.js";
 import type { LinkState, Progress } from "../consensus/progress.js";
 import { fits, isSentTo, type ReplicaMember, whyTooLarge } from "../group/members.js";
-import { whyRetired } from "../group/retired-members.js";
+import { isRetired } from "../group/retired-members.js";
 import { Backlog, type Change, recordsIn } from "../model/backlog.js";
 import { isForStandbys } from "../model/entries.js";
 import type { Allowance } from "../model/heap-share.js";
@@ -160,10 +160,11 @@ export class ReplicaLink extends Link<ReplicaMember> {
     this.#writable.vote = this.#retiredId = this.#backlog = undefined;
   }
 
-  protected override refuse(): void {
+  protected override refuses(): boolean {
+    if (!isRetired(this.member)) return false;
     this.#enter("unfit");
-    this.#writable.unfitError = whyRetired(this.member);
-    super.refuse();
+    this.#writable.unfitError = this.term.group.retired.report(this.member).reason;
+    return true;
   }
 
   protected async serve(): Promise<never> {

@@ -9,6 +9,8 @@ import { tempFolder } from "../../support/cleanup.js";
 
 for (const release of releasesSince("0.7")) {
   describe.runIf(process.env.CI || hasRelease(release))(`with a process of release ${release.version}`, () => {
+    // Replicas of 0.7 are refused. Its callers, workers and files are not.
+    const withReplicasOfBoth = test.runIf(release !== releases["0.7"]);
     let library: string;
     beforeAll(async () => {
       library = await buildRelease(release, tempFolder());
@@ -53,7 +55,7 @@ for (const release of releasesSince("0.7")) {
       expect(await queue.get(good)).toBeUndefined();
     });
 
-    test("waitFor works while it follows and runs the jobs", async () => {
+    withReplicasOfBoth("waitFor works while it follows and runs the jobs", async () => {
       const { open, openOld } = await start(library);
       const queue = await open({ file: join(tempFolder(), "mail.queue") });
       await queue.status();
@@ -105,34 +107,37 @@ for (const release of releasesSince("0.7")) {
       else expect(durationMs).toBeGreaterThan(150);
     });
 
-    test.each(["an upgrade", "a rollback"])("%s keeps keys, delays, settings and schedules", async (way) => {
-      const { open, openOld, warnings } = await start(library);
-      const [openBefore, openAfter] = way === "an upgrade" ? [openOld, open] : [open, openOld];
-      const options = { file: join(tempFolder(), "mail.queue"), copies: 1 };
-      const before = await openBefore(options);
-      await before.add("first", { key: "k", delayMs: 3_600_000 });
-      const newFile = join(tempFolder(), "mail.queue");
-      const after = await openAfter({ file: newFile, copies: 1 });
-      await expect.poll(async () => (await after.status()).replicas.length).toBe(2);
-      expect((await (way === "an upgrade" ? after : before).status()).format).toBe(3);
-      await after.update("k", { payload: "changed" });
-      await after.configure({ concurrency: 1 });
-      await after.schedule("s", "", { everyMs: 3_600_000 });
-      const expectWhole = async (queue) =>
-        expect([
-          (await queue.get("k")).text(),
-          (await queue.get("k")).state,
-          await queue.settings(),
-          await queue.schedules(),
-        ]).toMatchObject(["changed", "delayed", { concurrency: 1 }, [{ name: "s", everyMs: 3_600_000 }]]);
-      await before.close();
-      await expectWhole(after);
-      await after.close();
-      const elsewhere = await start(library);
-      await expectWhole(
-        await (way === "an upgrade" ? elsewhere.open : elsewhere.openOld)({ file: newFile, copies: 1 }),
-      );
-      expect([...warnings, ...elsewhere.warnings]).toEqual([]);
-    });
+    withReplicasOfBoth.each(["an upgrade", "a rollback"])(
+      "%s keeps keys, delays, settings and schedules",
+      async (way) => {
+        const { open, openOld, warnings } = await start(library);
+        const [openBefore, openAfter] = way === "an upgrade" ? [openOld, open] : [open, openOld];
+        const options = { file: join(tempFolder(), "mail.queue"), copies: 1 };
+        const before = await openBefore(options);
+        await before.add("first", { key: "k", delayMs: 3_600_000 });
+        const newFile = join(tempFolder(), "mail.queue");
+        const after = await openAfter({ file: newFile, copies: 1 });
+        await expect.poll(async () => (await after.status()).replicas.length).toBe(2);
+        expect((await (way === "an upgrade" ? after : before).status()).format).toBe(3);
+        await after.update("k", { payload: "changed" });
+        await after.configure({ concurrency: 1 });
+        await after.schedule("s", "", { everyMs: 3_600_000 });
+        const expectWhole = async (queue) =>
+          expect([
+            (await queue.get("k")).text(),
+            (await queue.get("k")).state,
+            await queue.settings(),
+            await queue.schedules(),
+          ]).toMatchObject(["changed", "delayed", { concurrency: 1 }, [{ name: "s", everyMs: 3_600_000 }]]);
+        await before.close();
+        await expectWhole(after);
+        await after.close();
+        const elsewhere = await start(library);
+        await expectWhole(
+          await (way === "an upgrade" ? elsewhere.open : elsewhere.openOld)({ file: newFile, copies: 1 }),
+        );
+        expect([...warnings, ...elsewhere.warnings]).toEqual([]);
+      },
+    );
   });
 }

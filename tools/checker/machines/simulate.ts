@@ -64,7 +64,7 @@ const operations: { readonly [Kind in Operation["do"]]: readonly [machinesMin: n
  * Runs a plan in the simulator.
  *
  * @param upgrades - whether the machines go from `library` to these sources before the plan's operations, and back after
- *   them, if that library has voters
+ *   them
  */
 export async function simulateMachines(
   plan: MachinePlan,
@@ -78,7 +78,7 @@ export async function simulateMachines(
     const weeklyAt = await nextWeeklyRun(deployment);
     if (upgrades) await upgrade(deployment, plan);
     for (const operation of plan.operations) await perform(deployment, operation);
-    if (upgrades && library.recoverQueue) await rollBack(deployment, library);
+    if (upgrades) await rollBack(deployment, library);
     await finish(deployment, weeklyAt);
   } catch (error) {
     if (!(error instanceof Stalled)) throw error;
@@ -118,7 +118,7 @@ async function upgrade(deployment: Deployment, plan: MachinePlan): Promise<void>
   deployment.retired = { machines: [], atMs: 0 };
 }
 
-/** A rolling return to a release with voters. That release takes a list of fewer than three voters as open. */
+/** A rolling return to release 0.8, which takes a list of fewer than three voters as open. */
 async function rollBack(deployment: Deployment, library: MachineLibrary): Promise<void> {
   const { dice, machines, hasShrunk } = deployment;
   deployment.note("the rollback begins");
