@@ -5,7 +5,7 @@ import { openQueue } from "../../src/queue/index.js";
 import { registryOf } from "../../src/queue/local-queues.js";
 import { jobOf } from "../../src/queue/options.js";
 import { Follower } from "../../src/queue/replication/follower.js";
-import { cluster, dayMs } from "./cluster.js";
+import { bothQuorums, cluster, dayMs } from "./cluster.js";
 import { hooksOf, listed, numbers, TestDisk } from "./world.js";
 
 const later = { delayMs: dayMs };
@@ -24,106 +24,140 @@ const calls = {
   ],
 } as const;
 
-async function filled() {
-  const world = await cluster("ABC");
-  const { network, app, until } = world;
-  const stop = app.queue.work(() => Promise.reject(new AnswerError("no")));
-  await until(
-    Promise.all([
-      app.queue.add("", { key: "failed" }),
-      ...numbers(5).map((key) => app.queue.add(key, { key, ...later })),
-    ]),
-  );
-  await network.advance(1_000);
-  stop();
-  await network.advance(1_000);
-  return world;
-}
-
-// The request takes 1 ms to the leader, its change 1 ms to a follower, and so do both replies.
-describe.each([1, 2, 3])("if the leader fails %i ms after a call, and returns", (afterMs) => {
-  test.each(Object.keys(calls).flatMap((name) => ["crash", "freeze"].map((fault) => [name, fault])))(
-    "%s takes effect once after a %s",
-    async (name, fault) => {
-      const { network, replicas, app, start, until, warnings } = await filled();
-      const [call, result, left] = calls[name];
-      const called = call(app.queue);
-      await network.advance(afterMs);
-      network[fault](replicas[0].peer);
-      expect(await until(called)).toBe(result);
-      if (fault === "crash") await start("A");
-      else network.thaw(replicas[0].peer);
-      await network.advance(20_000);
-      const delayed = (await until(listed(app.queue, "delayed"))).map((text) => text.trim());
-      expect([String(delayed), await until(app.queue.count("doubtful")), warnings]).toEqual([left, 0, []]);
-    },
-  );
-});
-
-test("a cut-off leader does not delete a job that the others have retried", async () => {
-  const { network, replicas, app, until } = await filled();
-  await until(app.queue.configure({ keepFailed: { ageMs: 60_000 } }));
-  network.partition([replicas[0].peer]);
-  await network.advance(20_000);
-  expect(await until(app.queue.retry("failed"))).toBe(true);
-  await network.advance(60_000);
-  network.heal();
-  await network.advance(60_000);
-  expect((await until(replicas[0].queue.get("failed")))?.state).toBe("waiting");
-});
-
-test("the failure of an attempt whose worker was declared dead does not undo a later delay", async () => {
-  const { network, app, start, until } = await cluster("ABC");
-  const worker = await start("worker", {});
-  const failers = [];
-  worker.queue.work(() => new Promise((_, reject) => failers.push(reject)));
-  await until(app.queue.add("mail", { key: "k" }));
-  await network.advance(1_000);
-  network.freeze(worker.peer);
-  await network.advance(20_000);
-  expect(await until(app.queue.update("k", later))).toBe(true);
-  network.thaw(worker.peer);
-  await network.advance(20_000);
-  failers[0](new Error("no"));
-  await network.advance(600_000);
-  expect([failers.length, (await until(app.queue.get("k"))).state]).toEqual([1, "delayed"]);
-});
-
-test("a job that has succeeded at a cut-off leader is not repeated after that leader returns", async () => {
-  const { network, replicas, app, start, until } = await cluster("ABC");
-  await until(app.queue.configure({ keepCompleted: { count: 10 } }));
-  const finishers = [];
-  replicas[0].queue.work(() => new Promise((resolve) => finishers.push(resolve)));
-  await until(app.queue.add("mail", { key: "k" }));
-  await network.advance(1_000);
-  network.partition([replicas[0].peer]);
-  await network.advance(20_000);
-  finishers[0]("sent");
-  await network.advance(1_000);
-  network.crash(replicas[0].peer);
-  network.heal();
-  await start("A");
-  expect(await until(app.queue.get("k"))).toMatchObject({ state: "completed", result: "sent" });
-});
-
-test.each([{ payload: "new", ...later }, { payload: "new" }])(
-  "a success at a cut-off leader does not undo the update %j",
-  async (changes) => {
-    const { network, replicas, app, until } = await cluster("ABC");
-    const finishers = [];
-    const stop = replicas[0].queue.work(() => new Promise((resolve) => finishers.push(resolve)));
-    await until(app.queue.add("old", { key: "k" }));
+describe.each(bothQuorums)("with %s", (_, cluster) => {
+  async function filled() {
+    const world = await cluster("ABC");
+    const { network, app, until } = world;
+    const stop = app.queue.work(() => Promise.reject(new AnswerError("no")));
+    await until(
+      Promise.all([
+        app.queue.add("", { key: "failed" }),
+        ...numbers(5).map((key) => app.queue.add(key, { key, ...later })),
+      ]),
+    );
     await network.advance(1_000);
     stop();
+    await network.advance(1_000);
+    return world;
+  }
+
+  // The request takes 1 ms to the leader, its change 1 ms to a follower, and so do both replies.
+  describe.each([1, 2, 3])("if the leader fails %i ms after a call, and returns", (afterMs) => {
+    test.each(Object.keys(calls).flatMap((name) => ["crash", "freeze"].map((fault) => [name, fault])))(
+      "%s takes effect once after a %s",
+      async (name, fault) => {
+        const { network, replicas, app, start, until, warnings } = await filled();
+        const [call, result, left] = calls[name];
+        const called = call(app.queue);
+        await network.advance(afterMs);
+        network[fault](replicas[0].peer);
+        expect(await until(called)).toBe(result);
+        if (fault === "crash") await start("A");
+        else network.thaw(replicas[0].peer);
+        await network.advance(20_000);
+        const delayed = (await until(listed(app.queue, "delayed"))).map((text) => text.trim());
+        expect([String(delayed), await until(app.queue.count("doubtful")), warnings]).toEqual([left, 0, []]);
+      },
+    );
+  });
+
+  test("a cut-off leader does not delete a job that the others have retried", async () => {
+    const { network, replicas, app, until } = await filled();
+    await until(app.queue.configure({ keepFailed: { ageMs: 60_000 } }));
     network.partition([replicas[0].peer]);
-    finishers[0]();
     await network.advance(20_000);
-    expect(await until(app.queue.update("k", changes))).toBe(true);
+    expect(await until(app.queue.retry("failed"))).toBe(true);
+    await network.advance(60_000);
     network.heal();
     await network.advance(60_000);
-    expect((await until(app.queue.get("k")))?.text()).toBe("new");
-  },
-);
+    expect((await until(replicas[0].queue.get("failed")))?.state).toBe("waiting");
+  });
+
+  test("the failure of an attempt whose worker was declared dead does not undo a later delay", async () => {
+    const { network, app, start, until } = await cluster("ABC");
+    const worker = await start("worker", {});
+    const failers = [];
+    worker.queue.work(() => new Promise((_, reject) => failers.push(reject)));
+    await until(app.queue.add("mail", { key: "k" }));
+    await network.advance(1_000);
+    network.freeze(worker.peer);
+    await network.advance(20_000);
+    expect(await until(app.queue.update("k", later))).toBe(true);
+    network.thaw(worker.peer);
+    await network.advance(20_000);
+    failers[0](new Error("no"));
+    await network.advance(600_000);
+    expect([failers.length, (await until(app.queue.get("k"))).state]).toEqual([1, "delayed"]);
+  });
+
+  test("a job that has succeeded at a cut-off leader is not repeated after that leader returns", async () => {
+    const { network, replicas, app, start, until } = await cluster("ABC");
+    await until(app.queue.configure({ keepCompleted: { count: 10 } }));
+    const finishers = [];
+    replicas[0].queue.work(() => new Promise((resolve) => finishers.push(resolve)));
+    await until(app.queue.add("mail", { key: "k" }));
+    await network.advance(1_000);
+    network.partition([replicas[0].peer]);
+    await network.advance(20_000);
+    finishers[0]("sent");
+    await network.advance(1_000);
+    network.crash(replicas[0].peer);
+    network.heal();
+    await start("A");
+    expect(await until(app.queue.get("k"))).toMatchObject({ state: "completed", result: "sent" });
+  });
+
+  test.each([{ payload: "new", ...later }, { payload: "new" }])(
+    "a success at a cut-off leader does not undo the update %j",
+    async (changes) => {
+      const { network, replicas, app, until } = await cluster("ABC");
+      const finishers = [];
+      const stop = replicas[0].queue.work(() => new Promise((resolve) => finishers.push(resolve)));
+      await until(app.queue.add("old", { key: "k" }));
+      await network.advance(1_000);
+      stop();
+      network.partition([replicas[0].peer]);
+      finishers[0]();
+      await network.advance(20_000);
+      expect(await until(app.queue.update("k", changes))).toBe(true);
+      network.heal();
+      await network.advance(60_000);
+      expect((await until(app.queue.get("k")))?.text()).toBe("new");
+    },
+  );
+
+  test("a cut-off leader creates no runs that outlive an unschedule", async () => {
+    const { network, replicas, app, until } = await cluster("ABC");
+    let runs = 0;
+    replicas[0].queue.work(() => void runs++, { concurrency: 100 });
+    await until(app.queue.schedule("s", "", { everyMs: 200 }));
+    await network.advance(1_000);
+    network.partition([replicas[0].peer]);
+    await network.advance(20_000);
+    await until(app.queue.unschedule("s"));
+    await until(app.queue.purge("waiting"));
+    await until(app.queue.purge("delayed"));
+    runs = 0;
+    network.heal();
+    await network.advance(60_000);
+    expect(runs).toBe(0);
+  });
+
+  test("an add at a cut-off leader opens its deduplication window when it is resent", async () => {
+    const { network, replicas, app, until } = await cluster("ABC");
+    function add({ peer }, payload: string) {
+      const { client, group } = registryOf(peer).byName.get("mail");
+      const job = jobOf(group.self, payload, { dedupeKey: "d", ...later }, 1_000, { dedupe: { windowMs: dayMs } });
+      return client.add(peer, job, { waitMs: 300_000 });
+    }
+    network.partition([replicas[0].peer]);
+    const resent = add(replicas[0], "first");
+    await network.advance(20_000);
+    network.heal();
+    const id = await until(resent);
+    expect([await until(add(app, "second")), await until(listed(app.queue, "delayed"))]).toEqual([id, ["first"]]);
+  });
+});
 
 test("a follower whose session breaks right after a call does not undo the next call", async () => {
   const { network, replicas, app, until } = await cluster("ABC", { file: undefined, store: true });
@@ -138,38 +172,6 @@ test("a follower whose session breaks right after a call does not undo the next 
   const updates = ["second", "third"].map((payload) => replicas[0].queue.update("k", { payload }));
   await network.advance(1_000);
   expect([await Promise.all(updates), (await until(app.queue.get("k"))).text()]).toEqual([[true, true], "third"]);
-});
-
-test("a cut-off leader creates no runs that outlive an unschedule", async () => {
-  const { network, replicas, app, until } = await cluster("ABC");
-  let runs = 0;
-  replicas[0].queue.work(() => void runs++, { concurrency: 100 });
-  await until(app.queue.schedule("s", "", { everyMs: 200 }));
-  await network.advance(1_000);
-  network.partition([replicas[0].peer]);
-  await network.advance(20_000);
-  await until(app.queue.unschedule("s"));
-  await until(app.queue.purge("waiting"));
-  await until(app.queue.purge("delayed"));
-  runs = 0;
-  network.heal();
-  await network.advance(60_000);
-  expect(runs).toBe(0);
-});
-
-test("an add at a cut-off leader opens its deduplication window when it is resent", async () => {
-  const { network, replicas, app, until } = await cluster("ABC");
-  function add({ peer }, payload: string) {
-    const { client, group } = registryOf(peer).byName.get("mail");
-    const job = jobOf(group.self, payload, { dedupeKey: "d", ...later }, 1_000, { dedupe: { windowMs: dayMs } });
-    return client.add(peer, job, { waitMs: 300_000 });
-  }
-  network.partition([replicas[0].peer]);
-  const resent = add(replicas[0], "first");
-  await network.advance(20_000);
-  network.heal();
-  const id = await until(resent);
-  expect([await until(add(app, "second")), await until(listed(app.queue, "delayed"))]).toEqual([id, ["first"]]);
 });
 
 test("a call survives a power loss right after it, even if two replicas that lack the call start first", async () => {
@@ -215,7 +217,7 @@ describe("a leader without enough replicas", () => {
   const reads = (queue) => Promise.allSettled([queue.get("k", { waitMs: 5_000 }), queue.counts({ waitMs: 5_000 })]);
   const outcomes = (settled) => settled.map(({ status, reason }) => reason?.code ?? status);
 
-  test.each([0, 2_000, 60_000])(
+  test.each([0, 2_000, 60_000, 150_000])(
     "answers only `status` %i ms after it is cut off from two other replicas",
     async (afterMs) => {
       const { network, replicas, until } = await cluster("ABC");
@@ -274,12 +276,16 @@ describe("a leader without enough replicas", () => {
     expect(outcomes(await until(reads(successor.queue)))).toEqual(["fulfilled", "fulfilled"]);
   });
 
-  test("answers no read if it is cut off while one of three replicas restarts", async () => {
-    const { network, replicas, until } = await cluster("ABC");
+  test("answers no stale read if a replica that it has released restarts on the other side", async () => {
+    const { network, replicas, start, until } = await cluster("ABC");
+    await until(replicas[0].queue.add("mail", { key: "k", ...later }));
     await until(replicas[2].peer.drain());
-    await network.advance(5_000);
+    await network.advance(1_000);
     network.partition([replicas[0].peer]);
-    await network.advance(120_000);
+    await start("C");
+    // A peer that hears no other one takes this long to declare them dead.
+    await network.advance(150_000);
+    expect(await until(replicas[1].queue.remove("k"))).toBe(true);
     expect(outcomes(await until(reads(replicas[0].queue)))).toEqual(["timeout", "timeout"]);
   });
 
