@@ -98,6 +98,7 @@ export class Fleet {
       const parked = this.app.lines("parked").filter(({ value }) => value === name.replace("bull:", ""));
       return { name, counts: { delayed: parked.length, failed: 0 }, doubtfulJobs: 0 };
     });
-    expect(await this.command(machine, "list")).toMatchObject(stored);
+    // A job that had run when its worker was killed is delayed too, until its next attempt.
+    await expect.poll(() => this.command(machine, "list")).toMatchObject(stored);
   }
 }
