@@ -407,11 +407,10 @@ export class Replication implements Followers, LinkOwner {
     if (position !== self.position || isDurable !== self.isDurable) this.step({ type: "written", position, isDurable });
   }
 
-  /** The preferred followers that make `copies`, and as many further ones as a majority needs. */
+  /** The preferred followers that make `copies`, and as many further ones as a quorum needs. */
   get #commitLinks(): readonly ReplicaLink[] {
     const { consensus } = this;
     const chosen = this.counted.slice(0, this.neededHealthy);
-    if (!consensus.needsMajority) return chosen;
     const isChosen = (replica: Progress): boolean =>
       replica === consensus.self || chosen.some(({ progress }) => progress === replica);
     for (const link of this.links) {
