@@ -5,7 +5,18 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { createRedisBackend } from "bullmq";
 import { beforeAll, describe, expect, test, vi } from "vitest";
 import { moveQueue } from "../../src/bullmq/index.js";
-import { addNumbers, dataOf, day, dueBefore, hasServers, nothing, numbers, open, startServers } from "./move-world.js";
+import {
+  addNumbers,
+  dataOf,
+  day,
+  dueBefore,
+  hasServers,
+  listed,
+  nothing,
+  numbers,
+  open,
+  startServers,
+} from "./move-world.js";
 import { bullOn } from "./world.js";
 
 const directions = [
@@ -115,6 +126,18 @@ describe.runIf(hasServers).each(directions)("from %s to %s", (from, to) => {
         }),
       );
       expect([await runAll(target), await nextOf(target), await target.count()]).toEqual([[], next, 1]);
+    });
+
+    test("a time that passes during a move at startup survives the upsert", async () => {
+      const [source, target] = await pair();
+      const everySecond = { pattern: "* * * * * *" };
+      await addNumbers(source, 1);
+      await source.upsertJobScheduler("report", everySecond, { data: "report" });
+      const next = await nextOf(source);
+      await moveQueue(source, target, { onProgress: () => sleep(Math.max(0, next - Date.now()) + 10) });
+      await target.upsertJobScheduler("report", everySecond, { data: "report" });
+      const ids = (await listed(target)).map(({ id }) => id);
+      expect(ids.filter((id) => id.endsWith(`repeat:report:${next}`))).toHaveLength(1);
     });
 
     test.each([false, true])("an interval gets its phase back (the target has run it: %s)", async (hasRun) => {
@@ -327,6 +350,7 @@ describe.runIf(hasServers).each(directions)("from %s to %s", (from, to) => {
       await source.upsertJobScheduler("both", { every: day }, { data: "both", ...deleted });
       const cron = await source.upsertJobScheduler("cron", { ...leapDay, immediately: true }, deleted);
       await cron.updateData("cron");
+      await upsertOverdue(source, "overdue");
       await source.addBulk(["a", "b"].map((data) => ({ name: "job", data, ...deleted })));
       const next = await nextOf(source, "both");
       await sleep(2);
@@ -337,9 +361,18 @@ describe.runIf(hasServers).each(directions)("from %s to %s", (from, to) => {
       );
       const runs = await runAll(target);
       expect(await moveQueue(source, target), `${changes}`).toMatchObject({ isComplete: true, left: nothing });
-      expect([...runs, ...(await runAll(target))].sort(), `${changes}`).toEqual(["a", "b", "both", "cron", "interval"]);
+      expect([...runs, ...(await runAll(target))].sort(), `${changes}`).toEqual([
+        "a",
+        "b",
+        "both",
+        "cron",
+        "interval",
+        "overdue",
+      ]);
       expect(await target.getJobScheduler("both"), `${changes}`).toMatchObject({ name: "new", next: next + day });
-      expect(await target.count(), `${changes}`).toBe(3);
+      expect(await target.count(), `${changes}`).toBe(4);
+      // PostgreSQL accepts only 100 connections.
+      await Promise.all([source.end(), target.end()]);
     }
   }, 120_000);
 

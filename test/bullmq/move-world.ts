@@ -42,6 +42,7 @@ export async function open(kind: string) {
   return Object.assign(queue, {
     again: () => bull.queue(queue.name),
     work: (processor, options = {}) => bull.worker(processor, options, queue.name),
+    end: () => Promise.all([manual?.close(true), queue.close()]),
     take() {
       manual ??= bull.worker(null, { lockDuration: day }, queue.name);
       return manual.getNextJob("token", { block: false });

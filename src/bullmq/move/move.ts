@@ -75,7 +75,7 @@ export class Move {
       this.skipped = this.skipped.filter(({ code }) => code === "started");
       // Hearsay has no expired locks to find. Its own check makes such jobs wait.
       if (isHearsay(source.backend)) await source.backend.moveStalledJobsToWait();
-      await this.#moveSchedulers(route, halfMoved);
+      await this.#moveSchedulers(route, halfMoved, pass === 0);
       const before = this.moved.jobs;
       await this.#moveJobs(route);
       if (pass > 0 && this.moved.jobs === before) break;
@@ -92,8 +92,11 @@ export class Move {
     if (signal?.aborted) throw abortError(signal);
   }
 
-  async #moveSchedulers(route: Route, firstKey: string | undefined): Promise<void> {
-    const schedulers = await this.#source.queue.getJobSchedulers();
+  async #moveSchedulers(route: Route, firstKey: string | undefined, isFirstPass: boolean): Promise<void> {
+    // A time that passes while the jobs move must still be the source's, if the target's next upsert would drop its run.
+    const defersPatterns = isFirstPass && !this.#target.storage.keepsOverdueRuns;
+    const all = await this.#source.queue.getJobSchedulers();
+    const schedulers = all.filter(({ key, pattern }) => !(pattern && defersPatterns) || key === firstKey);
     for (const scheduler of schedulers.sort((a, b) => Number(b.key === firstKey) - Number(a.key === firstKey))) {
       this.#checkSignal();
       this.#record("scheduler", scheduler.key, await moveScheduler(route, scheduler));

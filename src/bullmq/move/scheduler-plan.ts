@@ -27,6 +27,14 @@ export interface Scheduler extends Definition {
   readonly state: string;
 }
 
+/** The times of the source's scheduler that it does not store itself. */
+export interface Times {
+  /** When its run is due, if that is delayed. */
+  readonly dueAt: number | undefined;
+  /** A pattern's next time from now. It is set only if the target's next upsert would drop the overdue run. */
+  readonly followingAt: number | undefined;
+}
+
 /** The changes that move one scheduler. */
 export interface Plan {
   /** The scheduler that the target gets, and the number of its next run, from 1. */
@@ -72,12 +80,11 @@ function isLeftover(own: Scheduler, source: Scheduler, now: number): boolean {
 
 /**
  * @param source - a scheduler whose run is pending or has stalled
- * @param dueAt - when that run is due, if it is delayed
  * @param own - the target's scheduler with the same ID
  */
-export function planOf(source: Scheduler, dueAt: number | undefined, own: Scheduler | undefined, now: number): Plan {
+export function planOf(source: Scheduler, times: Times, own: Scheduler | undefined, now: number): Plan {
   if (own === undefined || isLeftover(own, source, now))
-    return { ...continued(source, countOf(source), source.next, dueAt, true, now), replaces: own !== undefined };
+    return { ...continued(source, countOf(source), source.next, times, true, now), replaces: own !== undefined };
   // An upsert with another rule replaces the next run, unless a worker has taken it.
   if (!haveSameRule(source, own)) return { keepsRun: source.run!.attemptsStarted > 0 };
   if (own.next === source.next) return { keepsRun: false, ...(isPending(own.state) && { editsRunAt: own.next }) };
@@ -90,7 +97,7 @@ export function planOf(source: Scheduler, dueAt: number | undefined, own: Schedu
   const { data, opts, runOptions } = own;
   const rule = { ...own.rule, offset: runOptions.repeat?.offset || source.rule.offset || 0 };
   const isRunOwed = isOwed || haveSameTimes(source, own);
-  return { ...continued({ rule, data, opts, runOptions }, count, source.next, dueAt, isRunOwed, now), replaces: true };
+  return { ...continued({ rule, data, opts, runOptions }, count, source.next, times, isRunOwed, now), replaces: true };
 }
 
 /** Whether the target's scheduler must give up its next time for that of the source. */
@@ -110,21 +117,22 @@ function continued(
   { rule, data, opts, runOptions }: Definition,
   count: number,
   next: number,
-  dueAt: number | undefined,
+  { dueAt, followingAt }: Times,
   isOwed: boolean,
   now: number,
 ): Plan {
   const definition = { rule, data, opts, runOptions };
   const { every, limit = Number.POSITIVE_INFINITY, endDate = Number.POSITIVE_INFINITY } = rule;
   const postponedTo = isOwed && dueAt !== undefined && dueAt > now ? dueAt : undefined;
-  if (next > now || !every) {
+  // No backend starts an interval in the past, and starting it now would shift all its runs. So an overdue run moves as
+  // a job of its own.
+  const afterOverdue = every ? next + (Math.floor(((postponedTo ?? now) - next) / every) + 1) * every : followingAt;
+  if (next > now || afterOverdue === undefined || (!every && postponedTo)) {
     // A run for a time in the past would wait at once, and a waiting job can't be delayed.
     const nextAt = next > now ? next : (postponedTo ?? next);
     return { creates: { definition, nextAt, count }, editsRunAt: nextAt, keepsRun: false };
   }
-  // No backend starts an interval in the past, and starting it now would shift all its runs. So an overdue run moves as
-  // a job of its own.
-  const nextAt = next + (Math.floor(((postponedTo ?? now) - next) / every) + 1) * every;
   const isLast = isOwed && (count >= limit || now > endDate);
-  return { creates: isLast ? undefined : { definition, nextAt, count: count + Number(isOwed) }, keepsRun: isOwed };
+  const creates = { definition, nextAt: afterOverdue, count: count + Number(isOwed) };
+  return { creates: isLast ? undefined : creates, keepsRun: isOwed };
 }

@@ -2,7 +2,7 @@
  * Moves a job scheduler with its next run. `upsertJobScheduler` would start an interval at once, drop an overdue run, and
  * count towards `limit` from zero, so this calls the backend directly.
  */
-import type { JobJson, JobSchedulerJson, MinimalJob } from "bullmq";
+import type { JobJson, JobSchedulerJson, MinimalJob, RepeatStrategy } from "bullmq";
 import { runKeyOf } from "../../queue/internal.js";
 import { isSameJson } from "./copies.js";
 import { moveJobs, type Outcome, type Route, whyActive } from "./jobs.js";
@@ -61,12 +61,13 @@ export async function moveScheduler(route: Route, listed: JobSchedulerJson): Pro
   const whyStays = state === "active" ? await whyActive(source, run) : undefined;
   if (whyStays !== undefined) return whyStays;
   const dueAt = state === "delayed" ? await source.storage.dueTimeOf(run) : undefined;
+  const times = { dueAt, followingAt: await followingTimeOf(scheduler, target) };
   const saved = await savedPlanOf(source).then((plan) => (plan?.runId === run.id ? plan : undefined));
 
   async function decide(): Promise<Decision> {
     // A target whose scheduler was being replaced has been paused since.
     const own = saved?.replaced ?? (await ownScheduler(target, key));
-    const plan = { ...planOf(scheduler, dueAt, own, Date.now()), own };
+    const plan = { ...planOf(scheduler, times, own, Date.now()), own };
     const isFromSavedPlan = saved && !saved.replaced && own && haveSameTimes(scheduler, own);
     return isFromSavedPlan ? { ...plan, keepsRun: saved.keepsRun } : plan;
   }
@@ -79,6 +80,18 @@ export async function moveScheduler(route: Route, listed: JobSchedulerJson): Pro
     : carryOut(route, key, scheduler, dueAt, first));
   await source.backend.removeQueueMetaFields([planField]);
   return outcome;
+}
+
+/**
+ * The time after a pattern's overdue run. On Redis and PostgreSQL, the upsert that follows a move at startup would drop
+ * that run, unless it is a job of its own. Undefined if that is not needed, or if the target's strategy does not lead to
+ * the run's own time, and so is not the application's.
+ */
+async function followingTimeOf({ rule, next, runOptions }: Scheduler, target: Side): Promise<number | undefined> {
+  if (!rule.pattern || next > Date.now() || target.storage.keepsOverdueRuns) return undefined;
+  const strategy: RepeatStrategy | undefined = (await Reflect.get(target.queue, "jobScheduler"))?.repeatStrategy;
+  const after = async (at: number) => strategy?.(at, { ...runOptions.repeat }, rule.name);
+  return (await after(next - 1).catch(() => undefined)) === next ? after(Date.now()) : undefined;
 }
 
 async function withRun(

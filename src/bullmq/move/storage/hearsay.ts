@@ -9,6 +9,7 @@ export function hearsayStorage(backend: IQueueBackend & MoveReads): Storage {
     ...unknownStorage,
     hasOrderedBulks: true,
     judgesStalls: true,
+    keepsOverdueRuns: true,
     dueTimeOf: ({ id }) => backend.getDueTime(id),
     // An expired lock is valid until a stalled check takes the job away, and the job then waits.
     lockLeftMs: async ({ id }) => (await backend.getLastClaim(id))?.leaseMs || defaultLockMs,

@@ -14,6 +14,8 @@ export interface Storage {
   readonly hasOrderedBulks: boolean;
   /** Whether workers compare a job's stalls with their `maxStalledCount` when they start it. */
   readonly judgesStalls: boolean;
+  /** Whether an upsert with an unchanged pattern keeps a run that is overdue. */
+  readonly keepsOverdueRuns: boolean;
   /**
    * When a delayed job is due, in milliseconds since 1970. Undefined if it is no longer delayed. The job itself has only
    * its latest delay, but not the time of the failure or the `changeDelay` from which that delay counts.
@@ -39,6 +41,7 @@ export const defaultLockMs = 30_000;
 export const unknownStorage: Storage = {
   hasOrderedBulks: false,
   judgesStalls: false,
+  keepsOverdueRuns: false,
   dueTimeOf: async (job) => (job.processedOn ?? job.timestamp) + (job.delay ?? 0),
   lockLeftMs: async () => defaultLockMs,
   hasJustStalled: async ({ deferredFailure }) => Boolean(deferredFailure),
