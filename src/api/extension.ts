@@ -97,6 +97,15 @@ export class ExtensionHooks {
   }
 
   /**
+   * The news that peers are gone may overtake their last calls, if this process has stalled.
+   *
+   * @returns a promise that resolves when those have been read, or undefined if there can be none
+   */
+  lastCallsOf(ids: readonly string[]): Promise<void> | undefined {
+    return this.#services.internalCalls.lastCallsOf(ids as PeerId[]);
+  }
+
+  /**
    * Emits an event of the peer. Without a listener, these become warnings: `storage`, a new `queue-trouble`, and a
    * `handler-error` that repeats no `attempt-failed`.
    */

@@ -8,6 +8,7 @@ import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { encodeFrame, noBytes } from "../../src/api/short-path/frames.js";
 import { createPeer } from "../../src/index.js";
+import { canReadToEnd } from "../../src/net/connections/read-to-end.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { openQueue } from "../../src/queue/index.js";
 import { socketNameOf } from "../../src/storage/data-directory/sockets.js";
@@ -51,6 +52,16 @@ test.each(Object.entries({ "this Node.js": [process.execPath], ...others }))(
     ]);
   },
 );
+
+test.runIf(canReadToEnd).each([
+  ["api", "close"],
+  ["api", "exit"],
+  ["worker", "close"],
+])("a blocked API learns of a worker's last job, with the %s as holder and %s as its end", async (...args) => {
+  const cwd = projectWith({ "main.mjs": readFileSync(join(import.meta.dirname, "last-calls-program.mjs"), "utf8") });
+  const { stdout } = await promisify(execFile)(process.execPath, ["main.mjs", tempFolder(), ...args], { cwd });
+  expect(JSON.parse(stdout)).toEqual({ completed: 1, waiting: 0 });
+});
 
 test("a program that can open the holder's socket, but is no member, gets no call through", async () => {
   const { dataDir, holder, other, paths } = await pair();

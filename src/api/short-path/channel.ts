@@ -29,6 +29,8 @@ export class Channel implements PipeListener {
   remote: Remote | undefined;
   /** `dialed` awaits `welcome`, and `accepted` awaits `hello`. Only `open` carries calls. */
   state: "dialed" | "accepted" | "open" | "closed";
+  /** Whether the peer had a connection to that process when it last looked. See `Channels.admitsCall`. */
+  wasLinked = true;
   readonly #pipe: Pipe;
   readonly #listener: ChannelListener;
   readonly #reader = new FrameReader((frame) => {

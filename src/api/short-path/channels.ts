@@ -18,6 +18,8 @@ import type { Frame } from "./frames.js";
 export interface ChannelOwner extends ChannelListener {
   /** Only read, so that it needs no core input. */
   readonly core: Pick<PeerRequests, "peer" | "isLinkedTo">;
+  /** Resolves when the pipes have been read, as far as they were written before what the peer has just received. */
+  afterReads(): Promise<void>;
   /** Asks a process for {@link Channels.ticketFor}. @returns undefined or an empty string if it has none */
   askForTicket(holder: PeerId): Promise<string | undefined>;
 }
@@ -41,7 +43,10 @@ export class Channels implements ChannelListener {
     this.#directory = directory;
     this.#owner = owner;
     directory.onPipe((pipe) => this.#add(pipe, undefined));
-    directory.onCheck(() => this.#tried.clear());
+    directory.onCheck(() => {
+      this.#tried.clear();
+      for (const channel of this.#all) if (channel.state === "open" && !this.#isLinked(channel)) this.#lapse(channel);
+    });
   }
 
   /** The bytes that this process has written, and the kernel has not taken yet. */
@@ -52,14 +57,24 @@ export class Channels implements ChannelListener {
   /** The channel for a call to a peer. If there is none, one may be opened for later calls. */
   to(id: PeerId): Channel | undefined {
     const channel = this.#open.get(id);
-    if (channel !== undefined) return this.isTrusted(channel) ? channel : undefined;
+    if (channel !== undefined) return this.#isLinked(channel) ? channel : undefined;
     if (!this.#tried.has(id)) void this.#dial(id);
     return undefined;
   }
 
-  /** Whether the other side is still admitted. The peer drops its connections when a secret is revoked, or expires. */
-  isTrusted({ remote }: Channel): boolean {
-    return this.#owner.core.isLinkedTo(remote!.id);
+  /** Whether calls from this peer may be waiting in a pipe. */
+  has(id: PeerId): boolean {
+    return this.#open.has(id);
+  }
+
+  /**
+   * Whether a call that has arrived may run. After a stall, this process may read that a connection has closed before it
+   * reads the last calls of that process, such as the result of a job. So a channel outlasts the connection by one read.
+   */
+  admitsCall(channel: Channel): boolean {
+    if (this.#isLinked(channel)) channel.wasLinked = true;
+    else this.#lapse(channel);
+    return channel.wasLinked;
   }
 
   /** Issues a ticket, which opens one channel. @returns an empty string unless the process is a member */
@@ -74,7 +89,9 @@ export class Channels implements ChannelListener {
   /** A process has died or left. One that has left closes its channels itself, after its last answers. */
   peerEnded(process: Remote, hasLeft: boolean): void {
     this.#revokeTicketOf(process);
-    if (!hasLeft) for (const channel of this.#all) if (isSame(channel.remote, process)) channel.close();
+    if (hasLeft) return;
+    for (const channel of this.#all)
+      if (isSame(channel.remote, process)) void this.#owner.afterReads().then(() => channel.close());
   }
 
   end(): void {
@@ -125,6 +142,18 @@ export class Channels implements ChannelListener {
     this.#all.add(channel);
     if (this.#isEnded) channel.close();
     return channel;
+  }
+
+  /** The peer drops its connections when a secret is revoked, or expires. */
+  #isLinked({ remote }: Channel): boolean {
+    return this.#owner.core.isLinkedTo(remote!.id);
+  }
+
+  #lapse(channel: Channel): void {
+    if (!channel.wasLinked) return;
+    void this.#owner.afterReads().then(() => {
+      channel.wasLinked = this.#isLinked(channel);
+    });
   }
 
   #isHolder(process: Remote): boolean {

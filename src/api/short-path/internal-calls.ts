@@ -64,6 +64,7 @@ export class InternalCalls implements ChannelListener {
     if (directory === undefined) return;
     const channels = new Channels(directory, {
       core: peer.schedule.runner.call((core) => core),
+      afterReads: () => peer.schedule.runner.nextTurn(),
       askForTicket: (holder) =>
         new Promise((resolve) =>
           this.#askPeer(holder, ticketTopic, noBytes, ownTimeoutMs, (ticket) => resolve(ticket?.toString())),
@@ -104,6 +105,11 @@ export class InternalCalls implements ChannelListener {
       this.#calls.set(call, { channel, topic, payload, end, leftMs: timeoutMs + tickMs });
       if (!this.#isTicking) this.#tickLater();
     } else this.#askPeer(id, topic, payload, timeoutMs, end);
+  }
+
+  /** See `ExtensionHooks.lastCallsOf`. */
+  lastCallsOf(ids: readonly PeerId[]): Promise<void> | undefined {
+    return ids.some((id) => this.#channels?.has(id)) ? this.#schedule.runner.nextTurn() : undefined;
   }
 
   /** Takes an answer that has come over the peer's connection. */
@@ -155,7 +161,7 @@ export class InternalCalls implements ChannelListener {
   /** A declined call has not run. Its caller repeats it on the peer's connection, which decides whether it may. */
   #respond(channel: Channel, call: number, topic: string, payload: Bytes): void {
     const responder = this.#responders.get(topic);
-    if (responder === undefined || this.#server.isClosing || !this.#channels!.isTrusted(channel)) {
+    if (responder === undefined || this.#server.isClosing || !this.#channels!.admitsCall(channel)) {
       channel.signal("declined", call);
       return;
     }

@@ -381,7 +381,19 @@ export class Group {
   async #watch(updates: AsyncIterable<unknown>): Promise<void> {
     this.#writable.isReady = true;
     this.#refresh();
-    for await (const _ of updates) this.#refresh();
+    for await (const _ of updates) {
+      // A worker's last result or a leader's last events would be refused once their sender is no member.
+      const lastCalls = this.hooks.lastCallsOf(this.#departed());
+      if (lastCalls !== undefined) await lastCalls;
+      this.#refresh();
+    }
+  }
+
+  /** The peers of the {@link members} that no longer have a presence entry. */
+  #departed(): string[] {
+    if (this.hooks.dataDirectory === undefined || this.changes.isEnded) return [];
+    const present = new Set(this.#presence.list().map((entry) => memberOf(entry)?.name));
+    return this.members.filter(({ name }) => !present.has(name)).map(({ id }) => id);
   }
 
   #refresh(): void {

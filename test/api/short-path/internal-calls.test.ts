@@ -1,5 +1,5 @@
 /** Internal calls between the processes of a data directory, in virtual time. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { encodeFrame, FrameReader, frameMaxBytes, noBytes } from "../../../src/api/short-path/frames.js";
 import { openQueue } from "../../../src/queue/index.js";
 import { createTestNetwork } from "../../../src/sim/test-network.js";
@@ -292,6 +292,19 @@ describe("the holder admits", () => {
     const paths = serve(both.holder.peer);
     await ticketOf(both);
     expect([await converse(both, ...frames), paths]).toEqual([["closed"], []]);
+  });
+
+  test.each([
+    ["for one more read", 0, ["short", "peer"]],
+    ["not at all after a check of the directory", 3_000, ["peer", "peer"]],
+  ])("a process to which it has no connection %s", async (_name, afterMs, expected) => {
+    const { world, holder, other } = await pair();
+    const paths = serve(holder.peer);
+    const core = hooksOf(holder.peer).schedule.runner.call((own) => own);
+    vi.spyOn(core, "isLinkedTo").mockReturnValue(false);
+    await world.advance(afterMs);
+    for (const _ of expected) await world.until(ask(other.peer, holder.peer));
+    expect(paths).toEqual(expected);
   });
 
   test("no frame after a malformed one", async () => {
