@@ -1,6 +1,7 @@
 /** `moveQueue` between Hearsay, a real Redis and a real PostgreSQL. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { FlowProducer } from "bullmq";
 import { beforeAll, describe, expect, test, vi } from "vitest";
 import { moveQueue } from "../../src/bullmq/index.js";
@@ -310,6 +311,23 @@ describe.runIf(hasServers)("moveQueue", () => {
     await moveQueue(source, target);
     expect((await listed(target)).map(({ id }) => id)).toEqual(["1", "2", "3"]);
     expect(await source.isPaused()).toBe(true);
+  });
+
+  test("the guide's script exits with 0 only once Redis has nothing left to run", async () => {
+    const queue = await open("Redis");
+    await addNumbers(queue, 2);
+    const active = await queue.take();
+    const blocks = readFileSync("docs/guides/bullmq.md", "utf8").split("```");
+    const script = blocks.find((block) => block.includes("report.isComplete"));
+    const cwd = bullProject({
+      "move.mjs": script.slice("ts".length).replace("URL!", "URL").replaceAll('"mail"', `"${queue.name}"`),
+    });
+    const { host, port } = connections.Redis;
+    const env = { ...process.env, HEARSAY_DATA_DIR: `${cwd}/data`, OLD_REDIS_URL: `redis://${host}:${port}` };
+    const run = () => once(killedAtEnd(spawn(process.execPath, ["move.mjs"], { cwd, env })), "exit");
+    expect(await run()).toEqual([1, null]);
+    await active.moveToCompleted(1, "token", false);
+    expect(await run()).toEqual([0, null]);
   });
 
   test("a script that holds the data directory can be killed in both directions", async () => {
