@@ -5,7 +5,9 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import { groupMax } from "../../src/api/scheduling/handler-queue.js";
+import { sliceMs } from "../../src/api/scheduling/handler-slices.js";
 import { encodeFrame, noBytes } from "../../src/api/short-path/frames.js";
 import { createPeer } from "../../src/index.js";
 import { canReadToEnd } from "../../src/net/connections/read-to-end.js";
@@ -61,6 +63,24 @@ test.runIf(canReadToEnd).each([
   const cwd = projectWith({ "main.mjs": readFileSync(join(import.meta.dirname, "last-calls-program.mjs"), "utf8") });
   const { stdout } = await promisify(execFile)(process.execPath, ["main.mjs", tempFolder(), ...args], { cwd });
   expect(JSON.parse(stdout)).toEqual({ completed: 1, waiting: 0 });
+});
+
+test("answers that start long handlers let the event loop turn", async () => {
+  const { holder, other } = await pair();
+  let [inTurn, inTurnMax] = [0, 0];
+  let nextTurn = setImmediate(function turn() {
+    inTurn = 0;
+    nextTurn = setImmediate(turn);
+  });
+  onTestFinished(() => clearImmediate(nextTurn));
+  const calls = Array.from({ length: 3 * groupMax }, async () => {
+    const path = await ask(other, holder);
+    inTurnMax = Math.max(inTurnMax, ++inTurn);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, sliceMs);
+    return path;
+  });
+  expect(new Set(await Promise.all(calls))).toEqual(new Set(["short"]));
+  expect(inTurnMax).toBeLessThanOrEqual(groupMax);
 });
 
 test("a program that can open the holder's socket, but is no member, gets no call through", async () => {

@@ -116,7 +116,7 @@ export class InternalCalls implements ChannelListener {
   takeDiverted({ origin, epoch, call = 0, payload }: InboundCall): void {
     // The memory of a request is reused.
     if (isSame(this.#calls.get(call)?.channel.remote, { id: origin, epoch }))
-      this.#take(call)!.end(Buffer.from(payload));
+      this.#deliver(this.#take(call)!, Buffer.from(payload));
   }
 
   /** A process has died or left. Must not be called during a core input. */
@@ -135,7 +135,7 @@ export class InternalCalls implements ChannelListener {
     else if (open?.channel !== channel) return true;
     else if (kind === "declined")
       this.#askPeer(channel.remote!.id, open.topic, open.payload, open.leftMs, this.#take(call)!.end);
-    else this.#take(call)!.end(kind === "answer" ? payload : undefined);
+    else this.#deliver(this.#take(call)!, kind === "answer" ? payload : undefined);
     return true;
   }
 
@@ -190,6 +190,14 @@ export class InternalCalls implements ChannelListener {
     this.#divertedAnswers++;
     const end = (): void => void this.#divertedAnswers--;
     this.#askPeer(channel.remote!.id, divertedTopic, payload, ownTimeoutMs, end, writeNote({ call }));
+  }
+
+  /**
+   * The answer to a claim starts a job, and one read may bring one for each queue. If they were all delivered at once,
+   * their jobs would add up to one long stall. So answers take their turns in the handler queue.
+   */
+  #deliver({ channel, end }: OpenCall, answer: Bytes | undefined): void {
+    this.#schedule.queue.resume(channel.remote!.id, () => end(answer), InternalCalls);
   }
 
   #take(call: number): OpenCall | undefined {
