@@ -151,14 +151,17 @@ test("a factory in memory hands its jobs to a successor that has not opened the 
   expect([await count(next, "ann"), codesOf(old)]).toEqual([3, []]);
 });
 
-test("a dormant copy is deleted when its owner returns", async () => {
+test("a dormant copy stays closed when its only owner returns, and is deleted once it is outdated", async () => {
   const { owner, stranger, service, network } = await world();
   const old = await owner();
   const mail = await stranger("mail");
   await old.drain();
   expect(mail.disk.folder.queues()).toContain("bull:ann");
-  await service("old", undefined, one);
+  const returned = await service("old", undefined, one);
   await network.advance(3_000);
+  expect([mail.disk.folder.queues(), mail.stores("ann")]).toEqual([["bull:own-mail", "bull:ann"], false]);
+  await returned.worker("ann").run(3, "completed");
+  await network.advance(2 * completionsMaxAgeMs + 10_000);
   expect([mail.disk.folder.queues(), mail.stores("ann")]).toEqual([["bull:own-mail"], false]);
 });
 

@@ -117,7 +117,8 @@ test.each([false, true])("a returning owner has its jobs (its stand-in still run
   await until(heirRuns ? queue.add("job", 0) : heir.peer.drain());
   await service("billing", "billing", one);
   await network.advance(3_000);
-  if (heirRuns) expect(heir.disk.folder.queues()).toEqual([]);
+  // The stand-in only stores, so the queue is not foreign to it, and it remains a replica.
+  if (heirRuns) expect([[...heir.disk.marks], heir.stores("billing")]).toEqual([[], true]);
   expect(await until(queue.count())).toBe(heirRuns ? 2 : 1);
 });
 

@@ -4,8 +4,11 @@ import { type BackendOptions, createBackendFactory } from "../../src/bullmq/inde
 import { localQueues, openQueue } from "../../src/queue/index.js";
 import { createTestNetwork } from "../../src/sim/test-network.js";
 import { closedAtEnd } from "../support/cleanup.js";
-import { virtualWorld } from "./virtual-world.js";
+import { serviceWorld } from "./services.js";
+import { jobsOf, virtualWorld } from "./virtual-world.js";
 import { bullOn } from "./world.js";
+
+const one = { copies: 1 };
 
 async function world() {
   const network = closedAtEnd(await createTestNetwork({ peers: 1, seeds: 1, latencyMs: [1, 5] }));
@@ -82,4 +85,40 @@ test("a volunteer in memory keeps its jobs through a crash loop of the process t
   network.crash(next.peer);
   await network.advance(10_000);
   expect(await until(queue.getDelayedCount())).toBe(1);
+});
+
+test.each([
+  { keeper: "an heir", opens: "main", lifeMs: 0 },
+  { keeper: "an heir", opens: "main", lifeMs: 60_000 },
+  { keeper: "the holder of a dormant copy", opens: "other", lifeMs: 0 },
+  { keeper: "the holder of a dormant copy", opens: "other", lifeMs: 60_000 },
+])("with one copy, a factory keeps the jobs when owners crash with their disks: %j", async (plan) => {
+  const { service, network, until } = await serviceWorld();
+  const old = await service("old", "main", one);
+  await old.open("mail");
+  await until(old.queue().addBulk(jobsOf(3)));
+  const keeper = await service("keeper", plan.opens, one);
+  await old.drain();
+  for (const disk of ["first", "second", "third"]) {
+    const owner = await service(disk, "mail", one);
+    await network.advance(plan.lifeMs);
+    expect([await until(owner.queue().count()), keeper.stores("mail")]).toEqual([3, false]);
+    network.crash(owner.peer);
+    await network.advance(5_000);
+  }
+  await keeper.open("mail");
+  expect(await until(keeper.queue().count())).toBe(3);
+});
+
+test("with one copy, a storage process still has the jobs when an owner crashes with its disk", async () => {
+  const { service, start, network, until } = await serviceWorld();
+  await service("store", undefined, one);
+  const queue = (await start()).queue();
+  await until(queue.addBulk(jobsOf(3)));
+  const owner = await service("script", "mail", one);
+  await until(owner.queue().add("job", 0));
+  await network.advance(1_000);
+  network.crash(owner.peer);
+  await network.advance(10_000);
+  expect(await until(queue.count())).toBe(4);
 });

@@ -306,11 +306,13 @@ export class DormantCopies implements ClosedFiles {
 
   /**
    * Whether a running replica, which contains the offered copy, has no use for it. A queue that is short of replicas
-   * needs it as one, unless a merge could make its jobs doubtful.
+   * needs it as one, and with `copies: 1` its jobs must outlast this disk. Neither applies if a merge could make its jobs
+   * doubtful.
    */
-  #makesObsolete({ replica, otherReplicas }: StoredQueue, { horizon }: CopySummary): boolean {
+  #makesObsolete({ replica, otherReplicas }: StoredQueue, { horizon, isNeeded }: CopySummary): boolean {
     const { state, settings, store } = replica!;
-    return state === "serving" && (otherReplicas + 1 >= settings.copies || store.horizon > horizon);
+    const isReplaced = settings.copies === 1 ? !isNeeded : otherReplicas + 1 >= settings.copies;
+    return state === "serving" && (isReplaced || store.horizon > horizon);
   }
 
   /** Takes the file of a draining factory into a replica that has started too late to meet that factory's replica. */

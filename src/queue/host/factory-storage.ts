@@ -14,6 +14,7 @@
  * - A volunteer without files would confirm jobs that are not on disk, so it does not join a queue that has had files.
  *   Nor does it start a queue that has no replicas, whose files may be about to return, unless its process opens no
  *   queues of its own.
+ * - With `copies: 1`, a volunteer with a file makes way for a single disk, which may not last. So its file keeps the jobs.
  * - A volunteer adopts the options of the existing replicas.
  *
  * Service names replace the guesses about who belongs to an application. Factories with equal names inherit and create
@@ -25,6 +26,7 @@ import type { Peer } from "../../api/peer.js";
 import type { FactoryFiles } from "../file/queue-folder.js";
 import { memberOf, queuePrefix, type ReplicaMember, replicasOf, type Standing } from "../group/members.js";
 import { isSelfSufficient, standingOf } from "../group/standing.js";
+import { completionsMaxAgeMs } from "../model/store.js";
 import { isBullmqName, type ReplicaOptions, Requests } from "../storage-requests.js";
 import { DormantCopies } from "./dormant-copies.js";
 import { type Kinship, kinshipOf, type Named } from "./kinship.js";
@@ -122,6 +124,8 @@ class FactoryPolicy implements StoragePolicy {
   readonly #onDisk = new Set<string>();
   /** The queues that this factory has stored while they had no replicas of their own. */
   readonly #ownerless = new Set<string>();
+  /** By foreign queue, the replicas that this factory's file has made way for. It stays closed while one of them runs. */
+  readonly #successors = new Map<string, readonly ReplicaMember[]>();
   readonly #firstOpened = new Set<string>();
   readonly #startedUpAt: number;
   readonly #reviewAll: () => void;
@@ -177,6 +181,8 @@ class FactoryPolicy implements StoragePolicy {
     );
     const { copies = 2 } = this.optionsOf(queue);
     const isFull = ahead.length >= 2 * copies - 1 || (isForeign && ahead.filter(isVolunteer).length >= copies - 1);
+    if (isFull && copies === 1 && this.#files && !ahead.every(isVolunteer))
+      return this.#interestNextToOwner(name, ahead, place >= 0, isForeign);
     if (this.#onDisk.has(name) || isFull) return "declined";
     // Volunteers of another service have created the queue, and this one would be left with it when they drain.
     if (!isUsed || (!isForeign && place < 0 && this.#areOfOtherService(replicas))) return "none";
@@ -211,6 +217,31 @@ class FactoryPolicy implements StoragePolicy {
     if (this.#firstOpened.size < firstOpenedMax) this.#firstOpened.add(queue);
     this.closedFiles?.wake(queue);
     this.#forget(queue);
+  }
+
+  /**
+   * With `copies: 1`, an owner needs no volunteer, but it may crash and never return with its disk. So the file of a
+   * foreign queue becomes dormant once it has been merged. Any other file stays in use, because nothing would check
+   * whether it is outdated before it served again.
+   */
+  #interestNextToOwner(
+    name: string,
+    ahead: readonly ReplicaMember[],
+    isReplica: boolean,
+    isForeign: boolean,
+  ): Interest {
+    if (!isForeign) return "none";
+    const hasMadeWay = this.#successors.get(name)?.some(({ id }) => ahead.some((one) => one.id === id));
+    if (hasMadeWay) return "suspended";
+    if (!isReplica) return "declined";
+    this.#successors.set(name, ahead);
+    // The copy ages while the owner works. So it is checked again, and is then deleted or brought up to date.
+    this.#context.hooks.schedule.after(completionsMaxAgeMs, () => {
+      if (this.#successors.get(name) !== ahead) return;
+      this.#successors.delete(name);
+      this.#reviewAll();
+    });
+    return "suspended";
   }
 
   get #onlyStores(): boolean {
@@ -301,6 +332,7 @@ class FactoryPolicy implements StoragePolicy {
     this.#foreign.delete(queue);
     this.#onDisk.delete(queue);
     this.#ownerless.delete(queue);
+    this.#successors.delete(queue);
     this.#context.requests.set(queue, this, undefined);
     this.#files?.marks.delete(queue);
   }

@@ -376,11 +376,14 @@ export class StoredQueues {
 
   /** @param returns - whether a file that still has jobs is opened again once the policy allows it */
   async #leave(queue: StoredQueue, returns = false): Promise<void> {
-    const { store } = queue.replica!.copy;
+    const { settings, copy } = queue.replica!;
+    const { store } = copy;
     this.#leaving.add(queue.name);
     // A voter that vanished without a handover would be reported as missing, even if the queue has never had a job.
     const isSeated = store.voters.voters.some(({ id }) => id === store.vote.copyId);
-    if (!store.isBlank || isSeated || isBinding(store.voters)) await this.#handOver(queue, true);
+    // A file that leaves for good is emptied, which would leave the only copy with a disk that may not last.
+    const isForGood = !returns || settings.copies > 1;
+    if (!store.isBlank || isSeated || isBinding(store.voters)) await this.#handOver(queue, isForGood);
     // The others may have gone meanwhile, and jobs in memory would end with this replica.
     while (this.#isRunning && queue.replica?.copy.isOnDisk === false && store.size > 0 && queue.otherReplicas === 0) {
       await this.#pause();
