@@ -2,6 +2,7 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { QueueHandle } from "../../../src/queue/handle.js";
 import { Admission } from "../../../src/queue/leader/admission.js";
+import * as lastCopy from "../../../src/queue/leader/last-copy.js";
 import type { Plan } from "../../../tools/checker/common/plan.js";
 import { drawQueuePlan } from "../../../tools/checker/queues/draw-plan.js";
 import { simulateQueue } from "../../../tools/checker/queues/simulate.js";
@@ -60,4 +61,25 @@ test.each([
   const promises = (await simulateQueue(plan)).violations.map(({ promise }) => promise);
   // The removed job starts, which its sequential model rejects too.
   expect(promises).toEqual([...(method === "remove" ? ["like a single server"] : []), "commands take effect"]);
+});
+
+/** A poison job crashes one replica, whose replacement is cut off. The other replica drains meanwhile. */
+function strandedPlan(...others): Plan {
+  const poison = { kind: "add", crashes: true, waitMs: 1_500 };
+  const cut = { atMs: 5_000, slot: 0, do: "cut", others: [1], forMs: 25_000 };
+  const drain = { atMs: 8_000, slot: 0, do: "drain", downMs: 1_500 };
+  return { ...planOf("memory", calls(4_500, ...others, poison), cut, drain), seeds: 0, contacts: 1 };
+}
+
+test("a loss is excused if the only job that is left crashes the last replica in memory during its drain", async () => {
+  const report = await simulateQueue(strandedPlan());
+  expect(report).toMatchObject({ violations: [], jobs: { atRisk: 1, excused: 1 } });
+});
+
+test("it is a violation if a job that has met a crash takes another job with the last replica", async () => {
+  const plan = strandedPlan({ kind: "add", delayMs: 60_000 });
+  expect(await simulateQueue(plan)).toMatchObject({ violations: [], jobs: { excused: 0 } });
+  vi.spyOn(lastCopy, "areOnlyCrashedLeft").mockReturnValue(true);
+  const { violations } = await simulateQueue(plan);
+  expect(violations.map(({ promise }) => promise)).toEqual(["no job lost"]);
 });

@@ -69,8 +69,15 @@ export function transitMs({ plan }: History): number {
  * Whether the faults between two lines could destroy a job even in a correct queue. That takes `copies` losses on
  * different machines, without time for a repair between them. A drain with too few remaining replicas or a poison job
  * can be among those losses, but these alone must never take the last copy.
+ *
+ * @param isUnavoidable - whether the end of a process counts like a kill, although a drain or a poison job caused it
  */
-export function mayHaveLostAllCopies(history: History, from: LineOf, to: LineOf): boolean {
+export function mayHaveLostAllCopies(
+  history: History,
+  from: LineOf,
+  to: LineOf,
+  isUnavoidable = (_process: ProcessRecord): boolean => false,
+): boolean {
   const copies = copiesOf(history).min;
   const losses = history.processes
     .filter((one) => isBefore(one.ending, to) && losesCopy(history, one))
@@ -91,6 +98,7 @@ export function mayHaveLostAllCopies(history: History, from: LineOf, to: LineOf)
     );
     holders.add(overlaps ? process : slot);
     hadDestruction ||= ending!.how === "crash" || ending!.how === "close" || (killed !== undefined && copies === 1);
+    hadDestruction ||= isUnavoidable(process);
     const isFileLost = slot.store === "file" && (isDamaged(process) || isDeletedWith(history, process));
     hadDestruction ||= isFileLost && handoverTargetsOf(history, process).length === 0;
     if (hadDestruction && holders.size >= copies) return true;

@@ -49,8 +49,28 @@ function isReported({ processes }: History, { id }: JobRecord, before?: LineOf):
   );
 }
 
-function isAtRisk(history: History, { adds, runs }: JobRecord, audit: LineOf): boolean {
-  return mayHaveLostAllCopies(history, adds[0]!.called, runs.find(isSuccess)?.ended ?? audit);
+function isAtRisk(history: History, job: JobRecord, audit: LineOf): boolean {
+  const [from, to] = [job.adds[0]!.called, job.runs.find(isSuccess)?.ended ?? audit];
+  return mayHaveLostAllCopies(history, from, to, (process) => crashedWhileStranded(history, process, job));
+}
+
+/**
+ * Whether a job has crashed the last replica in memory, which was right to start it during its drain. Such a replica
+ * can't know that a successor will come, nor that a job is poison. But a job that has met a crash must not put one at
+ * risk that has not.
+ */
+function crashedWhileStranded(history: History, process: ProcessRecord, atRisk: JobRecord): boolean {
+  const { slot, ending, killed, runs } = process;
+  if (slot.store !== "memory" || ending?.how !== "drain" || killed?.how !== "poison") return false;
+  if (handoverTargetsOf(history, process).length > 0) return false;
+  return runs.some(({ call, began, ended }) => {
+    if (!call.plan.crashes || ended !== undefined || !isBefore(ending, began)) return false;
+    const hadMetCrash = (id: string | undefined): boolean =>
+      history.processes.some(
+        (one) => isBefore(one.exited, began) && one.runs.some((run) => run.began.job === id && run.ended === undefined),
+      );
+    return !hadMetCrash(began.job) || hadMetCrash(atRisk.id);
+  });
 }
 
 /**
