@@ -1,5 +1,6 @@
 /** What a peer's data directory offers to its queues. The simulator has a virtual one. */
 import { HearsayError } from "./errors.js";
+import type { Bytes } from "./messages/payload.js";
 
 /** Says which process holds the files of a directory. */
 export interface DirectoryLock {
@@ -45,7 +46,7 @@ export interface Pipe {
 /** Receives the events of a {@link Pipe}. */
 export interface PipeListener {
   /** The memory of the bytes is not reused. */
-  onBytes(bytes: Buffer): void;
+  onBytes(bytes: Bytes): void;
   onClose(): void;
 }
 

@@ -2,7 +2,7 @@
 import type { PeerId } from "../../core/model/identity.js";
 import type { Pipe, PipeListener } from "../data-directory.js";
 import type { Bytes } from "../messages/payload.js";
-import { encodeFrame, type Frame, FrameReader, frameMaxBytes, noBytes } from "./frames.js";
+import { encodeFrame, type Frame, FrameReader, frameMaxBytes, noBytes, type ReadFrame } from "./frames.js";
 
 /** Another process. */
 export interface Remote {
@@ -18,7 +18,7 @@ export function isSame(one: Remote | undefined, other: Remote): boolean {
 /** Receives the events of channels. */
 export interface ChannelListener {
   /** @returns false if the frame breaks the protocol, which closes the channel */
-  onFrame(channel: Channel, frame: Frame & { readonly payload: Bytes }): boolean;
+  onFrame(channel: Channel, frame: ReadFrame): boolean;
   /** Called once, also after {@link Channel.close}. */
   onClose(channel: Channel): void;
 }
@@ -34,7 +34,7 @@ export class Channel implements PipeListener {
   readonly #pipe: Pipe;
   readonly #listener: ChannelListener;
   readonly #reader = new FrameReader((frame) => {
-    if (this.state !== "closed" && !this.#listener.onFrame(this, frame as Frame & { payload: Bytes })) this.close();
+    if (this.state !== "closed" && !this.#listener.onFrame(this, frame)) this.close();
   });
 
   /** @param holder - the process that was dialed. Undefined for a pipe that this process has accepted */
@@ -69,7 +69,7 @@ export class Channel implements PipeListener {
     else if (this.state !== "closed") this.#pipe.write(bytes);
   }
 
-  onBytes(bytes: Buffer): void {
+  onBytes(bytes: Bytes): void {
     if (!this.#reader.read(bytes)) this.close();
   }
 

@@ -9,10 +9,9 @@
  */
 import type { PeerId } from "../../core/model/identity.js";
 import { type DataDirectory, type Pipe, processName } from "../data-directory.js";
-import type { Bytes } from "../messages/payload.js";
 import type { PeerRequests } from "../runner.js";
 import { Channel, type ChannelListener, isSame, type Remote } from "./channel.js";
-import type { Frame } from "./frames.js";
+import type { ReadFrame } from "./frames.js";
 
 /** What the channels need of their peer. It gets the frames of the open channels. */
 export interface ChannelOwner extends ChannelListener {
@@ -99,7 +98,7 @@ export class Channels implements ChannelListener {
     for (const channel of this.#all) channel.close();
   }
 
-  onFrame(channel: Channel, frame: Frame & { readonly payload: Bytes }): boolean {
+  onFrame(channel: Channel, frame: ReadFrame): boolean {
     if (channel.state === "open") return this.#owner.onFrame(channel, frame);
     const isAccepted = channel.state === "accepted";
     if (frame.kind !== (isAccepted ? "hello" : "welcome")) return false;

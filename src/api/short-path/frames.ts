@@ -3,6 +3,7 @@
  *
  * Specification: docs/internals/protocol/short-path.md, "Frames".
  */
+import type { Bytes } from "../messages/payload.js";
 
 /** The kinds of frames. The index is the code. */
 const kinds = ["hello", "welcome", "request", "answer", "failed", "declined"] as const;
@@ -15,6 +16,11 @@ export interface Frame {
   /** The ticket of a `hello`, or the topic of a `request`. */
   readonly text: string;
   readonly payload: Uint8Array;
+}
+
+/** A frame that was read. */
+export interface ReadFrame extends Frame {
+  readonly payload: Bytes;
 }
 
 /** The length of the frame, its kind, the number of its call, and the length of its text. */
@@ -33,7 +39,7 @@ export const callMax = 2 ** 30;
 export const noBytes: Uint8Array = new Uint8Array(0);
 
 /** @returns undefined if the frame would exceed {@link frameMaxBytes} */
-export function encodeFrame({ kind, call, text, payload }: Frame): Buffer | undefined {
+export function encodeFrame({ kind, call, text, payload }: Frame): Bytes | undefined {
   const textBytes = text === "" ? 0 : Buffer.byteLength(text);
   const length = headBytes + textBytes + payload.length;
   if (length > frameMaxBytes) return undefined;
@@ -48,7 +54,7 @@ export function encodeFrame({ kind, call, text, payload }: Frame): Buffer | unde
 }
 
 /** The length of the frame that begins at `at`. Undefined if its head is malformed. */
-function lengthAt(bytes: Buffer, at: number): number | undefined {
+function lengthAt(bytes: Bytes, at: number): number | undefined {
   const length = bytes.readUInt32BE(at);
   const isValid =
     length <= frameMaxBytes && length >= headBytes + bytes.readUInt16BE(at + 9) && bytes[at + 4]! < kinds.length;
@@ -57,15 +63,15 @@ function lengthAt(bytes: Buffer, at: number): number | undefined {
 
 /** Splits a stream of bytes into frames. It keeps at most one incomplete frame. */
 export class FrameReader {
-  readonly #take: (frame: Frame & { readonly payload: Buffer }) => void;
+  readonly #take: (frame: ReadFrame) => void;
   /** The beginning of a frame, in the pieces in which it has arrived. */
-  readonly #pieces: Buffer[] = [];
+  readonly #pieces: Bytes[] = [];
   /** How many more bytes complete the head of that frame, or else the frame. */
   #missingBytes = 0;
   #isBroken = false;
 
   /** @param take - its payloads share memory with the bytes that were read */
-  constructor(take: (frame: Frame & { readonly payload: Buffer }) => void) {
+  constructor(take: (frame: ReadFrame) => void) {
     this.#take = take;
   }
 
@@ -74,7 +80,7 @@ export class FrameReader {
    *
    * @returns false from the first malformed or oversized frame on, after which no frame is passed on
    */
-  read(chunk: Buffer): boolean {
+  read(chunk: Bytes): boolean {
     if (this.#isBroken) return false;
     let bytes = chunk;
     if (this.#pieces.length > 0) {

@@ -17,7 +17,7 @@ import type { Unicast } from "../outbound/unicast.js";
 import type { Schedule } from "../scheduling/schedule.js";
 import { type Channel, type ChannelListener, isSame, type Remote } from "./channel.js";
 import { Channels } from "./channels.js";
-import { callMax, type Frame, noBytes } from "./frames.js";
+import { callMax, noBytes, type ReadFrame } from "./frames.js";
 
 const ticketTopic = "\u0001hearsay/short-path/ticket";
 /** The timeout for a ticket, and for the acknowledgement of a diverted answer. Both end earlier if the peer dies. */
@@ -128,7 +128,7 @@ export class InternalCalls implements ChannelListener {
     this.#channels?.end();
   }
 
-  onFrame(channel: Channel, { kind, call, text, payload }: Frame & { readonly payload: Bytes }): boolean {
+  onFrame(channel: Channel, { kind, call, text, payload }: ReadFrame): boolean {
     if (kind === "hello" || kind === "welcome") return false;
     const open = this.#calls.get(call);
     if (kind === "request") this.#schedule.runner.isolated(() => this.#respond(channel, call, text, payload));
