@@ -278,6 +278,15 @@ const ofMoves = {
       return run !== undefined && earlier.some(isChange);
     },
   },
+  templateOfOverdue: {
+    reason:
+      "The overdue run of an interval moves as it is. In one queue, the target's upsert would give it the new template.",
+    skipsOnTarget({ call: [name, args], queue, now }, _earlier, untilMoveMs) {
+      if (name !== "upsertScheduler" || args.repeat.every === undefined) return false;
+      const old = queue.schedulers.find(({ key, every }) => key === args.id && every === args.repeat.every);
+      return old !== undefined && old.next! <= now + untilMoveMs && old.template?.data?.n !== args.template?.data.n;
+    },
+  },
   expiredWindow: {
     reason:
       "Of a window that has expired before the move, only its job's timestamp and ttl are left. They may not give its end.",

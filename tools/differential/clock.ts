@@ -17,6 +17,8 @@ export const stepsMax = 300;
 
 /** Later than the minutes at which schedulers are due. */
 const beginMs = 180_000;
+/** An offset counts from multiples of its interval. This is one of all intervals and of a day, so each run begins alike. */
+const cycleMs = 5 * dayMs;
 const tickMs = 2_000;
 const shortenExpiries = `for _, key in ipairs(redis.call("KEYS", "*")) do
   local left = redis.call("PTTL", key)
@@ -39,9 +41,9 @@ export class Clock {
     });
   }
 
-  /** Skips to the next day, whose midnight in UTC becomes hour 0. */
+  /** Skips to a later day, whose midnight in UTC becomes hour 0. */
   beginRun(): void {
-    this.#midnight = (Math.floor(Date.now() / dayMs) + 1) * dayMs;
+    this.#midnight = (Math.floor(Date.now() / cycleMs) + 1) * cycleMs;
     this.#aheadMs += this.#midnight + beginMs - Date.now();
   }
 

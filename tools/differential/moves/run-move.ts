@@ -90,7 +90,7 @@ class MoveRun {
       if (call[0] === "pass") hoursLeft -= call[1].hours;
       if (call[0] === "work" && !this.#hasWorkers) continue;
       clock.tick();
-      const situation = await situationOf(this.#setting, this.#twin, await this.#twin.snapshot(), call, []);
+      const situation = await situationOf(this.#setting, this.#twin, await this.#twin.snapshot(), call, this.#history);
       if (
         situation === undefined ||
         this.#setting.rules.some((rule) => rule.skipsOnTarget?.(situation, this.#history, hoursLeft * hourMs))
