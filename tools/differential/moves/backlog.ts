@@ -17,8 +17,8 @@ export interface Groups {
   readonly parked: Numbers;
   /** Deduplication IDs: see `windowOfSurvivor`. */
   readonly ignoredHolders: ReadonlySet<string>;
-  /** The keys of intervals whose overdue run moves as a job of its own. The later runs check them too. */
-  readonly overdueIntervals: ReadonlySet<string>;
+  /** The keys of schedulers whose overdue run may move as a job of its own. The later runs check them too. */
+  readonly overdueSchedulers: ReadonlySet<string>;
 }
 
 /**
@@ -33,7 +33,7 @@ export function backlogOf(side: Side, queue: Snapshot, groups: Groups) {
   const later = delayed.slice(overdue);
   const schedulers = queue.schedulers.flatMap(({ iterationCount: _count, startDate, offset: _offset, ...rule }) => {
     const run = [...due, ...later].find((job) => job.repeatJobKey === rule.key && isNextRun(queue, job));
-    if (run === undefined || groups.overdueIntervals.has(rule.key)) return [];
+    if (run === undefined || groups.overdueSchedulers.has(rule.key)) return [];
     return { ...rule, startDate: rule.pattern && startDate, run: { data: run.data, priority: run.priority } };
   });
   return new Normalizer(side).normalize({

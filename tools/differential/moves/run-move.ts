@@ -161,9 +161,7 @@ class MoveRun {
       followers: numbersOf(pending.filter(({ id }) => this.#followers.some((follower) => follower.id === id))),
       ignoredHolders: this.#ignoredHolders,
       parked: numbersOf(parked),
-      overdueIntervals: new Set(
-        twin.schedulers.flatMap(({ key, every, next = 0 }) => (every && next <= Date.now() ? key : [])),
-      ),
+      overdueSchedulers: new Set(twin.schedulers.flatMap(({ key, next = 0 }) => (next <= Date.now() ? key : []))),
     };
   }
 
