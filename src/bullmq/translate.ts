@@ -95,7 +95,9 @@ export interface NewJob extends Pick<JobJson, "name" | "data" | "opts" | "timest
     /** How often it has stalled. It is set only if its last attempt has. */
     readonly stalls?: number;
     /** The options that it shows. Those in `opts` decide how it is added. */
-    readonly deduplication?: JobsOptions["deduplication"];
+    readonly deduplication?: NonNullable<JobsOptions["deduplication"]>;
+    /** Whether it shows `lifo`. With that option in `opts`, it would overtake the jobs that were ahead of it. */
+    readonly lifo?: true;
   };
 }
 
@@ -106,8 +108,8 @@ function storedOptionsOf({ opts, moved }: NewJob): StoredOptions {
   // JSON would turn Infinity into null, which means no retries.
   const finite = opts.attempts === Number.POSITIVE_INFINITY ? { ...opts, attempts: Number.MAX_SAFE_INTEGER } : opts;
   if (moved === undefined) return finite;
-  const { stalls, deduplication } = moved;
-  return { ...finite, ...(deduplication && { deduplication }), ...(stalls && { movedStalls: stalls }) };
+  const { stalls, ...shown } = moved;
+  return { ...finite, ...shown, ...(stalls && { movedStalls: stalls }) };
 }
 
 function withoutMovedStalls({ movedStalls: _, ...opts }: StoredOptions): JobsOptions {

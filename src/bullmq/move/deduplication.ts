@@ -24,6 +24,8 @@ export interface Verdict {
   readonly beaten: readonly JobJson[];
   /** The options with which its copy takes the ID. They never replace a job that the application has just added. */
   readonly takes?: DeduplicationOptions | undefined;
+  /** Its new due time, if one of the beaten jobs has `reschedule`. */
+  readonly dueAt?: number | undefined;
   /** Removing the job from the source deletes this one too. */
   readonly follower?: Follower | undefined;
 }
@@ -82,7 +84,7 @@ export class Deduplication {
     let follower = await this.followerOf(job);
     let waitsForHolder = false;
     const beaten: JobJson[] = [];
-    for (const rival of await this.#rivalsOf(id, holderId, Boolean(options.ttl || options.replace))) {
+    for (const rival of await this.#rivalsOf(id, holderId)) {
       const isOlder = job.timestamp <= rival.job.timestamp;
       const loser = isOlder ? loserOf(own, rival) : loserOf(rival, own);
       if (loser === rival && isPending(rival.state)) beaten.push(rival.job);
@@ -100,11 +102,12 @@ export class Deduplication {
       return { id, lostTo, beaten, follower, takes: { id, keepLastIfActive: true } };
     }
     const keepsHolder = holderId && !beaten.some((one) => one.id === holderId) && (await this.#target.read(holderId));
-    if (!own.isHolder || keepsHolder) return { id, beaten, follower };
+    const dueAt = await this.#rescheduledTo(own, beaten);
+    if (!own.isHolder || keepsHolder) return { id, beaten, follower, dueAt };
     // If the holder has been deleted and its window is still open, the target drops the copy.
     this.#copies.add(copyId);
     const ttl = await this.#source.storage.windowLeftMs(job, id);
-    return { id, beaten, follower, takes: { id, ...(ttl !== undefined && { ttl }) } };
+    return { id, beaten, follower, dueAt, takes: { id, ...(ttl !== undefined && { ttl }) } };
   }
 
   /** The job that waits for this one in the source. Only a job that has been active can have one. */
@@ -128,10 +131,20 @@ export class Deduplication {
     this.#dropped.push({ queue, id, deduplicationId, keptId });
   }
 
-  /** @param mayHaveEnded - also look for jobs that no longer hold the ID, which takes one scan of the target per move */
-  async #rivalsOf(id: string, holderId: string | null, mayHaveEnded: boolean): Promise<Rival[]> {
-    if (mayHaveEnded) this.#index ??= this.#scan();
-    const ids = new Set([...((await this.#index)?.get(id) ?? []), ...(holderId ? [holderId] : [])]);
+  /** The due time that the latest of a job's duplicates would have given it. */
+  async #rescheduledTo(own: Rival, beaten: readonly JobJson[]): Promise<number | undefined> {
+    const latest = beaten
+      .filter(({ opts: { deduplication } }) => deduplication?.reschedule && !deduplication.replace)
+      .filter(({ timestamp }) => timestamp >= own.job.timestamp && wasDelayed(own, timestamp))
+      .sort((one, other) => one.timestamp - other.timestamp)
+      .at(-1);
+    return latest && ((await this.#target.storage.dueTimeOf(latest)) ?? latest.timestamp + (latest.opts.delay ?? 0));
+  }
+
+  /** A job whose window has ended no longer holds the ID. Finding those takes one scan of the target per move. */
+  async #rivalsOf(id: string, holderId: string | null): Promise<Rival[]> {
+    this.#index ??= this.#scan();
+    const ids = new Set([...((await this.#index).get(id) ?? []), ...(holderId ? [holderId] : [])]);
     const rivals: Rival[] = [];
     for (const one of ids) {
       const job = this.#copies.has(one) ? undefined : await this.#target.read(one);

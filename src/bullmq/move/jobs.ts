@@ -71,6 +71,9 @@ export async function moveJobs(
   if (transfers.length > 0) await route.lock.check();
   await allEnded(
     transfers.map(async (one) => {
+      const dueAt = one.verdict?.dueAt;
+      // The duplicate that has set this time is about to be removed, so a repeated move must find it in the source.
+      if (dueAt !== undefined && state === "delayed") await route.source.postpone(one.job, dueAt);
       if (one.verdict) one.lostTo ??= await route.deduplication.evict(one.verdict, one.copy.id);
     }),
   );
@@ -100,7 +103,11 @@ async function prepare(route: Route, job: JobJson, state: string, endsScheduler:
   const { id, isStored } = place;
   const verdict = isStored ? undefined : await deduplication.judge(job, state, id);
   const follower = verdict ? verdict.follower : await deduplication.followerOf(job);
-  const copy = withDeduplication(await withStalls(route, copyOf(job, id, dueAt), job, state), job, verdict);
+  const plain = await withStalls(route, copyOf(job, id, verdict?.dueAt ?? dueAt), job, state);
+  const placed = target.storage.storesMovedFields ? withoutLifo(plain) : plain;
+  // An interrupted move may have given its copy the ID, and not yet the job's own options.
+  const held = isStored && job.opts.deduplication ? (await target.read(id))?.opts.deduplication : undefined;
+  const copy = withDeduplication(placed, job, verdict?.takes ?? held);
   return {
     job,
     copy,
@@ -132,14 +139,20 @@ async function withStalls(route: Route, copy: Copy, job: JobJson, state: string)
   return { ...copy, moved: { stalls }, ...(fails && { deferredFailure: "job stalled more than allowable limit" }) };
 }
 
+/** A job with `lifo` can wait behind others, as after a delay or a later such job. It must keep that place. */
+function withoutLifo(copy: Copy): Copy {
+  const { lifo, ...opts } = copy.opts;
+  return lifo ? { ...copy, opts, moved: { ...copy.moved, lifo } } : copy;
+}
+
 /** Only a job that holds its deduplication ID keeps it. The target would drop all but one of the others. */
-function withDeduplication(copy: Copy, { opts }: JobJson, verdict: Verdict | undefined): Copy {
-  if (verdict?.takes === undefined) return copy;
+function withDeduplication(copy: Copy, { opts }: JobJson, takes: Verdict["takes"]): Copy {
+  if (takes === undefined) return copy;
   return {
     ...copy,
-    deduplicationId: verdict.id,
-    opts: { ...copy.opts, deduplication: verdict.takes },
-    moved: { ...copy.moved, deduplication: opts.deduplication },
+    deduplicationId: String(takes.id),
+    opts: { ...copy.opts, deduplication: takes },
+    moved: { ...copy.moved, deduplication: opts.deduplication! },
   };
 }
 

@@ -15,11 +15,11 @@ const batchMaxJobs = 500;
 const batchMaxBytes = 4 * 2 ** 20;
 
 /** The IDs of the jobs in one state, in the order in which they move. */
-export async function listIds(side: Side, state: JobType): Promise<string[]> {
+export async function listIds(side: Side, state: JobType, target: Side): Promise<string[]> {
   // Backends return each page of a list with its newest job first.
   const isList = state !== "prioritized" && state !== "delayed";
   const ids = await listUnordered(side, state, (page) => (isList ? page.reverse() : page));
-  return isList ? withLifoReversed(side, ids) : ids;
+  return isList && !target.storage.storesMovedFields ? withLifoReversed(side, ids) : ids;
 }
 
 /** The IDs of the jobs in one state. @param arrange - orders each page */
@@ -49,8 +49,8 @@ export async function* readBatches(side: Side, ids: readonly string[]): AsyncGen
 }
 
 /**
- * Reverses the `lifo` jobs at the head of the queue. The target puts each such job first, so they keep their order only
- * if they are added in reverse.
+ * Reverses the `lifo` jobs at the head of the queue. A third-party backend gets them with that option, and puts each
+ * first, so they keep their order only if they are added in reverse.
  */
 async function withLifoReversed(side: Side, ids: string[]): Promise<string[]> {
   for await (const jobs of readBatches(side, ids)) {

@@ -106,7 +106,7 @@ export class Move {
   async #moveJobs(route: Route): Promise<void> {
     const found = this.moved.jobs + (await this.#countMovable());
     for (const state of movableStates) {
-      for await (const jobs of readBatches(this.#source, await listIds(this.#source, state))) {
+      for await (const jobs of readBatches(this.#source, await listIds(this.#source, state, this.#target))) {
         this.#checkSignal();
         const outcomes = await moveJobs(route, jobs, state);
         for (const [index, outcome] of outcomes.entries()) this.#record("job", jobs[index]!.id, outcome);

@@ -14,7 +14,7 @@ import type { Copy } from "./storage/storage.js";
 export const receiptField = "hearsay-move-receipt";
 const fiftyYearsMs = 50 * 365 * 86_400_000;
 
-type Entry = readonly [id: string, copyId: string, digest: string];
+type Entry = readonly [id: string, copyId: string, digest: string, moved?: Copy["moved"] | null];
 
 /** Tells a job from a changed one, and from a later one with its ID. */
 function digestOf({ name, timestamp, data }: JobJson): string {
@@ -42,7 +42,7 @@ export class Receipts {
   /** The job to add after these copies. Undefined if the target's bulks would make it unreliable. */
   of(pairs: readonly { readonly job: JobJson; readonly copy: Copy }[]): Copy | undefined {
     if (!this.#target.storage.hasOrderedBulks) return undefined;
-    const data = JSON.stringify(pairs.map(({ job, copy }): Entry => [job.id, copy.id, digestOf(job)]));
+    const data = JSON.stringify(pairs.map(({ job, copy }): Entry => [job.id, copy.id, digestOf(job), copy.moved]));
     return { id: this.#id, name: receiptField, data, opts: { delay: fiftyYearsMs }, timestamp: Date.now() } as Copy;
   }
 
@@ -52,7 +52,7 @@ export class Receipts {
 }
 
 /**
- * Removes the originals that a receipt lists, and then the receipt.
+ * Completes the copies that a receipt lists, and removes their originals, and then the receipt.
  *
  * @param keepsPairs - leave an original whose copy still waits. A move in the opposite direction removes that copy
  *   instead, so that the job keeps its ID and place
@@ -64,7 +64,8 @@ async function settle(source: Side, target: Side, keepsPairs: boolean): Promise<
   if (receipt === undefined) return id ?? undefined;
   const entries: Entry[] = JSON.parse(receipt.data);
   await allEnded(
-    entries.map(async ([originalId, copyId, digest]) => {
+    entries.map(async ([originalId, copyId, digest, moved]) => {
+      if (moved) await target.storage.completeCopy({ id: copyId, moved });
       const job = await source.read(originalId);
       if (job === undefined || job.finishedOn || digestOf(job) !== digest) return;
       const copy = keepsPairs ? await target.read(copyId) : undefined;

@@ -126,7 +126,7 @@ function continued(
   const postponedTo = isOwed && dueAt !== undefined && dueAt > now ? dueAt : undefined;
   // No backend starts an interval in the past, and starting it now would shift all its runs. So an overdue run moves as
   // a job of its own.
-  const afterOverdue = every ? next + (Math.floor(((postponedTo ?? now) - next) / every) + 1) * every : followingAt;
+  const afterOverdue = every ? intervalAfter(next, every, rule.offset, postponedTo ?? now) : followingAt;
   if (next > now || afterOverdue === undefined || (!every && postponedTo)) {
     // A run for a time in the past would wait at once, and a waiting job can't be delayed.
     const nextAt = next > now ? next : (postponedTo ?? next);
@@ -135,4 +135,10 @@ function continued(
   const isLast = isOwed && (count >= limit || now > endDate);
   const creates = { definition, nextAt: afterOverdue, count: count + Number(isOwed) };
   return { creates: isLast ? undefined : creates, keepsRun: isOwed };
+}
+
+/** The time that follows an interval's run which starts at `at`. After a missed time, backends go by the offset. */
+function intervalAfter(next: number, every: number, offset: number | undefined, at: number): number {
+  const phase = offset && next + every < at ? offset : next;
+  return phase + (Math.floor((at - phase) / every) + 1) * every;
 }

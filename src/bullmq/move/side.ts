@@ -86,6 +86,13 @@ export class Side {
     return (await this.backend.remove(job.id, false)) > 0 || (await this.backend.getJobData(job.id)) === undefined;
   }
 
+  /** Gives a job another due time, unless it is gone or no longer delayed. */
+  async postpone({ id }: JobJson, dueAt: number): Promise<void> {
+    await this.backend.changeDelay(id, Math.max(0, dueAt - Date.now())).catch((error) => {
+      if (!isRefusal(error)) throw error;
+    });
+  }
+
   /** Keeps workers from starting jobs. @returns false if the queue was paused already */
   async pause(): Promise<boolean> {
     if (await this.backend.hasQueueMetaField("paused")) return false;

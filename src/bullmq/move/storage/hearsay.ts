@@ -8,6 +8,7 @@ export function hearsayStorage(backend: IQueueBackend & MoveReads): Storage {
   return {
     ...unknownStorage,
     hasOrderedBulks: true,
+    storesMovedFields: true,
     judgesStalls: true,
     keepsOverdueRuns: true,
     dueTimeOf: ({ id }) => backend.getDueTime(id),

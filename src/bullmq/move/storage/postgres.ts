@@ -13,6 +13,7 @@ export function postgresStorage(backend: PostgresQueueBackend, queue: string): S
   return {
     ...unknownStorage,
     hasOrderedBulks: true,
+    storesMovedFields: true,
 
     async dueTimeOf({ id }) {
       const at = await query(
@@ -54,7 +55,7 @@ export function postgresStorage(backend: PostgresQueueBackend, queue: string): S
         id,
         moved?.stalls ?? 0,
         deferredFailure,
-        JSON.stringify({ deduplication: moved?.deduplication }),
+        JSON.stringify({ deduplication: moved?.deduplication, lifo: moved?.lifo }),
       );
     },
 

@@ -15,16 +15,16 @@ const scripts = {
   },
   /** BullMQ's interface for clients has no `PTTL`. */
   hearsayTimeToLive: { numberOfKeys: 1, lua: `return redis.call("PTTL", KEYS[1])` },
-  /** Sets a job's stalls, deferred failure and deduplication options, unless a worker has deleted the job. */
+  /** Sets a job's stalls, deferred failure and some options, unless a worker has deleted the job. */
   hearsayCompleteCopy: {
     numberOfKeys: 1,
     lua: `local stored = redis.call("HGET", KEYS[1], "opts")
     if not stored then return end
     if ARGV[1] ~= "0" then redis.call("HSET", KEYS[1], "stc", ARGV[1]) end
     if ARGV[2] ~= "" then redis.call("HSET", KEYS[1], "defa", ARGV[2]) end
-    if ARGV[3] ~= "" then
+    if ARGV[3] ~= "{}" then
       local opts = cjson.decode(stored)
-      opts.de = cjson.decode(ARGV[3])
+      for name, value in pairs(cjson.decode(ARGV[3])) do opts[name] = value end
       redis.call("HSET", KEYS[1], "opts", cjson.encode(opts))
     end`,
   },
@@ -54,6 +54,7 @@ export function redisStorage(backend: RedisQueueBackend): Storage {
   return {
     ...unknownStorage,
     hasOrderedBulks: true,
+    storesMovedFields: true,
 
     async dueTimeOf({ id }) {
       const score = await (await backend.client).zscore(backend.toKey("delayed"), id);
@@ -76,15 +77,15 @@ export function redisStorage(backend: RedisQueueBackend): Storage {
     },
 
     async completeCopy({ id, moved, deferredFailure = "" }) {
-      const deduplication = JSON.stringify(moved?.deduplication) ?? "";
-      await run("hearsayCompleteCopy", [id], String(moved?.stalls ?? 0), deferredFailure, deduplication);
+      const opts = JSON.stringify({ de: moved?.deduplication, lifo: moved?.lifo });
+      await run("hearsayCompleteCopy", [id], String(moved?.stalls ?? 0), deferredFailure, opts);
     },
 
     // To remove a waiting job, BullMQ searches Redis's list from the newest job. A move takes the oldest first, so it
     // would need quadratic time. BullMQ checks the prioritized set first, so the job is put there. If a crash leaves it
-    // in that set, it can still run or be moved. Jobs with `lifo` move in reverse, which suits BullMQ's search.
-    async prepareRemoval({ id, opts }) {
-      if (!opts.lifo) await run("hearsayUnlist", ["paused", "wait", "prioritized"], id);
+    // in that set, it can still run or be moved.
+    async prepareRemoval({ id }) {
+      await run("hearsayUnlist", ["paused", "wait", "prioritized"], id);
     },
   };
 }

@@ -12,6 +12,8 @@ export type Follower = Pick<JobJson, "id" | "name" | "data" | "opts">;
 export interface Storage {
   /** Whether `addJobs` stores its last job only if it has stored the others, even if the caller crashes. */
   readonly hasOrderedBulks: boolean;
+  /** Whether a copy gets its `moved` fields, from `addJobs` or from `completeCopy`. */
+  readonly storesMovedFields: boolean;
   /** Whether workers compare a job's stalls with their `maxStalledCount` when they start it. */
   readonly judgesStalls: boolean;
   /** Whether an upsert with an unchanged pattern keeps a run that is overdue. */
@@ -29,7 +31,7 @@ export interface Storage {
   windowLeftMs(job: JobJson, deduplicationId: string): Promise<number | undefined>;
   followerOf(deduplicationId: string): Promise<Follower | undefined>;
   /** Stores what `addJobs` has ignored: the copy's `moved` fields and its `deferredFailure`. */
-  completeCopy(copy: Copy): Promise<void>;
+  completeCopy(copy: Pick<Copy, "id" | "moved" | "deferredFailure">): Promise<void>;
   /** Called before the backend's `remove`. */
   prepareRemoval(job: JobJson): Promise<void>;
 }
@@ -40,6 +42,7 @@ export const defaultLockMs = 30_000;
 /** The estimates for a third-party backend. */
 export const unknownStorage: Storage = {
   hasOrderedBulks: false,
+  storesMovedFields: false,
   judgesStalls: false,
   keepsOverdueRuns: false,
   dueTimeOf: async (job) => (job.processedOn ?? job.timestamp) + (job.delay ?? 0),
