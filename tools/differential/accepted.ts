@@ -171,6 +171,16 @@ const incidental = {
       for (const job of states.flatMap((state) => queue[state])) if (job.stalledCounter > 1) delete job.deferredFailure;
     },
   },
+  ignoredFailure: {
+    reason:
+      "A job that stalled too often runs again if code that fetches by hand requeues it. On Redis it stays doomed.",
+    skips({ call: [name, args], job, queue }) {
+      if (name === "retryJobs") return queue[args.state].some(({ deferredFailure }) => deferredFailure);
+      const isRetried = name === "fail" && !args.isFinal && job!.attemptsMade + 1 < (job!.opts.attempts ?? 0);
+      const isRequeued = isRetried || name === "moveToDelayed" || name === "moveToWait" || name === "retry";
+      return isRequeued && job!.deferredFailure !== undefined;
+    },
+  },
   maxLenEvents: {
     reason: "obliterate deletes the field maxLenEvents, which has no effect on Hearsay. Redis's scripts set it again.",
     masks({ redis, wasObliterated }) {
@@ -285,6 +295,15 @@ const ofMoves = {
       if (name !== "upsertScheduler" || args.repeat.every === undefined) return false;
       const old = queue.schedulers.find(({ key, every }) => key === args.id && every === args.repeat.every);
       return old !== undefined && old.next! <= now + untilMoveMs && old.template?.data?.n !== args.template?.data.n;
+    },
+  },
+  orderOfRescheduled: {
+    reason:
+      "A job that a duplicate on the target reschedules keeps its place among the jobs that are overdue at the move.",
+    skipsOnTarget({ call: [name, args], queue: { delayed, holders } }, _earlier, untilMoveMs) {
+      if (name !== "add" || !args.opts.deduplication?.reschedule) return false;
+      const holder = holders[args.opts.deduplication.id];
+      return (args.opts.delay ?? 0) <= untilMoveMs && delayed.length > 1 && delayed.some(({ id }) => id === holder);
     },
   },
   expiredWindow: {
