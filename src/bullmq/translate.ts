@@ -179,7 +179,7 @@ export function jobJsonOf(view: JobView, listState: JobListState): JobJson {
   const { movedStalls = 0 } = adapter as StoredOptions;
   const opts = movedStalls > 0 ? withoutMovedStalls(adapter as StoredOptions) : (adapter as JobsOptions);
   const { priority, delayMs, claims, claimedAt, finishedAt, claimer } = extensionOf(view);
-  const hasFirstDelay = delayMs === record.dueAt - record.addedAt;
+  const hasFirstDelay = delayMs === record.dueAt - record.addedAt && (state?.at ?? record.dueAt) === record.dueAt;
   const fields: { [Name in keyof JobJson]: JobJson[Name] | undefined } = {
     id: nameOf(record),
     name: label,

@@ -54,6 +54,15 @@ describe("a job that is delayed by no time", () => {
   });
 });
 
+test("a job with an old timestamp shows its own delay, until it gets another", async () => {
+  const { network, until, queue, add } = await setUp();
+  const job = await add("due", { delay: 1_000, timestamp: network.now - hourMs });
+  const delayOf = async () => (await until(queue.getJob(job.id!))).delay;
+  expect(await delayOf()).toBe(1_000);
+  await until(job.changeDelay(0));
+  expect(await delayOf()).toBe(0);
+});
+
 test.each([
   ["no ttl gets none", {}, {}, ["third"]],
   ["a ttl inherits it", { ttl: hourMs }, {}, []],
