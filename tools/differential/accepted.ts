@@ -43,6 +43,8 @@ export interface Accepted {
   ignoresHolder?(situation: Situation): boolean;
   /** Whether to give a scheduler of the twin the offset of its phase. @param upsert - if the target has just got one */
   correctsOffset?(scheduler: JobSchedulerJson, upsert?: Situation): boolean;
+  /** Whether a worker must come on time for a delayed job, given the twin at the end of the last move. */
+  needsWorkerOnTime?(job: JobView, queue: Snapshot, now: number): boolean;
   /** Changes what the sides have seen, so that they agree. */
   masks?(outcome: Outcome): void;
 }
@@ -139,8 +141,12 @@ const intended = {
   },
 } satisfies Record<string, Accepted>;
 
+/** A run's job may have been deleted, but a scheduler advances only when a run starts. */
 function hasStarted(run: JobView, queue: Snapshot): boolean {
-  return queue.schedulers.some(({ key, next = 0 }) => key === run.repeatJobKey && next > run.opts.prevMillis!);
+  return (
+    states.some((state) => queue[state].some(({ id, attemptsStarted }) => id === run.id && attemptsStarted > 0)) ||
+    queue.schedulers.some(({ key, next = 0 }) => key === run.repeatJobKey && next > run.opts.prevMillis!)
+  );
 }
 
 /** Side effects of Redis's scripts that BullMQ does not document, and that change no job's outcome. */
@@ -305,6 +311,20 @@ const ofMoves = {
       const holder = holders[args.opts.deduplication.id];
       return (args.opts.delay ?? 0) <= untilMoveMs && delayed.length > 1 && delayed.some(({ id }) => id === holder);
     },
+  },
+  followerOfStalled: {
+    reason:
+      "A job with keepLastIfActive that the target got while its duplicate had stalled in the source keeps the ID. Both run.",
+    ignoresHolder({ call: [name, args], queue: { active, holders } }) {
+      const { id = "", keepLastIfActive = false } = (name === "add" && args.opts.deduplication) || {};
+      return keepLastIfActive && active.some((job) => job.id === holders[id]);
+    },
+  },
+  postponedRun: {
+    reason:
+      "An interval's run that is postponed past its time moves as a job of its own. If it starts late, it replaces no later run.",
+    needsWorkerOnTime: (job, { schedulers }, now) =>
+      schedulers.some(({ key, every, next = 0 }) => every && next <= now && job.id === `repeat:${key}:${next}`),
   },
   expiredWindow: {
     reason:

@@ -15,8 +15,10 @@ import { backlogOf, type Groups } from "./backlog.js";
 import { killMove } from "./killed-move.js";
 import type { MovePlan } from "./move-plan.js";
 
-/** The hours between the runs of a worker in the two weeks after the last move. */
-const laterHours = [0, 1, 1, 1, 1, 1, 2, 3, 5, 5, 10, 30, 30, 120, 120, 5];
+/** The hours after the last move at which a worker comes. */
+const laterHours = [0, 1, 2, 3, 4, 5, 7, 10, 15, 20, 30, 60, 90, 210, 330, 335];
+/** The low 12 bits of a delayed job's score order the jobs within a millisecond. */
+const scoresPerMs = 0x1000;
 
 function labelsOf(jobs: readonly JobView[]): string[] {
   return jobs.map(({ data, name, deferredFailure }) => `${data.n ?? name}${deferredFailure ? " fails" : ""}`).sort();
@@ -131,16 +133,28 @@ class MoveRun {
   async compareFuture(side: Side): Promise<Omit<Difference, "after"> | undefined> {
     const { totals, world } = this.#setting;
     await Promise.all([liftLimits(this.#twin), liftLimits(side)]);
-    for (const hours of laterHours) {
+    for (const hour of await this.#workerHours()) {
       world.clock.tick();
-      await world.clock.pass(hours);
+      await world.clock.pass(hour - world.clock.hourOf(Date.now()));
       const [wanted, saw] = await Promise.all([succeedAll(this.#twin), succeedAll(side)]);
-      const hour = world.clock.hourOf(Date.now());
       const found = firstDifference(labelsOf(wanted), labelsOf(saw));
       if (found) return { where: "runs", wanted: { hour, ran: found.wanted }, saw: { hour, ran: found.saw } };
       totals.laterRuns += wanted.length;
     }
     return this.#compareBacklogs(side);
+  }
+
+  /** The hours of the run at which a worker comes, from now on. */
+  async #workerHours(): Promise<number[]> {
+    const { rules, world } = this.#setting;
+    const twin = await this.#twin.snapshot();
+    const hours = laterHours.map((hour) => world.clock.hourOf(Date.now()) + hour);
+    for (const job of twin.delayed.slice(twin.overdue)) {
+      if (!rules.some((rule) => rule.needsWorkerOnTime?.(job, twin, Date.now()))) continue;
+      const score = await world.client.zscore(`${this.#twin.prefix}:${queueName}:delayed`, job.id);
+      hours.push(world.clock.hourOf(Number(score) / scoresPerMs));
+    }
+    return hours.sort((one, other) => one - other);
   }
 
   async #compareBacklogs(side: Side): Promise<Omit<Difference, "after"> | undefined> {
