@@ -242,6 +242,18 @@ const faults = {
       name === "drain" &&
       queue.waiting.some((job, index, all) => index > 0 && isNextRun(queue, job) && !isNextRun(queue, all[index - 1]!)),
   },
+  earlyFollower: {
+    reason:
+      "Redis releases a follower when any job with its deduplication ID ends, even while the job that it follows runs.",
+    skips({ call: [name, args], queue }) {
+      const jobs = name === "add" ? [args] : name === "addBulk" ? args.jobs : [];
+      return jobs.some(({ opts: { deduplication } }) => {
+        const same = unfinishedJobs(queue).filter(({ deduplicationId }) => deduplicationId === deduplication?.id);
+        const isParked = queue.active.some(({ id }) => id === queue.holders[deduplication?.id ?? ""]);
+        return deduplication?.keepLastIfActive && isParked && same.length > 1;
+      });
+    },
+  },
   followerWithOwnId: {
     reason:
       "Redis does not reserve a follower's jobId. If another job takes it meanwhile, one job ends up in two states.",
