@@ -164,3 +164,17 @@ test("a follower waits for the active job even after its deduplication ID was re
   await until(job.moveToCompleted(1, job.token!, false));
   expect((await worker.next()).name).toBe("follower");
 });
+
+test("removing a job removes its follower, also if a window holds their deduplication ID by then", async () => {
+  const { network, until, replicas, add, namesIn, worker } = await setUp();
+  const deduplication = { id: "ann", keepLastIfActive: true };
+  await add("first", { deduplication });
+  const job = await worker.next();
+  await add("follower", { deduplication });
+  await add("dropped", { deduplication: { id: "ann", ttl: hourMs, extend: true } });
+  await until(job.moveToWait(job.token));
+  await until(job.remove());
+  network.crash(replicas[0].peer);
+  await network.advance(10_000);
+  expect(await namesIn("waiting")).toEqual([]);
+});

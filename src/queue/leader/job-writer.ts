@@ -204,10 +204,10 @@ export class JobWriter {
     const { dedupeKey } = record;
     this.#observer.onRemove(record);
     if (dedupeKey !== "") {
-      if (store.index.byDedupeKey.first(dedupeKey) === job)
+      const hasWindow = store.entries.value<DedupeWindow>("dedupe", dedupeKey, now)?.id === idOf(record);
+      if (hasWindow || store.index.byDedupeKey.first(dedupeKey) === job)
         for (const parked of store.index.parkedByDedupeKey.all(dedupeKey)) this.discard(parked);
-      if (store.entries.value<DedupeWindow>("dedupe", dedupeKey, now)?.id === idOf(record))
-        this.deleteEntry("dedupe", dedupeKey);
+      if (hasWindow) this.deleteEntry("dedupe", dedupeKey);
     }
     this.discard(job);
     if (record.key) this.#observer.onKeyedJobTaken(record);
