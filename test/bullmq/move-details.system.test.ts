@@ -72,3 +72,17 @@ test.runIf(hasServers)("an interval that has missed a time continues at its offs
   await moveQueue(source, target);
   expect((await target.getJobScheduler("report")).next % day).toBe(5 * phase);
 });
+
+test.runIf(hasServers)("a scheduler that is overdue in both queues runs once", async () => {
+  const [source, target] = await Promise.all([open("Redis"), open("Redis")]);
+  const now = Date.now();
+  for (const [queue, days] of [
+    [source, 5],
+    [target, 3],
+  ] as const) {
+    const past = vi.spyOn(Date, "now").mockReturnValue(now - days * day);
+    await queue.upsertJobScheduler("report", { every: day, offset: 1_000 }).finally(() => past.mockRestore());
+  }
+  await moveQueue(source, target);
+  expect(await listed(target)).toHaveLength(1);
+});

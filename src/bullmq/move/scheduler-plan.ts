@@ -90,7 +90,7 @@ export function planOf(source: Scheduler, times: Times, own: Scheduler | undefin
   if (own.next === source.next) return { keepsRun: false, ...(isPending(own.state) && { editsRunAt: own.next }) };
   // A run that starts late stands for all the times that it has missed.
   const isOwed = source.next <= now && !hasStarted(own);
-  if (haveSameTimes(source, own) && own.next > source.next) return { keepsRun: isOwed };
+  if (haveSameTimes(source, own) && own.next > source.next) return { keepsRun: isOwed && own.next > now };
   if (hasEnded(own) || !followsSource(source, own)) return { keepsRun: false };
   const count = countOf(own) + Number(own.state === "active");
   if (count > (own.rule.limit ?? count)) return { keepsRun: false };
