@@ -1,6 +1,7 @@
 /** A connection to the socket of a process, as a {@link Pipe}. */
 import type { Socket } from "node:net";
 import type { Pipe, PipeListener, PipeTaker } from "../../api/data-directory.js";
+import type { Bytes } from "../../api/messages/payload.js";
 import { onBytes } from "../../net/connections/direct-reads.js";
 import { readToEnd } from "../../net/connections/read-to-end.js";
 
@@ -16,6 +17,6 @@ export function pipeOver(socket: Socket, take: PipeTaker): PipeListener {
   readToEnd(socket);
   const listener = take(pipe);
   socket.removeAllListeners("data").once("close", () => listener.onClose());
-  onBytes(socket, (bytes) => listener.onBytes(bytes as Buffer));
+  onBytes(socket, (bytes) => listener.onBytes(bytes as Bytes));
   return listener;
 }

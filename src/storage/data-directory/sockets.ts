@@ -10,6 +10,7 @@ import { closeSync, existsSync, openSync, symlinkSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
 import type { PipeTaker } from "../../api/data-directory.js";
+import type { Bytes } from "../../api/messages/payload.js";
 import { removeIfPossible } from "./layout.js";
 import { pipeOver } from "./socket-pipe.js";
 
@@ -77,7 +78,7 @@ export class ProcessSocket {
   #accept(socket: Socket): void {
     this.#connections.set(socket, "");
     socket.on("error", () => {}).on("close", () => this.#connections.delete(socket));
-    socket.on("data", (bytes: Buffer) => {
+    socket.on("data", (bytes: Bytes) => {
       const { takePipe } = this.#owner;
       // No name begins with a zero byte.
       if (bytes[0] === 0 && this.#connections.get(socket) === "" && takePipe !== undefined) {
