@@ -194,10 +194,12 @@ export class InternalCalls implements ChannelListener {
 
   /**
    * The answer to a claim starts a job, and one read may bring one for each queue. If they were all delivered at once,
-   * their jobs would add up to one long stall. So answers take their turns in the handler queue.
+   * their jobs would add up to one long stall. So an answer that is not alone takes its turn in the handler queue.
    */
   #deliver({ channel, end }: OpenCall, answer: Bytes | undefined): void {
-    this.#schedule.queue.resume(channel.remote!.id, () => end(answer), InternalCalls);
+    const { queue, slices } = this.#schedule;
+    if (!queue.isEmpty || !slices.tryResume(end, answer))
+      queue.resume(channel.remote!.id, () => end(answer), InternalCalls);
   }
 
   #take(call: number): OpenCall | undefined {

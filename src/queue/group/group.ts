@@ -1,7 +1,7 @@
 /** One process's view of a queue's members, and its calls to them. */
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { Presence } from "../../api/maps/shared-maps.js";
-import { json } from "../../api/messages/payload.js";
+import { type Bytes, json } from "../../api/messages/payload.js";
 import type { Peer } from "../../api/peer.js";
 import type { Schedule } from "../../api/scheduling/schedule.js";
 import type { Address } from "../../core/model/address.js";
@@ -44,6 +44,8 @@ const sameServiceHint =
   ". If a storing factory of BullMQ should create or inherit it, give both processes the same name with HEARSAY_SERVICE";
 
 const encodeReply = (reply: Reply): Uint8Array => encodeMessage(reply);
+const decodeAnswer = <Message extends object>(answer: Bytes | undefined): Message | undefined =>
+  answer && decodeMessage<Message>(answer);
 
 /** Gets the requests and the membership changes of a group, for the roles that this process has in it. */
 export interface GroupListener {
@@ -301,8 +303,11 @@ export class Group {
   }
 
   async #ask<Message extends object>(to: Member, request: object): Promise<Message | undefined> {
-    const answer = await this.hooks.ask(to.id, this.#topic, encodeMessage(request), callTimeoutMs);
-    return answer === undefined ? undefined : decodeMessage<Message>(answer);
+    return decodeAnswer(await this.#send(to, request));
+  }
+
+  #send(to: Member, request: object): Promise<Bytes | undefined> {
+    return this.hooks.ask(to.id, this.#topic, encodeMessage(request), callTimeoutMs);
   }
 
   /**
@@ -310,19 +315,17 @@ export class Group {
    * request when it resumes, so the outcome is unknown, as if it had died.
    */
   #askUnlessStalled<Message extends object>(to: Member, request: object): Promise<Message | undefined> {
-    return new Promise((resolve, reject) => {
+    return new Promise((resolve) => {
+      const answering = this.#send(to, request);
       const stopWatching = this.#stallDetector.watchCall(to);
-      const end = (): void => {
+      const end = (answer?: Bytes): void => {
         stopWatching();
         this.#leaderCalls.delete(call);
+        resolve(decodeAnswer(answer));
       };
-      const giveUp = (): void => {
-        end();
-        resolve(undefined);
-      };
-      const call = { leader: to.name, giveUp };
+      const call = { leader: to.name, giveUp: end };
       if (to.name === this.leader?.name) this.#leaderCalls.add(call);
-      void this.#ask<Message>(to, request).then(resolve, reject).finally(end);
+      void answering.then(end);
     });
   }
 
