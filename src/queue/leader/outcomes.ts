@@ -5,6 +5,7 @@ import { type Random, seededRandom } from "../../core/random.js";
 import { repeatedCrashes, warnOfUnheardAttempt } from "../group/unheard-failures.js";
 import { failureEventOf } from "../model/failure-event.js";
 import { addTo, footprintOfText, tierOf } from "../model/footprint.js";
+import { lostResultPrefix } from "../model/job-ending.js";
 import type { StoredJob } from "../model/job-index.js";
 import {
   closedWorkerError,
@@ -169,7 +170,7 @@ export class Outcomes {
     const isKept = store.entries.settings.keepCompleted !== undefined || keepResultMsOf(job.record) !== undefined;
     if (isKept) forgetFailure(this.#writer, job);
     if (isKept && result !== "") this.#writer.annotate(job, "result", result);
-    if (isKept && detail !== undefined) this.#writer.annotate(job, "error", this.storable(detail));
+    if (isKept && detail !== undefined) this.#writer.annotate(job, "error", this.storable(lostResultPrefix + detail));
     const state = isKept ? this.#timed(job, completed(job, now), startedAt) : undefined;
     this.#writer.finish(job, { type: "completed", state, data: result }, now);
     if (isKept) this.#capacity.evictForFinished(job);

@@ -3,7 +3,12 @@
 import type { StoredJob } from "./job-index.js";
 import { failureOf, isFinished, type JobKey, type QueueRecord, resultOf } from "./records.js";
 import { detailIn } from "./trace.js";
-import { isClaimed } from "./transitions.js";
+
+/**
+ * Begins the `error` attribute of a job whose result could not be stored. A completed job may also have the error of a
+ * failed attempt, which a claiming worker or a merge has left there.
+ */
+export const lostResultPrefix = "Result not stored: ";
 
 /** A result with the job's value or error, or a `cancel` if the job was deleted before it finished. */
 export type EndingRecord = Extract<QueueRecord, JobKey & { type: "result" | "key" | "cancel" }>;
@@ -23,8 +28,11 @@ export function endingOf(job: StoredJob): EndingRecord {
     const detail = state.phase === "failed" ? detailIn(attributes?.get("trace")?.value) : undefined;
     return resultOf(state, { outcome: "fatal", error, detail });
   }
-  // A claiming worker leaves the errors of earlier attempts in a completed job.
-  const whyLost = isClaimed(job) ? "" : (attributes?.get("error")?.value ?? "");
-  if (whyLost !== "") return resultOf(state, { outcome: "completed", value: "", detail: whyLost });
-  return resultOf(state, { outcome: "completed", value: attributes?.get("result")?.value ?? "" });
+  const [value = "", text = ""] = [attributes?.get("result")?.value, attributes?.get("error")?.value];
+  const isLost = value === "" && text.startsWith(lostResultPrefix);
+  return resultOf(state, {
+    outcome: "completed",
+    value,
+    detail: isLost ? text.slice(lostResultPrefix.length) : undefined,
+  });
 }

@@ -32,3 +32,32 @@ test("a plan keeps all guarantees, and runs deterministically", async () => {
   expect(first.violations).toEqual([]);
   expect(second.history.lines).toEqual(first.history.lines);
 });
+
+test("a wait gets its result although a merge has left the error of a crashed attempt in the job", async () => {
+  const add = (atMs, slot, waitMs = 0) => ({ atMs, slot, do: "calls", stages: [[{ kind: "add", waitMs }]] });
+  const { violations, history } = await simulateDirectories({
+    randomSeed: 400_130,
+    latencyMaxMs: 2,
+    pipeLatencyMaxMs: 0,
+    seeds: 0,
+    contacts: 3,
+    directories: [150, 150, 30],
+    slots: [
+      { directory: 0, concurrency: 0 },
+      { directory: 1, concurrency: 4, queues: ["mail"] },
+      { directory: 2, concurrency: 0 },
+      { directory: 0, concurrency: 0 },
+    ],
+    waits: true,
+    steps: [
+      add(10_126, 1, 2_000),
+      add(10_999, 2),
+      { atMs: 11_000, slot: 1, do: "partition", others: [0, 2, 3], forMs: 6_136 },
+      add(14_219, 2),
+    ],
+  });
+  expect(violations).toEqual([]);
+  expect(history.lines.flatMap((line) => (line.event === "waited" ? line.code : []))).toEqual(
+    Array(3).fill("resolved"),
+  );
+});
