@@ -2,13 +2,18 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { QueueHandle } from "../../../src/queue/handle.js";
 import { Admission } from "../../../src/queue/leader/admission.js";
-import * as lastCopy from "../../../src/queue/leader/last-copy.js";
+import { areOnlyCrashedLeft } from "../../../src/queue/leader/last-copy.js";
 import type { Plan } from "../../../tools/checker/common/plan.js";
 import { drawQueuePlan } from "../../../tools/checker/queues/draw-plan.js";
 import { simulateQueue } from "../../../tools/checker/queues/simulate.js";
 import { seededRuns } from "../../support/seeded.js";
 
-afterEach(() => void vi.restoreAllMocks());
+vi.mock("../../../src/queue/leader/last-copy.js", { spy: true });
+
+afterEach(() => {
+  vi.restoreAllMocks();
+  vi.mocked(areOnlyCrashedLeft).mockReset();
+});
 
 const calls = (atMs, ...all) => ({ atMs, slot: 0, do: "calls", stages: all.map((call) => [call]) });
 
@@ -79,7 +84,7 @@ test("a loss is excused if the only job that is left crashes the last replica in
 test("it is a violation if a job that has met a crash takes another job with the last replica", async () => {
   const plan = strandedPlan({ kind: "add", delayMs: 60_000 });
   expect(await simulateQueue(plan)).toMatchObject({ violations: [], jobs: { excused: 0 } });
-  vi.spyOn(lastCopy, "areOnlyCrashedLeft").mockReturnValue(true);
+  vi.mocked(areOnlyCrashedLeft).mockReturnValue(true);
   const { violations } = await simulateQueue(plan);
   expect(violations.map(({ promise }) => promise)).toEqual(["no job lost"]);
 });
