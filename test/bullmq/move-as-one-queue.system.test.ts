@@ -118,11 +118,14 @@ describe.runIf(hasServers).each(directions)("from %s to %s", (from, to) => {
       await source.upsertJobScheduler("report", { every: 7 * day }, deleted);
       await runAll(source);
       const next = await nextOf(source);
+      // Simultaneous upserts add two runs on BullMQ's PostgreSQL backend, even without a move. So they take turns.
+      let upserts: Promise<unknown> = Promise.resolve();
       await Promise.all(
         numbers(3).map(async () => {
           const [old, own] = [source.again(), target.again()];
           expect((await moveQueue(old, own)).isComplete).toBe(true);
-          await own.upsertJobScheduler("report", { every: 7 * day }, deleted);
+          upserts = upserts.then(() => own.upsertJobScheduler("report", { every: 7 * day }, deleted));
+          await upserts;
         }),
       );
       expect([await runAll(target), await nextOf(target), await target.count()]).toEqual([[], next, 1]);
