@@ -185,6 +185,15 @@ function searchesOf(history: History): Span[] {
   return spans;
 }
 
+/** The times in which a reset has broken the dials of a starting process, which it repeats at its next check. */
+function brokenJoinsOf({ outages, processes }: History): Span[] {
+  return processes.flatMap(({ spawned, started = spawned }): Span[] =>
+    outages.some(({ at, outage }) => outage.do === "reset" && at >= spawned.at && at <= started.at)
+      ? [[spawned.at, spawned.at + checkIntervalMs]]
+      : [],
+  );
+}
+
 /** The times in which no call needs to succeed, whichever process makes it. */
 export function disruptionsOf(history: History): Span[] {
   return [
@@ -192,6 +201,7 @@ export function disruptionsOf(history: History): Span[] {
     ...growthOf(history),
     ...shortagesOf(history),
     ...searchesOf(history),
+    ...brokenJoinsOf(history),
   ];
 }
 

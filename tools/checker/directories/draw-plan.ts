@@ -52,8 +52,8 @@ function play(draft: Draft, episode: Episode, directory: number, fromMs: number)
 }
 
 /**
- * Closes the short path or the peer's connections of a process, just as a call is on its way or its job starts. No
- * check counts that as an excuse.
+ * Closes the short path or the peer's connections of a process, just as a call is on its way or its job starts.
+ * That excuses nothing but the delay of a join whose dials it breaks.
  */
 function resetSockets(draft: Draft): void {
   const { dice, steps } = draft;
