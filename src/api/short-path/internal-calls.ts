@@ -198,8 +198,8 @@ export class InternalCalls implements ChannelListener {
    */
   #deliver({ channel, end }: OpenCall, answer: Bytes | undefined): void {
     const { queue, slices } = this.#schedule;
-    if (!queue.isEmpty || !slices.tryResume(end, answer))
-      queue.resume(channel.remote!.id, () => end(answer), InternalCalls);
+    const isAlone = this.#calls.size === 0 && queue.isEmpty;
+    if (!isAlone || !slices.tryResume(end, answer)) queue.resume(channel.remote!.id, () => end(answer), InternalCalls);
   }
 
   #take(call: number): OpenCall | undefined {
