@@ -3,7 +3,7 @@
  *
  * Specification: docs/internals/protocol/short-path.md, "Frames".
  */
-import type { Bytes } from "../messages/payload.js";
+import { type Bytes, joined, viewOf } from "../messages/payload.js";
 
 /** The kinds of frames. The index is the code. */
 const kinds = ["hello", "welcome", "request", "answer", "failed", "declined"] as const;
@@ -38,26 +38,33 @@ export const callMax = 2 ** 30;
 /** For a frame without a payload. */
 export const noBytes: Uint8Array = new Uint8Array(0);
 
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+
+const uint16At = (bytes: Uint8Array, at: number): number => (bytes[at]! << 8) | bytes[at + 1]!;
+const uint32At = (bytes: Uint8Array, at: number): number => uint16At(bytes, at) * 0x1_0000 + uint16At(bytes, at + 2);
+
 /** @returns undefined if the frame would exceed {@link frameMaxBytes} */
 export function encodeFrame({ kind, call, text, payload }: Frame): Bytes | undefined {
-  const textBytes = text === "" ? 0 : Buffer.byteLength(text);
-  const length = headBytes + textBytes + payload.length;
+  const textBytes = text === "" ? noBytes : encoder.encode(text);
+  const length = headBytes + textBytes.length + payload.length;
   if (length > frameMaxBytes) return undefined;
-  const bytes = Buffer.allocUnsafe(length);
-  bytes.writeUInt32BE(length, 0);
-  bytes[4] = kinds.indexOf(kind);
-  bytes.writeUInt32BE(call, 5);
-  bytes.writeUInt16BE(textBytes, 9);
-  if (textBytes > 0) bytes.write(text, headBytes);
-  bytes.set(payload, headBytes + textBytes);
+  const head = new DataView(new ArrayBuffer(length));
+  head.setUint32(0, length);
+  head.setUint8(4, kinds.indexOf(kind));
+  head.setUint32(5, call);
+  head.setUint16(9, textBytes.length);
+  const bytes = viewOf(head.buffer, 0, length);
+  bytes.set(textBytes, headBytes);
+  bytes.set(payload, headBytes + textBytes.length);
   return bytes;
 }
 
 /** The length of the frame that begins at `at`. Undefined if its head is malformed. */
 function lengthAt(bytes: Bytes, at: number): number | undefined {
-  const length = bytes.readUInt32BE(at);
+  const length = uint32At(bytes, at);
   const isValid =
-    length <= frameMaxBytes && length >= headBytes + bytes.readUInt16BE(at + 9) && bytes[at + 4]! < kinds.length;
+    length <= frameMaxBytes && length >= headBytes + uint16At(bytes, at + 9) && bytes[at + 4]! < kinds.length;
   return isValid ? length : undefined;
 }
 
@@ -87,7 +94,7 @@ export class FrameReader {
       this.#pieces.push(chunk);
       this.#missingBytes -= chunk.length;
       if (this.#missingBytes > 0) return true;
-      bytes = Buffer.concat(this.#pieces.splice(0));
+      bytes = joined(this.#pieces.splice(0));
     }
     for (let at = 0; at < bytes.length; ) {
       const leftBytes = bytes.length - at;
@@ -99,11 +106,11 @@ export class FrameReader {
         this.#missingBytes = length - leftBytes;
         break;
       }
-      const textEnd = at + headBytes + bytes.readUInt16BE(at + 9);
+      const textEnd = at + headBytes + uint16At(bytes, at + 9);
       this.#take({
         kind: kinds[bytes[at + 4]!]!,
-        call: bytes.readUInt32BE(at + 5),
-        text: textEnd === at + headBytes ? "" : bytes.toString("utf8", at + headBytes, textEnd),
+        call: uint32At(bytes, at + 5),
+        text: textEnd === at + headBytes ? "" : decoder.decode(bytes.subarray(at + headBytes, textEnd)),
         payload: bytes.subarray(textEnd, at + length),
       });
       at += length;

@@ -12,7 +12,7 @@ import type { InboundCall } from "../calls/inbound-call.js";
 import type { Server } from "../calls/server.js";
 import type { DataDirectory } from "../data-directory.js";
 import { writeNote } from "../messages/message-note.js";
-import type { Bytes } from "../messages/payload.js";
+import { type Bytes, copyOf } from "../messages/payload.js";
 import type { Unicast } from "../outbound/unicast.js";
 import type { Schedule } from "../scheduling/schedule.js";
 import { type Channel, type ChannelListener, isSame, type Remote } from "./channel.js";
@@ -116,7 +116,7 @@ export class InternalCalls implements ChannelListener {
   takeDiverted({ origin, epoch, call = 0, payload }: InboundCall): void {
     // The memory of a request is reused.
     if (isSame(this.#calls.get(call)?.channel.remote, { id: origin, epoch }))
-      this.#deliver(this.#take(call)!, Buffer.from(payload));
+      this.#deliver(this.#take(call)!, copyOf(payload));
   }
 
   /** A process has died or left. Must not be called during a core input. */
