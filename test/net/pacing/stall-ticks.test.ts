@@ -10,7 +10,6 @@ afterEach(() => vi.restoreAllMocks());
 async function twoPeers() {
   const { isolatedTimeout } = await vi.importActual<typeof timers>("../../../src/net/platform/async-context.js");
   const due: (() => void)[] = [];
-  let nowMs = Math.ceil(performance.now());
   vi.mocked(timers.isolatedTimeout).mockImplementation((callback, delayMs) => {
     if (callback.name !== "#tick" || delayMs !== 50) return isolatedTimeout(callback, delayMs);
     due.push(callback);
@@ -20,6 +19,8 @@ async function twoPeers() {
   let received = 0;
   receiver.answer("call", () => "");
   await receiver.listen("t", () => void received++).ready();
+  // Read only now: a clock that went back by the time of the setup would hold up the peers' timers for good.
+  let nowMs = Math.ceil(performance.now());
   const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
   /** Fires the timers until they stop. @returns how often they have fired */
   const countTicks = (): number => {
