@@ -3,11 +3,13 @@
  * so others can check it without knowing the peer.
  */
 import { createPublicKey, type KeyObject, sign, verify } from "node:crypto";
+import { lruSet } from "../../core/collections/lru.js";
 import type { PeerId } from "../../core/model/identity.js";
 import { proofBytes } from "../../core/model/record.js";
 import type { Signatures, Verdict } from "../../core/model/signatures.js";
 import { sealedBatch } from "../../wire/native/batch.js";
 import { signedPartOf, withProof } from "../../wire/native/signed.js";
+import { now } from "../platform/clock.js";
 import { type Identity, idOfKeyBytes } from "./keys.js";
 
 const keyBytes = 32;
@@ -15,6 +17,12 @@ const keyBytes = 32;
 /** Limit of cached keys. Creating a key object takes longer than checking a signature. */
 const keysMax = 1_024;
 const keys = new Map<string, { readonly id: PeerId; readonly key: KeyObject }>();
+/**
+ * Each deployment brings new keys, and those of the replaced peers would stay for months. So a new key clears a cache
+ * that is older than this. The keys that are still in use come back with their next signature.
+ */
+const keysMaxAgeMs = 3_600_000;
+let keysClearedAt = Number.NEGATIVE_INFINITY;
 
 /** The public key, followed by the signature on these bytes. @param proof - where to write them */
 export function proofOf(
@@ -59,14 +67,19 @@ function knownKey(bytes: Buffer): { readonly id: PeerId; readonly key: KeyObject
   try {
     const key = createPublicKey({ key: { kty: "OKP", crv: "Ed25519", x }, format: "jwk" });
     const known = { id, key };
-    const [oldest] = keys.keys();
-    if (keys.size >= keysMax) keys.delete(oldest!);
-    keys.set(x, known);
+    clearOldKeys();
+    lruSet(keys, x, known, keysMax);
     return known;
   } catch {
     // Half of all numbers are not points of the curve. Deno notices that here, and Node.js when it checks a signature.
     return undefined;
   }
+}
+
+function clearOldKeys(): void {
+  if (now() - keysClearedAt < keysMaxAgeMs) return;
+  keys.clear();
+  keysClearedAt = now();
 }
 
 /**
