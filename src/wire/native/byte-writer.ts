@@ -5,15 +5,12 @@
  * next frames use the rest of the same block, because a new block for each write costs more than the frames in it.
  */
 import { type PeerId, peerIdBytes } from "../../core/model/identity.js";
+import { bytesOfId } from "./id-bytes.js";
 
 const encoder = new TextEncoder();
 const minBlockBytes = 512;
 const maxBlockBytes = 16_384;
 const shortTextMax = 64;
-
-/** The bytes of recently written ids. Each deployment brings new ones, so the cache is cleared at about 130 kB. */
-const idBytes = new Map<PeerId, Uint8Array>();
-const idBytesMax = 512;
 
 /** Size of a frame's header: four bytes for the length of the body, and one for its type. */
 export const frameHeadBytes = 5;
@@ -132,7 +129,7 @@ export class ByteWriter {
 
   peerId(id: PeerId): void {
     if (this.#at + peerIdBytes > this.#block.length) this.#nextBlock(peerIdBytes);
-    this.#block.set(idBytes.get(id) ?? parsedId(id), this.#at);
+    this.#block.set(bytesOfId(id), this.#at);
     this.#at += peerIdBytes;
   }
 
@@ -183,19 +180,6 @@ export class ByteWriter {
 
 function outOfRange(value: number, most: number): RangeError {
   return new RangeError(`${value} is not within 0–${most}`);
-}
-
-function parsedId(id: PeerId): Uint8Array {
-  const bytes = new Uint8Array(peerIdBytes);
-  for (let i = 0; i < peerIdBytes; i++)
-    bytes[i] = (hexValue(id.charCodeAt(2 * i)) << 4) | hexValue(id.charCodeAt(2 * i + 1));
-  if (idBytes.size >= idBytesMax) idBytes.clear();
-  idBytes.set(id, bytes);
-  return bytes;
-}
-
-function hexValue(code: number): number {
-  return code < 58 ? code - 48 : code - 87;
 }
 
 /** Writes a number like {@link ByteWriter.varint}, without checks. @returns the index after it */
