@@ -50,7 +50,7 @@ export class Service {
   }
 }
 
-/** Declares the tests in which processes fail or restart during `count` calls. */
+/** Declares the tests in which processes fail or restart during at least `count` calls. */
 export function testFaultsDuringCalls(count: number): void {
   test("in a rolling restart of three replicas with drain, no request fails, and none runs twice", async () => {
     const caller = await Service.start();
@@ -59,17 +59,20 @@ export function testFaultsDuringCalls(count: number): void {
     const errors: string[] = [];
     for (const [step, old] of [...replicas].entries()) {
       const before = old.runs.length;
-      const [first, end] = [step, step + 1].map((third) => Math.round((third * count) / 3));
-      const calls = caller.order<string[]>("call", "request", first, end, 16);
+      // A replica whose first probe was slow counts as distant, and gets no requests until a later one is faster. A fixed
+      // number of requests could be over by then, so they go on until the replica has been replaced.
+      await caller.order("beginRequests", 16);
       await until(() => old.runs.length > before + 100, "requests at the old replica");
       await old.order("drain");
       await old.end();
       replicas.push(await Service.start(caller, "answer"));
-      errors.push(...(await calls));
+      errors.push(...(await caller.order<string[]>("endRequests", ((step + 1) * count) / 3)));
     }
     await Promise.all(replicas.slice(3).map((replica) => replica.end()));
     expect(errors).toEqual([]);
-    expect(replicas.flatMap(({ runs }) => runs).sort((a, b) => a - b)).toEqual([...Array(count).keys()]);
+    const made = await caller.order<number>("callsMade");
+    expect(made).toBeGreaterThanOrEqual(count);
+    expect(replicas.flatMap(({ runs }) => runs).sort((a, b) => a - b)).toEqual([...Array(made).keys()]);
   });
 
   test("of four workers one is killed and one frozen: all jobs finish, and only theirs run again", async () => {
@@ -77,7 +80,7 @@ export function testFaultsDuringCalls(count: number): void {
     const workers = await Promise.all([0, 1, 2, 3].map(() => Service.start(dispatcher, "work")));
     const [killed, frozen, ...healthy] = workers as [Service, Service, ...Service[]];
     await dispatcher.order("ready", 5);
-    const jobs = dispatcher.order<string[]>("call", "dispatch", 0, count, count);
+    const jobs = dispatcher.order<string[]>("call", "dispatch", count, count);
     await until(() => killed.runs.length > count / 50, "jobs at the first worker");
     await killed.end();
     await until(() => frozen.runs.length > count / 20, "jobs at the second worker");
