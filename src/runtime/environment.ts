@@ -15,6 +15,7 @@ import {
   parseWireAddress,
 } from "../core/model/address.js";
 import { maxPauseLimitMs } from "../core/model/reserved-tags.js";
+import { warnOnce } from "../net/platform/process-warning.js";
 import { readVariable } from "../net/platform/read-variable.js";
 import { quotedUnlessKey } from "../net/security/key-text.js";
 import { warnOfQuotes } from "../net/security/quotes.js";
@@ -62,11 +63,21 @@ export const environment = {
     warnOfQuotes(readVariable("HEARSAY_DATA_DIR") ?? "", "HEARSAY_DATA_DIR");
     return variable("HEARSAY_DATA_DIR", (text) => text, "the path of a directory");
   },
-  /** `HEARSAY_SERVICE`: the service's name. */
+  /**
+   * `HEARSAY_SERVICE`: the service's name. Before release 0.9, an application could use this variable for anything, so a
+   * value that is not a name only warns. The value is not printed, because it may be a credential.
+   */
   get service(): string | undefined {
-    warnOfQuotes(readVariable("HEARSAY_SERVICE") ?? "", "HEARSAY_SERVICE");
-    const read = (text: string) => (isServiceName(text) ? text : undefined);
-    return variable("HEARSAY_SERVICE", read, `a name of at most ${maxServiceBytes} bytes`);
+    const text = readVariable("HEARSAY_SERVICE")?.trim() ?? "";
+    if (isServiceName(text)) {
+      warnOfQuotes(text, "HEARSAY_SERVICE");
+      return text;
+    }
+    if (text !== "")
+      warnOnce(
+        `the variable HEARSAY_SERVICE is ignored, because a service's name has at most ${maxServiceBytes} bytes`,
+      );
+    return undefined;
   },
   /** `HEARSAY_MAX_PAUSE_MS`: a number of milliseconds. */
   get maxPauseMs(): number | undefined {

@@ -1,7 +1,7 @@
 /** The option `service`: what a data directory records, and what its replicas announce. */
 import { existsSync, mkdirSync, readdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, describe, expect, test, vi } from "vitest";
+import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { createPeer, createTestNetwork, type Peer } from "../../src/index.js";
 import { memberOf, queuePrefix } from "../../src/queue/group/members.js";
 import { openQueue } from "../../src/queue/index.js";
@@ -36,6 +36,18 @@ describe("a real data directory", () => {
     const second = await start({ dataDir });
     await (await openQueue(second, "mail")).add("bob");
     expect([first.service, second.service, announced(second)]).toEqual(["billing", "billing", before]);
+  });
+
+  test("starts without a name if the application uses the variable for something else", async () => {
+    const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+    onTestFinished(() => warn.mockRestore());
+    vi.stubEnv("HEARSAY_SERVICE", JSON.stringify({ token: "x".repeat(300) }));
+    const peer = await start({ dataDir: tempFolder() });
+    await (await openQueue(peer, "mail")).add("ann");
+    expect([peer.service, announced(peer)[0]!.services]).toEqual([undefined, undefined]);
+    expect(warn.mock.calls.map(([message]) => message)).toEqual([
+      "the variable HEARSAY_SERVICE is ignored, because a service's name has at most 255 bytes",
+    ]);
   });
 
   test("announces the name of a process that starts after the holder", async () => {
