@@ -32,11 +32,11 @@ import { recoverKey } from "./recover-queue.js";
 import type { ReplicaHold } from "./replica-slot.js";
 import { checkedScheduleName, checkedSettings, timingOf } from "./stored-options.js";
 import type {
+  AddDefaults,
   AddOptions,
   FailedJob,
   FailedOptions,
   JobChanges,
-  JobDefaults,
   JobHandler,
   JobInfo,
   JobListState,
@@ -81,7 +81,7 @@ export class QueueHandle<Value, Result = unknown> implements Queue<Value, Result
   readonly name: string;
   readonly #endpoint: Endpoint;
   readonly #hold: ReplicaHold | undefined;
-  readonly #defaults: JobDefaults | undefined;
+  readonly #defaults: AddDefaults | undefined;
   readonly #onClose: () => void;
   readonly #stopListeners = new Set<() => void>();
   readonly #declared: DeclaredSchedules;
@@ -92,7 +92,7 @@ export class QueueHandle<Value, Result = unknown> implements Queue<Value, Result
   constructor(
     endpoint: Endpoint,
     hold: ReplicaHold | undefined,
-    defaults: JobDefaults | undefined,
+    defaults: AddDefaults | undefined,
     onClose: () => void,
   ) {
     this.#onClose = onClose;

@@ -8,6 +8,7 @@ export { localQueues } from "./local-queues.js";
 export { listQueues } from "./open-queue.js";
 export { recoverQueue } from "./recover-queue.js";
 export type {
+  AddDefaults,
   AddOptions,
   EvictedJobs,
   FailedJob,

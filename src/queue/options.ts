@@ -13,7 +13,7 @@ import type { Standing } from "./group/members.js";
 import type { Deletion } from "./model/deletion.js";
 import { contentBytes, defaultBackoff, durationMaxMs, type JobRecord, type JobSettings } from "./model/records.js";
 import { asBuffer } from "./protocol/codec.js";
-import type { AddOptions, JobDefaults, JobListState, QueueCallOptions, QueueOptions, QueueStorage } from "./types.js";
+import type { AddDefaults, AddOptions, JobListState, QueueCallOptions, QueueOptions, QueueStorage } from "./types.js";
 
 const nameMaxBytes = 200;
 const keyMaxBytes = 1_024;
@@ -108,7 +108,7 @@ export const optionsOf = {
   } satisfies OptionNames<QueueOptions>,
   call: { waitMs: true, signal: true } satisfies OptionNames<QueueCallOptions>,
   job: jobOptions,
-  defaults: { ...jobOptions, delayMs: true } satisfies OptionNames<JobDefaults>,
+  defaults: { ...jobOptions, delayMs: true } satisfies OptionNames<AddDefaults>,
   add: {
     delayMs: true,
     key: true,
@@ -245,7 +245,7 @@ export function payloadOfData(data: unknown): Uint8Array | string {
 }
 
 /** Checks the option `defaults` as if it were passed to `add`. @returns a copy */
-export function defaultsOf({ defaults }: QueueOptions): JobDefaults | undefined {
+export function defaultsOf({ defaults }: QueueOptions): AddDefaults | undefined {
   if (defaults === undefined) return undefined;
   checkNames(defaults, optionsOf.defaults);
   jobOf("", "", defaults, Number.POSITIVE_INFINITY);
@@ -256,7 +256,7 @@ export function defaultsOf({ defaults }: QueueOptions): JobDefaults | undefined 
  * Fills in the defaults of a job, also for options that are set to undefined. Headers are merged, because interceptors
  * add their own.
  */
-export function withDefaults(options: AddOptions, defaults: JobDefaults | undefined): AddOptions {
+export function withDefaults(options: AddOptions, defaults: AddDefaults | undefined): AddOptions {
   if (defaults === undefined) return options;
   const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
   return {

@@ -28,11 +28,20 @@ export interface QueueOptions {
    */
   readonly maxBytes?: number | undefined;
   /** Default options for the jobs that this handle adds or schedules. */
-  readonly defaults?: JobDefaults | undefined;
+  readonly defaults?: AddDefaults | undefined;
 }
 
 /** The options of `add` that can have a default. */
-export type JobDefaults = Omit<AddOptions, "key" | "replace" | "dedupeKey" | keyof QueueCallOptions>;
+export type AddDefaults = Omit<AddOptions, "key" | "replace" | "dedupeKey" | keyof QueueCallOptions>;
+
+/**
+ * {@link AddDefaults} without `keepResultMs`. Programs list all of these in a `Required<JobDefaults>`, so this type never
+ * gains a member.
+ */
+export type JobDefaults = Pick<
+  AddOptions,
+  "attempts" | "backoff" | "delayMs" | "headers" | "maxCrashes" | "priority" | "timeoutMs"
+>;
 
 /** Options of every call that needs the queue's leader. */
 export interface QueueCallOptions {
@@ -222,7 +231,7 @@ export interface QueueSettings {
 export type QueueSettingsChanges = { readonly [Name in keyof QueueSettings]?: QueueSettings[Name] | null | undefined };
 
 /** Options of {@link Queue.schedule}. It needs either `everyMs` or `cron`. */
-export interface ScheduleOptions extends QueueCallOptions, Omit<JobDefaults, "delayMs"> {
+export interface ScheduleOptions extends QueueCallOptions, Omit<AddDefaults, "delayMs"> {
   /** The interval between runs, in milliseconds. The first run is due after one interval. */
   readonly everyMs?: number | undefined;
   /** Five cron fields, optionally with the seconds before them and then the year after them, or a name such as `@daily`. */

@@ -1,6 +1,7 @@
 /** Typed queues. It is only compiled. Each line after `@ts-expect-error` is a mistake that the compiler must find. */
 import { type BackoffOptions, createPeer, json } from "hearsay";
 import {
+  type AddDefaults,
   type Job,
   type JobInfo,
   openQueue,
@@ -39,6 +40,9 @@ resize.work(async (job: QueueJob<{ path: string }>) => ({ width: job.data.path.l
 resize.work((job) => json({ width: job.data.path.length }));
 const id = await resize.addJson({ path: "a.png" }, { keepResultMs: 60_000 });
 (await resize.waitFor(id, { signal: AbortSignal.timeout(1) })).width satisfies number;
+const defaults: AddDefaults = { attempts: 3, keepResultMs: 60_000 };
+await openQueue(await createPeer(), "kept", { defaults });
+await openQueue(await createPeer(), "kept", { defaults: { keepResultMs: 60_000 } });
 (await resize.get(id))?.result?.width satisfies number | undefined;
 (await resize.get(id))?.data.path satisfies string | undefined;
 for await (const job of resize.list("completed")) [job.data.path, job.result?.width];

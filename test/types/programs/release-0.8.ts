@@ -12,6 +12,7 @@ import {
 } from "hearsay/bullmq";
 import { registerBackend } from "hearsay/bullmq/register";
 import {
+  type JobDefaults,
   openQueue,
   type RecoveryOptions,
   type RecoveryResult,
@@ -31,6 +32,22 @@ export const limitedBy: "container" | "heap" | undefined = status.limitedBy;
 export const ownUsage: number | undefined = status.ownUsage;
 export const damaged: (readonly string[] | undefined)[] = status.replicas.map(({ damagedFiles }) => damagedFiles);
 export const durationMs: number | undefined = (await queue.get("welcome"))?.durationMs;
+
+// A table of all defaults.
+const defaults: Required<JobDefaults> = {
+  attempts: 3,
+  backoff: {},
+  delayMs: 0,
+  headers: {},
+  maxCrashes: 2,
+  priority: 0,
+  timeoutMs: 1_000,
+};
+export const defaultNames: Record<keyof JobDefaults, unknown> = { ...defaults } as Record<
+  "attempts" | "backoff" | "delayMs" | "headers" | "maxCrashes" | "priority" | "timeoutMs",
+  unknown
+>;
+await (await openQueue(peer, "news", { defaults })).add("hello", defaults);
 
 const recovery: RecoveryOptions = { copies: 1, waitMs: 1_000, signal: AbortSignal.timeout(2_000) };
 export const recovered: RecoveryResult[] = [await recoverQueue(queue), await recoverQueue(queue, recovery)];
