@@ -170,6 +170,7 @@ async function answerOf(
   const query = validated(route.query, queryOf(context));
   if (route.path === "/api/v1/openapi.json") return context.json(describe());
   if (route.answer === "text/plain") {
+    await services.subject.settleReadiness?.();
     const metrics = await services.metrics();
     return context.body(await metrics.text(), 200, { "Content-Type": metrics.contentType });
   }

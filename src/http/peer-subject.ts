@@ -38,8 +38,13 @@ export function peerSubject(
     const reasons = [...notInNetwork(peer, watch), ...notStarted()];
     return reasons.length > 0 ? reasons : seats.notReady();
   };
-  // The wait for a seat begins now if it can, so that a scrape need not begin it.
-  notReady();
+  // The wait for a seat begins as soon as it can. If a probe or a scrape began it, that one would find the peer unready.
+  const begin = (): void => {
+    notReady();
+    if (seats.hasBegun) for (const stop of stops) stop();
+  };
+  const stops = (["joined", "join"] as const).map((type) => watch.events.on(type, begin));
+  begin();
   return {
     kind: "peer",
     customMetrics,

@@ -27,6 +27,10 @@ export class SeatReadiness {
     this.#peer = peer;
   }
 
+  get hasBegun(): boolean {
+    return this.#isOver || this.#waiting !== undefined;
+  }
+
   /** The first call begins the wait, so make it when the peer has found its network. */
   notReady(): string[] {
     if (this.#isOver) return [];

@@ -3,7 +3,9 @@ import { Counter, Registry } from "prom-client";
 import { describe, expect, test } from "vitest";
 import { registerMetrics, serveAdmin } from "../../src/admin/index.js";
 import { countersSchema } from "../../src/http/schemas.js";
+import { SeatReadiness } from "../../src/http/seat-readiness.js";
 import { addMetrics, type CustomMetric, createPeer, createTestNetwork, ListenError } from "../../src/index.js";
+import { createSecret } from "../../src/net/security/secret.js";
 import { openQueue } from "../../src/queue/index.js";
 import { TestAuthority } from "../net/security/test-authority.js";
 import { linkedPeers, startTestPeer } from "../support/api/loopback.js";
@@ -34,6 +36,17 @@ describe("serveAdmin", () => {
     await expect.poll(() => peer.isAlone).toBe(true);
     expect((await get(url, "readyz")).status).toBe(200);
     expect(await (await get(url, "metrics")).text()).toMatch(/^process_resident_memory_bytes \d+$/m);
+  });
+
+  test("a data directory that finds its network later is ready at the first scrape", async () => {
+    const [unused] = await freePorts(1);
+    const options = { listen: { host: "127.0.0.1" }, secret: createSecret() };
+    const peer = await startTestPeer({ ...options, dataDir: tempFolder(), peers: [`127.0.0.1:${unused}`] });
+    const registry = new Registry();
+    registerMetrics(peer, registry);
+    await startTestPeer({ ...options, dataDir: tempFolder(), peers: [peer.address] });
+    await until(() => SeatReadiness.of(peer).hasBegun, "the wait for a seat has begun");
+    expect(await registry.metrics()).toContain("\nhearsay_ready 1\n");
   });
 
   test("closes with its peer, and can be closed earlier", async () => {

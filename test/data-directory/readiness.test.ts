@@ -81,6 +81,35 @@ test("the first machine of a cold start is ready without the others", async () =
   expect(await readyAfterMs(start("b"))).toBeLessThan(2_000);
 });
 
+test("the first machine is ready as soon as the second has joined it, if there is no queue", async () => {
+  await using network = await createTestNetwork({ dataDir: ["a", "b"], peers: 1 });
+  const [first] = network.peers as [Peer];
+  await network.advance(20_000);
+  network.addPeer({ dataDir: "b" });
+  await network.until(first.ready());
+  SeatReadiness.of(first).notReady();
+  await network.advance(1);
+  expect(SeatReadiness.of(first).notReady()).toEqual([]);
+});
+
+test.each([2, 3])("%d machines start again in order, each once the last is ready, beside a client", async (size) => {
+  const names = ["a", "b", "c"].slice(0, size);
+  await using network = await createTestNetwork({ dataDir: names });
+  const machines = [...network.peers];
+  const peers = [...machines, network.addPeer()];
+  for (const peer of peers) peer.on("queue-trouble", () => {});
+  const queues = await network.until(Promise.all(peers.map((peer) => openQueue(peer, "mail"))));
+  await network.until(queues.at(-1)!.add("ann"));
+  for (const peer of machines) network.crash(peer);
+  await network.advance(40_000);
+  for (const dataDir of names) {
+    const peer = network.addPeer({ dataDir });
+    await network.until(peer.ready());
+    await network.until(() => SeatReadiness.of(peer).notReady().length === 0, { limitMs: 2_000 });
+  }
+  expect(await network.until(queues.at(-1)!.counts())).toMatchObject({ waiting: 1 });
+});
+
 test("a queue that gets stuck while it fills the directory is not awaited", async () => {
   const { network, a, b, c, isReady, readyAfterMs, start } = await fleet();
   await network.until(c.drain());

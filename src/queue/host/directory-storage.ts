@@ -208,13 +208,19 @@ export class DirectoryStorage implements StoragePolicy {
     const { changes } = this.#holder;
     await changes.until(() => requests.isReady, requestsMaxMs);
     // The initial sync ends when a peer finds itself alone, so nothing tells a late joiner when it has all requests.
-    if (this.#wasAlone && !peer.isAlone) await changes.until(() => others().length > 0, lateRequestsMaxMs);
+    // The first machine of a cold start was alone too, but it replaces none, and has missed nothing.
+    if (this.#wasAlone && this.#hasOlderPeer()) await changes.until(() => others().length > 0, lateRequestsMaxMs);
     // More requests may arrive meanwhile, but an application may also never stop creating queues.
     for (let pass = 0; pass < 2 && !changes.isEnded; pass++) {
       const queues = others();
       for (const queue of queues) awaited.add(queue);
       await Promise.all(queues.map((queue) => awaitSeat(peer, hooks, queue, directory)));
     }
+  }
+
+  #hasOlderPeer(): boolean {
+    const { epoch } = this.#hooks.peer(this.#peer.id)!;
+    return this.#peer.peers({ where: { status: "alive" } }).some((one) => (one.epoch ?? epoch) < epoch);
   }
 
   /** Whether the directory has a file for a queue, even if no process has it open now. */
