@@ -185,13 +185,16 @@ function searchesOf(history: History): Span[] {
   return spans;
 }
 
-/** The times in which a reset has broken the dials of a starting process, which it repeats at its next check. */
-function brokenJoinsOf({ outages, processes }: History): Span[] {
-  return processes.flatMap(({ spawned, started = spawned }): Span[] =>
-    outages.some(({ at, outage }) => outage.do === "reset" && at >= spawned.at && at <= started.at)
-      ? [[spawned.at, spawned.at + checkIntervalMs]]
-      : [],
-  );
+/**
+ * The times in which a reset has broken the dials of a starting process to the others of its directory, which it repeats
+ * at its next check.
+ */
+function brokenJoinsOf({ outages, processes, plan }: History): Span[] {
+  return processes.flatMap(({ slot, spawned, started = spawned }): Span[] => {
+    const resets = outages.filter(({ at, outage }) => outage.do === "reset" && at >= spawned.at && at <= started.at);
+    const isBroken = resets.some(({ outage }) => directoryOf(plan.slots[outage.slot]!) === directoryOf(slot));
+    return isBroken ? [[spawned.at, spawned.at + checkIntervalMs]] : [];
+  });
 }
 
 /** The times in which no call needs to succeed, whichever process makes it. */
