@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { AnswerError, type HearsayError, json, type Peer } from "../../src/index.js";
-import type { Queue } from "../../src/queue/index.js";
+import type { AddOptions, Queue } from "../../src/queue/index.js";
 import { hooksOf, listed, numbers, queueWorld, sleep, TestDisk } from "./world.js";
 
 const kept = { keepResultMs: 600_000 };
@@ -198,14 +198,19 @@ test.each(["crash", "drain"] as const)("a wait outlasts a %s of the leader and o
   expect(network.now - now).toBeLessThan(5_000);
 });
 
-test("a result is kept if the leader fails before any follower has the job", async () => {
-  const world = await service(() => "done");
+test.each([
+  ["keepResultMs", kept, {}],
+  ["keepCompleted", {}, { keepCompleted: { count: 10 } }],
+])("a result is kept by %s if the leader fails before any follower has the job", async (_name, options, settings) => {
+  const handler = vi.fn(() => "done");
+  const world = await service(handler);
   const { client, replicas, worker, until, network } = world;
   const third = await world.replica();
+  await until(client.configure(settings));
   await network.advance(2_000);
   await until(client.counts());
   network.partition([replicas[0].peer, worker.peer, network.peers[0]!], [replicas[1].peer, third.peer]);
-  const result = client.add("a", kept).then((id) => client.waitFor(id));
+  const result = client.add("a", options).then((id) => client.waitFor(id));
   await network.advance(50);
   network.crash(replicas[0].peer);
   network.heal();
@@ -213,7 +218,73 @@ test("a result is kept if the leader fails before any follower has the job", asy
   network.partition([network.peers[0]!], [replicas[1].peer, third.peer, worker.peer]);
   await network.advance(10_000);
   network.heal();
-  expect(await until(result)).toBe("done");
+  expect([await until(result), handler.mock.calls.length]).toEqual(["done", 1]);
+});
+
+/** The only replica crashes while a worker has a job, and an empty one takes over. */
+async function replaced(runMs: number, crashAfterMs: number, addOptions: AddOptions = kept) {
+  const world = await queueWorld();
+  const { client, replica, network } = world;
+  const options = { copies: 1, file: new TestDisk() };
+  const first = await replica(options);
+  const worker = await world.start();
+  const handler = vi.fn(() => sleep(worker.peer, runMs).then(() => "done"));
+  worker.queue.work(handler);
+  const id = await network.until(client.add("a", addOptions));
+  await network.advance(crashAfterMs);
+  const replace = async () => {
+    network.crash(first.peer);
+    await replica({ copies: 1 });
+    await network.until(client.counts());
+  };
+  return { ...world, id, handler, replace, restart: () => replica(options) };
+}
+
+test.each([
+  ["has just finished", 0],
+  ["still runs", 20_000],
+])("a leader that lacks a job which %s keeps its result, before and after a merge", async (_name, runMs) => {
+  const { client, network, id, handler, replace, restart } = await replaced(runMs, 100);
+  await replace();
+  await network.advance(30_000);
+  const look = async () => [await client.waitFor(id), (await client.get(id))?.text()];
+  expect(await network.until(look())).toEqual(["done", "a"]);
+  await restart();
+  await network.advance(30_000);
+  expect(await network.until(look())).toEqual(["done", "a"]);
+  expect(handler).toHaveBeenCalledOnce();
+});
+
+test("a leader that lacks a job leaves its key with the job that has it there", async () => {
+  const { client, network, replace, doubtful } = await replaced(20_000, 100, { ...kept, key: "one" });
+  await replace();
+  await network.until(client.add("b", { key: "one", delayMs: 600_000 }));
+  await network.advance(30_000);
+  expect([(await network.until(client.get({ key: "one" })))?.text(), await doubtful()]).toEqual(["b", []]);
+  expect(await network.until(client.count("completed"))).toBe(0);
+});
+
+test("an idle worker does not bring back a kept job that has been removed", async () => {
+  const { client, network, id, replace } = await replaced(0, 2_000);
+  expect(await network.until(client.remove(id))).toBe(true);
+  await replace();
+  await network.advance(30_000);
+  expect(await network.until(client.get(id))).toBeUndefined();
+});
+
+test("a job that outlasts its removal does not come back once the queue has forgotten it", async () => {
+  const { client, replica, start, network } = await queueWorld();
+  const options = { copies: 1, file: new TestDisk() };
+  const [first, worker] = [await replica(options), await start()];
+  worker.queue.work(() => sleep(worker.peer, 60_000));
+  const id = await network.until(first.queue.add("a", kept));
+  await network.advance(100);
+  await network.until(client.remove(id).then(() => first.peer.close()));
+  await replica(options, 2 * 86_400_000);
+  // Completion records expire when a job is added.
+  await network.until(client.add("b", { delayMs: 600_000 }));
+  await network.advance(90_000);
+  expect(await network.until(client.get(id))).toBeUndefined();
 });
 
 test("a result and a detail survive a restart of the only replica, and so does a wait", async () => {

@@ -245,12 +245,8 @@ export class Leader implements Term {
         this.#events.greeted(request.member);
         this.changed();
         return { ok: true };
-      case "report": {
-        const link = this.#scheduler.links.get(request.member);
-        if (!link?.isReconciled || link.session !== request.session) return refusal;
-        link.takeResults(request.records);
-        return { ok: true };
-      }
+      case "report":
+        return this.#scheduler.links.get(request.member)?.takeReport(request) ? { ok: true } : refusal;
       default:
         return refusal;
     }

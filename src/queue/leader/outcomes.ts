@@ -11,9 +11,11 @@ import {
   closedWorkerError,
   idOf,
   isDoubtful,
+  type JobRecord,
   keepResultMsOf,
   nameOf,
   type Outcome,
+  type ResultRecord,
   type StateExtension,
   type StateRecord,
 } from "../model/records.js";
@@ -51,6 +53,8 @@ const shortErrorCharacters = 64;
 /** Durations are stored while the queue, with its history, takes at most this share of its capacity. */
 const timedShare = 0.25;
 
+type Completion = Extract<Outcome, { outcome: "completed" }>;
+
 /** Completes, fails or hands back jobs according to the results that workers report. */
 export class Outcomes {
   readonly #writer: JobWriter;
@@ -65,14 +69,14 @@ export class Outcomes {
     this.#random = seededRandom(Number.parseInt(group.self.slice(0, 8), 16) ^ copy.now);
   }
 
-  readonly apply: ResultListener = (result, worker, isExpected, startedAt) => {
+  readonly apply: ResultListener = (result, worker, isExpected, startedAt, record) => {
     const { term } = this.#writer;
     const job = term.copy.store.get(result);
     const isOver = result.version <= (job?.state?.extension?.endedVersion ?? 0);
     if (job?.state?.phase === "completed" || (isOver && workerOf(job!) !== worker)) return;
     if (result.outcome === "completed") {
       if (job !== undefined) this.#complete(job, result, startedAt);
-      else if (!term.copy.store.knows(result)) term.write(done(result, term.copy.now));
+      else if (!term.copy.store.knows(result)) this.#completeUnknown(result, worker, record);
       return;
     }
     if (job === undefined || isDoubtful(job.state) || (isOver && !isExpected)) return;
@@ -161,19 +165,49 @@ export class Outcomes {
     return this.#stalled.splice(0);
   }
 
-  #complete(
-    job: StoredJob,
-    { value: result, detail }: Extract<Outcome, { outcome: "completed" }>,
-    startedAt: number | undefined,
-  ): void {
-    const { store, now } = this.#writer.term.copy;
-    const isKept = store.entries.settings.keepCompleted !== undefined || keepResultMsOf(job.record) !== undefined;
-    if (isKept) forgetFailure(this.#writer, job);
-    if (isKept && result !== "") this.#writer.annotate(job, "result", result);
-    if (isKept && detail !== undefined) this.#writer.annotate(job, "error", this.storable(lostResultPrefix + detail));
+  #complete(job: StoredJob, result: Completion, startedAt: number | undefined): void {
+    const { now } = this.#writer.term.copy;
+    const isKept = this.#keeps(job.record);
+    if (isKept) this.#storeResult(job, result);
     const state = isKept ? this.#timed(job, completed(job, now), startedAt) : undefined;
-    this.#writer.finish(job, { type: "completed", state, data: result }, now);
+    this.#writer.finish(job, { type: "completed", state, data: result.value }, now);
     if (isKept) this.#capacity.evictForFinished(job);
+  }
+
+  /**
+   * Completes a job that this leader lacks, so that neither a resend nor another replica's copy makes it run again.
+   *
+   * A completion record would also delete the result from that copy. So a job that is to be kept is stored from the
+   * worker's record, unless it may have been deleted and forgotten, or its key is taken. It gets no event, because
+   * the leader that had the job may have logged one.
+   */
+  #completeUnknown(result: ResultRecord & Completion, worker: string, record: JobRecord | undefined): void {
+    const { term } = this.#writer;
+    const { store, now } = term.copy;
+    const isKept = record !== undefined && this.#keeps(record) && record.addedAt > store.horizon;
+    if (!isKept || (record.key && store.find(record.key, "key"))) {
+      term.write(done(result, now));
+      return;
+    }
+    term.atomically(() => {
+      if (!term.write(record)) return;
+      const job = store.get(record)!;
+      this.#writer.change(adopted(job, worker, result));
+      this.#storeResult(job, result);
+      this.#writer.change(completed(job, now));
+      this.#capacity.evictForFinished(job);
+    });
+  }
+
+  #keeps(record: JobRecord): boolean {
+    const { settings } = this.#writer.term.copy.store.entries;
+    return settings.keepCompleted !== undefined || keepResultMsOf(record) !== undefined;
+  }
+
+  #storeResult(job: StoredJob, { value, detail }: Completion): void {
+    forgetFailure(this.#writer, job);
+    if (value !== "") this.#writer.annotate(job, "result", value);
+    if (detail !== undefined) this.#writer.annotate(job, "error", this.storable(lostResultPrefix + detail));
   }
 
   /**

@@ -8,6 +8,7 @@ import { takePage } from "../model/pages.js";
 import {
   idOf,
   type JobKey,
+  type JobRecord,
   keepResultMsOf,
   type QueueRecord,
   type ResultRecord,
@@ -15,7 +16,7 @@ import {
   type StateRecord,
 } from "../model/records.js";
 import { currentRecordOf } from "../model/views.js";
-import type { Answer, WorkerOp } from "../protocol/messages.js";
+import type { Answer, Request, WorkerOp } from "../protocol/messages.js";
 import { Link } from "../replication/link.js";
 import type { Replication } from "../replication/replication.js";
 import type { Term } from "../replication/term.js";
@@ -26,13 +27,23 @@ import type { Term } from "../replication/term.js";
  */
 const stallMs = 1_000;
 
+/** How long the news that a kept result is settled waits for a page that is sent anyway. */
+const settleMs = 1_000;
+
 /**
  * Applies a result.
  *
  * @param isExpected - whether it is about the attempt that has occupied a slot of the worker
  * @param startedAt - the start of that attempt, if this leader knows it
+ * @param record - the job, if the worker has sent it along
  */
-export type ResultListener = (result: ResultRecord, worker: string, isExpected: boolean, startedAt?: number) => void;
+export type ResultListener = (
+  result: ResultRecord,
+  worker: string,
+  isExpected: boolean,
+  startedAt?: number,
+  record?: JobRecord,
+) => void;
 
 /** An attempt that occupies a slot. `startedAt` is unknown for a claim. */
 export type HeldAttempt = JobKey & Pick<StateRecord, "version" | "attempts"> & { readonly startedAt?: number };
@@ -54,6 +65,9 @@ export class WorkerLink extends Link {
   readonly #leaseEnds = new Map<string, number>();
   /** `waiting`: a claim has found no job. `due`: the next page tells the worker to try again. */
   #wakeUp: "none" | "waiting" | "due" = "none";
+  /** `waiting`: the worker holds the job of a kept result. `due`: it gets a page as soon as a result is settled. */
+  #settlement: "none" | "waiting" | "due" = "none";
+  #endedSession: string | undefined;
   #suspect: string | undefined;
   #isDismissed = false;
   /** The page that the worker has yet to confirm. */
@@ -142,16 +156,32 @@ export class WorkerLink extends Link {
     if (this.attempts.has(idOf({ producer, seq }))) this.#outbox.push({ type: "cancel", producer, seq });
   }
 
-  takeResults(records: readonly QueueRecord[] = []): void {
+  /**
+   * Takes a worker's `report`. A stalled leader may find that a worker has ended, and so end its session, before it reads
+   * that worker's last report. So such a report is applied too, although a worker that lives must repeat it.
+   *
+   * @returns whether the report is of the current session
+   */
+  takeReport({ session, records }: Request<"report">): boolean {
+    const isCurrent = this.isReconciled && session === this.session;
+    if (isCurrent || (!this.isReconciled && session === this.#endedSession)) this.#takeResults(records);
+    return isCurrent;
+  }
+
+  #takeResults(records: readonly QueueRecord[] = []): void {
     const results: ResultRecord[] = [];
+    let sent: JobRecord | undefined;
     for (const result of records) {
+      if (result.type === "job") sent = result;
       if (result.type !== "result") continue;
       const id = idOf(result);
       if (result.outcome === "running") this.attempts.set(id, result);
       else {
         const startedAt = this.attempts.get(id)?.startedAt;
         const isExpected = this.release(id, result.version);
-        this.#onResult(result, this.member.name, isExpected, isExpected ? startedAt : undefined);
+        const record = sent !== undefined && idOf(sent) === id ? sent : undefined;
+        this.#onResult(result, this.member.name, isExpected, isExpected ? startedAt : undefined, record);
+        if (record !== undefined || this.term.copy.store.get(result)?.state?.phase === "completed") this.#settleSoon();
         results.push(result);
       }
     }
@@ -169,6 +199,7 @@ export class WorkerLink extends Link {
   }
 
   protected reset(): void {
+    this.#endedSession = this.session;
     this.attempts.clear();
     this.#leaseEnds.clear();
     this.#wakeUp = "none";
@@ -186,7 +217,8 @@ export class WorkerLink extends Link {
     while (reply.hasMore) reply = await this.call("run", { keepsResults: this.#keepsResults || undefined }, this.#take);
     this.markReconciled();
     const isFinished = (): boolean => !this.takesJobs && this.attempts.size === 0 && !this.#isDismissed;
-    const hasNews = (): boolean => this.#outbox.size > 0 || this.isGreeted || this.#wakeUp === "due";
+    const maySettle = (): boolean => this.#settlement === "due" && this.#unsettled.first?.isReplicated() === true;
+    const hasNews = (): boolean => this.#outbox.size > 0 || this.isGreeted || this.#wakeUp === "due" || maySettle();
     for (;;) {
       await this.until(() => hasNews() || isFinished());
       if (hasNews()) await this.#sendPage();
@@ -215,14 +247,31 @@ export class WorkerLink extends Link {
     this.#writable.claims = claims;
     this.#sent = undefined;
     this.#isStalled = false;
-    this.takeResults(records);
+    this.#takeResults(records);
   };
+
+  /**
+   * A worker offers the job of a kept result to each new leader until that result is settled. If an idle worker never
+   * heard of that, it could bring the job back long after its deletion.
+   */
+  #settleSoon(): void {
+    if (this.#settlement !== "none") return;
+    this.#settlement = "waiting";
+    this.term.group.schedule.after(settleMs, () => {
+      this.#settlement = this.#unsettled.size > 0 ? "due" : "none";
+      if (this.#settlement === "due" && !this.isClosed) this.term.changed();
+    });
+  }
 
   async #sendPage(): Promise<void> {
     this.#isDismissed = false;
     while (this.#unsettled.first?.isReplicated()) {
       for (const { producer, seq, version } of this.#unsettled.shift()!.results)
         this.#outbox.push({ type: "settled", producer, seq, version });
+    }
+    if (this.#settlement === "due") {
+      this.#settlement = "none";
+      if (this.#unsettled.size > 0) this.#settleSoon();
     }
     const page = takePage(this.#outbox, this.term.group.pageBytes);
     if (page.some(({ type }) => type === "job")) await this.#awaitLead();

@@ -6,6 +6,7 @@ import type { Address } from "../../core/model/address.js";
 import type { PeerId } from "../../core/model/identity.js";
 import type { Client } from "../client/client.js";
 import type { Group } from "../group/group.js";
+import { fits } from "../group/members.js";
 import { warnOfUnheardAttempt } from "../group/unheard-failures.js";
 import { failureEventOf } from "../model/failure-event.js";
 import { takePage } from "../model/pages.js";
@@ -18,6 +19,7 @@ import {
   processOf,
   type QueueRecord,
   type ResultRecord,
+  recordBytes,
   resultOf,
   type StateRecord,
   settingsOf,
@@ -43,6 +45,8 @@ interface Attempt {
   readonly job: RunningJob;
   readonly record: JobRecord;
   readonly state: StateRecord;
+  /** The session in which the leader has assigned it. */
+  readonly session: string;
   /** When the attempt started, on the queue's clock. */
   readonly startedAt: number;
   cancelTimeout: (() => void) | undefined;
@@ -71,6 +75,8 @@ export class Worker {
   readonly #results = new Map<string, ResultRecord>();
   /** The results that have reached no leader yet. */
   readonly #unreported = new Set<ResultRecord>();
+  /** The attempts that have completed with a result that is to be kept. */
+  readonly #kept = new WeakMap<ResultRecord, Pick<Attempt, "record" | "session">>();
   #active: { readonly handler: JobHandler; readonly slots: number } | undefined;
   #session: Session | undefined;
   /** Whether a leader knows that this worker has stopped, and has all its results. */
@@ -206,19 +212,19 @@ export class Worker {
     }
     if (records.length > 0) {
       session.isReplying = true;
-      this.#take(records, now, now - schedule.clockMs());
+      this.#take(records, name, now, now - schedule.clockMs());
       // Waiting for a moment lets the results of quick jobs travel in this reply, instead of a message of their own.
       await this.#starter.started();
       if (this.running > 0) await schedule.runner.nextTurn();
       session.isReplying = false;
     }
-    const page = takePage(session.unsent, this.#group.pageBytes);
-    if (session === this.#session) for (const result of page) this.#unreported.delete(result);
+    const page = this.#takePage(session);
+    if (session === this.#session) for (const result of page.results) this.#unreported.delete(result);
     session.isAttaching &&= session.unsent.size > 0;
     void this.#report(session);
     return {
       ok: true,
-      records: page,
+      records: page.records,
       slots: this.#active?.slots ?? 0,
       claims: this.claims.isActive || undefined,
       hasMore: session.isAttaching,
@@ -240,9 +246,9 @@ export class Worker {
     this.#session = { name, unsent, isAttaching: true, isReplying: false, isReporting: false };
   }
 
-  #take(records: readonly QueueRecord[], now: number, skewMs: number): void {
+  #take(records: readonly QueueRecord[], session: string, now: number, skewMs: number): void {
     records.forEach((record, index) => {
-      if (record.type === "job") this.#accept(record, records[index + 1] as StateRecord, now, skewMs);
+      if (record.type === "job") this.#accept(record, records[index + 1] as StateRecord, session, now, skewMs);
       else if (record.type === "cancel") {
         this.claims.handBack(idOf(record));
         this.#attempts
@@ -256,7 +262,7 @@ export class Worker {
     });
   }
 
-  #accept(record: JobRecord, state: StateRecord, startedAt: number, skewMs: number): void {
+  #accept(record: JobRecord, state: StateRecord, session: string, startedAt: number, skewMs: number): void {
     const { queue } = this.#group;
     const active = this.#active;
     if (active === undefined || this.#attempts.size >= active.slots) {
@@ -270,6 +276,7 @@ export class Worker {
       job: new RunningJob(head, queue, record, state.attempts, headers, this.#actions),
       record,
       state,
+      session,
       startedAt,
       cancelTimeout: undefined,
       postponeMs: undefined,
@@ -361,7 +368,10 @@ export class Worker {
     if (this.#attempts.get(id) !== attempt) return;
     attempt.cancelTimeout?.();
     this.#attempts.delete(id);
-    this.#record(id, resultOf(attempt.state, outcome));
+    const result = resultOf(attempt.state, outcome);
+    if (outcome.outcome === "completed" && this.#isKept(attempt))
+      this.#kept.set(result, { record: attempt.record, session: attempt.session });
+    this.#record(id, result);
     if (this.#active === undefined) this.#group.changes.notify();
   }
 
@@ -393,12 +403,30 @@ export class Worker {
     session.isReporting = false;
   }
 
+  /**
+   * Takes the next page of results. A leader that has not assigned a job may lack it, and could then not keep its
+   * result. So such a result follows its job.
+   */
+  #takePage(session: Session): { results: ResultRecord[]; records: QueueRecord[] } {
+    const { leader, pageBytes } = this.#group;
+    const jobs = new Map<ResultRecord, JobRecord>();
+    const results = takePage(session.unsent, pageBytes, (result) => {
+      const kept = this.#kept.get(result);
+      if (kept === undefined || kept.session === session.name || leader === undefined || !fits(kept.record, leader))
+        return recordBytes(result);
+      jobs.set(result, kept.record);
+      return recordBytes(result) + recordBytes(kept.record);
+    });
+    if (jobs.size === 0) return { results, records: results };
+    return { results, records: results.flatMap((result) => (jobs.has(result) ? [jobs.get(result)!, result] : result)) };
+  }
+
   /** @returns whether the leader has taken the page */
   async #reportPage(session: Session): Promise<boolean> {
     const group = this.#group;
-    const records = takePage(session.unsent, group.pageBytes);
+    const { results, records } = this.#takePage(session);
     const reply = await group.call(group.leader, { op: "report", member: group.self, session: session.name, records });
-    for (const result of records) {
+    for (const result of results) {
       if (reply?.ok) this.#unreported.delete(result);
       else session.unsent.push(result);
     }
