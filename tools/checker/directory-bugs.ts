@@ -54,6 +54,18 @@ export const directoryBugs = {
     from: "this.#giveUp(({ channel }) => channel === closed);",
     to: "",
   }),
+  // A holder that wakes sees that a worker's connection has closed, and declines the result that is still in the pipe.
+  "declined-last-call": directoryBug("no job repeated", 6, {
+    file: "src/api/short-path/channels.ts",
+    from: "return channel.wasLinked;",
+    to: "return this.#isLinked(channel);",
+  }),
+  // The same holder calls the worker first, which ends their session, and then refuses the result.
+  "refused-last-report": directoryBug("no job repeated", 410_144, {
+    file: "src/queue/leader/worker-link.ts",
+    from: "(!this.isReconciled && session === this.#endedSession)",
+    to: "false",
+  }),
   "restless-files": directoryBug("files stay", 1, {
     file: holder,
     from: "holderNow()?.hasWorked === true",

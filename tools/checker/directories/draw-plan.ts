@@ -28,10 +28,12 @@ export function drawDirectoryPlan(randomSeed: number): DirectoryPlan {
     atMs = play(draft, dice.pick(count === 1 ? localEpisodes : networkEpisodes), dice.between(0, count - 1), atMs);
   const latencyMaxMs = dice.pick([1, 2, 10]);
   if (dice.oneIn(2)) resetSockets(draft);
+  const pipeLatencyMaxMs = dice.pick([0, 0, 2, 25]);
+  if (count === 1 && dice.oneIn(4)) endDuringStall(draft, atMs + settleMs);
   return {
     randomSeed,
     latencyMaxMs,
-    pipeLatencyMaxMs: dice.pick([0, 0, 2, 25]),
+    pipeLatencyMaxMs,
     seeds: 0,
     contacts: count === 1 ? 0 : count,
     directories,
@@ -67,6 +69,17 @@ function resetSockets(draft: Draft): void {
       forMs: 1,
     });
   });
+}
+
+/** A worker finishes a job and ends, while all other processes stall. They then find its result beside that news. */
+function endDuringStall(draft: Draft, atMs: number): void {
+  const { dice, steps, slots, services } = draft;
+  const slot = services.findLast((one) => slots[one]!.concurrency > 0);
+  if (slot === undefined) return;
+  steps.push({ atMs, slot, do: "calls", stages: [[{ kind: "add", topic: "mail", waitMs: 2_000 }]] });
+  for (const other of services)
+    if (other !== slot) steps.push({ atMs: atMs + 1_000, slot: other, do: "freeze", forMs: 6_000 });
+  steps.push({ atMs: atMs + 5_000, slot, do: dice.pick(["crash", "close"]), downMs: 4_000 });
 }
 
 /** Two machines start, and the processes of the first restart with peers, under load. @returns when that is over */

@@ -7,10 +7,12 @@ import {
   allTenures,
   changesOf,
   disruptionsOf,
+  freezesOf,
   longestCalmMs,
   outagesOf,
   overlaps,
   overstaysOf,
+  planOf,
   promptMs,
   type Span,
   splitsOf,
@@ -51,6 +53,26 @@ function failuresOf(history: History, process: ProcessRecord): Span[] {
   return [...overstaysOf(history, process), ...(isAbrupt ? [[ending!.at, exited.at] as const] : [])];
 }
 
+/**
+ * Whether a run's result has gone straight into the socket of a stalled holder, which must read it even if the worker
+ * has ended meanwhile. A worker has one report under way, so that holds only for its first result of the stall.
+ */
+function isFirstResultOfStall(history: History, { process, ended }: HandlerRun): boolean {
+  if (ended === undefined || planOf(history).directories.length > 1) return false;
+  const tenure = allTenures(history).find(({ from, to = history.last }) => from.at <= ended.at && ended.at <= to.at);
+  const stall = tenure && freezesOf(history, tenure.holder).find((span) => overlaps([span], [ended.at, ended.at]));
+  if (stall === undefined) return false;
+  const [fromMs, toMs] = [stall[0] - promptMs(history), stall[1]];
+  const resets = history.outages.filter(({ outage }) => outage.do === "reset" || outage.do === "reset-pipes");
+  const earlier = [...history.runs.values()].filter((run) => run.process === process && isBefore(run.ended, ended));
+  return (
+    tenure!.from.at < fromMs &&
+    !overlaps(freezesOf(history, process), [fromMs, toMs]) &&
+    !resets.some(({ at }) => at >= fromMs && at <= toMs) &&
+    !earlier.some((run) => run.ended!.at >= fromMs)
+  );
+}
+
 /** A job runs again only after a failure of its worker or of a holder, and never once its result has had time to be stored. */
 export function* repeatsHaveCauses(history: History): Iterable<Violation> {
   const shared = [
@@ -60,13 +82,19 @@ export function* repeatsHaveCauses(history: History): Iterable<Violation> {
       failuresOf(history, holder).filter((span) => overlaps([span], [from.at, to.at])),
     ),
   ];
-  const disturbances = [...disruptionsOf(history), ...outagesOf(history, "freeze"), ...changesOf(history)];
-  const hasCause = ({ process, began, ended }: HandlerRun, next: HandlerRun): boolean =>
-    [...shared, ...failuresOf(history, process)].some(
-      (failure) =>
-        overlaps([failure], [began.at - promptMs(history), next.began.at]) &&
-        (ended?.event !== "returned" || longestCalmMs(disturbances, [ended.at, failure[0]]) <= promptMs(history)),
+  const withoutFreezes = [...disruptionsOf(history), ...changesOf(history)];
+  const disturbances = [...withoutFreezes, ...outagesOf(history, "freeze")];
+  const hasCause = (run: HandlerRun, next: HandlerRun): boolean => {
+    const { process, began, ended } = run;
+    const explains = (failure: Span, delays: Span[]): boolean =>
+      overlaps([failure], [began.at - promptMs(history), next.began.at]) &&
+      (ended?.event !== "returned" || longestCalmMs(delays, [ended.at, failure[0]]) <= promptMs(history));
+    const ownDelays = isFirstResultOfStall(history, run) ? withoutFreezes : disturbances;
+    return (
+      shared.some((failure) => explains(failure, disturbances)) ||
+      failuresOf(history, process).some((failure) => explains(failure, ownDelays))
     );
+  };
   for (const { name, runs } of jobsOf(history)) {
     for (const [index, run] of runs.slice(1).entries()) {
       const before = runs[index]!;
