@@ -316,7 +316,7 @@ describe.runIf(hasServers).each(directions)("from %s to %s", (from, to) => {
     const locked = await source.take();
     await abandon(source);
     const report = await moveQueue(source, target);
-    expect(report).toMatchObject({ isComplete: false, skipped: [{ id: locked.id, code: "active" }] });
+    expect(report).toMatchObject({ isComplete: false, left: { active: 1 }, skipped: [] });
     expect(report.retryAfterMs).toBeGreaterThan(day / 2);
     expect(report.retryAfterMs).toBeLessThanOrEqual(day + 1);
     expect((await target.getWaiting()).map((job) => [job.data, job.stalledCounter])).toEqual([
@@ -344,6 +344,19 @@ describe.runIf(hasServers).each(directions)("from %s to %s", (from, to) => {
     expect(processor).toHaveBeenCalledTimes(maxStalledCount);
     const reasons = (await target.getFailed()).map(({ failedReason }) => failedReason);
     expect(reasons).toEqual(maxStalledCount === 0 ? ["job stalled more than allowable limit"] : []);
+  });
+
+  test("without maxStalledCount, a job that has stalled twice runs if the target's workers allow that", async () => {
+    const [source, target] = await pair();
+    await addNumbers(source, 1);
+    await abandon(source);
+    const checker = source.work(null, { maxStalledCount: 5, stalledInterval: 1 }).getBackend();
+    await expect.poll(() => checker.moveStalledJobsToWait().then(() => source.getWaitingCount())).toBe(1);
+    await abandon(source);
+    await moveQueue(source, target);
+    target.work(async () => {}, { maxStalledCount: 5 }).on("failed", () => {});
+    await expect.poll(() => target.getJobCountByTypes("completed", "failed")).toBe(1);
+    expect((await target.getCompleted()).map(({ stalledCounter }) => stalledCounter)).toEqual([2]);
   });
 
   test("a crash after any change repeats nothing, although the target runs and deletes what it has got", async () => {

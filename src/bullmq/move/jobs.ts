@@ -15,7 +15,13 @@ import type { Skip } from "./types.js";
  * What has become of a job or scheduler. It is `gone` if it has left the source without a copy, or is no longer in the
  * state in which it was listed.
  */
-export type Outcome = "moved" | "gone" | Skip;
+export type Outcome = "moved" | "gone" | Locked | Skip;
+
+/** A worker has the job, or the scheduler's run. That needs no attention, so it does not count as skipped. */
+interface Locked {
+  /** When the lock expires, unless its worker renews it. */
+  readonly lockedMs: number;
+}
 
 /** What the steps of a move share while it has the lock. */
 export interface Route {
@@ -44,12 +50,9 @@ interface Transfer {
 const started: Skip = { code: "started", message: "a worker has started it during the move, so it is in both queues" };
 
 /** Why an active job stays. Undefined if it has stalled. */
-export async function whyActive({ backend, storage }: Side, job: JobJson): Promise<Skip | "gone" | undefined> {
-  const leftMs = await storage.lockLeftMs(job);
-  if (leftMs > 0) {
-    const message = `a worker has locked it: call again once it has ended, or in ${leftMs} ms if that worker has stopped`;
-    return { code: "active", message, retryAfterMs: leftMs };
-  }
+export async function whyActive({ backend, storage }: Side, job: JobJson): Promise<Locked | "gone" | undefined> {
+  const lockedMs = await storage.lockLeftMs(job);
+  if (lockedMs > 0) return { lockedMs };
   // A job that has just ended has no lock either. The source is paused, so it can't have started again.
   return (await backend.getState(job.id)) === "active" ? undefined : "gone";
 }

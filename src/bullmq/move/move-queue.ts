@@ -91,7 +91,7 @@ async function copyLimits(from: IQueueBackend, to: IQueueBackend): Promise<void>
 }
 
 /** A scheduler that will run again has a pending or active job, so the counts of jobs say whether anything is left. */
-async function reportOf({ moved, skipped, deduplicated }: Move, source: IQueueBackend): Promise<MoveReport> {
+async function reportOf({ moved, skipped, deduplicated, lockedMs }: Move, source: IQueueBackend): Promise<MoveReport> {
   const states = ["waiting", "prioritized", "delayed", "active", "waiting-children", "completed", "failed"];
   const [counts, schedulers] = await Promise.all([
     source.getCounts([...states, "paused"] as JobType[]),
@@ -101,8 +101,7 @@ async function reportOf({ moved, skipped, deduplicated }: Move, source: IQueueBa
   const left = { ...byState, schedulers } as MoveReport["left"];
   const movable = left.waiting + left.prioritized + left.delayed + left.active + (counts[states.length] ?? 0);
   const report = { isComplete: movable + left["waiting-children"] === 0, moved, left, skipped, deduplicated };
-  const stuck = skipped.filter(({ kind, code }) => kind === "job" && code !== "active").length;
+  const stuck = skipped.filter(({ kind }) => kind === "job").length;
   if (movable <= stuck) return report;
-  const lockedMs = skipped.reduce((most, { retryAfterMs = 0 }) => Math.max(most, retryAfterMs), 0);
   return { ...report, retryAfterMs: lockedMs || arrivalsRetryMs };
 }

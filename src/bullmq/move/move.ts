@@ -21,6 +21,8 @@ export class Move {
   readonly deduplicated: DeduplicatedJob[] = [];
   /** The items skipped in the latest pass. Each pass retries everything. */
   skipped: SkippedItem[] = [];
+  /** The longest that a lock of the latest pass can last without a renewal. It is 0 if there was none. */
+  lockedMs = 0;
   readonly #source: Side;
   readonly #target: Side;
   readonly #options: MoveOptions;
@@ -68,11 +70,13 @@ export class Move {
     await target.backend.removeQueueMetaFields([planField]);
     const halfMoved = await settleScheduler(source, target);
     const deduplication = new Deduplication(source, target, this.deduplicated);
-    const { maxStalledCount = 1 } = this.#options;
+    // Guessing the workers' limit could fail a job that they would have run.
+    const { maxStalledCount = Number.POSITIVE_INFINITY } = this.#options;
     const route = { source, target, lock, receipts, deduplication, maxStalledCount };
     for (let pass = 0; pass < passesMax; pass++) {
       // Each pass finds the skipped jobs again, except those that have started. So only those are carried over.
       this.skipped = this.skipped.filter(({ code }) => code === "started");
+      this.lockedMs = 0;
       // Hearsay has no expired locks to find. Its own check makes such jobs wait.
       if (isHearsay(source.backend)) await source.backend.moveStalledJobsToWait();
       await this.#moveSchedulers(route, halfMoved, pass === 0);
@@ -117,6 +121,8 @@ export class Move {
 
   #record(kind: SkippedItem["kind"], id: string, outcome: Outcome): void {
     if (outcome === "moved") this.moved[`${kind}s`]++;
-    else if (outcome !== "gone") this.skipped.push({ kind, id, ...outcome });
+    else if (outcome === "gone") return;
+    else if ("lockedMs" in outcome) this.lockedMs = Math.max(this.lockedMs, outcome.lockedMs);
+    else this.skipped.push({ kind, id, ...outcome });
   }
 }

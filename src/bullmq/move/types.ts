@@ -13,8 +13,8 @@ export interface MoveOptions {
   /** Called after each batch of jobs. If it throws, the move ends with that error. */
   readonly onProgress?: ((progress: MoveProgress) => unknown) | undefined;
   /**
-   * The `maxStalledCount` of the target's workers, 1 by default. A stalled job that exceeds it fails in the target. Only
-   * Redis and PostgreSQL need it, because workers on Hearsay apply their own.
+   * The `maxStalledCount` of the target's workers. A stalled job that exceeds it fails in the target. Without it, such a
+   * job gets one more attempt on Redis and PostgreSQL. Workers on Hearsay apply their own.
    */
   readonly maxStalledCount?: number | undefined;
 }
@@ -27,12 +27,11 @@ export interface MoveProgress {
   readonly total: number;
 }
 
-/** A job or job scheduler that could not be moved. */
+/** A job or job scheduler that could not be moved. One that only waits for a worker's lock is not listed. */
 export interface SkippedItem {
   readonly kind: "job" | "scheduler";
   readonly id: string;
   /**
-   * - `active`: a worker has a valid lock on it, or on the scheduler's run.
    * - `flow`: it has a parent or children.
    * - `id-taken`: the target has another job with its ID.
    * - `refused`: the target can't store it, for example because of its size.
@@ -40,10 +39,8 @@ export interface SkippedItem {
    * - `no-next-run`: the scheduler has ended, or its next run was deleted.
    * - `scheduler`: it is the next run of a scheduler that was skipped.
    */
-  readonly code: "active" | "flow" | "id-taken" | "refused" | "started" | "no-next-run" | "scheduler";
+  readonly code: "flow" | "id-taken" | "refused" | "started" | "no-next-run" | "scheduler";
   readonly message: string;
-  /** For `active`: when the lock expires, unless its worker renews it. */
-  readonly retryAfterMs?: number;
 }
 
 /** Why something stays in the source. */

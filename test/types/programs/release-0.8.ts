@@ -74,6 +74,14 @@ const moving: MoveOptions = { signal: AbortSignal.timeout(1_000), onProgress: (o
 export const reports: MoveReport[] = [await moveQueue(source, target), await moveQueue(target, source, moving)];
 
 const skipped: SkippedItem = { kind: "job", id: "1", code: "id-taken", message: "" };
+export const needsAttention: Record<SkippedItem["code"], boolean> = {
+  flow: true,
+  "id-taken": true,
+  refused: true,
+  started: false,
+  "no-next-run": false,
+  scheduler: true,
+};
 export const moveDouble: typeof moveQueue = async () => ({
   moved: { jobs: 0, schedulers: 0 },
   left: {

@@ -4,6 +4,9 @@ import { Redis } from "ioredis";
 import { moveQueue } from "../../../src/bullmq/index.js";
 import { type AnyQueue, queueName, type Side } from "../side.js";
 
+/** The workers of a run have BullMQ's default limit for stalls. */
+export const moveOptions = { maxStalledCount: 1 };
+
 const killed = new Error("the process was killed");
 
 // A killed process handles no error, so this one may go unhandled.
@@ -89,7 +92,7 @@ export async function killMove(source: Side, target: Side, requests: number): Pr
   try {
     await Promise.all([from.queue.getVersion(), to.queue.getVersion()]);
     fuse.arm(requests);
-    await moveQueue(from.queue, to.queue);
+    await moveQueue(from.queue, to.queue, moveOptions);
   } catch (error) {
     if (!fuse.isBlown) throw error;
   } finally {

@@ -12,7 +12,7 @@ import { hourMs } from "../clock.js";
 import { type Difference, firstDifference } from "../compare.js";
 import { type Data, type JobView, queueName, type Side, type Snapshot, viewOf } from "../side.js";
 import { backlogOf, type Groups } from "./backlog.js";
-import { killMove } from "./killed-move.js";
+import { killMove, moveOptions } from "./killed-move.js";
 import type { MovePlan } from "./move-plan.js";
 
 /** The hours after the last move at which a worker comes. */
@@ -120,7 +120,7 @@ class MoveRun {
     }
     world.clock.tick();
     await checkStalled(this.#twin);
-    const report = await moveQueue(source.queue, target.queue);
+    const report = await moveQueue(source.queue, target.queue, moveOptions);
     totals.moves++;
     if (isFirst && this.#plan.overlap.length > 0) totals.overlaps++;
     if (!report.isComplete) return { where: "report", wanted: { isComplete: true }, saw: report };
