@@ -1,10 +1,11 @@
 /** Exports and imports of keys, attributes, completed jobs, settings and schedules. */
 import { readFileSync } from "node:fs";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { attributeOf, jobLines, wholeJobOf } from "../../src/cli/commands/queue/export-jobs.js";
 import { ExportReader } from "../../src/cli/commands/queue/export-reader.js";
 import { AnswerError } from "../../src/index.js";
 import { type Item, isJob, withProducers } from "../../src/queue/model/export-items.js";
+import { Store } from "../../src/queue/model/store.js";
 import { transferWorld } from "./transfer-world.js";
 import { empty, numbers } from "./world.js";
 
@@ -122,6 +123,23 @@ test.each([[["holder", "follower"]], [["follower"]]])(
     expect(runs).toEqual(payloads);
   },
 );
+
+test("an import does not scan the queue for each parked job", async () => {
+  const { imported, exported } = await transferWorld();
+  const { record, state } = (await storedItems()).filter(isJob).find((job) => job.record.payload === "follower")!;
+  const scans = vi.spyOn(Store.prototype, "visitJobs");
+  onTestFinished(() => scans.mockRestore());
+  await imported(
+    numbers(200).map((dedupeKey, index) => ({
+      record: { ...record, dedupeKey, seq: index + 1 },
+      state: { ...state!, seq: index + 1 },
+    })),
+  );
+  expect(scans.mock.calls.length).toBeLessThan(20);
+  expect((await exported()).filter(isJob).map((job) => job.state!.extension!.dedupeRole)).toEqual(
+    Array(200).fill("holder"),
+  );
+});
 
 test("an imported running job waits again, without its claim's token or ended version", async () => {
   const { imported, exported } = await transferWorld();

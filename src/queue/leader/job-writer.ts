@@ -112,18 +112,21 @@ export class JobWriter {
     for (const job of earlier) this.discard(job);
   }
 
-  /** Makes the job that is parked behind a `dedupeKey` wait for a worker, unless it still has a job to follow. */
-  unpark(dedupeKey: string): void {
+  /** Makes the jobs that are parked behind these keys wait for a worker, unless they still have a job to follow. */
+  unpark(dedupeKeys: readonly string[]): void {
     const { store } = this.term.copy;
-    // An application may have freed the key of the job that it follows, which must still end first.
-    const isFollowed = (job: StoredJob): boolean =>
-      job.record.dedupeKey === dedupeKey &&
-      extensionOf(job).claims > 0 &&
-      job.list !== undefined &&
-      !isFinished(job.state);
-    if (store.index.byDedupeKey.first(dedupeKey) !== undefined || store.jobsWhere(isFollowed).length > 0) return;
-    const job = this.#announceFollower(dedupeKey, undefined);
-    if (job !== undefined) this.#releaseFollower(job);
+    const free = new Set(dedupeKeys.filter((key) => store.index.byDedupeKey.first(key) === undefined));
+    if (free.size === 0) return;
+    // An application may have freed the key of the job that it follows, which must still end first. No index has such
+    // jobs, so all keys share one scan.
+    store.visitJobs((job) => {
+      if (job.record.dedupeKey === "" || job.list === undefined || isFinished(job.state)) return;
+      if (extensionOf(job).claims > 0) free.delete(job.record.dedupeKey);
+    });
+    for (const key of free) {
+      const job = this.#announceFollower(key, undefined);
+      if (job !== undefined) this.#releaseFollower(job);
+    }
   }
 
   start(job: StoredJob, state: StateRecord): void {

@@ -17,7 +17,7 @@ export interface ConflictWriter {
   readonly term: MergeTarget;
   change(state: StateRecord): boolean;
   discard(job: StoredJob): void;
-  unpark(dedupeKey: string): void;
+  unpark(dedupeKeys: readonly string[]): void;
 }
 
 function compareAdds({ record: one }: StoredJob, { record: other }: StoredJob): number {
@@ -46,6 +46,6 @@ export function resolveKeyConflicts(writer: ConflictWriter): void {
       else if (state === "waiting" && maySetAside(job) && writer.change(doubted(job, now))) setAside++;
     }
   }
-  for (const { record } of [...store.index.parked]) writer.unpark(record.dedupeKey);
+  writer.unpark(Array.from(store.index.parked, ({ record }) => record.dedupeKey));
   reportDoubts(term.group, setAside, "got the key of another job during a partition or before the replicas first met");
 }

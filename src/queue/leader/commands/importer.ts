@@ -38,8 +38,9 @@ export class Importer {
 
   /** Adds the records in order, and stops at the first one that does not fit. */
   page(records: readonly QueueRecord[]): ResultOf<"import"> {
-    const { term, capacity, schedules } = this.#parts;
+    const { term, capacity, schedules, writer } = this.#parts;
     const imported = emptyImportCounts();
+    const parkedKeys: string[] = [];
     let whyFull: string | undefined;
     let job: WholeJob | undefined;
     for (const [index, record] of records.entries()) {
@@ -48,6 +49,7 @@ export class Importer {
         const next = records[index + 1];
         job = { record, state: next?.type === "state" ? next : undefined };
         verdict = this.#addJob(job);
+        if (verdict === "added" && stateOf(job) === "parked") parkedKeys.push(record.dedupeKey);
       } else if (record.type === "attribute") verdict = this.#addAttribute(record);
       else if (record.type === "entry") verdict = this.#addEntry(record, job);
       if (verdict === "full") {
@@ -56,13 +58,15 @@ export class Importer {
       }
       if (verdict !== undefined) imported[verdict]++;
     }
+    // The job that holds a `dedupeKey` may have finished, or be missing from the export.
+    writer.unpark(parkedKeys);
     if (imported.entries > 0) schedules.repair();
     for (const record of term.copy.store.expirations(term.copy.now)) term.write(record);
     return { value: { imported, whyFull } };
   }
 
   #addJob(job: WholeJob): Verdict {
-    const { term, capacity, writer } = this.#parts;
+    const { term, capacity } = this.#parts;
     const { store, now } = term.copy;
     const { record } = job;
     if (store.knows(record)) return store.get(record) === undefined ? "finished" : "present";
@@ -73,8 +77,6 @@ export class Importer {
     // file.
     term.write({ ...record, addedAt: now, dueAt: Math.max(now, record.dueAt) });
     if (state !== undefined) term.write(state);
-    // The job that holds its `dedupeKey` may have finished, or be missing from the export.
-    if (stateOf(job) === "parked") writer.unpark(record.dedupeKey);
     term.totals.added++;
     return "added";
   }
