@@ -8,6 +8,7 @@ import { isSameJson } from "./copies.js";
 import { moveJobs, type Outcome, type Route, whyActive } from "./jobs.js";
 import { haveSameTimes, type Plan, planOf, type RunOptions, type Scheduler } from "./scheduler-plan.js";
 import { isPending, isRefusal, type Side } from "./side.js";
+import type { Skip } from "./types.js";
 
 /**
  * A field of the source's metadata, about the scheduler that is moving. The steps of a plan change what it was decided
@@ -75,9 +76,11 @@ export async function moveScheduler(route: Route, listed: JobSchedulerJson): Pro
   const first = await decide();
   // A worker must start neither a run that is being replaced, nor one that still lacks its data.
   const mustPause = first.replaces || (first.editsRunAt !== undefined && !isSameJson(run.data, scheduler.data));
-  const outcome = await (mustPause
-    ? target.whilePaused(async () => carryOut(route, key, scheduler, dueAt, await decide()))
-    : carryOut(route, key, scheduler, dueAt, first));
+  const done = await (mustPause
+    ? target.whilePaused(async () => changeTarget(route, key, scheduler, dueAt, await decide()))
+    : changeTarget(route, key, scheduler, dueAt, first));
+  // The pause ends first. A full target rejects the run, and only its workers can make space for the next call.
+  const outcome = "code" in done ? done : await releaseRun(route, scheduler, done);
   await source.backend.removeQueueMetaFields([planField]);
   return outcome;
 }
@@ -124,28 +127,38 @@ async function ownScheduler(target: Side, key: string): Promise<Scheduler | unde
   return hasAdvanced ? ownScheduler(target, key) : own;
 }
 
-async function carryOut(
-  route: Route,
+/** Carries out the target's part of a plan. @returns that plan, unless the target has refused it */
+async function changeTarget(
+  { source, target, lock }: Route,
   key: string,
   scheduler: Scheduler,
   dueAt: number | undefined,
   plan: Decision,
-): Promise<Outcome> {
-  const { source, target, lock } = route;
-  const run = scheduler.run!;
+): Promise<Plan | Skip> {
+  function save(replaced: Scheduler | undefined): Promise<unknown> {
+    const saved: SavedPlan = { runId: scheduler.run!.id, keepsRun: plan.keepsRun, replaced };
+    return source.backend.setQueueMeta({ [planField]: JSON.stringify(saved) });
+  }
+
   await lock.check();
   try {
-    const saved: SavedPlan = { runId: run.id, keepsRun: plan.keepsRun, replaced: plan.replaces ? plan.own : undefined };
-    await source.backend.setQueueMeta({ [planField]: JSON.stringify(saved) });
+    await save(plan.replaces ? plan.own : undefined);
     if (plan.replaces) await removeOwn(target, key);
     if (plan.creates) await create(target, key, plan.creates);
     if (plan.editsRunAt !== undefined) await copyChanges(target, runKeyOf(key, plan.editsRunAt), scheduler, dueAt);
+    // The new scheduler is about to run, so a repeated move must not replace it again.
+    if (plan.replaces && plan.creates) await save(undefined);
   } catch (error) {
     if (!isRefusal(error)) throw error;
     return { code: "refused", message: error.message };
   }
-  if (plan.keepsRun) return (await moveJobs(route, [run], scheduler.state, true))[0]!;
-  await source.remove(run);
+  return plan;
+}
+
+/** Moves or removes the source's run, and with it that scheduler. */
+async function releaseRun(route: Route, { run, state }: Scheduler, { keepsRun }: Plan): Promise<Outcome> {
+  if (keepsRun) return (await moveJobs(route, [run!], state, true))[0]!;
+  await route.source.remove(run!);
   return "moved";
 }
 
