@@ -24,6 +24,8 @@ export interface MoveReads {
   getLastClaim(jobId: string): Promise<{ leaseMs: number; hasStalled: boolean } | undefined>;
   /** The job that `keepLastIfActive` holds back behind this deduplication ID. */
   getFollower(deduplicationId: string): Promise<JobJson | undefined>;
+  /** Whether the job exists, and was added without an ID. */
+  hasGeneratedId(jobId: string): Promise<boolean>;
 }
 
 /** Redis keeps these states as lists with the newest job first, and BullMQ reverses them itself for ascending order. */
@@ -86,6 +88,11 @@ export function reading(connection: Connection): Pick<IQueueBackend, Methods> & 
       // A leader of release 0.8 names the holder instead.
       const isParked = value !== undefined && value !== (await send("dedupeHolder", { dedupeKey: id })).value;
       return isParked ? (await read(value))?.job : undefined;
+    },
+
+    async hasGeneratedId(jobId) {
+      const { value, records } = await send("get", { job: jobId });
+      return value !== undefined && !viewsOf(records)[0]!.record.key;
     },
 
     async isJobInState(state, jobId) {

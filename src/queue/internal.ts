@@ -5,6 +5,7 @@
  * This file must only re-export: the bundler skips it, so that an importer loads just the modules that it uses.
  */
 
+export { firstReaching } from "../core/collections/binary-search.js";
 export {
   countSchedules,
   readLog,

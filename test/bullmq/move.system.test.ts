@@ -290,6 +290,25 @@ describe.runIf(hasServers)("moveQueue", () => {
     expect((await source.count()) + (await target.count())).toBe(200);
   });
 
+  test("moves as many jobs as Hearsay has capacity for", async () => {
+    const [source, target] = [await open("Redis"), (await bullPeers({ ...alone, maxJobs: 40 }))[0].queue()];
+    await source.addBulk(jobsOf(40));
+    expect(await moveQueue(source, target)).toMatchObject({ isComplete: true, moved: { jobs: 40 } });
+  });
+
+  test("leaves a full target running if it has replaced a scheduler there", async () => {
+    const [source, target] = [await open("Redis"), (await bullPeers({ ...alone, maxJobs: 40 }))[0].queue()];
+    const { timestamp } = await source.upsertJobScheduler("daily", { every: day });
+    await expect.poll(() => Date.now()).toBeGreaterThan(timestamp + 50);
+    await target.upsertJobScheduler("daily", { every: day });
+    await target.addBulk(jobsOf(39));
+    await expect(moveQueue(source, target)).rejects.toMatchObject({ code: "busy" });
+    expect(await target.isPaused()).toBe(false);
+    await target.drain();
+    expect((await moveQueue(source, target)).isComplete).toBe(true);
+    expect(await target.getJobCounts("waiting", "delayed")).toMatchObject({ waiting: 1, delayed: 1 });
+  });
+
   test.each(Object.keys(factories))("leaves the flows of %s intact", async (kind) => {
     const [source, target] = [await open(kind), await open("Hearsay")];
     const flows = closedAtEnd(new FlowProducer({ connection: connections[kind] }, factories[kind]));

@@ -3,7 +3,7 @@
  * another.
  */
 import { isDeepStrictEqual } from "node:util";
-import type { JobJson } from "bullmq";
+import type { DeduplicationOptions, JobJson } from "bullmq";
 import { runKeyPrefix } from "../../queue/internal.js";
 import { isHearsay, type Side } from "./side.js";
 import type { Copy } from "./storage/storage.js";
@@ -28,6 +28,17 @@ export function copyOf(job: JobJson, id: string, dueAt: number | undefined): Cop
   else if (opts.delay) opts.delay = 0;
   if (priority !== undefined && priority !== (opts.priority ?? 0)) opts.priority = priority;
   return { id, name, data, opts, timestamp, repeatJobKey, isBackdated: true } as Copy;
+}
+
+/** Only a job that holds its deduplication ID keeps it. The target would drop all but one of the others. */
+export function withDeduplication(copy: Copy, { opts }: JobJson, takes: DeduplicationOptions | undefined): Copy {
+  if (takes === undefined) return copy;
+  return {
+    ...copy,
+    deduplicationId: String(takes.id),
+    opts: { ...copy.opts, deduplication: takes },
+    moved: { ...copy.moved, deduplication: opts.deduplication! },
+  };
 }
 
 /** Finds a job's copy in the target, or a free ID for it. */

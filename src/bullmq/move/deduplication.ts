@@ -2,10 +2,11 @@
  * Decides between jobs of the two queues that share a deduplication ID, as one queue would have when the later of them
  * was added. Jobs of the same queue never compete, because that queue has accepted them all.
  */
-import type { DeduplicationOptions, JobJson, JobType } from "bullmq";
-import { listUnordered, readBatches } from "./listing.js";
+import type { DeduplicationOptions, JobJson } from "bullmq";
+import { copyOf, withDeduplication } from "./copies.js";
+import { DeduplicationIndex } from "./deduplication-index.js";
 import { isPending, type Side } from "./side.js";
-import type { Follower } from "./storage/storage.js";
+import type { Copy, Follower } from "./storage/storage.js";
 import type { DeduplicatedJob } from "./types.js";
 
 /** A job with its place in its queue. */
@@ -21,7 +22,7 @@ export interface Verdict {
   /** The ID of the target's job for which it is dropped. */
   readonly lostTo?: string | undefined;
   /** The target's jobs that are dropped for it. */
-  readonly beaten: readonly JobJson[];
+  readonly beaten: readonly Rival[];
   /** The options with which its copy takes the ID. They never replace a job that the application has just added. */
   readonly takes?: DeduplicationOptions | undefined;
   /** Its new due time, if one of the beaten jobs has `reschedule`. */
@@ -29,8 +30,6 @@ export interface Verdict {
   /** Removing the job from the source deletes this one too. */
   readonly follower?: Follower | undefined;
 }
-
-const scannedStates: JobType[] = ["waiting", "prioritized", "delayed", "active", "completed", "failed"];
 
 /** Whether the older job held the ID when the newer one was added. */
 function wasHolder({ job, isHolder }: Rival, at: number): boolean {
@@ -57,6 +56,12 @@ function loserOf(older: Rival, newer: Rival): Rival | undefined {
   return opts.deduplication?.keepLastIfActive && wasActive ? undefined : newer;
 }
 
+/** The options with which a copy holds the ID for as long as the job still would. */
+async function holdOf({ storage }: Side, job: JobJson, id: string): Promise<DeduplicationOptions> {
+  const ttl = await storage.windowLeftMs(job, id);
+  return { id, ...(ttl !== undefined && { ttl }) };
+}
+
 /** Judges the jobs of one move, and lists those that it has dropped. */
 export class Deduplication {
   readonly #source: Side;
@@ -64,15 +69,24 @@ export class Deduplication {
   readonly #dropped: DeduplicatedJob[];
   /** The copies that this move has given a deduplication ID. */
   readonly #copies = new Set<string>();
-  #index: Promise<Map<string, string[]>> | undefined;
+  /**
+   * The target's jobs that a verdict has condemned, and those that it relies on. Windows can overlap in a chain, and a
+   * job that is dropped must not also be the reason to drop another.
+   */
+  readonly #beaten = new Set<string>();
+  readonly #kept = new Set<string>();
+  /** The evicted jobs, until the copy that takes their place is stored. */
+  readonly #backups = new WeakMap<Verdict, Copy[]>();
+  readonly #index: DeduplicationIndex;
 
   constructor(source: Side, target: Side, dropped: DeduplicatedJob[]) {
     this.#source = source;
     this.#target = target;
     this.#dropped = dropped;
+    this.#index = new DeduplicationIndex(target);
   }
 
-  /** Changes nothing. @returns undefined for a job without a deduplication ID */
+  /** Changes neither queue. @returns undefined for a job without a deduplication ID */
   async judge(job: JobJson, state: string, copyId: string): Promise<Verdict | undefined> {
     const options = job.opts.deduplication;
     if (!options) return undefined;
@@ -83,31 +97,35 @@ export class Deduplication {
     const holderId = await this.#target.backend.getDeduplicationJobId(id);
     let follower = await this.followerOf(job);
     let waitsForHolder = false;
-    const beaten: JobJson[] = [];
-    for (const rival of await this.#rivalsOf(id, holderId)) {
+    const beaten: Rival[] = [];
+    for (const rival of await this.#rivalsOf(own, id, holderId)) {
+      if (this.#beaten.has(rival.job.id)) continue;
       const isOlder = job.timestamp <= rival.job.timestamp;
       const loser = isOlder ? loserOf(own, rival) : loserOf(rival, own);
-      if (loser === rival && isPending(rival.state)) beaten.push(rival.job);
-      // A rival that has started can't be undone. While it holds the ID, it is the one run that the ID allows.
-      else if (loser === own || (loser === rival && rival.isHolder))
+      if (loser === rival && this.#kept.has(rival.job.id)) continue;
+      // A later job that has started can't be undone, even if it now waits for a retry or for its next step. While it
+      // holds the ID, it is the one run that the ID allows.
+      if (loser === rival && isPending(rival.state) && !(isOlder && rival.job.attemptsStarted > 0)) beaten.push(rival);
+      else if (loser === own || (loser === rival && rival.isHolder)) {
+        this.#kept.add(rival.job.id);
         return { id, lostTo: rival.job.id, beaten: [], follower };
-      else if (rival.isHolder && !isOlder) waitsForHolder = true;
+      } else if (rival.isHolder && !isOlder) waitsForHolder = true;
       else if (rival.isHolder && follower !== undefined) {
         this.record(id, "source", follower.id, rival.job.id);
         follower = undefined;
       }
     }
+    for (const rival of beaten) this.#beaten.add(rival.job.id);
     if (waitsForHolder) {
       const lostTo = (await this.#target.storage.followerOf(id))?.id;
       return { id, lostTo, beaten, follower, takes: { id, keepLastIfActive: true } };
     }
-    const keepsHolder = holderId && !beaten.some((one) => one.id === holderId) && (await this.#target.read(holderId));
+    const keepsHolder = holderId && !this.#beaten.has(holderId) && (await this.#target.read(holderId));
     const dueAt = await this.#rescheduledTo(own, beaten);
     if (!own.isHolder || keepsHolder) return { id, beaten, follower, dueAt };
     // If the holder has been deleted and its window is still open, the target drops the copy.
     this.#copies.add(copyId);
-    const ttl = await this.#source.storage.windowLeftMs(job, id);
-    return { id, beaten, follower, dueAt, takes: { id, ...(ttl !== undefined && { ttl }) } };
+    return { id, beaten, follower, dueAt, takes: await holdOf(this.#source, job, id) };
   }
 
   /** The job that waits for this one in the source. Only a job that has been active can have one. */
@@ -118,13 +136,35 @@ export class Deduplication {
     return isHolder ? this.#source.storage.followerOf(id) : undefined;
   }
 
-  /** Removes the beaten jobs. @returns the ID of one that has started meanwhile, and therefore wins */
-  async evict({ id, beaten }: Verdict, copyId: string): Promise<string | undefined> {
-    for (const job of beaten) {
-      if (!(await this.#target.remove(job))) return job.id;
-      this.record(id, "target", job.id, copyId);
+  /**
+   * Removes the beaten jobs, which must not start once the copy is stored.
+   *
+   * @returns the ID of one that has started meanwhile, and therefore wins
+   */
+  async evict(verdict: Verdict): Promise<string | undefined> {
+    const backups: Copy[] = [];
+    this.#backups.set(verdict, backups);
+    for (const rival of verdict.beaten) {
+      const backup = await this.#backupOf(rival, verdict.id);
+      if (!(await this.#target.remove(rival.job))) return rival.job.id;
+      backups.push(backup);
     }
     return undefined;
+  }
+
+  /** Lists the evicted jobs, once the target has the job that takes their place. */
+  confirm(verdict: Verdict, keptId: string): void {
+    for (const { id } of this.#backups.get(verdict) ?? []) this.record(verdict.id, "target", id, keptId);
+  }
+
+  /** Adds the evicted jobs again, because the target has refused the copy that should take their place. */
+  async restore(verdict: Verdict): Promise<void> {
+    for (const job of this.#backups.get(verdict) ?? []) {
+      await this.#target.backend.addJobs([{ job, jobId: job.id }]);
+      if (job.moved) await this.#target.storage.completeCopy(job);
+      this.#beaten.delete(job.id);
+      this.#kept.add(job.id);
+    }
   }
 
   record(deduplicationId: string, queue: DeduplicatedJob["queue"], id: string, keptId: string): void {
@@ -132,8 +172,9 @@ export class Deduplication {
   }
 
   /** The due time that the latest of a job's duplicates would have given it. */
-  async #rescheduledTo(own: Rival, beaten: readonly JobJson[]): Promise<number | undefined> {
+  async #rescheduledTo(own: Rival, beaten: readonly Rival[]): Promise<number | undefined> {
     const latest = beaten
+      .map(({ job }) => job)
       .filter(({ opts: { deduplication } }) => deduplication?.reschedule && !deduplication.replace)
       .filter(({ timestamp }) => timestamp >= own.job.timestamp && wasDelayed(own, timestamp))
       .sort((one, other) => one.timestamp - other.timestamp)
@@ -141,28 +182,25 @@ export class Deduplication {
     return latest && ((await this.#target.storage.dueTimeOf(latest)) ?? latest.timestamp + (latest.opts.delay ?? 0));
   }
 
-  /** A job whose window has ended no longer holds the ID. Finding those takes one scan of the target per move. */
-  async #rivalsOf(id: string, holderId: string | null): Promise<Rival[]> {
-    this.#index ??= this.#scan();
-    const ids = new Set([...((await this.#index).get(id) ?? []), ...(holderId ? [holderId] : [])]);
+  /** The holder of the ID in the target, and the jobs there whose time with that ID can overlap that of `own`. */
+  async #rivalsOf({ job: own, isHolder }: Rival, id: string, holderId: string | null): Promise<Rival[]> {
+    const until = isHolder ? Number.POSITIVE_INFINITY : own.timestamp + (own.opts.deduplication?.ttl ?? 0);
+    const ids = new Set([...(await this.#index.between(id, own.timestamp, until)), ...(holderId ? [holderId] : [])]);
     const rivals: Rival[] = [];
     for (const one of ids) {
       const job = this.#copies.has(one) ? undefined : await this.#target.read(one);
-      if (job) rivals.push({ job, state: await this.#target.backend.getState(one), isHolder: one === holderId });
+      if (job === undefined) continue;
+      // The source may have given the ID to this later job itself, and an earlier call may have moved it.
+      if (!isHolder && own.timestamp <= job.timestamp && !(await this.#target.storage.hasGeneratedId(job))) continue;
+      rivals.push({ job, state: await this.#target.backend.getState(one), isHolder: one === holderId });
     }
     return rivals;
   }
 
-  /** The IDs of the target's jobs, by their deduplication ID. */
-  async #scan(): Promise<Map<string, string[]>> {
-    const index = new Map<string, string[]>();
-    for (const state of scannedStates)
-      for await (const jobs of readBatches(this.#target, await listUnordered(this.#target, state)))
-        for (const { id, opts } of jobs) {
-          if (!opts.deduplication) continue;
-          const key = String(opts.deduplication.id);
-          if (!index.get(key)?.push(id)) index.set(key, [id]);
-        }
-    return index;
+  /** What adds a job of the target again, after it has been removed. */
+  async #backupOf({ job, state, isHolder }: Rival, id: string): Promise<Copy> {
+    const { storage } = this.#target;
+    const copy = copyOf(job, job.id, state === "delayed" ? await storage.dueTimeOf(job) : undefined);
+    return withDeduplication(copy, job, isHolder ? await holdOf(this.#target, job, id) : undefined);
   }
 }

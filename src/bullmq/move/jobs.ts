@@ -3,7 +3,7 @@
  * copy.
  */
 import type { JobJson } from "bullmq";
-import { copyOf, placeOf } from "./copies.js";
+import { copyOf, placeOf, withDeduplication } from "./copies.js";
 import type { Deduplication, Verdict } from "./deduplication.js";
 import type { MoveLock } from "./lock.js";
 import type { Receipts } from "./receipts.js";
@@ -77,7 +77,7 @@ export async function moveJobs(
       const dueAt = one.verdict?.dueAt;
       // The duplicate that has set this time is about to be removed, so a repeated move must find it in the source.
       if (dueAt !== undefined && state === "delayed") await route.source.postpone(one.job, dueAt);
-      if (one.verdict) one.lostTo ??= await route.deduplication.evict(one.verdict, one.copy.id);
+      if (one.verdict) one.lostTo ??= await route.deduplication.evict(one.verdict);
     }),
   );
   // A copy gets its deferred failure in a second step, before which it must not start.
@@ -148,17 +148,6 @@ function withoutLifo(copy: Copy): Copy {
   return lifo ? { ...copy, opts, moved: { ...copy.moved, lifo } } : copy;
 }
 
-/** Only a job that holds its deduplication ID keeps it. The target would drop all but one of the others. */
-function withDeduplication(copy: Copy, { opts }: JobJson, takes: Verdict["takes"]): Copy {
-  if (takes === undefined) return copy;
-  return {
-    ...copy,
-    deduplicationId: String(takes.id),
-    opts: { ...copy.opts, deduplication: takes },
-    moved: { ...copy.moved, deduplication: opts.deduplication! },
-  };
-}
-
 /** No backend holds a job back for one that is not active, so a follower becomes an ordinary job behind its holder. */
 function followerCopyOf(follower: Follower, { timestamp }: JobJson, holderId: string): Copy {
   const { delay } = follower.opts;
@@ -180,11 +169,13 @@ async function transfer(route: Route, transfers: readonly Transfer[], hasReceipt
     for (const [index, one] of added.entries())
       if (ids[index] !== one.copy.id && !one.verdict?.takes?.keepLastIfActive) one.lostTo = String(ids[index]);
   } catch (error) {
+    // The receipt counts towards Hearsay's capacity, and must not keep out the jobs that fit.
+    if (receipt && Object(error).code === "busy") return transfer(route, transfers, false);
     // Redis goes on after it has refused one job of a bulk, so the receipt may list a job that it lacks.
     if (receipt && (isRefusal(error) || isRedisReply(error))) await receipts.remove();
     if (!isRefusal(error)) throw error;
     const half = transfers.length >> 1;
-    if (half === 0) transfers[0]!.outcome = { code: "refused", message: error.message };
+    if (half === 0) await refuse(route, transfers[0]!, error);
     else for (const part of [transfers.slice(0, half), transfers.slice(half)]) await transfer(route, part, hasReceipt);
     return;
   }
@@ -193,10 +184,17 @@ async function transfer(route: Route, transfers: readonly Transfer[], hasReceipt
       const { job, copy, verdict, lostTo } = one;
       if (lostTo === undefined && copy.moved) await target.storage.completeCopy(copy);
       one.outcome = !(await source.remove(job)) ? started : lostTo === undefined ? "moved" : "gone";
-      if (lostTo !== undefined && verdict) deduplication.record(verdict.id, "source", job.id, lostTo);
+      if (verdict === undefined) return;
+      deduplication.confirm(verdict, lostTo ?? copy.id);
+      if (lostTo !== undefined) deduplication.record(verdict.id, "source", job.id, lostTo);
     }),
   );
   if (receipt) await receipts.remove();
+}
+
+async function refuse({ deduplication }: Route, one: Transfer, { message }: Error): Promise<void> {
+  one.outcome = { code: "refused", message };
+  if (one.verdict) await deduplication.restore(one.verdict);
 }
 
 /** Redis begins its errors with a word in capitals, such as `OOM`. Clients pass that on as the message. */

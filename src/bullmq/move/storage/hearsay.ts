@@ -17,5 +17,6 @@ export function hearsayStorage(backend: IQueueBackend & MoveReads): Storage {
     hasJustStalled: async ({ id, stalledCounter = 0 }) =>
       stalledCounter > 0 && (await backend.getLastClaim(id))?.hasStalled === true,
     followerOf: (id) => backend.getFollower(id),
+    hasGeneratedId: ({ id }) => backend.hasGeneratedId(id),
   };
 }

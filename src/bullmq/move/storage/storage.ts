@@ -30,6 +30,8 @@ export interface Storage {
   /** For how much longer a job holds its deduplication ID. Undefined if it does so until it has finished. */
   windowLeftMs(job: JobJson, deduplicationId: string): Promise<number | undefined>;
   followerOf(deduplicationId: string): Promise<Follower | undefined>;
+  /** Whether this queue has chosen the job's ID, so that the job can't be a copy. */
+  hasGeneratedId(job: JobJson): Promise<boolean>;
   /** Stores what `addJobs` has ignored: the copy's `moved` fields and its `deferredFailure`. */
   completeCopy(copy: Pick<Copy, "id" | "moved" | "deferredFailure">): Promise<void>;
   /** Called before the backend's `remove`. */
@@ -55,6 +57,7 @@ export const unknownStorage: Storage = {
     return leftMs > 0 ? Math.min(leftMs, deduplication.ttl) : deduplication.ttl;
   },
   followerOf: async () => undefined,
+  hasGeneratedId: async ({ id }) => /^\d+$/.test(id),
   completeCopy: async () => {},
   prepareRemoval: async () => {},
 };
