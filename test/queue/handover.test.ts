@@ -327,15 +327,63 @@ describe("a file that was handed over", () => {
     expect(await network.until(queue.count("waiting"))).toBe(2);
   });
 
-  test.each(["leads", "follows"])("brings back no job that was finished and forgotten, if it %s", async (role) => {
+  const laterMs = 2 * 86_400_000;
+
+  /** Restarts some files together, once their completion records have expired. Each restart begins a term. */
+  async function age(network, start: () => Promise<{ queue; peer: Peer }[]>, restarts: number) {
+    for (let round = 0; round < restarts; round++) {
+      const all = await start();
+      const { queue } = all[0]!;
+      await network.until(queue.add("new").then((id) => queue.remove(id)));
+      await network.until(Promise.all(all.map(({ peer }) => peer.drain())));
+    }
+  }
+
+  test.each([
+    ["leads", 1],
+    ["follows", 1],
+    ["leads", 40],
+    ["follows", 40],
+  ])("brings back no job that was finished and forgotten, if it %s after %i terms", async (role, terms) => {
     const { network, restart, runs, events, counts, doubtful } = await handedOver();
-    const laterMs = 2 * 86_400_000;
-    const aged = await restart(1, laterMs);
-    await network.until(aged.queue.add("new").then((id) => aged.queue.remove(id)));
-    await network.until(aged.peer.drain());
+    await age(network, async () => [await restart(1, laterMs)], terms);
     for (const index of role === "leads" ? [0, 1] : [1, 0]) (await restart(index, laterMs)).work();
     await network.advance(15_000);
     expect([runs, await counts(), await doubtful(), events]).toEqual([["finished"], empty, [], []]);
+  });
+
+  test("brings back no job that its two successors have finished and forgotten, after 40 terms", async () => {
+    const { network, replica, add, runs, counts, doubtful } = await queueWorld();
+    const [old, ...files] = [new TestDisk(), new TestDisk(), new TestDisk()];
+    const start = (skewMs: number) => Promise.all(files.map((file) => replica({ file }, skewMs)));
+    const [first, successors] = [await replica({ file: old }), await start(0)];
+    await add(["finished"]);
+    await network.until(first.peer.drain());
+    successors[0]!.work();
+    await network.advance(1_000);
+    await network.until(Promise.all(successors.map(({ peer }) => peer.drain())));
+    await age(network, () => start(laterMs), 40);
+    await start(laterMs);
+    (await replica({ file: old }, laterMs)).work();
+    await network.advance(15_000);
+    expect([runs, await counts(), await doubtful()]).toEqual([["finished"], empty, []]);
+  });
+
+  test("keeps a job that an even older file has never had, however many terms that has led since", async () => {
+    const { network, replica, add, doubtful } = await queueWorld();
+    const files = [new TestDisk(), new TestDisk(), new TestDisk()];
+    const start = (index: number, skewMs = 0) => replica({ file: files[index], copies: 1 }, skewMs);
+    const [oldest, older, last] = [await start(0), await start(1), await start(2)];
+    await add(["known"], later);
+    await network.until(oldest.peer.drain());
+    await add(["unknown"], later);
+    await network.until(older.peer.drain());
+    network.crash(last.peer);
+    await age(network, async () => [await start(0, laterMs)], 20);
+    await age(network, async () => [await start(0, 2 * laterMs)], 20);
+    for (const index of [0, 1]) await start(index, 2 * laterMs);
+    await network.advance(15_000);
+    expect(await doubtful()).toEqual(["unknown"]);
   });
 });
 

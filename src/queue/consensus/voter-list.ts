@@ -103,6 +103,15 @@ export function wasHandedOver({ voters }: Pick<Membership, "voters">, copyId: st
   return successors.length > 0 && successors.every(({ id }) => id !== copyId);
 }
 
+/**
+ * The voters that together have all that a copy with this list has confirmed: its successors, or else those that drained
+ * last. Empty if the copy is one of them.
+ */
+export function keepersOf({ voters }: Pick<Membership, "voters">, copyId: string | undefined): readonly Voter[] {
+  if (wasHandedOver({ voters }, copyId)) return voters.filter(({ isExcused }) => !isExcused);
+  return voters.some(({ id }) => id === copyId) ? [] : voters;
+}
+
 /** A list, and what its copy knows of earlier terms. */
 export interface KnownList {
   readonly list: VoterList;

@@ -20,7 +20,7 @@ export type History = readonly TermSpan[];
  */
 export type Relation = "behind" | "ahead" | "diverged";
 
-/** A copy that has been away for more elections than this is taken to have diverged. */
+/** The history says nothing about a copy that has been away for more elections than this. */
 const spansMax = 32;
 
 /** The history of a copy whose first snapshot has not arrived completely. Any complete copy supersedes it. */
@@ -45,6 +45,12 @@ export function containsAll(later: History, earlier: History): boolean {
   const last = earlier.at(-1);
   const same = later.find((span) => last !== undefined && isSameTerm(span, last));
   return same !== undefined && !isPartial(earlier) && same.position >= last!.position;
+}
+
+/** Whether a history has dropped every term that an earlier one might share with it. */
+export function hasOutgrown(later: History, earlier: History): boolean {
+  const term = earlier.at(-1)?.term ?? 0;
+  return later.length === spansMax && term > 0 && term < later[0]!.term;
 }
 
 function containsConfirmed(later: History, earlier: History): boolean {

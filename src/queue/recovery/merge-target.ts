@@ -20,6 +20,8 @@ export interface MergedLog {
   readonly history: History;
   /** Undefined until the leader is elected. */
   readonly begunAt: number | undefined;
+  /** The list of the leader's own copy when the term was proposed. */
+  readonly firstList: VoterList;
   /** Whether the leader's own copy had been handed over when the term was proposed: see `wasHandedOver`. */
   readonly wasHandedOver: boolean;
   /** Whether a copy with this list can't have diverged from the leader's. */

@@ -6,8 +6,8 @@
  */
 
 import { Queue } from "../../core/collections/queue.js";
-import { type VoterList, wasHandedOver } from "../consensus/voter-list.js";
-import { areUnrelated, containsAll, type History, type Relation, relationOf, unionOf } from "../model/history.js";
+import { keepersOf, type VoterList, wasHandedOver } from "../consensus/voter-list.js";
+import { areUnrelated, containsAll, hasOutgrown, type History, type Relation, relationOf, unionOf } from "../model/history.js";
 import type { StoredJob } from "../model/job-index.js";
 import { stateOf } from "../model/job-life-cycle.js";
 import { JobRevisions, type JobSet } from "../model/job-marks.js";
@@ -61,6 +61,8 @@ export class Merge {
   readonly #foundings: readonly Founding[];
   readonly #sharesList: boolean;
   readonly #wasHandedOver: boolean;
+  readonly #copyId: string;
+  readonly #votes: () => readonly Vote[];
   /** The jobs that the replica has. */
   readonly #held: JobSet;
   readonly #differing = new Map<StoredJob, JobSummary>();
@@ -78,8 +80,11 @@ export class Merge {
   #replicaCount = 0;
   readonly #doubts = { outdated: 0, duplicates: 0 };
 
-  /** @param held - gets the jobs that the replica has */
-  constructor(term: MergeTarget, log: MergedLog, vote: Vote, held: JobSet) {
+  /**
+   * @param held - gets the jobs that the replica has
+   * @param votes - those of all replicas so far
+   */
+  constructor(term: MergeTarget, log: MergedLog, vote: Vote, held: JobSet, votes: () => readonly Vote[]) {
     const { history, voters, copyId, foundings } = vote;
     this.#term = term;
     this.#log = log;
@@ -88,6 +93,8 @@ export class Merge {
     this.#sharesList = log.isOneWith(voters);
     this.voters = voters;
     this.#wasHandedOver = wasHandedOver(voters, copyId);
+    this.#copyId = copyId;
+    this.#votes = votes;
     this.#held = held;
   }
 
@@ -211,10 +218,25 @@ export class Merge {
     this.sharedEvents.clear();
   }
 
-  /** Whether a majority has decided every change from the older copy to the later one. */
+  /** Whether the later copy continues the older one, even if their histories don't show that. */
   get #isOneLog(): boolean {
-    if (!this.#sharesList || areUnrelated(this.#log.history, this.#history)) return false;
+    if (!(this.#sharesList || this.#isOutgrown) || areUnrelated(this.#log.history, this.#history)) return false;
     return !isStranger(this.#term.copy.store, this.#origin);
+  }
+
+  /**
+   * Whether the older copy has been away for more terms than a history covers, and the later one contains the voters that
+   * had all of it. A copy keeps its ID only while it has lost nothing, so their IDs stand in for the dropped terms.
+   */
+  get #isOutgrown(): boolean {
+    const { history, firstList } = this.#log;
+    const isBehind = hasOutgrown(history, this.#history);
+    // The leader's first list says nothing about a later copy that it has merged since.
+    if (!isBehind && !(hasOutgrown(this.#history, history) && history.at(-1)!.term <= firstList.term)) return false;
+    const ownId = this.#term.copy.store.vote.copyId;
+    const keepers = isBehind ? keepersOf(this.voters, this.#copyId) : keepersOf(firstList, ownId);
+    const contained = this.#votes().filter((vote) => containsAll(isBehind ? history : this.#history, vote.history));
+    return keepers.length > 0 && keepers.every(({ id }) => id === ownId || contained.some((one) => one.copyId === id));
   }
 
   get #origin(): Origin {

@@ -30,6 +30,7 @@ const successorStallMs = 2_000;
 
 /** What a link needs of the leader's replication. */
 export interface LinkOwner {
+  readonly links: readonly ReplicaLink[];
   readonly log: Log;
   readonly consensus: Consensus;
   readonly bootClocks: BootClocks;
@@ -212,7 +213,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
     const owner = this.#owner;
     const { adoptions } = owner;
     this.#holding.some.clear();
-    const merge = new Merge(this.term, owner.log, vote, this.#holding.some);
+    const votes = (): Vote[] => owner.links.flatMap((link) => link.vote ?? []);
+    const merge = new Merge(this.term, owner.log, vote, this.#holding.some, votes);
     this.#writable.hasCopy = await this.#read(merge, "open", [], (record) => merge.take(record));
     await this.#fetch(merge);
     // The most advanced copy is merged first, so that the others have nothing to add.
