@@ -60,17 +60,49 @@ test.each([
   expect(codesOf(...olds, ...news)).toEqual([]);
 });
 
-test("a dormant copy serves no client, even after a restart or next to a new volunteer", async () => {
-  const { owner, stranger, service, start, count, until } = await world();
+test("a dormant copy serves no client, even after a restart or next to a new volunteer in memory", async () => {
+  const { owner, stranger, start, count, until } = await world();
   const old = await owner();
   const next = await stranger("next");
   await old.drain();
   await next.drain();
   const restarted = await stranger("next");
-  await service("store", undefined, one);
+  await start({ store: true, ...one });
   await expect(until((await start()).queue("ann").add("job", 0))).rejects.toMatchObject({ code: "timeout" });
   expect(await count(restarted, "ann")).toBe(3);
-  expect(codesOf(old, next, restarted)).toEqual([]);
+  expect(codesOf(old, next, restarted)).toEqual(["queue-recovered"]);
+});
+
+test("a new storage process serves a client with the jobs of a dormant copy", async () => {
+  const { owner, stranger, service, start, until } = await world();
+  const old = await owner();
+  const holder = await stranger("holder");
+  await old.drain();
+  const store = await service("store", undefined, one);
+  const queue = (await start()).queue("ann");
+  await until(queue.add("job", 0));
+  expect([await until(queue.count()), holder.stores("ann"), codesOf(old, holder, store)]).toEqual([4, false, []]);
+});
+
+test("a storage process serves the file of another that drains before it has become a replica", async () => {
+  const { service, start, until, network } = await world();
+  const old = await service("old", undefined, one);
+  const client = await start();
+  await until(client.queue("ann").addBulk(jobsOf(3)));
+  await until(client.peer.drain());
+  const next = await service("next", undefined, one);
+  const { fileOf } = next.disk.folder;
+  let isBroken = true;
+  old.peer[extensionKey].onClose(async () => {
+    isBroken = false;
+  });
+  next.disk.folder.fileOf = (queue) => {
+    const file = fileOf(queue);
+    return { ...file, open: () => (isBroken ? Promise.reject(new Error("the disk is busy")) : file.open()) };
+  };
+  await old.drain();
+  await network.advance(15_000);
+  expect(await until((await start()).queue("ann").count())).toBe(3);
 });
 
 test("the drained factory keeps its own file", async () => {
@@ -151,8 +183,8 @@ test("a factory in memory hands its jobs to a successor that has not opened the 
   expect([await count(next, "ann"), codesOf(old)]).toEqual([3, []]);
 });
 
-test("a dormant copy stays closed when its only owner returns, and is deleted once it is outdated", async () => {
-  const { owner, stranger, service, network } = await world();
+test("a dormant copy stays closed when its only owner returns, and is brought up to date daily", async () => {
+  const { owner, stranger, service, count, network } = await world();
   const old = await owner();
   const mail = await stranger("mail");
   await old.drain();
@@ -160,9 +192,47 @@ test("a dormant copy stays closed when its only owner returns, and is deleted on
   const returned = await service("old", undefined, one);
   await network.advance(3_000);
   expect([mail.disk.folder.queues(), mail.stores("ann")]).toEqual([["bull:own-mail", "bull:ann"], false]);
-  await returned.worker("ann").run(3, "completed");
-  await network.advance(2 * completionsMaxAgeMs + 10_000);
-  expect([mail.disk.folder.queues(), mail.stores("ann")]).toEqual([["bull:own-mail"], false]);
+  await returned.worker("ann").run(3, "failed");
+  await network.advance(completionsMaxAgeMs + 10_000);
+  expect(mail.stores("ann")).toBe(false);
+  network.crash(returned.peer);
+  await network.advance(10_000);
+  expect(await count(mail, "ann")).toBe(0);
+});
+
+test("an owner in memory gets the jobs of a dormant copy only once", async () => {
+  const { owner, stranger, start, network, until } = await world();
+  const old = await owner();
+  await stranger("mail");
+  await old.drain();
+  for (const jobs of [3, 0]) {
+    const next = await start({ store: true, ...one });
+    const queue = next.queue("ann");
+    await network.advance(3_000);
+    expect(await until(queue.count())).toBe(jobs);
+    await next.worker("ann").run(jobs, "completed");
+    await network.advance(1_000);
+    network.crash(next.peer);
+    await network.advance(10_000);
+  }
+});
+
+test.each([
+  { left: 0, restored: 0, codes: [] },
+  { left: 1, restored: 3, codes: ["queue-recovered"] },
+])("a copy repeats no job in silence after its returned owner has crashed with its disk: %j", async (plan) => {
+  const { owner, stranger, service, count, network } = await world();
+  const old = await owner();
+  await stranger("mail");
+  await old.drain();
+  const returned = await service("old", "ann", one);
+  await returned.worker("ann").run(3 - plan.left, "completed");
+  await network.advance(1_000);
+  network.crash(returned.peer);
+  await network.advance(10_000);
+  const next = await service("next", "ann", one);
+  await network.advance(10_000);
+  expect([await count(next, "ann"), codesOf(next)]).toEqual([plan.restored, plan.codes]);
 });
 
 /** A copy at "mail", which is down while the owner returns and changes the queue. */
@@ -211,6 +281,42 @@ test.each(["opens", "finds"])(
     expect(await until(counting)).toBe(0);
   },
 );
+
+test.each(["is fetched", "is passed on", "joins the new queue"])(
+  "a stale copy that no running factory can recognize restores its jobs with a warning, if it %s",
+  async (how) => {
+    const { returned, stranger, count, network } = await staleCopy((queue) => queue.drain());
+    await returned.drain();
+    const next = await stranger("next");
+    if (how === "joins the new queue") await next.open("ann");
+    const mail = await stranger("mail");
+    if (how === "is passed on") await mail.drain();
+    await network.advance(3_000);
+    expect([await count(next, "ann"), codesOf(mail, next)]).toEqual([3, ["queue-recovered"]]);
+  },
+);
+
+test.each(["holder", "owner"])("a restart of all factories reports nothing if the %s starts first", async (first) => {
+  const { owner, stranger, service, count } = await world();
+  const old = await owner();
+  const mail = await stranger("mail");
+  await old.drain();
+  await mail.drain();
+  const early = first === "holder" ? await stranger("mail") : undefined;
+  const returned = await service("old", "ann", one);
+  const holder = early ?? (await stranger("mail"));
+  expect([await count(returned, "ann"), codesOf(returned, holder)]).toEqual([3, []]);
+});
+
+test("a restarted holder causes no warning if another has kept the same copy all the time", async () => {
+  const { owner, stranger, count } = await world();
+  const old = await owner();
+  const [restarting] = [await stranger("first"), await stranger("second")];
+  await old.drain();
+  await restarting.drain();
+  const restarted = await stranger("first");
+  expect([await count(restarted, "ann"), codesOf(restarted)]).toEqual([3, []]);
+});
 
 test("a stale copy does not replace a later one", async () => {
   const { returned, stranger, use } = await staleCopy((queue) => queue.drain());

@@ -27,7 +27,7 @@ export type StorageCode =
   | "queue-not-stored"
   /** This process can't announce itself to a queue, because the shared maps are full. */
   | "queue-not-joined"
-  /** A queue continues without a majority of its voters. */
+  /** A queue continues without a majority of its voters, or from a copy that may be outdated. */
   | "queue-recovered"
   /** This process's drain leaves a queue without a majority of its voters, although other processes still use it. */
   | "majority-lost"

@@ -25,9 +25,16 @@ export interface FactoryAddress {
  */
 export type OfferReason = "drain" | "fetch" | "check";
 
+/** What only the sender knows about its file. */
+export interface CopyOrigin {
+  readonly isDormant: boolean;
+  /** See `stale-copies.ts`. */
+  readonly mayBeStale: boolean;
+}
+
 /** A request to a factory. `send` asks it to offer its dormant copy to the caller's factory `to`. */
 export type CopyRequest = { readonly queue: string } & (
-  | ({ readonly op: "offer"; readonly reason: OfferReason; readonly size: number } & CopySummary)
+  | ({ readonly op: "offer"; readonly reason: OfferReason; readonly size: number } & CopySummary & CopyOrigin)
   | { readonly op: "part"; readonly offset: number }
   | { readonly op: "send"; readonly reason: OfferReason; readonly to: number }
 );

@@ -6,6 +6,7 @@ import { Condition } from "../group/condition.js";
 import { reservedBytes } from "../group/members.js";
 import {
   askFactory,
+  type CopyOrigin,
   type CopyReply,
   type CopyRequest,
   copyStepMs,
@@ -32,13 +33,14 @@ export async function sendFile(
   { queue, reason, to, deadline }: Offer,
   content: FileBytes,
   { history, horizon, isNeeded, ending }: FileSummary,
+  origin: CopyOrigin,
 ): Promise<CopyReply[]> {
   if (ending === undefined) throw new Error("its file is damaged or incomplete");
   const ask = (one: FactoryAddress, request: CopyRequest, bytes?: Uint8Array): Promise<CopyReply> =>
     askFactory(hooks, one, request, Math.min(copyStepMs, deadline - hooks.schedule.now), bytes);
   const size = content.size + ending.length;
   let replies = await Promise.all(
-    to.map((one) => ask(one, { op: "offer", queue, reason, size, history, horizon, isNeeded })),
+    to.map((one) => ask(one, { op: "offer", queue, reason, size, history, horizon, isNeeded, ...origin })),
   );
   for (let offset = 0; offset < size; ) {
     const limits = replies.flatMap((reply) => (reply.outcome === "more" ? reply.partBytes : []));

@@ -11,15 +11,17 @@
  *
  * Specification: docs/internals/protocol/data-directory.md, "Dormant copies".
  */
-import { type CopySummary, storeOf, summaryOf, withClosedFile } from "../file/closed-file.js";
+import { type CopySummary, isNeeded, storeOf, summaryOf, withClosedFile } from "../file/closed-file.js";
 import { asFileBytes } from "../file/file-bytes.js";
 import { type FactoryFiles, inUseMessage } from "../file/queue-folder.js";
 import { Condition } from "../group/condition.js";
+import type { ReplicaMember } from "../group/members.js";
 import { containsAll, type History } from "../model/history.js";
 import { checkName } from "../options.js";
 import { isBullmqName, type PublishedFactory } from "../storage-requests.js";
 import { answerFactories, askFactory, type CopyReply, type CopyRequest, copyStepMs } from "./copy-messages.js";
 import { IncomingFile, type Offer, sendFile } from "./copy-transfer.js";
+import { StaleCopies } from "./stale-copies.js";
 import type { StorageContext, StoredQueue } from "./stored-queue.js";
 import type { ClosedFiles, StoredQueues } from "./stored-queues.js";
 
@@ -41,10 +43,13 @@ export class DormantCopies implements ClosedFiles {
   readonly #files: FactoryFiles;
   readonly #number: number;
   readonly #queues: () => StoredQueues;
-  readonly #hasReplicas: (queue: string) => boolean;
+  readonly #replicasOf: (queue: string) => readonly ReplicaMember[];
   /** Notified when the requests change, or a file has arrived. */
   readonly #changes: Condition;
   readonly #dormant = new Set<string>();
+  readonly #stale: StaleCopies;
+  /** The queues that run here, and get an ending as soon as they have no jobs. */
+  readonly #watched = new Set<string>();
   /** The dormant copies that have been read, or wait for that. */
   readonly #examined = new Set<string>();
   /** Files are examined one at a time, because a folder may have thousands. */
@@ -61,27 +66,32 @@ export class DormantCopies implements ClosedFiles {
 
   /**
    * @param number - tells this factory from the others of its peer
-   * @param hasReplicas - whether any replica of a queue is announced
+   * @param replicasOf - the announced replicas of a queue
    */
   constructor(
     context: StorageContext,
     files: FactoryFiles,
     number: number,
     queues: () => StoredQueues,
-    hasReplicas: (queue: string) => boolean,
+    replicasOf: (queue: string) => readonly ReplicaMember[],
   ) {
     const { hooks, requests } = context;
     this.#context = context;
     this.#files = files;
     this.#number = number;
     this.#queues = queues;
-    this.#hasReplicas = hasReplicas;
+    this.#replicasOf = replicasOf;
+    this.#stale = new StaleCopies(hooks);
     this.#changes = new Condition(hooks.schedule);
     for (const queue of files.folder.queues()) if (files.marks.has(queue)) this.#dormant.add(queue);
+    for (const queue of this.#dormant) this.#stale.set(queue, true);
     answerFactories(hooks, number, (request, from, bytes) => this.#respond(request, from, bytes));
     requests.onChange((names) => {
       this.#changes.notify();
-      for (const name of names) this.#notifyHolders(name);
+      for (const name of names) {
+        this.#notifyHolders(name);
+        void this.#endWhenFinished(name);
+      }
     });
     hooks.schedule.whenEnded(() => void this.stopReceiving());
   }
@@ -91,6 +101,8 @@ export class DormantCopies implements ClosedFiles {
   }
 
   suspended(queue: string): void {
+    if (this.#replicasOf(queue).some(({ id, replica }) => id !== this.#context.peer.id && !replica.isDraining))
+      this.#stale.set(queue, true);
     if (this.#examined.has(queue)) return;
     this.#dormant.add(queue);
     this.#examined.add(queue);
@@ -128,6 +140,10 @@ export class DormantCopies implements ClosedFiles {
     return this.#preparing.get(queue);
   }
 
+  started(queue: StoredQueue): void {
+    void this.#stale.opened(queue);
+  }
+
   /** An obliteration also covers the changes that this replica never got. */
   obliterated(queue: string, history: History): void {
     this.#addFinished(
@@ -156,10 +172,13 @@ export class DormantCopies implements ClosedFiles {
       return withClosedFile(file, async (content) => {
         const summary = await summaryOf(content, hooks.schedule);
         const isSpent = offer.reason === "drain" && this.#dormant.has(queue) && !summary.isNeeded;
-        const replies = summary.hasContent && !isSpent ? await sendFile(hooks, offer, content, summary) : undefined;
+        const origin = { isDormant: this.#dormant.has(queue), mayBeStale: this.#stale.has(queue) };
+        const replies =
+          summary.hasContent && !isSpent ? await sendFile(hooks, offer, content, summary, origin) : undefined;
         if (this.#dormant.has(queue) && replies?.some(({ outcome }) => outcome === "obsolete")) {
           file.deleteOnClose();
           this.wake(queue);
+          this.#stale.set(queue, false);
           this.#queues().fileChanged(queue, false);
         }
         return replies;
@@ -172,6 +191,30 @@ export class DormantCopies implements ClosedFiles {
     this.#changes.end();
     for (const incoming of this.#incoming.values()) incoming.abort();
     await Promise.all(this.#operations.values());
+  }
+
+  #hasReplicas(queue: string): boolean {
+    return this.#replicasOf(queue).length > 0;
+  }
+
+  /**
+   * Has the copies of a running queue deleted once it has finished their jobs. With `copies: 1` they would stay for a
+   * day, and restore those jobs if this process were killed and got a new disk.
+   */
+  async #endWhenFinished(queue: string): Promise<void> {
+    const stored = this.#queues().get(queue);
+    if (stored?.replica?.settings.copies !== 1 || this.#watched.has(queue)) return;
+    const isHeld = this.#context.requests.byQueue.get(queue)?.some((one) => one.dormantIn && one.wasSelfSufficient);
+    if (!isHeld) return;
+    this.#watched.add(queue);
+    let history: History = [];
+    await stored.until(({ store }) => {
+      if (!isNeeded(store)) history = store.history;
+      return history.length > 0;
+    });
+    this.#watched.delete(queue);
+    const { schedule } = this.#context.hooks;
+    if (!this.#changes.isEnded) this.#queues().endings.addFinished(schedule.clockMs(), queue, history);
   }
 
   /** A copy is left only when a replica ends, so no earlier one can be from the last term. */
@@ -192,7 +235,7 @@ export class DormantCopies implements ClosedFiles {
     this.#review(queue);
   }
 
-  /** `wasSelfSufficient` keeps a new volunteer, also one of release 0.8, from starting the queue without its jobs. */
+  /** `wasSelfSufficient` stops the volunteers that can't fetch the copy: those in memory, and those of release 0.8. */
   #publish(queue: string, { isNeeded, history }: Pick<CopySummary, "isNeeded" | "history">): void {
     this.#dormant.add(queue);
     this.#examined.add(queue);
@@ -334,13 +377,15 @@ export class DormantCopies implements ClosedFiles {
       return await withClosedFile(file, async (content) => {
         const own = await summaryOf(content, this.#context.hooks.schedule);
         const isFurther = containsAll(history, own.history);
+        if (isFurther && !offer.mayBeStale) this.#stale.set(queue, false);
         // A leader that has lost its quorum still takes results, so of two equal histories the last replica's is better.
         if (own.hasContent && containsAll(own.history, history) && !(isFurther && reason === "drain")) return kept;
         if (own.hasContent && !isFurther)
           return refused("has another copy of the queue, with changes that this one lacks");
-        // The mark comes first, or a restart would take the file for one of its own. An earlier file keeps its standing.
-        // So does a volunteer's that has fetched a copy without jobs, because it could as well have created the queue.
-        const isForeign = content.size === 0 && (reason === "drain" || offer.isNeeded);
+        // A dormant copy that is passed on stays foreign. The mark comes first, or a restart would take the file for one
+        // of its own. In all other cases the policy has met the queue and decided, and a mark would keep a factory from
+        // serving clients for which it could as well have created the queue.
+        const isForeign = content.size === 0 && reason === "drain" && offer.isDormant;
         if (isForeign) marks.add(queue);
         if (isForeign && !marks.has(queue)) return refused("cannot write to its folder");
         await content.close();
@@ -348,10 +393,9 @@ export class DormantCopies implements ClosedFiles {
           if (content.size === 0) file.deleteOnClose();
           throw error;
         });
-        if (marks.has(queue)) {
-          this.#publish(queue, offer);
-          this.#queues().fileChanged(queue, true);
-        }
+        if (!own.hasContent) this.#stale.set(queue, offer.mayBeStale);
+        if (marks.has(queue)) this.#publish(queue, offer);
+        this.#queues().fileChanged(queue, true);
         return kept;
       });
     } catch (error) {

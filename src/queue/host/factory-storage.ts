@@ -58,9 +58,8 @@ export function storeForFactory(
   const traits = { number: requests.nextFactory, hasFiles: files !== undefined, isLeaving: false, services };
   requests.setFactory(traits);
   peer.onDrain(() => requests.setFactory({ ...traits, isLeaving: true }));
-  const hasReplicas = (queue: string): boolean =>
-    !hooks.schedule.isEnded && announcedReplicasOf(peer, queue).length > 0;
-  const copies = files && new DormantCopies(context, files, traits.number, () => queues, hasReplicas);
+  const replicas = (queue: string): ReplicaMember[] => (hooks.schedule.isEnded ? [] : announcedReplicasOf(peer, queue));
+  const copies = files && new DormantCopies(context, files, traits.number, () => queues, replicas);
   const reviewAll = (): void => queues.changed([...requests.byQueue.keys()]);
   const queues: StoredQueues = new StoredQueues(context, new FactoryPolicy(context, options, files, copies, reviewAll));
   if (files !== undefined && copies !== undefined)
@@ -222,7 +221,8 @@ class FactoryPolicy implements StoragePolicy {
   /**
    * With `copies: 1`, an owner needs no volunteer, but it may crash and never return with its disk. So the file of a
    * foreign queue becomes dormant once it has been merged. Any other file stays in use, because nothing would check
-   * whether it is outdated before it served again.
+   * whether it is outdated before it served again. So does a file next to an owner in memory, which would otherwise get
+   * the same jobs from it at each start.
    */
   #interestNextToOwner(
     name: string,
@@ -230,7 +230,7 @@ class FactoryPolicy implements StoragePolicy {
     isReplica: boolean,
     isForeign: boolean,
   ): Interest {
-    if (!isForeign) return "none";
+    if (!isForeign || !ahead.some(({ replica }) => replica.hasFile)) return "none";
     const hasMadeWay = this.#successors.get(name)?.some(({ id }) => ahead.some((one) => one.id === id));
     if (hasMadeWay) return "suspended";
     if (!isReplica) return "declined";
@@ -311,7 +311,9 @@ class FactoryPolicy implements StoragePolicy {
       return this.#foreign.has(name);
     }
     const { folder, marks } = this.#files;
-    const isEvident = isOfOtherService || isSelfSufficient(replicas) || requests.some((one) => one.wasSelfSufficient);
+    // The holder of a dormant copy says that only so that no volunteer starts without its jobs, and this one fetches them.
+    const isReported = requests.some((one) => one.wasSelfSufficient && !one.dormantIn);
+    const isEvident = isOfOtherService || isSelfSufficient(replicas) || isReported;
     if (requests.some(({ stored }) => stored === "erased")) {
       this.#forget(name);
       return isEvident;

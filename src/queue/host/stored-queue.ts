@@ -167,6 +167,15 @@ export class StoredQueue {
     return this.#step(async () => await this.replica?.closed);
   }
 
+  /** Waits for a state of the running replica, which is checked after each write. @returns false if it ends first */
+  async until(isMet: (replica: HostedReplica) => boolean): Promise<boolean> {
+    const running = this.#running;
+    const isOver = (): boolean => this.#running !== running || running!.replica.state === "ended";
+    return (
+      (await running?.endpoint.group.changes.until(() => isOver() || isMet(running.replica))) === true && !isOver()
+    );
+  }
+
   /** Tells the other processes whether this one stores the queue, or why it can't. */
   publish(): void {
     const { requests, isBullmq } = this.#context;

@@ -43,6 +43,8 @@ export interface ClosedFiles {
   mayOpen(queue: string): boolean;
   /** What must be done before the application opens a queue. Undefined if there is nothing. Never rejects. */
   prepare(queue: string): Promise<void> | undefined;
+  /** Called after each attempt to start or configure a replica. */
+  started(queue: StoredQueue): void;
   /** Called before the file of an obliterated queue is deleted. */
   obliterated(queue: string, history: History): void;
   /** Called when the folder has a new ending of a queue. */
@@ -224,9 +226,10 @@ export class StoredQueues {
     this.changed([...queues].filter((name) => this.#queues.has(name)));
   }
 
-  #start(queue: StoredQueue, options: ReplicaOptions, isAsked = false): Promise<void> {
+  async #start(queue: StoredQueue, options: ReplicaOptions, isAsked = false): Promise<void> {
     queue.standing = this.#factsOf(queue.name).standing;
-    return queue.start(options, isAsked);
+    await queue.start(options, isAsked);
+    this.#policy.closedFiles?.started(queue);
   }
 
   #factsOf(name: string): QueueFacts {

@@ -7,7 +7,15 @@
 
 import { Queue } from "../../core/collections/queue.js";
 import { keepersOf, type VoterList, wasHandedOver } from "../consensus/voter-list.js";
-import { areUnrelated, containsAll, hasOutgrown, type History, type Relation, relationOf, unionOf } from "../model/history.js";
+import {
+  areUnrelated,
+  containsAll,
+  type History,
+  hasOutgrown,
+  type Relation,
+  relationOf,
+  unionOf,
+} from "../model/history.js";
 import type { StoredJob } from "../model/job-index.js";
 import { stateOf } from "../model/job-life-cycle.js";
 import { JobRevisions, type JobSet } from "../model/job-marks.js";
