@@ -18,6 +18,11 @@ const linksMax = 40;
 /** Windows and some network file systems can't open or sync a folder. */
 const unsupported: readonly (string | undefined)[] = ["EISDIR", "EPERM", "EACCES", "EINVAL", "ENOTSUP"];
 
+/** A path for a temporary file next to another, which no other process uses. */
+export function draftOf(path: string): string {
+  return `${path}.dd${randomBytes(5).toString("hex")}`;
+}
+
 /**
  * Writes a file that only its owner can read.
  *
@@ -30,7 +35,7 @@ export async function writeWhole(
   content: string | ((draft: FileHandle) => Promise<void>),
   place: (draft: string) => Promise<void>,
 ): Promise<void> {
-  const draft = `${path}.dd${randomBytes(5).toString("hex")}`;
+  const draft = draftOf(path);
   try {
     const file = await open(draft, "wx", 0o600);
     try {
