@@ -193,6 +193,15 @@ test.skipIf(hasNoOthers || hasNoMachines)(
   },
 );
 
+test.skipIf(hasNoOthers)("a command stops gracefully if Deno lets it read only Hearsay's variables", async () => {
+  const flags = ["--no-prompt", "--allow-net", "--allow-read", "--allow-env=HEARSAY_*"];
+  const command = ["node_modules/hearsay/lib/cli/main.js", "seed", "--host", "127.0.0.1", "--port", "0", "--json"];
+  const child = killedAtEnd(spawn(others.Deno![0], ["run", ...flags, ...command], { cwd }));
+  expect(String(await once(child.stdout, "data"))).toContain("listening");
+  child.kill("SIGTERM");
+  expect(await once(child, "exit")).toEqual([0, null]);
+});
+
 test.each(["seed", "peer"])(
   "hearsay %s runs while its log is full, and logs again when there is space",
   async (role) => {

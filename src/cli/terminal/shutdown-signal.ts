@@ -4,6 +4,7 @@
  */
 
 import { deferred } from "../../api/scheduling/waiting.js";
+import { isVisibleVariable } from "../../net/platform/permissions.js";
 import { exitInterrupted } from "../exit-codes.js";
 import { Output, type OutputOptions, type OutputRole } from "./output.js";
 
@@ -59,7 +60,7 @@ export class ShutdownSignal {
       this.#expectedCopy = undefined;
       return;
     }
-    if (!this.isRequested && process.env.npm_lifecycle_event !== undefined) {
+    if (!this.isRequested && isVisibleVariable("npm_lifecycle_event")) {
       this.#expectedCopy = signal;
       const expire = (): void => {
         this.#expectedCopy = undefined;

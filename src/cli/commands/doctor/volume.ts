@@ -1,6 +1,8 @@
 /** Checks whether a data directory outlasts its process. Only Linux tells, in its table of mounts. */
-import { existsSync, readFileSync, realpathSync } from "node:fs";
+import { realpathSync } from "node:fs";
+import { readSystemFile } from "../../../net/platform/machine.js";
 import { type Mount, mountsIn } from "../../../net/platform/mounts.js";
+import { isVisibleFile, isVisibleVariable } from "../../../net/platform/permissions.js";
 import type { Findings } from "./findings.js";
 
 /** Docker and Podman leave these files in each container. */
@@ -10,10 +12,10 @@ const containerMarks = ["/.dockerenv", "/run/.containerenv"];
 export function checkVolume(path: string, findings: Findings): void {
   let place: string | undefined;
   try {
-    const isContainer = process.env.KUBERNETES_SERVICE_HOST !== undefined || containerMarks.some(existsSync);
-    place = temporaryPlaceOf(realpathSync(path), readFileSync("/proc/self/mountinfo", "utf8"), isContainer);
+    const isContainer = isVisibleVariable("KUBERNETES_SERVICE_HOST") || containerMarks.some(isVisibleFile);
+    place = temporaryPlaceOf(realpathSync(path), readSystemFile("/proc/self/mountinfo"), isContainer);
   } catch {
-    // The system has no such table, or the directory is missing, which is reported separately.
+    // The directory is missing, which is reported separately.
   }
   if (place === undefined) return;
   findings.warning("settings", {
