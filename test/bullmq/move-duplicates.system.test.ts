@@ -19,9 +19,14 @@ describe.runIf(hasServers).each([
 ])("from %s to %s", (from, to) => {
   const pair = async () => [await open(from), await open(to)];
 
-  test.each([undefined, "custom"])(
-    "two jobs that the source has accepted survive a move that ends between them (jobId: %s)",
-    async (jobId) => {
+  test.each([
+    ["continued", undefined],
+    ["continued", "custom"],
+    ["reversed", undefined],
+    ["reversed", "custom"],
+  ])(
+    "two jobs that the source has accepted survive a move that ends between them, and is %s (jobId: %s)",
+    async (how, jobId) => {
       const [source, target] = await pair();
       const timestamp = Date.now() - day;
       await addThrottled(source, "first", timestamp, { delay: 2 * day });
@@ -30,8 +35,9 @@ describe.runIf(hasServers).each([
       const onProgress = () => stop.abort();
       await expect(moveQueue(source, target, { onProgress, signal: stop.signal })).rejects.toThrow();
       expect(await dataOf(target)).toEqual(["second"]);
-      expect((await moveQueue(source, target)).deduplicated).toEqual([]);
-      expect(await dataOf(target)).toEqual(["second", "first"]);
+      const [emptied, filled] = how === "continued" ? [source, target] : [target, source];
+      expect((await moveQueue(emptied, filled)).deduplicated).toEqual([]);
+      expect(await dataOf(filled)).toEqual(["second", "first"]);
     },
   );
 

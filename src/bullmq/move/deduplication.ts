@@ -183,18 +183,28 @@ export class Deduplication {
   }
 
   /** The holder of the ID in the target, and the jobs there whose time with that ID can overlap that of `own`. */
-  async #rivalsOf({ job: own, isHolder }: Rival, id: string, holderId: string | null): Promise<Rival[]> {
-    const until = isHolder ? Number.POSITIVE_INFINITY : own.timestamp + (own.opts.deduplication?.ttl ?? 0);
-    const ids = new Set([...(await this.#index.between(id, own.timestamp, until)), ...(holderId ? [holderId] : [])]);
+  async #rivalsOf(own: Rival, id: string, holderId: string | null): Promise<Rival[]> {
+    const { timestamp, opts } = own.job;
+    const until = own.isHolder ? Number.POSITIVE_INFINITY : timestamp + (opts.deduplication?.ttl ?? 0);
+    const ids = new Set([...(await this.#index.between(id, timestamp, until)), ...(holderId ? [holderId] : [])]);
     const rivals: Rival[] = [];
     for (const one of ids) {
       const job = this.#copies.has(one) ? undefined : await this.#target.read(one);
       if (job === undefined) continue;
-      // The source may have given the ID to this later job itself, and an earlier call may have moved it.
-      if (!isHolder && own.timestamp <= job.timestamp && !(await this.#target.storage.hasGeneratedId(job))) continue;
-      rivals.push({ job, state: await this.#target.backend.getState(one), isHolder: one === holderId });
+      const rival = { job, state: await this.#target.backend.getState(one), isHolder: one === holderId };
+      if (!(await this.#mayShareOrigin(own, rival))) rivals.push(rival);
     }
     return rivals;
+  }
+
+  /**
+   * Whether one queue may have accepted both jobs, before an interrupted move in either direction separated them. The
+   * older one has then given up the ID, and the newer one is a copy.
+   */
+  async #mayShareOrigin(own: Rival, rival: Rival): Promise<boolean> {
+    if (own.job.timestamp <= rival.job.timestamp)
+      return !own.isHolder && !(await this.#target.storage.hasGeneratedId(rival.job));
+    return !rival.isHolder && !(await this.#source.storage.hasGeneratedId(own.job));
   }
 
   /** What adds a job of the target again, after it has been removed. */
