@@ -364,8 +364,10 @@ const ofMoves = {
   windowOfFinished: {
     reason: "The deduplication window of a finished job stays in the source with that job.",
     skipsOnTarget({ call: [name, args], queue }) {
-      const holder = name === "add" && queue.holders[args.opts.deduplication?.id ?? ""];
-      return Boolean(holder) && !unfinishedJobs(queue).some(({ id }) => id === holder);
+      const id = (name === "add" && args.opts.deduplication?.id) || "";
+      const holder = queue.holders[id];
+      // Another job may have taken the jobId of a holder that was deleted.
+      return Boolean(holder) && !unfinishedJobs(queue).some((job) => job.id === holder && job.deduplicationId === id);
     },
   },
 } satisfies Record<string, Accepted>;
