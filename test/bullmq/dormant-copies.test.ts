@@ -84,13 +84,13 @@ test("a new storage process serves a client with the jobs of a dormant copy", as
   expect([await until(queue.count()), holder.stores("ann"), codesOf(old, holder, store)]).toEqual([4, false, []]);
 });
 
-test("a storage process serves the file of another that drains before it has become a replica", async () => {
-  const { service, start, until, network } = await world();
-  const old = await service("old", undefined, one);
+test("a volunteer serves the file of another that has drained before it could become a replica", async () => {
+  const { stranger, start, until, network } = await world();
+  const old = await stranger("old");
   const client = await start();
   await until(client.queue("ann").addBulk(jobsOf(3)));
   await until(client.peer.drain());
-  const next = await service("next", undefined, one);
+  const next = await stranger("next");
   const { fileOf } = next.disk.folder;
   let isBroken = true;
   old.peer[extensionKey].onClose(async () => {
