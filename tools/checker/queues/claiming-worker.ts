@@ -98,7 +98,8 @@ export class ClaimingWorker {
     const controller = new AbortController();
     const { signal } = controller;
     this.#running.add(controller);
-    if (timeoutMs !== undefined) void this.#host.sleep(timeoutMs).then(() => controller.abort());
+    if (timeoutMs !== undefined)
+      void this.#host.sleep(timeoutMs).then(() => controller.abort(new Error("it has timed out")));
     try {
       const result = await this.#handler({
         id: idOf(record),
