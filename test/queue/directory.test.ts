@@ -326,3 +326,20 @@ describe("no queue is stranded", () => {
     expect(await world.until(listed(await returned.open(), "waiting"))).toEqual([]);
   });
 });
+
+test("calls move on to the next holder while the close of the last one waits for a frozen process", async () => {
+  const world = new DirectoryWorld();
+  const [holder, other, frozen] = [await world.start(), await world.start(), await world.start()];
+  await holder.open();
+  const queue = await other.open();
+  await world.until(queue.counts());
+  await world.advance(3_000);
+  world.disturb(frozen, "freeze");
+  holder.peer.send(frozen.peer.id, "news", "").catch(() => {});
+  const { now } = world;
+  const closing = holder.peer.close({ timeoutMs: 20_000 });
+  await world.until(Promise.all([queue.counts(), queue.add("a")]));
+  const answeredMs = world.now - now;
+  await world.until(closing);
+  expect([answeredMs < 5_000, world.now - now > 10_000]).toEqual([true, true]);
+});

@@ -84,7 +84,7 @@ export class Group {
   readonly #listener: GroupListener;
   readonly #stop: () => void;
   readonly #stallDetector: StallDetector;
-  /** The open calls to leaders that may stall. */
+  /** The open calls to leaders. */
   readonly #leaderCalls = new Set<{ readonly leader: string; giveUp(): void }>();
   #announcement: Announcement | undefined;
   /**
@@ -243,7 +243,8 @@ export class Group {
       return this.changes.isEnded ? refusal : (this.#listener.respond(request, to.id) as Reply<Name>);
     }
     if (hasRetiredFormat(to)) return { ok: false, reason: whyRetired(to) };
-    return to.replica?.mayPause ? this.#askUnlessStalled(to, request) : this.#ask(to, request);
+    const isWatched = to.replica?.mayPause || to.name === this.leader?.name;
+    return isWatched ? this.#askUnlessReplaced(to, request) : this.#ask(to, request);
   }
 
   /** Sends `wake` to the process with this name. @returns whether it has arrived */
@@ -311,15 +312,15 @@ export class Group {
   }
 
   /**
-   * Asks a replica that may stall. A call to a leader is given up when that leader is replaced. It may still run the
-   * request when it resumes, so the outcome is unknown, as if it had died.
+   * Asks the leader, or a replica that may stall. A call to a leader is given up when that leader is replaced, because
+   * neither a stalled nor a closing process answers it. The outcome is unknown, as if that process had died.
    */
-  #askUnlessStalled<Message extends object>(to: Member, request: object): Promise<Message | undefined> {
+  #askUnlessReplaced<Message extends object>(to: Member, request: object): Promise<Message | undefined> {
     return new Promise((resolve) => {
       const answering = this.#send(to, request);
-      const stopWatching = this.#stallDetector.watchCall(to);
+      const stopWatching = to.replica?.mayPause ? this.#stallDetector.watchCall(to) : undefined;
       const end = (answer?: Bytes): void => {
-        stopWatching();
+        stopWatching?.();
         this.#leaderCalls.delete(call);
         resolve(decodeAnswer(answer));
       };
@@ -399,6 +400,11 @@ export class Group {
     return this.members.filter(({ name }) => !present.has(name)).map(({ id }) => id);
   }
 
+  /** Without a successor, the answer of a leader that has left is the only one that can still come. */
+  #isReplaced(leader: string): boolean {
+    return this.isStalled(leader) || (this.leader !== undefined && !this.members.some(({ name }) => name === leader));
+  }
+
   #refresh(): void {
     if (!this.isReady || this.changes.isEnded) return;
     const members = this.#presence.list().flatMap((entry) => memberOf(entry) ?? []);
@@ -410,7 +416,7 @@ export class Group {
     this.retired.membersChanged(members);
     this.#writable.stalled = stalledReplicasOf(members);
     this.#writable.replicas = replicasOf(members).filter((one) => !this.isStalled(one.name));
-    for (const { leader, giveUp } of this.#leaderCalls) if (this.isStalled(leader)) giveUp();
+    for (const { leader, giveUp } of this.#leaderCalls) if (this.#isReplaced(leader)) giveUp();
     const limits = this.members.flatMap(({ maxPayloadBytes }) => maxPayloadBytes ?? []);
     this.#writable.jobMaxBytes = Math.min(this.hooks.maxPayloadBytes, ...limits) - reservedBytes;
     const hasNewLeader = this.leader?.name !== before;
