@@ -43,7 +43,7 @@ export const directoryBugs = {
     needs: hasLongFreeze,
   },
   // The simulator's file stands in for `DiskFile`, which checks its lock after each write.
-  "unfenced-write": directoryBug("a file has one owner", 54, {
+  "unfenced-write": directoryBug("a file has one owner", 57, {
     file: "src/sim/data-directory/virtual-folder.ts",
     from: 'this.#checkLock();\n    if (this.isGone()) throw new Error("it was deleted or replaced");',
     to: "",

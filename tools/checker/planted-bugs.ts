@@ -280,7 +280,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "doubt-as-failure": {
     ...queueBug(
       "no job repeated",
-      354,
+      54,
       "model/transitions",
       'phase: to === "parked" ? "waiting" : to,',
       'phase: to === "parked" ? "waiting" : to === "doubtful" ? "failed" : to,',
