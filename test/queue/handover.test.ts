@@ -369,6 +369,26 @@ describe("a file that was handed over", () => {
     expect([runs, await counts(), await doubtful()]).toEqual([["finished"], empty, []]);
   });
 
+  test("keeps a job that the only voter which has not drained has missed, after 40 terms", async () => {
+    const { network, replica, add, doubtful } = await queueWorld();
+    const [old, ...files] = [new TestDisk(), new TestDisk(), new TestDisk()];
+    const drained = [await replica({ file: new TestDisk() }), await replica({ file: old })];
+    const absent = await replica({ file: files[0] });
+    await add(["known"], later);
+    await network.advance(2_000);
+    network.crash(absent.peer);
+    await network.advance(10_000);
+    await add(["missed"], later);
+    for (const { peer } of drained) await network.until(peer.drain());
+    const start = (skewMs: number) => Promise.all(files.map((file) => replica({ file }, skewMs)));
+    await age(network, () => start(laterMs), 20);
+    await age(network, () => start(2 * laterMs), 20);
+    await start(2 * laterMs);
+    await replica({ file: old }, 2 * laterMs);
+    await network.advance(15_000);
+    expect(await doubtful()).toEqual(["missed"]);
+  });
+
   test("keeps a job that an even older file has never had, however many terms that has led since", async () => {
     const { network, replica, add, doubtful } = await queueWorld();
     const files = [new TestDisk(), new TestDisk(), new TestDisk()];

@@ -104,12 +104,15 @@ export function wasHandedOver({ voters }: Pick<Membership, "voters">, copyId: st
 }
 
 /**
- * The voters that together have all that a copy with this list has confirmed: its successors, or else those that drained
- * last. Empty if the copy is one of them.
+ * The other voters, if together they have all that a copy with this list has confirmed. Otherwise none.
+ *
+ * An absent file keeps its seat without an excuse while the others are a majority. So once another voter is excused, those
+ * that are left may all have missed changes. The voter of a queue with one copy has led it, and missed none.
  */
-export function keepersOf({ voters }: Pick<Membership, "voters">, copyId: string | undefined): readonly Voter[] {
-  if (wasHandedOver({ voters }, copyId)) return voters.filter(({ isExcused }) => !isExcused);
-  return voters.some(({ id }) => id === copyId) ? [] : voters;
+export function keepersOf({ voters, copies }: Membership, copyId: string | undefined): readonly Voter[] {
+  const others = voters.filter(({ id }) => id !== copyId);
+  if (copies === 1 && voters.length === 1) return others;
+  return wasHandedOver({ voters }, copyId) && !others.some(({ isExcused }) => isExcused) ? others : [];
 }
 
 /** A list, and what its copy knows of earlier terms. */
