@@ -48,6 +48,24 @@ test("pages and new jobs fit the member with the lowest payload limit", async ()
   await expect(queue.add("x".repeat(40_000))).rejects.toMatchObject({ code: "too-large" });
 });
 
+test("a worker joins a new leader whose limit is too low for a job together with its kept result", async () => {
+  const place = { listen: "127.0.0.1:0", network: "queue-kept-limits" };
+  const stores = { store: true, copies: 1 };
+  await using worker = await createPeer(place);
+  await using first = await createPeer({ ...place, peers: [worker.address] });
+  const large = "x".repeat(20_000);
+  let finish: (() => void) | undefined;
+  const working = await openQueue(worker, "mail");
+  working.work((job) => (job.text() === large ? new Promise((resolve) => (finish = () => resolve(large))) : "done"));
+  await (await openQueue(first, "mail", stores)).add(large, { keepResultMs: 600_000 });
+  await expect.poll(() => finish).toBeDefined();
+  await first.close();
+  finish!();
+  await using second = await createPeer({ ...place, peers: [worker.address], config: small });
+  const queue = await openQueue(second, "mail", stores);
+  expect(await queue.waitFor(await queue.add("next", { keepResultMs: 600_000 }))).toBe("done");
+});
+
 async function joinWithLowLimit(network: TestNetwork, options: QueueOptions = {}) {
   const peer = network.addPeer();
   Object.assign(hooksOf(peer), small);

@@ -6,7 +6,6 @@ import type { Address } from "../../core/model/address.js";
 import type { PeerId } from "../../core/model/identity.js";
 import type { Client } from "../client/client.js";
 import type { Group } from "../group/group.js";
-import { fits } from "../group/members.js";
 import { warnOfUnheardAttempt } from "../group/unheard-failures.js";
 import { failureEventOf } from "../model/failure-event.js";
 import { takePage } from "../model/pages.js";
@@ -405,15 +404,15 @@ export class Worker {
 
   /**
    * Takes the next page of results. A leader that has not assigned a job may lack it, and could then not keep its
-   * result. So such a result follows its job.
+   * result. So such a result follows its job, unless a member has joined since whose limit is too low for the two.
    */
   #takePage(session: Session): { results: ResultRecord[]; records: QueueRecord[] } {
-    const { leader, pageBytes } = this.#group;
+    const { jobMaxBytes, pageBytes } = this.#group;
     const jobs = new Map<ResultRecord, JobRecord>();
     const results = takePage(session.unsent, pageBytes, (result) => {
       const kept = this.#kept.get(result);
-      if (kept === undefined || kept.session === session.name || leader === undefined || !fits(kept.record, leader))
-        return recordBytes(result);
+      if (kept === undefined || kept.session === session.name) return recordBytes(result);
+      if (contentBytes(kept.record) + contentBytes(result) > jobMaxBytes) return recordBytes(result);
       jobs.set(result, kept.record);
       return recordBytes(result) + recordBytes(kept.record);
     });
