@@ -1,5 +1,5 @@
 /** The file in which a folder keeps its endings and the names of obliterated queues. */
-import { readdirSync, renameSync } from "node:fs";
+import { mkdirSync, readdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { nameListAt } from "../../src/queue/file/name-list.js";
@@ -29,4 +29,12 @@ test("two processes can write one list at the same moment", () => {
   });
   one.write(["one"]);
   expect([one.read(), readdirSync(folder), report.mock.calls]).toEqual([["one"], ["list"], []]);
+});
+
+test("a write that fails leaves no temporary file", () => {
+  const folder = tempFolder();
+  const report = vi.fn();
+  mkdirSync(join(folder, "list"));
+  nameListAt(join(folder, "list"), report).write(["one"]);
+  expect([readdirSync(folder), report.mock.calls.length]).toEqual([["list"], 1]);
 });

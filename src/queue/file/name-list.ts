@@ -11,13 +11,18 @@ export function nameListAt(path: string, report: (path: string, message: string)
   const draft = draftOf(path);
   let latest: readonly string[] = [];
   const fail = (error: unknown): void => report(path, `cannot write ${path}: ${fileTrouble(error as Error)}`);
+  const replace = (): void => {
+    try {
+      writeFileSync(draft, JSON.stringify(latest), { mode: 0o600 });
+      renameSync(draft, path);
+    } finally {
+      rmSync(draft, { force: true });
+    }
+  };
   const save = (): void => {
     try {
       if (latest.length === 0) rmSync(path, { force: true });
-      else {
-        writeFileSync(draft, JSON.stringify(latest), { mode: 0o600 });
-        renameSync(draft, path);
-      }
+      else replace();
     } catch (error) {
       fail(error);
     }
