@@ -4,7 +4,7 @@
  */
 
 import { deferred } from "../../api/scheduling/waiting.js";
-import { isVisibleVariable } from "../../net/platform/permissions.js";
+import { isVisibleVariable } from "../../net/platform/read-variable.js";
 import { exitInterrupted } from "../exit-codes.js";
 import { Output, type OutputOptions, type OutputRole } from "./output.js";
 

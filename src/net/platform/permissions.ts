@@ -10,7 +10,6 @@ type Permission =
   | { readonly name: "net"; readonly host: string }
   | { readonly name: "read" | "write"; readonly path: string }
   | { readonly name: (typeof permissionNames)[number] }
-  | { readonly name: "env"; readonly variable: string }
   | { readonly name: "sys"; readonly kind: string };
 type DenoPermissions = Record<"querySync" | "requestSync", (permission: Permission) => { readonly state: string }>;
 
@@ -67,12 +66,6 @@ export function mayReadHostName(): boolean {
 /** Whether this process may list all of its environment variables. Never prompts. */
 export function mayListVariables(): boolean {
   return deno === undefined || deno.querySync({ name: "env" }).state === "granted";
-}
-
-/** Whether an environment variable is set that this process may read. Never throws or prompts. */
-export function isVisibleVariable(variable: string): boolean {
-  const mayRead = deno === undefined || deno.querySync({ name: "env", variable }).state === "granted";
-  return mayRead && process.env[variable] !== undefined;
 }
 
 /** Whether the runtime lets this process read and write a path. Never prompts. */

@@ -1,6 +1,17 @@
 /** Reads environment variables. The command line's help loads this file, so it imports nothing of Node.js. */
 import { warnOnce } from "./process-warning.js";
 
+interface DenoGlobal {
+  readonly permissions: { querySync(permission: { name: "env"; variable: string }): { readonly state: string } };
+}
+
+/** Whether an environment variable is set that this process may read. Never throws or prompts. */
+export function isVisibleVariable(variable: string): boolean {
+  const deno = (globalThis as { Deno?: DenoGlobal }).Deno?.permissions;
+  const mayRead = deno === undefined || deno.querySync({ name: "env", variable }).state === "granted";
+  return mayRead && process.env[variable] !== undefined;
+}
+
 /** Reads an environment variable. If Deno denies access, it counts as unset, and a warning is emitted. */
 export function readVariable(name: string): string | undefined {
   try {

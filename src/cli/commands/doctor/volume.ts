@@ -2,7 +2,8 @@
 import { realpathSync } from "node:fs";
 import { readSystemFile } from "../../../net/platform/machine.js";
 import { type Mount, mountsIn } from "../../../net/platform/mounts.js";
-import { isVisibleFile, isVisibleVariable } from "../../../net/platform/permissions.js";
+import { isVisibleFile } from "../../../net/platform/permissions.js";
+import { isVisibleVariable } from "../../../net/platform/read-variable.js";
 import type { Findings } from "./findings.js";
 
 /** Docker and Podman leave these files in each container. */
