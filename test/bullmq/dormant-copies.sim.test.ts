@@ -11,6 +11,7 @@ seededRuns("graceful deployments neither lose a job nor restore a removed one", 
   const name = [undefined, undefined, "shop"][random.below(3)];
   const reports = [];
   let disks = 0;
+  let wasDown = false;
   const boot = async (disk = `disk${++disks}`) => ({
     ...(await service(disk, `own-${disk}`, { copies, service: name })),
     diskName: disk,
@@ -37,10 +38,13 @@ seededRuns("graceful deployments neither lose a job nor restore a removed one", 
       if (action !== "restart") for (const _ of old) running.push(await boot());
       await until(Promise.all(old.map(({ peer }) => peer.drain())));
       reports.push(...old.flatMap(({ warnings }) => warnings));
+      wasDown ||= running.length === 0;
       if (action === "restart") running.push(await boot(old[0].diskName));
     }
     await network.advance([0, 100, 5_000][random.below(3)]);
   }
   for (const tenant of tenants) await visit(tenant);
-  expect([...reports, ...running.flatMap(({ warnings }) => warnings)].map(({ message }) => message)).toEqual([]);
+  const messages = [...reports, ...running.flatMap(({ warnings }) => warnings)].map(({ message }) => message);
+  // Nobody can tell whether a queue has run on another disk while all of these processes were down.
+  expect(messages.filter((message) => !(wasDown && message.includes("copy that may be outdated")))).toEqual([]);
 });
