@@ -318,6 +318,26 @@ test("a restarted holder causes no warning if another has kept the same copy all
   expect([await count(restarted, "ann"), codesOf(restarted)]).toEqual([3, []]);
 });
 
+test.each([
+  { disk: "old", jobs: 4, codes: [] },
+  { disk: "empty", jobs: 4, codes: ["queue-recovered"] },
+])("a stale copy that succeeds a draining owner warns only if that lacks its jobs: %j", async (plan) => {
+  const { owner, stranger, service, fill, count, until } = await world();
+  const old = await owner();
+  const holder = await stranger("mail");
+  await old.drain();
+  await holder.drain();
+  const returned = await service(plan.disk, "ann", one);
+  await fill(returned, "ann", 1);
+  let finish = () => {};
+  returned.peer.onDrain(() => new Promise<void>((resolve) => (finish = resolve)));
+  const draining = returned.peer.drain();
+  const mail = await service("mail", "ann", one);
+  finish();
+  await until(draining);
+  expect([await count(mail, "ann"), codesOf(returned, mail)]).toEqual([plan.jobs, plan.codes]);
+});
+
 test("a stale copy does not replace a later one", async () => {
   const { returned, stranger, use } = await staleCopy((queue) => queue.drain());
   const next = await stranger("next");

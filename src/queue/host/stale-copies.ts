@@ -39,9 +39,12 @@ export class StaleCopies {
     if (replica === undefined || !this.#queues.delete(name) || replica.store.uncompleted === 0) return;
     // A leader that continues without the successors in its list reports that itself.
     const hasSuccessors = wasHandedOver(replica.store.voters, replica.store.vote.copyId);
+    const { history } = replica.store;
     if (!(await stored.until(hasJoined))) return;
     const { leader, follower, store, settings } = replica;
-    if (store.uncompleted === 0 || (leader === undefined ? !follower.hasSentJobs : hasSuccessors)) return;
+    // A copy also leads when it succeeds a draining replica. If that one has all its changes, the queue gains no job.
+    const isNews = leader === undefined ? follower.hasSentJobs : !hasSuccessors && !leader.inheritsAll(history);
+    if (store.uncompleted === 0 || !isNews) return;
     const message = `the queue ${JSON.stringify(name)} has got jobs from a dormant copy that may be outdated. If the queue has continued on another disk since that copy was left, jobs that finished there may run again`;
     this.#hooks.emit({ type: "storage", code: "queue-recovered", path: settings.storage?.path ?? "", message });
   }
