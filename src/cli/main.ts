@@ -1,39 +1,34 @@
 #!/usr/bin/env node
-/** Entry of the command line: runs one command, and turns any error into one line and an exit code. */
-import { inspect } from "node:util";
-import { CommanderError } from "commander";
-import { withoutKeys } from "../net/security/key-text.js";
-import { exitFailed, exitFine } from "./exit-codes.js";
-import { refusalOf } from "./failure.js";
-import { makeProgram } from "./program.js";
-import { printableLines } from "./terminal/escapes.js";
-import { exitWhenWritten } from "./terminal/exit.js";
-import { printFailure } from "./terminal/output.js";
+/** Entry of the command line. */
+import { mayListVariables } from "../net/platform/read-variable.js";
+import { variablePrefix } from "../runtime/variable-names.js";
 
-const args = process.argv.slice(2);
-const color = !args.includes("--no-color");
-
-process.on("uncaughtException", (error) => void leave(error, true));
-process.on("unhandledRejection", (error) => void leave(error, true));
-
-const program = makeProgram();
-try {
-  if (args.every((word) => word === "--no-color")) program.outputHelp();
-  else {
-    await program.parseAsync();
-    // Exits explicitly, because sockets or standard input may still be open.
-    await exitWhenWritten(Number(process.exitCode ?? exitFine), { color });
-  }
-} catch (error) {
-  await leave(error, false);
+/**
+ * Deno throws when a program reads a variable without permission, and the libraries for terminals read several as they
+ * load. No command needs those, so they count as unset. Our own still throw, because a missing secret must be noticed.
+ */
+function withUnreadableUnset(variables: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  const get = (name: string | symbol): unknown => {
+    try {
+      return Reflect.get(variables, name);
+    } catch (error) {
+      if (String(name).startsWith(variablePrefix)) throw error;
+      return undefined;
+    }
+  };
+  // A proxy checks each result against its target, so with `variables` as the target it would read them again.
+  return new Proxy<NodeJS.ProcessEnv>(
+    {},
+    {
+      get: (_empty, name) => get(name),
+      has: (_empty, name) => get(name) !== undefined,
+      set: (_empty, name, value) => Reflect.set(variables, name, value),
+      deleteProperty: (_empty, name) => Reflect.deleteProperty(variables, name),
+      ownKeys: () => Reflect.ownKeys(variables),
+      getOwnPropertyDescriptor: (_empty, name) => Reflect.getOwnPropertyDescriptor(variables, name),
+    },
+  );
 }
 
-function leave(error: unknown, isUncaught: boolean): Promise<never> {
-  // Commander throws after it has printed the help or the version.
-  if (error instanceof CommanderError && error.exitCode === 0) process.exit(exitFine);
-  const failure = refusalOf(error, program, args);
-  printFailure(failure.message, { color });
-  if (failure.exitCode === exitFailed && process.env.HEARSAY_DEBUG)
-    console.error(printableLines(withoutKeys(inspect(error))));
-  return exitWhenWritten(failure.exitCode, { color }, isUncaught);
-}
+if (!mayListVariables()) process.env = withUnreadableUnset(process.env);
+await import("./run-command.js");

@@ -1,8 +1,7 @@
 /** Warnings about a setup that starts, but probably does not do what was meant. */
 import { isAbsolute } from "node:path";
-import { mayListVariables } from "../net/platform/permissions.js";
 import { warnOnce } from "../net/platform/process-warning.js";
-import { readVariable } from "../net/platform/read-variable.js";
+import { mayListVariables, readVariable } from "../net/platform/read-variable.js";
 import { printable } from "../observe/format.js";
 import type { Logger } from "../observe/logger.js";
 import { logWarning } from "../observe/peer-logger.js";

@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { closeSync, openSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
 import { describe, expect, test } from "vitest";
 import { createPeer } from "../../src/index.js";
@@ -193,13 +194,28 @@ test.skipIf(hasNoOthers || hasNoMachines)(
   },
 );
 
-test.skipIf(hasNoOthers)("a command stops gracefully if Deno lets it read only Hearsay's variables", async () => {
-  const flags = ["--no-prompt", "--allow-net", "--allow-read", "--allow-env=HEARSAY_*"];
+test.skipIf(hasNoOthers).each([
+  { granted: ["--allow-env=HEARSAY_*"], warns: false },
+  { granted: [], warns: true },
+])("a command runs and stops gracefully if Deno hides other variables: $granted", async ({ granted, warns }) => {
+  const flags = ["--no-prompt", "--allow-net", "--allow-read", ...granted];
   const command = ["node_modules/hearsay/lib/cli/main.js", "seed", "--host", "127.0.0.1", "--port", "0", "--json"];
-  const child = killedAtEnd(spawn(others.Deno![0], ["run", ...flags, ...command], { cwd }));
-  expect(String(await once(child.stdout, "data"))).toContain("listening");
+  // With either variable, the library for colors would read no others.
+  const env = { ...process.env, FORCE_COLOR: undefined, NO_COLOR: undefined };
+  const child = killedAtEnd(spawn(others.Deno![0], ["run", ...flags, ...command], { cwd, env }));
+  const [stderr, exit] = [text(child.stderr), once(child, "exit")];
+  expect(String(await Promise.race([once(child.stdout, "data"), stderr]))).toContain("listening");
   child.kill("SIGTERM");
-  expect(await once(child, "exit")).toEqual([0, null]);
+  expect(await exit).toEqual([0, null]);
+  expect((await stderr).includes('--allow-env="HEARSAY_*"')).toBe(warns);
+});
+
+test.skipIf(hasNoOthers)("the doctor skips only misspelled variables if Deno hides the others", async () => {
+  const flags = ["--no-prompt", "--allow-net", "--allow-read", "--allow-sys", "--allow-env=HEARSAY_*"];
+  const peer = closedAtEnd(await createPeer({ listen: { host: "127.0.0.1" } }));
+  const command = ["node_modules/hearsay/lib/cli/main.js", "doctor", "--peer", peer.address];
+  const { stdout } = await run(others.Deno![0], "run", ...flags, ...command);
+  expect(stdout).toMatch(/^skipped +settings +misspelled variables.*\n0 problems/ms);
 });
 
 test.each(["seed", "peer"])(

@@ -63,11 +63,6 @@ export function mayReadHostName(): boolean {
   return deno === undefined || deno.querySync({ name: "sys", kind: "hostname" }).state === "granted";
 }
 
-/** Whether this process may list all of its environment variables. Never prompts. */
-export function mayListVariables(): boolean {
-  return deno === undefined || deno.querySync({ name: "env" }).state === "granted";
-}
-
 /** Whether the runtime lets this process read and write a path. Never prompts. */
 export function mayUsePath(path: string): boolean {
   return (["read", "write"] as const).every((name) =>

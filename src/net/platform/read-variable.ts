@@ -2,12 +2,18 @@
 import { warnOnce } from "./process-warning.js";
 
 interface DenoGlobal {
-  readonly permissions: { querySync(permission: { name: "env"; variable: string }): { readonly state: string } };
+  readonly permissions: { querySync(permission: { name: "env"; variable?: string }): { readonly state: string } };
+}
+
+const deno = (globalThis as { Deno?: DenoGlobal }).Deno?.permissions;
+
+/** Whether this process may list all of its environment variables. Never prompts. */
+export function mayListVariables(): boolean {
+  return deno === undefined || deno.querySync({ name: "env" }).state === "granted";
 }
 
 /** Whether an environment variable is set that this process may read. Never throws or prompts. */
 export function isVisibleVariable(variable: string): boolean {
-  const deno = (globalThis as { Deno?: DenoGlobal }).Deno?.permissions;
   const mayRead = deno === undefined || deno.querySync({ name: "env", variable }).state === "granted";
   return mayRead && process.env[variable] !== undefined;
 }

@@ -2,6 +2,7 @@
  * Checks the service's environment variables for `hearsay doctor`: its env file, and names that Hearsay does not read.
  */
 
+import { mayListVariables } from "../../../net/platform/read-variable.js";
 import { decodeText, readFileBytes } from "../../../net/platform/text-file.js";
 import {
   closestVariable,
@@ -54,7 +55,8 @@ export async function useEnvFile(path: string, findings: Findings): Promise<bool
 
 /** Reports misspelled variables of this process. */
 export function checkVariables(findings: Findings): void {
-  for (const name of unknownVariables()) checkName(name, false, findings);
+  if (mayListVariables()) for (const name of unknownVariables()) checkName(name, false, findings);
+  else findings.skipped("settings", "misspelled variables: Deno lists them only with a plain --allow-env");
 }
 
 /**
