@@ -1,6 +1,7 @@
 /** A draining factory leaves its queues with factories that may be its successors, and those don't serve them. */
 import { expect, test } from "vitest";
 import { extensionKey } from "../../src/api/extension.js";
+import { copyStepMs } from "../../src/queue/host/copy-messages.js";
 import { completionsMaxAgeMs } from "../../src/queue/model/store.js";
 import { Requests } from "../../src/queue/storage-requests.js";
 import { serviceWorld } from "./services.js";
@@ -336,6 +337,28 @@ test.each([
   finish();
   await until(draining);
   expect([await count(mail, "ann"), codesOf(returned, mail)]).toEqual([plan.jobs, plan.codes]);
+});
+
+test("holders that drain together don't wait for each other, although they know an earlier ending", async () => {
+  const { owner, stranger, use, fill, count, network, until } = await world();
+  const old = await owner();
+  await stranger("first");
+  await old.drain();
+  const returned = await stranger("old");
+  await use(returned, "ann", (queue) => queue.drain());
+  await network.advance(1_000);
+  await fill(returned, "ann", 2);
+  await returned.drain();
+  let holders = [];
+  for (let round = 0; round < 6; round++) {
+    const leaving = network.peers.filter((peer) => !peer.isDraining);
+    const next = [await stranger(`a${round}`), await stranger(`b${round}`)];
+    const began = network.now;
+    await until(Promise.all(leaving.map((peer) => peer.drain())));
+    expect([network.now - began < copyStepMs, codesOf(...holders)]).toEqual([true, []]);
+    holders = next;
+  }
+  expect(await count(holders[0], "ann")).toBe(2);
 });
 
 test("a stale copy does not replace a later one", async () => {

@@ -25,7 +25,7 @@ import { StaleCopies } from "./stale-copies.js";
 import type { StorageContext, StoredQueue } from "./stored-queue.js";
 import type { ClosedFiles, StoredQueues } from "./stored-queues.js";
 
-/** How long an opening waits for the requests of others, or for their opinion. A merge makes up for a late answer. */
+/** How long a closed file waits for the requests of others, or for their opinion. A merge makes up for a late answer. */
 const checkMs = 2_000;
 /** How long an opening waits for a copy to arrive. This is the default timeout of the sender's drain. */
 const fetchMs = 25_000;
@@ -294,8 +294,12 @@ export class DormantCopies implements ClosedFiles {
     return requests.length > 0 && this.#otherFactories.some(isSender) && !this.#hasReplicas(queue);
   }
 
-  /** Makes the holders of an ended queue's copies check them, because this folder may be gone when they are opened. */
+  /**
+   * Makes the holders of an ended queue's copies check them, because this folder may be gone when they are opened. A
+   * draining factory judges no copy and soon stops answering, so it would only keep their files busy.
+   */
   #notifyHolders(queue: string): void {
+    if (this.#context.peer.isDraining) return;
     const holders = this.#holdersOf(queue);
     const before = this.#notified.get(queue) ?? [];
     this.#notified.delete(queue);
@@ -318,7 +322,7 @@ export class DormantCopies implements ClosedFiles {
     if (request.op === "offer") return this.#consider(request, from);
     if (request.op !== "send") return refused("does not know the request");
     const to = [{ id: from, number: request.to }];
-    const deadline = this.#context.hooks.schedule.now + fetchMs;
+    const deadline = this.#context.hooks.schedule.now + (request.reason === "check" ? checkMs : fetchMs);
     return (await this.offer({ queue, reason: request.reason, to, deadline }))?.[0] ?? kept;
   }
 
