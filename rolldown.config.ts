@@ -22,10 +22,8 @@ function reach(entry: string, reached = new Set<string>()): ReadonlySet<string> 
   return reached;
 }
 
-/** The CLI's entry, and the module that it imports once the process is prepared. */
-const commandEntries = [resolve("src/cli/main.ts"), resolve("src/cli/run-command.ts")];
 /** The modules that the CLI loads to print its help. */
-const beginning = new Set(commandEntries.flatMap((entry) => [...reach(entry)]));
+const beginning = new Set([...reach("src/cli/main.ts"), ...reach("src/cli/run-command.ts")]);
 const library = reach("src/index.ts");
 /** The modules that scenarios load: the cores and the virtual network, which don't depend on Node.js. */
 const simulator = reach("src/sim/index.ts");
@@ -111,11 +109,11 @@ export default [
             includeDependenciesRecursively: false,
           },
           { name: "library", test: (id) => library.has(id), includeDependenciesRecursively: false },
-          // One chunk holds the flags of all commands. It excludes the entries, which await a command that may import
+          // One chunk holds the flags of all commands. It excludes the entry, which awaits a command that may import
           // this chunk.
           {
             name: "commands",
-            test: (id) => beginning.has(id) && !simulator.has(id) && !commandEntries.includes(id),
+            test: (id) => beginning.has(id) && !simulator.has(id) && id !== resolve("src/cli/main.ts"),
             includeDependenciesRecursively: false,
           },
         ],

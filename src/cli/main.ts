@@ -31,4 +31,5 @@ function withUnreadableUnset(variables: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
 }
 
 if (!mayListVariables()) process.env = withUnreadableUnset(process.env);
-await import("./run-command.js");
+const { runCommand } = await import("./run-command.js");
+await runCommand();

@@ -1,6 +1,6 @@
-/** Runs one command as it is imported, and turns any error into one line and an exit code. */
+/** Runs one command, and turns any error into one line and an exit code. */
 import { inspect } from "node:util";
-import { CommanderError } from "commander";
+import { type Command, CommanderError } from "commander";
 import { readVariable } from "../net/platform/read-variable.js";
 import { withoutKeys } from "../net/security/key-text.js";
 import { exitFailed, exitFine } from "./exit-codes.js";
@@ -13,22 +13,24 @@ import { printFailure } from "./terminal/output.js";
 const args = process.argv.slice(2);
 const color = !args.includes("--no-color");
 
-process.on("uncaughtException", (error) => void leave(error, true));
-process.on("unhandledRejection", (error) => void leave(error, true));
-
-const program = makeProgram();
-try {
-  if (args.every((word) => word === "--no-color")) program.outputHelp();
-  else {
-    await program.parseAsync();
-    // Exits explicitly, because sockets or standard input may still be open.
-    await exitWhenWritten(Number(process.exitCode ?? exitFine), { color });
+/** Runs the command that the arguments of the process name, and ends the process. */
+export async function runCommand(): Promise<void> {
+  const program = makeProgram();
+  process.on("uncaughtException", (error) => void leave(program, error, true));
+  process.on("unhandledRejection", (error) => void leave(program, error, true));
+  try {
+    if (args.every((word) => word === "--no-color")) program.outputHelp();
+    else {
+      await program.parseAsync();
+      // Exits explicitly, because sockets or standard input may still be open.
+      await exitWhenWritten(Number(process.exitCode ?? exitFine), { color });
+    }
+  } catch (error) {
+    await leave(program, error, false);
   }
-} catch (error) {
-  await leave(error, false);
 }
 
-function leave(error: unknown, isUncaught: boolean): Promise<never> {
+function leave(program: Command, error: unknown, isUncaught: boolean): Promise<never> {
   // Commander throws after it has printed the help or the version.
   if (error instanceof CommanderError && error.exitCode === 0) process.exit(exitFine);
   const failure = refusalOf(error, program, args);

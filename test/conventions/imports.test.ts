@@ -15,7 +15,8 @@ function loadedBy(entry: string): {
   const packages = new Set<string>();
   const sources = new Set<string>();
   // Not what may be imported later: that has parentheses, and is not awaited at the top level.
-  const imports = /(?:(?:^|[;}])\s*(?:import|export)\b(?:[^;'"()]*?\bfrom)?\s*|^await import\()["']([^"']+)["']/gm;
+  const imports =
+    /(?:(?:^|[;}])\s*(?:import|export)\b(?:[^;'"()]*?\bfrom)?\s*|^const .* = await import\()["']([^"']+)["']/gm;
   for (const file of files) {
     const text = readFileSync(file, "utf8");
     for (const [, specifier] of text.matchAll(imports)) {
