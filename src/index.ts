@@ -16,6 +16,7 @@ export type { Listener, ListenOptions } from "./api/events/emitter.js";
 export type { OverflowEvent, PeerEventMap, StorageEvent } from "./api/events/peer-events.js";
 export type { QueueTroubleCause, QueueTroubleEvent } from "./api/events/queue-trouble-event.js";
 export type { StorageCode } from "./api/events/storage-event.js";
+export type { UnclaimedEvent } from "./api/events/unclaimed-event.js";
 export type { IncomingCall, Interceptor, OutgoingCall } from "./api/interceptors.js";
 export type { Change, Latest, LatestOptions, Presence, Present, SharedValue } from "./api/maps/shared-maps.js";
 export type { NativePeerState, PeersWhere, PeerTraitsWanted } from "./api/membership/peer-filter.js";

@@ -1,6 +1,7 @@
 /** How adapters send and receive: messages of up to 64 MiB. */
 
 import { redactPayload } from "../api/messages/redaction.js";
+import { dropsLateMessages } from "../api/subscribe/claim-options.js";
 import type { Delivery, EnqueueOptions, Listening, MessageListenOptions, Peer, ReceivedMessage } from "../index.js";
 
 /** Larger messages are sent in parts. */
@@ -16,6 +17,7 @@ const confirmMs = 100;
 const barrierTopic = "$adapters/barrier";
 /** Longest wait of `roundTrip`. A frozen peer must not hold up a shutdown. */
 const roundTripMaxMs = 1_000;
+const howToListen = { match: "exact", awaitOnDrain: false, [dropsLateMessages]: true } as const;
 
 /** Sends and receives for one adapter. The peer stays open when it closes. */
 export class Messenger {
@@ -106,7 +108,7 @@ export class Messenger {
       }
       return call?.();
     };
-    const listener = this.#peer.listen(topic, handle, { match: "exact", awaitOnDrain: false, ...options });
+    const listener = this.#peer.listen(topic, handle, { ...howToListen, ...options });
     this.#listeners.add(listener);
     return () => {
       this.#listeners.delete(listener);

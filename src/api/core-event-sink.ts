@@ -7,12 +7,13 @@ import type { Server } from "./calls/server.js";
 import type { ApplicationEvent } from "./events/peer-events.js";
 import type { StorageEvent } from "./events/storage-event.js";
 import type { SharedMaps } from "./maps/shared-maps.js";
-import { isPart, type MultipartAssembler } from "./outbound/multipart.js";
+import { type AssembledMessage, isPart, type MultipartAssembler } from "./outbound/multipart.js";
 import type { Publications } from "./outbound/publications.js";
 import type { Unicast, UnicastEvent } from "./outbound/unicast.js";
 import type { Schedule } from "./scheduling/schedule.js";
 import type { InternalCalls } from "./short-path/internal-calls.js";
 import type { SubscriptionIndex } from "./subscribe/subscription-index.js";
+import type { UnclaimedMessages } from "./subscribe/unclaimed-messages.js";
 
 const memberEvents: ReadonlySet<string> = new Set(["joined", "join", "update", "alive", "dead", "leave"]);
 
@@ -27,6 +28,7 @@ export interface EventConsumers {
   readonly schedule: Schedule;
   readonly inOrder: SubscriptionIndex;
   readonly inAnyOrder: SubscriptionIndex;
+  readonly unclaimed: UnclaimedMessages;
   readonly parts: MultipartAssembler;
   readonly publications: Publications;
   readonly unicast: Unicast;
@@ -60,7 +62,7 @@ export class CoreEventSink {
 
   /** Delivers a batch to ordered subscribers, once its publisher's earlier batches are delivered or reported lost. */
   ordered(batch: Batch, arrivedAt: number): void {
-    if (isPart(batch)) this.#onPart(batch, arrivedAt, false);
+    if (isPart(batch)) this.#onPublishedPart(batch, arrivedAt);
     else this.#services.inOrder.deliver(batch, arrivedAt);
   }
 
@@ -110,24 +112,29 @@ export class CoreEventSink {
   }
 
   /** Delivers to all subscribers of the topic, whatever their `order`: direct messages are always in order. */
-  #onDirect(batch: Batch): void {
-    if (isPart(batch)) this.#onPart(batch, Number.POSITIVE_INFINITY, true);
-    else
-      for (const index of [this.#services.inOrder, this.#services.inAnyOrder])
-        index.deliver(batch, Number.POSITIVE_INFINITY, true);
+  #onDirect(received: Batch): void {
+    const { inOrder, inAnyOrder, unclaimed } = this.#services;
+    const batch = isPart(received) ? this.#takePart(received, Number.POSITIVE_INFINITY, true)?.toBatch() : received;
+    if (batch === undefined) return;
+    unclaimed.release();
+    unclaimed.keep(batch);
+    for (const index of [inOrder, inAnyOrder]) index.deliver(batch, Number.POSITIVE_INFINITY, true);
+  }
+
+  #onPublishedPart(part: Batch, arrivedAt: number): void {
+    const whole = this.#takePart(part, arrivedAt, false);
+    if (whole === undefined) return;
+    const readers = [this.#services.inOrder, this.#services.inAnyOrder].filter((one) => one.has(whole.topic));
+    const batch = readers.length > 0 ? whole.toBatch() : undefined;
+    for (const index of readers) index.deliver(batch!, whole.arrivedAt);
   }
 
   /** Buffers a part of a multipart message even without a subscriber, as one may appear before the last part. */
-  #onPart(part: Batch, arrivedAt: number, isDirect: boolean): void {
+  #takePart(part: Batch, arrivedAt: number, isDirect: boolean): AssembledMessage | undefined {
     const whole = this.#services.parts.take(part, arrivedAt, isDirect);
     if (!this.#isSweeping) this.#services.schedule.soon(() => this.#sweepParts());
     this.#isSweeping = true;
-    const readers =
-      whole === undefined
-        ? []
-        : [this.#services.inOrder, this.#services.inAnyOrder].filter((one) => one.has(whole.topic));
-    const batch = readers.length > 0 ? whole!.toBatch() : undefined;
-    for (const index of readers) index.deliver(batch!, whole!.arrivedAt, isDirect);
+    return whole;
   }
 
   #sweepParts(): void {

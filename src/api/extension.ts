@@ -116,6 +116,11 @@ export class ExtensionHooks {
     else this.#services.events.emit(event.type, event, undefined);
   }
 
+  /** See `UnclaimedMessages.pause`. */
+  pauseUnclaimed(): () => void {
+    return this.#services.unclaimed.pause();
+  }
+
   /** Whether the application listens for an event. */
   hasListener(type: (AttemptFailedEvent | HandlerErrorEvent)["type"]): boolean {
     return this.#services.events.has(type);

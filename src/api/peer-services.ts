@@ -2,6 +2,7 @@
 
 import type { Batch } from "../core/model/batch.js";
 import type { PeerId } from "../core/model/identity.js";
+import type { AdmissionTest } from "../core/session/reliable-receiver.js";
 import { Caller } from "./calls/caller.js";
 import { Server } from "./calls/server.js";
 import { CoreEventSink } from "./core-event-sink.js";
@@ -27,6 +28,7 @@ import { DrainHooks } from "./shutdown/drain-hooks.js";
 import { Listeners } from "./subscribe/listeners.js";
 import { LiveSubscription, type SubscriptionRequest } from "./subscribe/subscription.js";
 import { adminReaders, type Reader, SubscriptionIndex } from "./subscribe/subscription-index.js";
+import { UnclaimedMessages } from "./subscribe/unclaimed-messages.js";
 import { TopicCounts, type TopicState } from "./topics/topic-counts.js";
 
 /**
@@ -50,9 +52,12 @@ export class PeerServices {
   readonly publications = new Publications(this.counts, this.schedule);
   /** Tracks this peer's direct messages, requests and replies. */
   readonly unicast = new Unicast(this.schedule);
+  readonly unclaimed: UnclaimedMessages = new UnclaimedMessages(this);
   readonly listeners: Listeners = new Listeners(this, this.inOrder);
   readonly maps = new SharedMaps(this.schedule, (event) => this.emitLoss(event, event.lost !== undefined));
-  readonly parts = new MultipartAssembler((gap) => this.emit({ type: "gap", ...gap }));
+  readonly parts = new MultipartAssembler((gap, part, isDirect) =>
+    isDirect ? this.unclaimed.onAbandoned(part) : this.emit({ type: "gap", ...gap }),
+  );
   readonly queueHints: QueueNameHints = new QueueNameHints(this);
   /** Receives the core's effects. */
   readonly sink: CoreEventSink = new CoreEventSink(this);
@@ -83,7 +88,13 @@ export class PeerServices {
     this.events.isolated = runner.isolated;
     this.sender = new Sender(this, maxPayloadBytes);
     this.maps.start();
-    const table = runner.call((core) => core.topics);
+    const table = runner.call((core) => {
+      core.admitMessages(
+        this.admission((topic, origin) => this.unclaimed.hasRoomFor(topic, origin)),
+        "busy",
+      );
+      return core.topics;
+    });
     const context = { report, handlerWarnings, id, schedule, unicast, interceptors, counts, table, maxPayloadBytes };
     this.server = new Server({
       ...context,
@@ -96,6 +107,15 @@ export class PeerServices {
     this.internalCalls = new InternalCalls(this, directory);
     this.caller = new Caller(context, this.server);
     table.onChange((isOfPeers) => this.caller.providers.invalidate(isOfPeers));
+  }
+
+  /** Wraps a test for `PeerCore.admitMessages`, so that a refused part ends its multipart message. */
+  admission(admits: (topic: string, origin: PeerId) => boolean): AdmissionTest {
+    return (topic, sender) => {
+      const isAdmitted = admits(topic, sender.origin);
+      if (!isAdmitted) this.parts.onRefused(sender);
+      return isAdmitted;
+    };
   }
 
   /** Schedules an announcement of ended subscriptions. Safe to call during a core input. */
@@ -136,11 +156,13 @@ export class PeerServices {
    */
   subscribe(request: SubscriptionRequest, replay: readonly Batch[]): LiveSubscription {
     if (this.schedule.isEnded) throw closedError();
-    return new LiveSubscription(request, replay, {
+    const subscription = new LiveSubscription(request, replay, {
       index: request.order === "origin" ? this.inOrder : this.inAnyOrder,
       schedule: this.schedule,
       overflowed: (dropped) => this.emit({ type: "overflow", topic: request.topic, dropped }),
     });
+    this.unclaimed.onReaderAdded(subscription);
+    return subscription;
   }
 
   /**
@@ -155,6 +177,7 @@ export class PeerServices {
       this.sender.end();
       this.server.runs.abortAll(closedError());
       this.maps.end();
+      this.unclaimed.end();
       for (const subscription of this.#readers) subscription.end();
       this.events.end();
     });

@@ -62,6 +62,7 @@ import type { DrainHook, DrainTasks } from "./shutdown/drain-hooks.js";
 import { GracefulShutdown } from "./shutdown/graceful-shutdown.js";
 import { watchedPromise } from "./shutdown/watched-promise.js";
 import { beginReading, type ReadingStart } from "./subscribe/begin-reading.js";
+import type { ClaimOptions } from "./subscribe/claim-options.js";
 import type { Listening, MessageHandler, MessageListenOptions } from "./subscribe/listeners.js";
 import type { SubscribeOptions, Subscription, SubscriptionRequest } from "./subscribe/subscription.js";
 import { findPeers, mayAnswer, type TopicsResult, type TopicsSurvey, topicsOf } from "./topics/survey.js";
@@ -218,7 +219,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /**
    * Sends a message to one peer, where `subscribe(topic)` gets it with `isDirect`. Messages between two peers arrive
-   * once, and in the order of the calls.
+   * once, and in the order of the calls. If that peer does not read the topic yet, the message waits there for 30
+   * seconds, and is then reported there as `unclaimed`.
    *
    * @param to - id of the peer, as in `peers()`
    * @returns a promise that resolves when that peer has the message
@@ -585,7 +587,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     if (typeof handler !== "function") throw new HearsayError("bad-option", "the handler must be a function");
     const muted = choice("echo", echo, [true, false]) ? undefined : this.id;
     const { replay, ...start } = this.#beginReading("listener", { filter, signal, order: "origin" }, history);
-    return this.#services.listeners.add({ filter, handler, muted, onError, signal, awaitOnDrain, ...start }, replay);
+    const request = { filter, handler, muted, onError, signal, awaitOnDrain, claiming: options as ClaimOptions };
+    return this.#services.listeners.add({ ...request, ...start }, replay);
   }
 
   #beginReading(

@@ -19,7 +19,7 @@ import type { Beginning, NeighborState, PeerCounters, PeerSelf } from "./peer-ev
 import type { PublishRequest } from "./publish/publisher.js";
 import type { Random } from "./random.js";
 import type { PendingRequests } from "./session/pending-requests.js";
-import { requestAckDelayMs } from "./session/reliable-receiver.js";
+import { type AdmissionTest, type MessageRefusal, requestAckDelayMs } from "./session/reliable-receiver.js";
 import type { DirectRequest } from "./session/sessions.js";
 import type { AckTiming } from "./timing/ack-delay.js";
 import type { SheddableWork } from "./timing/admission.js";
@@ -172,9 +172,9 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#router.drain(now);
   }
 
-  /** Adds a topic filter for incoming direct messages, which must pass all filters. Does not change `nextWake`. */
-  admitMessages(admits: (topic: string) => boolean): void {
-    this.#components.sessions.admitMessages(admits);
+  /** See {@link Sessions.admitMessages}. Does not change `nextWake`. */
+  admitMessages(admits: AdmissionTest, refusal: MessageRefusal): void {
+    this.#components.sessions.admitMessages(admits, refusal);
   }
 
   /** The requests that await a reply. Ending one emits no events. */

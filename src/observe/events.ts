@@ -101,6 +101,7 @@ const events: { readonly [Type in keyof PeerEventMap]: EventTexts<PeerEventMap[T
       return `dropped ${counted(dropped, "message")}${what}: the application reads too slowly`;
     },
   },
+  unclaimed: { warning: ({ message }) => printable(message), notice: ({ message }) => message },
   unsent: { warning: ({ message }) => printable(message) },
   "attempt-failed": {
     warning({ message, error }) {

@@ -24,6 +24,7 @@ const routine: ReadonlySet<LoggedEvent["type"]> = new Set(["link", "unlink", "up
 const warnedIfUnheard = [
   "storage",
   "unsent",
+  "unclaimed",
   "duplicate-identity",
   "queue-trouble",
   "attempt-failed",
@@ -91,7 +92,7 @@ function levelOf(event: LoggedEvent): Level {
 
 /** Whether data is lost, a job is given up, or the peer can't work. */
 function isLoss(event: LoggedEvent): boolean {
-  if (event.type === "unsent" || event.type === "duplicate-identity") return true;
+  if (event.type === "unsent" || event.type === "unclaimed" || event.type === "duplicate-identity") return true;
   if (event.type === "attempt-failed") return event.isLast;
   if (event.type === "gap") return event.count > 0;
   if (event.type === "storage") return event.lost !== undefined;

@@ -59,6 +59,7 @@ export async function openQueue<Value = unknown, Result = unknown>(
   // An observer runs no application, so it stores a queue on request only as `hearsay queue replica` does.
   const isDedicated = (store === true && hooks.peer(peer.id)?.isObserver) || undefined;
   if (role !== "visitor") requests.set(name, owner, { ...asked, use, isBullmq, isDedicated, service: peer.service });
+  const resumeUnclaimed = hooks.pauseUnclaimed();
   try {
     if (directory !== undefined) await endpoint.holdDrain(directory.store(name));
     const hold = directory === undefined && settings !== undefined ? await endpoint.slot.hold(settings) : undefined;
@@ -67,6 +68,8 @@ export async function openQueue<Value = unknown, Result = unknown>(
     withdraw();
     await endpoint.release();
     throw error;
+  } finally {
+    resumeUnclaimed();
   }
 }
 

@@ -268,6 +268,7 @@ export async function startPeer(
   if (placeholder !== undefined) services.schedule.whenEnded(placeholder.withdraw);
   const join = async () => {
     const begunAt = performance.now();
+    const resumeUnclaimed = services.unclaimed.pause();
     try {
       if (dataDirectory !== undefined) await dataDirectory.listen();
       const contacts = directoryPeers && { contacts: directoryPeers.enter(placeholder !== undefined) };
@@ -293,6 +294,8 @@ export async function startPeer(
     } catch (error) {
       await peer.close();
       throw error;
+    } finally {
+      resumeUnclaimed();
     }
   };
   const crash = () => {

@@ -8,6 +8,7 @@ import type { AttemptFailedEvent } from "./attempt-failed-event.js";
 import type { HandlerErrorEvent, NoWorkerEvent } from "./call-events.js";
 import type { QueueTroubleEvent } from "./queue-trouble-event.js";
 import type { StorageEvent } from "./storage-event.js";
+import type { UnclaimedEvent } from "./unclaimed-event.js";
 
 /** A subscription lost messages because its buffer was full. One event for each turn of the event loop. */
 export interface OverflowEvent {
@@ -31,6 +32,7 @@ export type ApplicationEvent =
   | NoWorkerEvent
   | OverflowEvent
   | QueueTroubleEvent
+  | UnclaimedEvent
   | UnsentEvent
   | StorageEvent;
 
@@ -47,6 +49,7 @@ const eventNames: { readonly [Type in keyof PeerEventMap]: true } = {
   overflow: true,
   "queue-trouble": true,
   storage: true,
+  unclaimed: true,
   unsent: true,
 };
 

@@ -6,7 +6,7 @@
  */
 
 import { lruSet } from "../../core/collections/lru.js";
-import { type Batch, type Content, NewBatch, unretainedSeqMin } from "../../core/model/batch.js";
+import { type Batch, type Content, type EpochId, NewBatch, unretainedSeqMin } from "../../core/model/batch.js";
 import type { PeerId } from "../../core/model/identity.js";
 import type { Gap } from "../../core/peer-events.js";
 import { HearsayError } from "../errors.js";
@@ -62,6 +62,9 @@ export interface AssembledMessage {
   toBatch(): Batch;
 }
 
+/** Called with the next part of a message that was abandoned. `gap` has the number of its first part. */
+type LossListener = (gap: Gap, part: Batch, isDirect: boolean) => void;
+
 interface PartialMessage {
   readonly first: Batch;
   readonly note: Note;
@@ -83,11 +86,10 @@ export class MultipartAssembler {
   readonly #partials = new Map<string, PartialMessage>();
   /** The sequence number of each abandoned message's first part, for reporting a `gap` if the rest arrives later. */
   readonly #abandoned = new Map<string, number>();
-  readonly #lost: (gap: Gap) => void;
+  readonly #lost: LossListener;
   #bytes = 0;
 
-  /** @param lost - called if the rest of a published message arrives after it was abandoned */
-  constructor(lost: (gap: Gap) => void = () => {}) {
+  constructor(lost: LossListener = () => {}) {
     this.#lost = lost;
   }
 
@@ -105,13 +107,12 @@ export class MultipartAssembler {
 
   /** Adds the next part. @returns the whole message, if this was its last part */
   take(batch: Batch, arrivedAt: number, isDirect = false): AssembledMessage | undefined {
-    // A sender's direct, retained and unretained messages are three independent sequences, whose parts can interleave.
-    const sequenceKey = `${batch.origin} ${batch.epoch} ${isDirect} ${batch.seq >= unretainedSeqMin}`;
+    const sequenceKey = sequenceKeyOf(batch, isDirect, batch.seq >= unretainedSeqMin);
     const note = readNote(batch.notes![0]) ?? {};
     const before = this.#remove(sequenceKey);
     const first = this.#abandoned.get(sequenceKey);
-    if (this.#abandoned.delete(sequenceKey) && note.part !== 0 && !isDirect) {
-      this.#lost({ origin: batch.origin, epoch: batch.epoch, first: first!, last: first!, count: 1 });
+    if (this.#abandoned.delete(sequenceKey) && note.part !== 0) {
+      this.#lost({ origin: batch.origin, epoch: batch.epoch, first: first!, last: first!, count: 1 }, batch, isDirect);
     }
     const partial: PartialMessage | undefined =
       note.part === 0 ? { first: batch, note, arrivedAt, payloads: [], bytes: 0, lastSeq: 0, isActive: true } : before;
@@ -129,6 +130,14 @@ export class MultipartAssembler {
     this.#bytes += partial.bytes;
     for (const oldest of this.#partials.keys()) if (this.#bytes > partialMaxBytes) this.#abandon(oldest);
     return undefined;
+  }
+
+  /**
+   * Drops a sender's incomplete direct message, because its next part was refused. Direct parts have no consecutive
+   * numbers, so a part of a later message could otherwise complete it.
+   */
+  onRefused(sender: EpochId): void {
+    this.#remove(sequenceKeyOf(sender, true, false));
   }
 
   /** Drops the messages that have received no part since the last call. Their senders have died or given up. */
@@ -149,6 +158,11 @@ export class MultipartAssembler {
     this.#bytes -= partial?.bytes ?? 0;
     return partial;
   }
+}
+
+/** A sender's direct, retained and unretained messages are three independent sequences, whose parts can interleave. */
+function sequenceKeyOf({ origin, epoch }: EpochId, isDirect: boolean, isUnretained: boolean): string {
+  return `${origin} ${epoch} ${isDirect} ${isUnretained}`;
 }
 
 function assemble({ first, note, arrivedAt, payloads }: PartialMessage): AssembledMessage {

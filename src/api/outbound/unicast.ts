@@ -374,7 +374,7 @@ const unanswered: Readonly<Record<UnansweredReason, string>> = {
 
 const failures: Readonly<Record<DirectFailure, string>> = {
   gone: "that peer has died or left, or is unknown. It may still have received the message",
-  busy: "too many messages are already queued for that peer: send more slowly, or await each message",
+  busy: "too many messages are already queued for that peer, or wait there for a listener: send more slowly, or await each message",
   timeout: "that peer has not acknowledged the message, but may have received it",
   left: "this peer has left the network",
 };

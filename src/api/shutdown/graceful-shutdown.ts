@@ -1,5 +1,6 @@
 /** The steps of `drain` and `close`: what a peer waits for before it leaves. */
 
+import type { PeerId } from "../../core/model/identity.js";
 import type { PeerProcess } from "../../core/session/remote-process.js";
 import { type DataDirectory, processName } from "../data-directory.js";
 import { HearsayError } from "../errors.js";
@@ -63,7 +64,7 @@ export class GracefulShutdown {
    */
   async drain(peer: { close(options: CloseOptions): Promise<void> }): Promise<void> {
     const limitMs = this.#remainingMs;
-    const { server, caller, listeners, unicast, schedule, drainHooks } = this.#services;
+    const { server, caller, listeners, unicast, schedule, drainHooks, unclaimed } = this.#services;
     const calls = (): number => server.runs.calls + caller.open + drainHooks.unfinished;
     drainHooks.begin(limitMs!);
     server.withdraw("draining");
@@ -79,7 +80,7 @@ export class GracefulShutdown {
       () => begunTasks.size > 0 && drainHooks.tasks.some((task) => begunTasks.has(task)),
     );
     listeners.unsubscribe();
-    this.#admitMessages((topic) => listeners.admits(topic));
+    this.#admitMessages((topic, origin) => listeners.admits(topic) && !unclaimed.wouldWait(topic, origin));
     const areCalled = schedule.queue.barrier();
     const hasTasks = (): boolean => drainHooks.tasks.length > 0;
     await this.#finishStep(() => areCalled() && calls() + listeners.pending === 0, hasTasks);
@@ -181,8 +182,9 @@ export class GracefulShutdown {
   }
 
   /** Makes the core acknowledge direct messages only on these topics. The senders of all others get `gone`. */
-  #admitMessages(admits: (topic: string) => boolean): void {
-    if (!this.#services.schedule.isEnded) this.#runner.call((core) => core.admitMessages(admits));
+  #admitMessages(admits: (topic: string, origin: PeerId) => boolean): void {
+    const services = this.#services;
+    if (!services.schedule.isEnded) this.#runner.call((core) => core.admitMessages(services.admission(admits), "gone"));
   }
 
   /**

@@ -15,9 +15,11 @@ import { isExpired } from "../messages/message-note.js";
 import { copiesOf, type ReceivedMessage } from "../messages/received-message.js";
 import type { Schedule } from "../scheduling/schedule.js";
 import { onAbort } from "../scheduling/waiting.js";
+import { type ClaimOptions, claimsTopic, dropsLateMessages } from "./claim-options.js";
 import type { SubscriptionRequest } from "./subscription.js";
 import type { Reader, SubscriptionIndex } from "./subscription-index.js";
 import type { TopicMatch } from "./topic-filter.js";
+import type { UnclaimedMessages } from "./unclaimed-messages.js";
 
 /** Gets each message. The next call does not wait for a promise that it returns. */
 export type MessageHandler<Value = unknown> = (message: ReceivedMessage<Value>, delivery: Delivery) => unknown;
@@ -69,12 +71,14 @@ export interface ListenRequest extends Pick<SubscriptionRequest, "filter" | "sig
   readonly awaitOnDrain: boolean;
   /** Messages from this peer are skipped. It is the local peer's id with `echo: false`. */
   readonly muted: PeerId | undefined;
+  readonly claiming: ClaimOptions;
 }
 
 /** What listeners need from their peer. */
 export interface ListenerSources {
   readonly interceptors: Interceptors;
   readonly schedule: Schedule;
+  readonly unclaimed: UnclaimedMessages;
 }
 
 /** The state of one listener. */
@@ -124,6 +128,8 @@ export class Listeners {
   /** Starts a listener. It first gets the retained messages in `replay`. */
   add(request: ListenRequest, replay: readonly Batch[]): Listening {
     const { filter, muted, since, interest, signal } = request;
+    const { [claimsTopic]: isPassedOn, [dropsLateMessages]: dropsLate } = request.claiming;
+    const { unclaimed } = this.#sources;
     let isCancelled = false;
     let stopWatching: (() => void) | undefined;
     const reader: LiveListener = {
@@ -133,6 +139,7 @@ export class Listeners {
       filter,
       buffered: 0,
       dropped: 0,
+      claims: (topic, origin) => origin !== muted && isPassedOn?.(topic) !== false,
       take: (message, publishedBy) => {
         if (publishedBy < since || message.origin === muted) return;
         if (reader.takes !== "all" && !message.isDirect) return;
@@ -154,6 +161,7 @@ export class Listeners {
       end: () => {
         if (!this.#all.delete(reader)) return;
         this.#index.remove(reader);
+        if (dropsLate) unclaimed.dropLate(filter.topics);
         stopWatching?.();
         reader.unsubscribe();
       },
@@ -169,6 +177,7 @@ export class Listeners {
     };
     this.#all.add(reader);
     this.#index.add(reader);
+    unclaimed.onReaderAdded(reader);
     for (const batch of replay) {
       for (const message of copiesOf(batch.messages.filter(({ topic }) => filter.matches(topic)))) {
         reader.take(message, Number.POSITIVE_INFINITY);
@@ -177,6 +186,7 @@ export class Listeners {
     stopWatching = onAbort(signal, cancel);
     const { pacing, queue } = this.#sources.schedule;
     const drain = (): Promise<void> => {
+      unclaimed.release();
       reader.end();
       return pacing.paceUnordered(queue.flush());
     };

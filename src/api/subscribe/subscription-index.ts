@@ -1,5 +1,6 @@
 /** Finds the subscriptions and listeners that get the messages of a batch. */
 import type { Batch, Envelope } from "../../core/model/batch.js";
+import type { PeerId } from "../../core/model/identity.js";
 import { copiesOf, messagesOf, type ReceivedMessage } from "../messages/received-message.js";
 import { GlobIndex } from "./glob-index.js";
 import type { TopicFilter } from "./topic-filter.js";
@@ -10,13 +11,25 @@ export interface Reader {
   /** Messages that wait for the application, and those that were lost because it was too slow. */
   readonly buffered: number;
   readonly dropped: number;
-  /** Receives a message. `arrivedAt` estimates when it was published, on this peer's clock. */
-  take(message: ReceivedMessage, arrivedAt: number): void;
+  /**
+   * Receives a message.
+   *
+   * @param arrivedAt - estimates when it was published, on this peer's clock
+   * @param hasWaited - whether it is a direct message that arrived before this reader existed
+   */
+  take(message: ReceivedMessage, arrivedAt: number, hasWaited?: boolean): void;
+  /** Whether the application would get a matching message through this reader. Default: it would. */
+  claims?(topic: string, origin: PeerId): boolean;
   end(): void;
 }
 
 /** The subscriptions of admin endpoints. They read all topics, and must not count as readers of the application. */
 export const adminReaders = new WeakSet<object>();
+
+/** Whether a direct message that matches this reader counts as delivered once the reader has it. */
+export function claims(reader: Reader, topic: string, origin: PeerId): boolean {
+  return !adminReaders.has(reader) && reader.claims?.(topic, origin) !== false;
+}
 
 type Table = Map<string, Set<Reader>>;
 
@@ -65,6 +78,11 @@ export class SubscriptionIndex {
   /** Whether the application reads this topic. */
   isWanted(topic: string): boolean {
     return this.#readersOf(topic).some((reader) => !adminReaders.has(reader));
+  }
+
+  /** Whether any reader {@link claims} a direct message. */
+  isClaimed(topic: string, origin: PeerId): boolean {
+    return this.#readersOf(topic).some((reader) => claims(reader, topic, origin));
   }
 
   /** Delivers the messages of a batch. `arrivedAt` estimates when it was published, on this peer's clock. */

@@ -190,12 +190,12 @@ export class LiveSubscription implements Subscription, TopicReader {
     return this.#isIterated ? this.#buffer.directBacklog(inBody) : 0;
   }
 
-  /** Buffers a message. `arrivedAt` estimates when it was published, on this peer's clock. */
-  take(message: ReceivedMessage, arrivedAt: number): void {
+  /** Buffers a message. Those that waited for this subscription come all at once, so they don't count as overflow. */
+  take(message: ReceivedMessage, arrivedAt: number, hasWaited = false): void {
     if (arrivedAt < this.request.since || isExpired(message, this.#sources.schedule.clockMs)) return;
     const buffer = this.#buffer;
     const waiting = this.#readers.length;
-    const delayCause = this.#gate.delayCause(waiting > 0);
+    const delayCause = hasWaited ? "idle" : this.#gate.delayCause(waiting > 0);
     const awaitsSlice = waiting > 0 && this.#sources.schedule.slices.isPaused;
     if (delayCause !== undefined || awaitsSlice || waiting > buffer.size) buffer.exempt(message, delayCause === "idle");
     const lost = buffer.add(message, this.#gate.burstOf(message.origin));

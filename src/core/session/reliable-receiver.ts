@@ -1,5 +1,5 @@
 import { Queue } from "../collections/queue.js";
-import { type Batch, lastOfBatch } from "../model/batch.js";
+import { type Batch, type EpochId, lastOfBatch } from "../model/batch.js";
 import type { Direct } from "../model/message.js";
 import { stallResolutionMs } from "../timing/ack-delay.js";
 import { longAgo, never } from "../timing/timers.js";
@@ -20,6 +20,13 @@ const replyAckDelayMs = 5;
  */
 const burstMinBytes = 4_096;
 
+/** Why a receiver refuses a direct message. `gone`: it is shutting down. `busy`: too many messages wait for a reader. */
+export type MessageRefusal = "gone" | "busy";
+/** Decides whether a direct message on this topic, from this process, may be acknowledged. */
+export type AdmissionTest = (topic: string, sender: EpochId) => boolean;
+/** The outcome of all admission tests for one frame. */
+export type RefusalTest = (topics: readonly string[], sender: EpochId) => MessageRefusal | undefined;
+
 /**
  * The receiving half of a session's reliable lane: accepts frames in order, reassembles slices and schedules acks.
  *
@@ -27,9 +34,9 @@ const burstMinBytes = 4_096;
  *
  * Invariants:
  * - Only the next sequence number is accepted, unless the sender has abandoned the numbers before a frame.
- * - A peer that is shutting down refuses a message with a `no-handler` reply. Acks are cumulative, so they stay below
- *   that message until its sender has dropped it. Releases up to 0.4 ignore the reply, and fail the message when this
- *   peer leaves.
+ * - A message is refused with a `no-handler` reply, which is empty for `gone` and has one byte for `busy`. Acks are
+ *   cumulative, so they stay below that message until its sender has dropped it. Releases up to 0.4 ignore the reply,
+ *   and fail the message when this peer leaves.
  *
  * Specification: docs/internals/protocol/sessions.md#direct-messages
  */
@@ -64,7 +71,7 @@ export class ReliableReceiver {
   }
 
   /** @returns the frame's message, unless it is a duplicate, out of order, refused, or still missing slices */
-  receive(now: number, route: Route, frame: Direct, admits: (topic: string) => boolean): Direct | undefined {
+  receive(now: number, route: Route, frame: Direct, refusalOf: RefusalTest): Direct | undefined {
     const { batch, first, kind } = frame;
     this.#writable.receivedSeq = Math.max(this.receivedSeq, first - 1);
     while (this.#refused.first !== undefined && this.#refused.first < first) this.#refused.shift();
@@ -74,10 +81,12 @@ export class ReliableReceiver {
     const taken = isNext ? this.joiner.take(frame, this.#context.maxPayloadBytes) : "refused";
     if (taken !== "refused") this.#writable.receivedSeq = lastOfBatch(batch);
     const message = typeof taken === "string" ? undefined : taken;
-    const isRefused =
-      message?.kind === "message" && subjectOf(message).type === "application" && !batch.topics.every(admits);
+    const isForReaders = message?.kind === "message" && subjectOf(message).type === "application";
+    const refusal = isForReaders ? refusalOf(batch.topics, batch) : undefined;
+    const isRefused = refusal !== undefined;
     if (isRefused) this.#refused.push(batch.seq);
-    if (message?.kind === "no-handler") this.#sender.dropRefused(now, message.about);
+    if (message?.kind === "no-handler")
+      this.#sender.dropRefused(now, message.about, message.batch.payloadBytes === 0 ? "gone" : "busy");
     this.#unackedBytes += batch.payloadBytes;
     // Bulk data is acknowledged at once, because the sender sizes its windows by the timing of these acks.
     const isPrompt = kind === "message" || taken !== frame || this.#unackedBytes > smallMaxBytes;
@@ -91,7 +100,7 @@ export class ReliableReceiver {
     this.#receivedAt = now;
     this.#sender.acked(now, frame.heard);
     this.#sender.resume(now);
-    if (isRefused) this.#refuse(now, batch);
+    if (isRefused) this.#refuse(now, batch, refusal);
     this.sendAckBy(now);
     if (this.ackAt !== never) this.#remote.schedule();
     return isRefused ? undefined : message;
@@ -145,8 +154,8 @@ export class ReliableReceiver {
     this.#coversSlice = false;
   }
 
-  #refuse(now: number, { seq, topics, publishedAt }: Batch): void {
-    const contents = [{ topic: topics[0]!, payload: new Uint8Array(0) }];
+  #refuse(now: number, { seq, topics, publishedAt }: Batch, refusal: MessageRefusal): void {
+    const contents = [{ topic: topics[0]!, payload: new Uint8Array(refusal === "busy" ? 1 : 0) }];
     this.#sender.send(now, { kind: "no-handler", about: seq, orderingKey: "none", contents, publishedAt }, () => {});
   }
 }

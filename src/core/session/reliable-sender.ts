@@ -307,12 +307,12 @@ export class ReliableSender {
   /**
    * Fails the message that the receiver has refused. Refusals arrive in order, so all earlier messages were accepted.
    */
-  dropRefused(now: number, seq: number): void {
+  dropRefused(now: number, seq: number, failure: DirectFailure): void {
     for (let index = 0; ; index++) {
       const entry = this.#queue.at(index);
       if (entry?.batch === undefined || entry.batch.seq > seq) return;
       if (entry.batch.seq < seq || entry.messages.kind !== "message") continue;
-      this.#settle(now, entry, "gone");
+      this.#settle(now, entry, failure);
       this.acked(now, lastOfBatch(entry.batch));
       return;
     }

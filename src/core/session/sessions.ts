@@ -12,6 +12,7 @@ import { Dialer, type DialerEvent } from "./dialer.js";
 import { OwnInterest } from "./interest.js";
 import { reliableLimits } from "./lane.js";
 import { PendingRequests } from "./pending-requests.js";
+import type { AdmissionTest, MessageRefusal, RefusalTest } from "./reliable-receiver.js";
 import type { ReliableMessages } from "./reliable-sender.js";
 import { type PeerProcess, type Route, reliableIdleMs, type SessionSources } from "./remote-process.js";
 import type { BroadcastObserver, Session, SessionContext } from "./session.js";
@@ -75,7 +76,7 @@ export class Sessions {
   readonly #preparations = new TokenBucket(preparationsPerSecond, 1);
   #ownSeq = 0;
   #hasLeft = false;
-  #admits: (topic: string) => boolean = () => true;
+  #refusalOf: RefusalTest = () => undefined;
 
   constructor(self: ComponentSelf, sources: SessionSources, io: ComponentContext<SessionEvent>) {
     this.#io = io;
@@ -132,10 +133,15 @@ export class Sessions {
     this.#setTimer();
   }
 
-  /** From now on, refuses incoming messages whose topic fails this test. Earlier tests stay in force. */
-  admitMessages(admits: (topic: string) => boolean): void {
-    const earlier = this.#admits;
-    this.#admits = (topic) => earlier(topic) && admits(topic);
+  /**
+   * From now on, refuses incoming messages whose topic fails this test. Earlier tests stay in force.
+   *
+   * @param refusal - the failure that the sender gets, unless the message fails a later test too
+   */
+  admitMessages(admits: AdmissionTest, refusal: MessageRefusal): void {
+    const earlier = this.#refusalOf;
+    this.#refusalOf = (topics, sender) =>
+      topics.every((topic) => admits(topic, sender)) ? earlier(topics, sender) : refusal;
   }
 
   /** Connects to an additional responder ahead of time. `isUrgent`: requests to the connected ones are stalled. */
@@ -217,7 +223,7 @@ export class Sessions {
       const { origin: id, epoch: itsEpoch, address } = frame.batch;
       if (id === contact.id) return;
       const session = this.table.open({ id, epoch: itsEpoch, address });
-      const message = session.reliableIn.receive(now, route, frame, this.#admits);
+      const message = session.reliableIn.receive(now, route, frame, this.#refusalOf);
       if (message !== undefined) this.#deliver(now, session.key, message);
     }
     this.#setTimer();
@@ -255,11 +261,13 @@ export class Sessions {
   }
 
   #sendToSelf(now: number, { token, to, kind, about, contents, publishedAt }: DirectRequest): void {
-    if (kind === "message" && !contents.every(({ topic }) => this.#admits(topic))) {
-      this.#settle(now, token, "gone");
+    const { contact, epoch } = this.context.self;
+    const topics = contents.map(({ topic }) => topic);
+    const refusal = kind === "message" ? this.#refusalOf(topics, { origin: to, epoch }) : undefined;
+    if (refusal !== undefined) {
+      this.#settle(now, token, refusal);
       return;
     }
-    const { contact, epoch } = this.context.self;
     const seq = this.#ownSeq + 1;
     const batch = new NewBatch({ origin: to, epoch, seq, publishedAt, address: contact.address }, contents);
     const key = epochKey(batch);

@@ -1,9 +1,11 @@
 /** Carries messages between the Redis clients of a peer and the network. */
+
+import { claimsTopic } from "../../api/subscribe/claim-options.js";
 import type { Gap, Listening, Peer, PeerId, ReceivedMessage } from "../../index.js";
 import { type Binary, bytesOf, copyOf } from "../resp/binary.js";
 import type { ChannelKind, Subscriptions } from "../subscriptions.js";
 import { Outbox, type Publisher } from "./outbox.js";
-import { reservedPrefix, topicOf, Unwrapper, wrap } from "./wrapping.js";
+import { channelOf, reservedPrefix, topicOf, Unwrapper, wrap } from "./wrapping.js";
 
 /** The bridge of one peer. */
 export class Bridge {
@@ -28,7 +30,11 @@ export class Bridge {
     this.#subscriptions = subscriptions;
     // Publishers would hold back unsubscribed topics, and send them after the next SUBSCRIBE. So listen to all topics.
     // A subscription then starts without contacting any peer, and a frozen peer can't delay it.
-    peer.listen("*", (message, { publishedBy }) => this.#received(message, publishedBy), { signal });
+    const options = {
+      signal,
+      [claimsTopic]: (topic: string) => subscriptions.receivers("channel", channelOf(topic)) > 0,
+    };
+    peer.listen("*", (message, { publishedBy }) => this.#received(message, publishedBy), options);
     this.#barrier = peer.listen(`${reservedPrefix}end`, () => {}, { signal });
     peer.on("gap", (gap) => this.#lost(gap, warn), { signal });
     const endStart = () => {

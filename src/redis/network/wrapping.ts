@@ -39,6 +39,11 @@ export function topicOf(name: Binary): string | undefined {
   return isUtf8(bytes) ? bytes.toString("utf8") : undefined;
 }
 
+/** The channel of the same name as a topic. */
+export function channelOf(topic: string): Binary {
+  return ascii.test(topic) ? topic : Buffer.from(topic).toString("latin1");
+}
+
 /** The one or two messages that carry a message whose channel has no topic. */
 export function wrap(kind: ChannelKind, name: Binary, payload: Binary): Carried[] {
   if (lengthBytes + name.length + payload.length > argumentMaxBytes) {
@@ -65,7 +70,7 @@ export class Unwrapper {
    */
   unwrap({ origin, topic, payload }: ReceivedMessage): ChannelMessage | undefined {
     if (!topic.startsWith(reservedPrefix)) {
-      return { kind: "channel", name: ascii.test(topic) ? topic : Buffer.from(topic).toString("latin1"), payload };
+      return { kind: "channel", name: channelOf(topic), payload };
     }
     const kind = topic.includes("shard") ? "shard" : "channel";
     if (topic === wrappedTopics[kind] && payload.length >= lengthBytes) {

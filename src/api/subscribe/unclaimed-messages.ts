@@ -1,0 +1,210 @@
+/**
+ * Keeps the direct messages that arrive before their reader exists.
+ *
+ * Other peers see a peer join while its `createPeer` is still pending, and a sharded service hands it state at that
+ * moment. The core acknowledges those messages, so dropping them would lose what `send` has reported as delivered.
+ */
+
+import { lruSet } from "../../core/collections/lru.js";
+import { Queue } from "../../core/collections/queue.js";
+import type { Batch } from "../../core/model/batch.js";
+import type { PeerId } from "../../core/model/identity.js";
+import type { UnclaimedEvent } from "../events/unclaimed-event.js";
+import { WarningLimit } from "../events/warning-limit.js";
+import { isExpired } from "../messages/message-note.js";
+import { messagesOf, type ReceivedMessage } from "../messages/received-message.js";
+import type { Schedule } from "../scheduling/schedule.js";
+import { claims, type Reader, type SubscriptionIndex } from "./subscription-index.js";
+
+/**
+ * How long a message waits, and how much may wait. Once the count or the bytes are reached, further messages without a
+ * reader are refused. The message that crosses the limit is kept, so that one of any size fits.
+ */
+export const unclaimedLimits = { seconds: 30, count: 100_000, bytes: 67_108_864 } as const;
+/** The most topics that are remembered for {@link UnclaimedMessages.dropLate}. */
+const endedTopicsMax = 1_024;
+
+/** What {@link UnclaimedMessages} needs from its peer. */
+export interface UnclaimedSources {
+  readonly schedule: Schedule;
+  readonly inOrder: SubscriptionIndex;
+  readonly inAnyOrder: SubscriptionIndex;
+  readonly events: { has(type: "unclaimed"): boolean };
+  emit(event: UnclaimedEvent): void;
+  warn(message: string): void;
+}
+
+interface Waiting {
+  readonly message: ReceivedMessage;
+  readonly bytes: number;
+  /** Counts arrivals across all topics. */
+  readonly number: number;
+  /** The value of `#seconds` at the arrival. */
+  readonly since: number;
+}
+
+/**
+ * The direct messages that no reader has claimed yet. Each ends in one of three ways: new readers get it, it expires by
+ * its own `expiresInMs`, or an `unclaimed` event reports it.
+ *
+ * Specification: docs/internals/scheduling.md, "Direct messages without a reader".
+ */
+export class UnclaimedMessages {
+  readonly #sources: UnclaimedSources;
+  /** All waiting messages, oldest first. */
+  readonly #all = new Set<Waiting>();
+  readonly #byTopic = new Map<string, Queue<Waiting>>();
+  /** The readers that were added since the last {@link release}, while messages were waiting. */
+  readonly #newReaders: Reader[] = [];
+  readonly #endedTopics = new Map<string, true>();
+  readonly #warnings = new WarningLimit();
+  #bytes = 0;
+  #arrivals = 0;
+  /** A clock that counts timer ticks, so that it stands still during {@link pause} and while the process is frozen. */
+  #seconds = 0;
+  #pauses = 0;
+  #isTicking = false;
+
+  constructor(sources: UnclaimedSources) {
+    this.#sources = sources;
+  }
+
+  /** Whether a direct message on this topic would have to wait for a reader. */
+  wouldWait(topic: string, origin: PeerId): boolean {
+    const { inOrder, inAnyOrder } = this.#sources;
+    return !inOrder.isClaimed(topic, origin) && !inAnyOrder.isClaimed(topic, origin) && !this.#endedTopics.has(topic);
+  }
+
+  /** Whether the core may acknowledge a direct message on this topic. */
+  hasRoomFor(topic: string, origin: PeerId): boolean {
+    const isFull = this.#all.size >= unclaimedLimits.count || this.#bytes >= unclaimedLimits.bytes;
+    return !isFull || !this.wouldWait(topic, origin);
+  }
+
+  /** Keeps those messages of a direct batch that no reader claims. Safe to call during a core input. */
+  keep(batch: Batch): void {
+    if (!batch.topics.some((topic) => this.wouldWait(topic, batch.origin))) return;
+    for (const message of messagesOf(batch, true)) {
+      const { topic, origin, payload, seq } = message;
+      if (!this.wouldWait(topic, origin)) continue;
+      const bytes = payload.length + (batch.notes?.[seq - batch.seq]?.length ?? 0);
+      const waiting = { message, bytes, number: this.#arrivals++, since: this.#seconds };
+      if (!this.#byTopic.has(topic)) this.#byTopic.set(topic, new Queue());
+      this.#byTopic.get(topic)!.push(waiting);
+      this.#all.add(waiting);
+      this.#bytes += bytes;
+    }
+    if (!this.#isTicking) this.#sources.schedule.soon(() => this.#tickLater());
+    this.#isTicking = true;
+  }
+
+  /**
+   * Notes a new reader. It gets its messages in a microtask, together with the other readers that the same code adds.
+   * Releasing them at once would reorder a sender's messages by topic, and hide them from a second reader of a topic.
+   */
+  onReaderAdded(reader: Reader): void {
+    if (this.#all.size > 0 && this.#newReaders.push(reader) === 1) this.#sources.schedule.soon(() => this.release());
+  }
+
+  /** Gives the new readers their messages, in the order of arrival. Call it before delivering a later direct message. */
+  release(): void {
+    if (this.#newReaders.length === 0) return;
+    const { inOrder, inAnyOrder } = this.#sources;
+    const readersByTopic = new Map<string, Reader[]>();
+    for (const reader of this.#newReaders.splice(0)) {
+      if (!inOrder.all.has(reader) && !inAnyOrder.all.has(reader)) continue;
+      for (const topic of this.#topicsOf(reader))
+        readersByTopic.set(topic, [...(readersByTopic.get(topic) ?? []), reader]);
+    }
+    const candidates = [...readersByTopic.keys()].flatMap((topic) => this.#byTopic.get(topic)!.takeAll());
+    for (const waiting of candidates.sort((one, other) => one.number - other.number)) {
+      const { message } = waiting;
+      const readers = readersByTopic.get(message.topic)!.filter((one) => claims(one, message.topic, message.origin));
+      if (readers.length === 0) this.#byTopic.get(message.topic)!.push(waiting);
+      else this.#forget(waiting);
+      // Payloads are mutable, so each reader gets its own.
+      for (const [index, reader] of readers.entries())
+        reader.take(index === 0 ? message : message.copy(), Number.POSITIVE_INFINITY, true);
+    }
+    for (const topic of readersByTopic.keys()) if (this.#byTopic.get(topic)!.size === 0) this.#byTopic.delete(topic);
+  }
+
+  /** From now on, messages on these topics don't wait for a reader: see `dropsLateMessages`. */
+  dropLate(topics: Iterable<string>): void {
+    for (const topic of topics) lruSet(this.#endedTopics, topic, true, endedTopicsMax);
+  }
+
+  /**
+   * Stops the messages' clock during a call that the application may await before it adds its readers.
+   *
+   * @returns a function that ends the pause. Call it once
+   */
+  pause(): () => void {
+    this.#pauses++;
+    return () => void this.#pauses--;
+  }
+
+  /** Reports a multipart message that was abandoned while its parts were acknowledged. Safe during a core input. */
+  onAbandoned({ origin, topics }: Batch): void {
+    const why = "too many large messages were incomplete at once, or its parts were minutes apart";
+    this.#sources.schedule.soon(() => this.#report(topics[0]!, origin, 1, why));
+  }
+
+  /** Reports the messages that still wait when the peer ends. Call it before the readers end. */
+  end(): void {
+    this.release();
+    this.#drop(
+      Number.POSITIVE_INFINITY,
+      "this peer was closed before it had a listener or subscription for that topic",
+    );
+  }
+
+  /** The topics with waiting messages that a reader matches. */
+  #topicsOf({ filter }: Reader): string[] {
+    const hasPatterns = filter.prefixes.size + filter.globs.size > 0;
+    if (hasPatterns) return [...this.#byTopic.keys()].filter((topic) => filter.matches(topic));
+    return [...filter.topics].filter((topic) => this.#byTopic.has(topic));
+  }
+
+  #tickLater(): void {
+    const { seconds } = unclaimedLimits;
+    this.#sources.schedule.after(1_000, () => {
+      if (this.#pauses === 0) this.#seconds++;
+      this.release();
+      this.#drop(this.#seconds - seconds, `this peer had no listener or subscription for that topic for ${seconds} s`);
+      this.#isTicking = this.#all.size > 0;
+      if (this.#isTicking) this.#tickLater();
+    });
+  }
+
+  /** Drops and reports the messages that arrived before this second. */
+  #drop(before: number, why: string): void {
+    const losses = new Map<string, { topic: string; origin: PeerId; count: number }>();
+    for (const waiting of this.#all) {
+      if (waiting.since >= before) break;
+      const { topic, origin } = waiting.message;
+      const ofTopic = this.#byTopic.get(topic)!;
+      ofTopic.shift();
+      if (ofTopic.size === 0) this.#byTopic.delete(topic);
+      this.#forget(waiting);
+      if (isExpired(waiting.message, this.#sources.schedule.clockMs)) continue;
+      const key = `${origin} ${topic}`;
+      losses.set(key, { topic, origin, count: (losses.get(key)?.count ?? 0) + 1 });
+    }
+    for (const { topic, origin, count } of losses.values()) this.#report(topic, origin, count, why);
+  }
+
+  #forget(waiting: Waiting): void {
+    this.#all.delete(waiting);
+    this.#bytes -= waiting.bytes;
+  }
+
+  #report(topic: string, origin: PeerId, count: number, why: string): void {
+    const { events, schedule } = this.#sources;
+    const what = count === 1 ? "1 direct message" : `${count} direct messages`;
+    const message = `dropped ${what} on ${JSON.stringify(topic)} from ${origin}: ${why}`;
+    const warning = events.has("unclaimed") ? undefined : this.#warnings.admit(topic, schedule.now, () => message);
+    if (warning !== undefined) this.#sources.warn(warning);
+    this.#sources.emit({ type: "unclaimed", topic, origin, count, message });
+  }
+}
