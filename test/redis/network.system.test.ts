@@ -299,3 +299,14 @@ test("a publisher that outruns the network is slowed down, and loses nothing", a
   network.thaw("p1");
   expect(await listener.take(payloads.length)).toEqual(payloads.map((payload) => message("a", payload)));
 });
+
+test("a direct message waits for the application's listener, unless a Redis client gets it", async () => {
+  const server = await servedPeer();
+  const { peer } = server;
+  const client = await subscriber(server, "SUBSCRIBE", "for-redis");
+  for (const topic of ["handoff", "for-redis"]) await peer.send(peer.id, topic, "hi");
+  expect(await client.next()).toEqual(message("for-redis", "hi"));
+  const later = peer.subscribe(undefined, { history: "none" });
+  expect((await later.next()).value.topic).toBe("handoff");
+  expect(later.buffered).toBe(0);
+});
