@@ -14,6 +14,10 @@ import { scenarioNames } from "./fleet/scenarios.js";
 import { fleetSystems } from "./fleet/systems.js";
 import { benchFleet, type FleetOptions } from "./fleet.js";
 import { benchFloods } from "./floods.js";
+import { fullScript, gossipParts, quickScript } from "./gossip/parts.js";
+import { gossipTable } from "./gossip/rows.js";
+import { gossipSystems } from "./gossip/systems.js";
+import { benchGossip, type GossipOptions } from "./gossip.js";
 import { BenchError } from "./harness/workspace.js";
 import { benchJobs, type JobsBenchOptions } from "./jobs.js";
 import { benchLiveness, type LivenessPart, livenessParts, livenessTable } from "./liveness.js";
@@ -58,6 +62,12 @@ interface FleetFlags extends Omit<FleetOptions, "rates" | "script" | "profileDir
   readonly burstSeconds: number;
   readonly burstWindow: number;
   readonly batch: number;
+}
+
+interface GossipFlags extends Omit<GossipOptions, "script" | "progress"> {
+  readonly json?: boolean;
+  readonly quick?: boolean;
+  readonly rivals: boolean;
 }
 
 interface CallsFlags extends Omit<CallsOptions, "progress"> {
@@ -143,6 +153,28 @@ program
 for (const command of [compareCommand, everydayCommand, broadcastCommand, requestCommand, askCommand]) {
   program.addCommand(command);
 }
+
+program
+  .command("gossip")
+  .description("traffic, failure detection, packet loss and a partition, beside Serf and gossipsub (Linux, as root)")
+  .option("--peers <n>", "number of processes, each in its own network namespace", integer(4, 24), 12)
+  .option("--systems <list>", "what to measure", someOf("Systems", gossipSystems), [...gossipSystems])
+  .option("--parts <list>", "the scenes to play", someOf("Parts", gossipParts), [...gossipParts])
+  .option("--minutes <n>", "limit for the whole run, which the systems share", integer(1, 600), 14)
+  .option("--quick", "play each scene for a few seconds only, to see whether everything runs")
+  .addOption(
+    new Option("--build <dir>", "the built checkout or package that runs as hearsay")
+      .argParser(buildFolder)
+      .default(ownBuild, "this one"),
+  )
+  .addOption(nodeOption())
+  .option("--no-rivals", "leave out Serf, and gossipsub, whose packages would be installed first")
+  .option("--json", "print one JSON object for each system and part")
+  .action(async ({ json, quick, rivals, ...plan }: GossipFlags) => {
+    const systems = plan.systems.filter((name) => rivals || name === "hearsay");
+    const script = quick ? quickScript : fullScript;
+    report(await benchGossip({ ...plan, systems, script, progress }), gossipTable, json);
+  });
 
 program
   .command("fleet")

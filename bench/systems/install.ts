@@ -1,5 +1,5 @@
 /** Installs the packages of the rivals, and finds their servers. */
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { existsSync, statSync } from "node:fs";
 import { createRequire } from "node:module";
 import { delimiter, join } from "node:path";
@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { isThirdParty, type System, type Systems, select } from "./catalog.js";
 
 /** Oldest version of Node.js that js-libp2p supports. */
-const rivalsNeed = 22;
+export const rivalsNeed = 22;
 const installLimitMs = 300_000;
 
 /** Folder of the rivals. They have their own lock file, because the project itself does not need them. */
@@ -34,17 +34,29 @@ export function availableOf(systems: Systems, rivals: boolean, progress: (line: 
 /** The server program of a system, if this machine does not have it. The benchmark does not install brokers. */
 export function missingProgram(name: System["adapter"]): string | undefined {
   const program = servers[name];
-  if (program === undefined) return undefined;
-  const folders = (process.env.PATH ?? "").split(delimiter);
-  return folders.some((folder) => existsSync(join(folder, program))) ? undefined : program;
+  return program === undefined || isInPath(program) ? undefined : program;
 }
 
-/** Installs the rivals from their lock file, if necessary. Throws if npm fails, or takes more than five minutes. */
-export async function installRivals(progress: (line: string) => void): Promise<void> {
-  if (isInstalled()) return;
+/** Whether a folder of `PATH` has this program. */
+export function isInPath(program: string): boolean {
+  return (process.env.PATH ?? "").split(delimiter).some((folder) => existsSync(join(folder, program)));
+}
+
+/** Whether this Node.js binary is new enough for js-libp2p. */
+export function runsRivals(node: string): boolean {
+  return major(spawnSync(node, ["--version"], { encoding: "utf8", timeout: 10_000 }).stdout ?? "") >= rivalsNeed;
+}
+
+/**
+ * Installs the rivals from their lock file, if necessary. Throws if npm fails, or takes more than five minutes.
+ *
+ * @param node - the Node.js binary that is meant to run them. If it is too old, a newer one is installed too
+ */
+export async function installRivals(progress: (line: string) => void, node: string = process.execPath): Promise<void> {
+  const isNewEnough = runsRivals(node);
+  if (isInstalled(isNewEnough)) return;
   progress("installing js-libp2p and others into bench/rivals (about 160 MB; --no-rivals does without)");
   const flags = ["ci", "--prefix", rivalsDir, "--ignore-scripts", "--no-audit", "--no-fund"];
-  const isNewEnough = major(process.version) >= rivalsNeed;
   const npm = spawn("npm", [...flags, ...(isNewEnough ? ["--omit=optional"] : [])], {
     stdio: ["ignore", "ignore", "pipe"],
     signal: AbortSignal.timeout(installLimitMs),
@@ -58,15 +70,15 @@ export async function installRivals(progress: (line: string) => void): Promise<v
       complaint += String(error);
     },
   );
-  if (code === 0 && isInstalled()) return;
+  if (code === 0 && isInstalled(isNewEnough)) return;
   throw new Error(`the rivals can't be installed; --no-rivals measures without them. npm says:\n${complaint.trim()}`);
 }
 
 /** npm copies the lock file when it has finished. */
-function isInstalled(): boolean {
+function isInstalled(hasRuntime: boolean): boolean {
   const done = `${rivalsDir}node_modules/.package-lock.json`;
   if (!existsSync(done) || statSync(done).mtimeMs < statSync(`${rivalsDir}package-lock.json`).mtimeMs) return false;
-  return existsSync(rivalsRuntime());
+  return hasRuntime || existsSync(rivalsRuntime());
 }
 
 /** This Node.js if it is new enough, otherwise the one that is installed with the rivals. */

@@ -1,0 +1,60 @@
+/**
+ * Compares the gossip with Serf and js-libp2p's gossipsub: its cost, its failure detection, and its deliveries under
+ * packet loss and after a partition. The figures are for docs/performance.md.
+ */
+import { Cluster } from "./gossip/cluster.js";
+import { Hosts } from "./gossip/hosts.js";
+import { type GossipPart, play, type Script } from "./gossip/parts.js";
+import type { GossipRow } from "./gossip/rows.js";
+import { type GossipSystem, lackOf, type Programs, prepareSystem } from "./gossip/systems.js";
+import { type Stage, takeTurns } from "./gossip/turns.js";
+import { BenchError, inWorkspace } from "./harness/workspace.js";
+
+/** Options of the benchmark. */
+export interface GossipOptions extends Programs {
+  readonly peers: number;
+  readonly systems: readonly GossipSystem[];
+  readonly parts: readonly GossipPart[];
+  readonly script: Script;
+  /** The limit for the whole run. */
+  readonly minutes: number;
+  readonly progress: (line: string) => void;
+}
+
+/**
+ * Measures one system after the other. It reports and leaves out a system whose programs are missing.
+ *
+ * @throws BenchError if no system can run, or this machine can't provide the hosts
+ */
+export function benchGossip(options: GossipOptions): Promise<GossipRow[]> {
+  const { peers, parts, script, minutes, progress } = options;
+  return inWorkspace(async (_folder, signal) => {
+    const systems = options.systems.filter((system) => {
+      const lack = lackOf(system, options);
+      if (lack !== undefined) progress(`${system} is left out: ${lack}`);
+      return lack === undefined;
+    });
+    if (systems.length === 0) throw new BenchError("none of the systems can run");
+    // A machine without namespaces gets one error, instead of one for each system and part.
+    (await Hosts.create(1)).close();
+
+    async function open(system: GossipSystem, turn: AbortSignal): Promise<Stage> {
+      const startMember = await prepareSystem(system, options, progress);
+      // New hosts have none of the earlier stage's sockets, which the kernel would keep retransmitting from.
+      const hosts = await Hosts.create(peers);
+      const cluster = new Cluster(hosts, startMember, turn, progress);
+      return {
+        async play(part) {
+          await cluster.restore();
+          return play[part](cluster, script);
+        },
+        async close() {
+          await cluster.end();
+          hosts.close();
+        },
+      };
+    }
+
+    return takeTurns({ systems, parts, limitMs: 60_000 * minutes, open, signal, progress });
+  });
+}

@@ -1,0 +1,137 @@
+/** The running members of one system, one on each host. */
+import { randomBytes } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { allKilled } from "../children.js";
+import { usageOf } from "../harness/usage.js";
+import { killWithParent } from "../harness/watchdog.js";
+import { BenchError } from "../harness/workspace.js";
+import { sum } from "../statistics.js";
+import { type Hosts, sentByHostOf } from "./hosts.js";
+import { Observations, type Published } from "./observations.js";
+import type { Member, StartMember } from "./systems.js";
+
+const messageBytes = 200;
+const publishIntervalMs = 250;
+const pollMs = 10;
+const joinLimitMs = 60_000;
+
+/** What all members together have used since their start. */
+export interface Cost {
+  readonly at: number;
+  readonly bytes: number;
+  readonly packets: number;
+  readonly cpuMs: number;
+  readonly residentBytes: number;
+}
+
+/** Starts, disturbs and observes the members. Each wait rejects once the signal aborts or a member ends by itself. */
+export class Cluster {
+  readonly hosts: Hosts;
+  readonly seen: Observations;
+  readonly #startMember: StartMember;
+  readonly #progress: (line: string) => void;
+  readonly #members = new Map<number, Member>();
+  readonly #failure = new AbortController();
+  readonly #signal: AbortSignal;
+
+  constructor(hosts: Hosts, startMember: StartMember, signal: AbortSignal, progress: (line: string) => void) {
+    this.hosts = hosts;
+    this.seen = new Observations(hosts.places.length);
+    this.#startMember = startMember;
+    this.#progress = progress;
+    this.#signal = AbortSignal.any([signal, this.#failure.signal]);
+  }
+
+  /** Removes all losses, starts a member on each host that has none, and waits until all know each other. */
+  async restore(): Promise<void> {
+    await this.hosts.drop(() => undefined);
+    for (const place of this.hosts.places) if (!this.#members.has(place)) this.#start(place);
+    if ((await this.timeUntil(() => this.seen.isWhole, joinLimitMs)) === undefined) {
+      throw new BenchError(`the members did not all find each other within ${joinLimitMs / 1_000} s`);
+    }
+  }
+
+  /** Kills a member. Its host stays up, and so refuses connections. */
+  kill(place: number): void {
+    this.#members.get(place)!.process.kill("SIGKILL");
+    this.#members.delete(place);
+  }
+
+  /** Stops a member's process. @returns a function that resumes it */
+  freeze(place: number): () => void {
+    const { process } = this.#members.get(place)!;
+    process.kill("SIGSTOP");
+    return () => void process.kill("SIGCONT");
+  }
+
+  /** Lets the members take turns to publish, at a steady rate. */
+  async publishFor(forMs: number): Promise<Published[]> {
+    const messages: Published[] = [];
+    const startedAt = performance.now();
+    while (messages.length * publishIntervalMs < forMs) {
+      const message = this.seen.onPublish(messages.length % this.#members.size, performance.now());
+      // The filler is random, because Serf compresses its packets.
+      const filler = randomBytes(messageBytes).toString("base64");
+      this.#members.get(message.from)!.publish(message.id, filler.slice(0, messageBytes - message.id.length - 1));
+      messages.push(message);
+      await this.pause(startedAt + messages.length * publishIntervalMs - performance.now());
+    }
+    return messages;
+  }
+
+  cost(): Cost {
+    const each = [...this.#members.values()].map(({ process: { pid } }) => ({
+      ...sentByHostOf(pid!),
+      ...usageOf(pid!),
+    }));
+    const total = (name: Exclude<keyof Cost, "at">): number => sum(each.map((one) => one[name]));
+    return {
+      at: performance.now(),
+      bytes: total("bytes"),
+      packets: total("packets"),
+      cpuMs: total("cpuMs"),
+      residentBytes: total("residentBytes"),
+    };
+  }
+
+  async pause(ms: number): Promise<void> {
+    await sleep(Math.max(0, ms), undefined, { signal: this.#signal }).catch(() => this.#signal.throwIfAborted());
+  }
+
+  /** Waits for a condition. @returns the milliseconds that it took, or undefined after the limit */
+  async timeUntil(holds: () => boolean, limitMs: number): Promise<number | undefined> {
+    const startedAt = performance.now();
+    while (!holds()) {
+      if (performance.now() - startedAt >= limitMs) return undefined;
+      await this.pause(pollMs);
+    }
+    return performance.now() - startedAt;
+  }
+
+  /** Kills all members. */
+  async end(): Promise<void> {
+    const processes = [...this.#members.values()].map(({ process }) => process);
+    this.#members.clear();
+    await allKilled(processes, "SIGKILL");
+  }
+
+  #start(place: number): void {
+    this.seen.onStart(place);
+    const member = this.#startMember(this.hosts, place, {
+      onMember: (other, isAlive) => this.seen.onMember(place, other, isAlive),
+      onMessage: (id) => this.seen.onMessage(place, id, performance.now()),
+      onRefusal: (cause) => this.#progress(`member ${place} could not publish: ${cause}`),
+    });
+    this.#members.set(place, member);
+    killWithParent(member.process);
+    let stderr = "";
+    member.process.stderr!.setEncoding("utf8").on("data", (text: string) => {
+      stderr = (stderr + text).slice(-2_000);
+    });
+    const fail = (cause: unknown): void => {
+      if (this.#members.get(place) !== member) return;
+      this.#failure.abort(new BenchError(`member ${place} has ended with ${cause}\n${stderr}`.trim()));
+    };
+    member.process.on("error", fail).once("close", (code, signal) => fail(code ?? signal));
+  }
+}

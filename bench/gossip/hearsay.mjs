@@ -1,0 +1,24 @@
+// A Hearsay peer of the gossip benchmark. It publishes the texts that its parent sends, and reports what it observes.
+
+const { library, secret, contacts, place, port, ips } = JSON.parse(process.argv[2]);
+const { createPeer } = await import(library);
+const topic = "bench";
+
+process.on("disconnect", () => process.exit());
+const peer = await createPeer({
+  network: "bench-gossip",
+  secret,
+  listen: { host: ips[place], port },
+  peers: ips.slice(0, contacts).map((ip) => `${ip}:${port}`),
+});
+
+// A restarted member has a new ID at its old address, so the report says whether any peer there is alive.
+function reportHostOf({ address }) {
+  const isAlive = peer.peers().some((one) => one.address === address && ["alive", "suspect"].includes(one.status));
+  process.send({ ip: address.split(":")[0], isAlive });
+}
+
+for (const type of ["join", "alive", "dead", "leave"]) peer.on(type, (event) => reportHostOf(event.peer));
+for (const known of peer.peers()) reportHostOf(known);
+peer.listen(topic, (message) => process.send({ id: message.text().split(" ")[0] }), { echo: false });
+process.on("message", (text) => peer.publish(topic, text).catch((error) => process.send({ cause: String(error) })));

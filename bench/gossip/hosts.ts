@@ -1,0 +1,127 @@
+/** The hosts of the gossip benchmark: a network namespace each, on one bridge, with no route to anywhere else. */
+import { execFile, spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { runAfterExit } from "../harness/watchdog.js";
+import { BenchError } from "../harness/workspace.js";
+
+const commandTimeoutMs = 20_000;
+const device = "wire";
+const subnet = "10.79.0";
+
+/** The incoming packets that a host drops: a random share of all, or all from some hosts. */
+export type Loss = { readonly percent: number } | { readonly from: readonly number[] };
+
+/** What a host has sent, including the headers of Ethernet, IP and TCP or UDP. */
+export interface Sent {
+  readonly bytes: number;
+  readonly packets: number;
+}
+
+/** The IP of the host at a place, which counts from 0. */
+export function ipOf(place: number): string {
+  return `${subnet}.${place + 1}`;
+}
+
+/** The place of the host with this IP. */
+export function placeOf(ip: string): number {
+  return Number(ip.slice(subnet.length + 1)) - 1;
+}
+
+/** What the host of a running process has sent so far. */
+export function sentByHostOf(pid: number): Sent {
+  const line = new RegExp(`${device}:(.*)`).exec(readFileSync(`/proc/${pid}/net/dev`, "utf8"))![1]!;
+  // The first eight columns count what was received.
+  const [bytes, packets] = line.trim().split(/\s+/).slice(8).map(Number);
+  return { bytes: bytes!, packets: packets! };
+}
+
+/** A set of hosts. Its namespaces are deleted by `close`, or when this process ends. */
+export class Hosts {
+  readonly places: readonly number[];
+  readonly #bridge = `hg${process.pid}-bridge`;
+  readonly #watchdogs: (() => void)[];
+
+  private constructor(count: number) {
+    this.places = Array.from({ length: count }, (_, place) => place);
+    this.#watchdogs = this.#namespaces.map((name) => runAfterExit("ip", "netns", "del", name));
+  }
+
+  /** @throws BenchError if this machine can't provide the hosts */
+  static async create(count: number): Promise<Hosts> {
+    const hosts = new Hosts(count);
+    try {
+      await hosts.#connect();
+      // This shows a missing nftables now, and not minutes into the run.
+      await hosts.drop(() => undefined);
+      return hosts;
+    } catch (error) {
+      hosts.close();
+      const cause = (error as Error).message.trim();
+      throw new BenchError(`cannot set up the hosts, which need root, iproute2 and nftables: ${cause}`);
+    }
+  }
+
+  /** The words that run a command on a host. The command keeps the PID of the process that is spawned. */
+  command(place: number, ...words: readonly string[]): [string, ...string[]] {
+    return ["ip", "netns", "exec", this.#nameOf(place), ...words];
+  }
+
+  /** Replaces the losses of all hosts. Packets are dropped on arrival, so that their sender gets no error. */
+  async drop(lossOf: (place: number) => Loss | undefined): Promise<void> {
+    await Promise.all(this.places.map((place) => feed(this.command(place, "nft", "-f", "-"), rulesOf(lossOf(place)))));
+  }
+
+  close(): void {
+    for (const name of this.#namespaces) spawnSync("ip", ["netns", "del", name]);
+    for (const cancel of this.#watchdogs) cancel();
+  }
+
+  get #namespaces(): string[] {
+    return [this.#bridge, ...this.places.map((place) => this.#nameOf(place))];
+  }
+
+  #nameOf(place: number): string {
+    return `hg${process.pid}-${place}`;
+  }
+
+  async #connect(): Promise<void> {
+    // Without an IPv6 address, a device sends no neighbor discovery, which would count as the system's traffic.
+    const start = (name: string): string[] => [`link set ${name} addrgenmode none`, `link set ${name} up`];
+    await feed(
+      ["ip", "-batch", "-"],
+      this.#namespaces.map((name) => `netns add ${name}`),
+    );
+    const ports = this.places.flatMap((place) => [
+      `link add port${place} master hub type veth peer name ${device} netns ${this.#nameOf(place)}`,
+      ...start(`port${place}`),
+    ]);
+    await feed(["ip", "-n", this.#bridge, "-batch", "-"], ["link add hub type bridge", ...start("hub"), ...ports]);
+    for (const place of this.places) {
+      const steps = [`addr add ${ipOf(place)}/24 dev ${device}`, ...start(device), "link set lo up"];
+      await feed(["ip", "-n", this.#nameOf(place), "-batch", "-"], steps);
+    }
+  }
+}
+
+function rulesOf(loss: Loss | undefined): string[] {
+  const rules = [
+    "add table ip loss",
+    "add chain ip loss arrival { type filter hook input priority 0; }",
+    "flush chain ip loss arrival",
+  ];
+  if (loss === undefined) return rules;
+  const match =
+    "percent" in loss ? `numgen random mod 100 < ${loss.percent}` : `ip saddr { ${loss.from.map(ipOf).join(", ")} }`;
+  return [...rules, `add rule ip loss arrival iifname ${device} ${match} drop`];
+}
+
+/** Runs a command with these lines as its input. */
+function feed([program, ...words]: readonly [string, ...string[]], lines: readonly string[]): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const { stdin } = execFile(program, words, { timeout: commandTimeoutMs }, (error) =>
+      error === null ? resolve() : reject(error),
+    );
+    // Writing fails only if the command has ended, which the callback reports.
+    stdin!.on("error", () => {}).end(`${lines.join("\n")}\n`);
+  });
+}

@@ -1,0 +1,123 @@
+/** Starts a member of Hearsay, Serf or gossipsub on a host, encrypted and otherwise with its default options. */
+import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { resolve } from "node:path";
+import { createInterface } from "node:readline";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { workerEnvironment } from "../harness/workspace.js";
+import { installRivals, isInPath, rivalsNeed, runsRivals } from "../systems/install.js";
+import { type Hosts, ipOf, placeOf } from "./hosts.js";
+
+/** The systems, in the order of their turns. */
+export const gossipSystems = ["hearsay", "serf", "gossipsub"] as const;
+
+/** The name of a system. */
+export type GossipSystem = (typeof gossipSystems)[number];
+
+const port = 7946;
+/** Hearsay and Serf join through the first few members. */
+const contacts = 3;
+const publishTimeoutMs = 10_000;
+
+/** Receives what a member observes. */
+export interface Observer {
+  /** The member now counts another one as alive, or no longer does. */
+  onMember(place: number, isAlive: boolean): void;
+  onMessage(id: string): void;
+  /** A publish has failed. */
+  onRefusal(cause: string): void;
+}
+
+/** A running member. Its stderr is a pipe. */
+export interface Member {
+  readonly process: ChildProcess;
+  /** Broadcasts a message that consists of both texts. */
+  publish(id: string, filler: string): void;
+}
+
+/** Starts the member of a host. */
+export type StartMember = (hosts: Hosts, place: number, observer: Observer) => Member;
+
+/** Where the programs are. */
+export interface Programs {
+  /** The built checkout that runs as Hearsay. */
+  readonly build: string;
+  /** The Node.js binary for Hearsay and gossipsub. */
+  readonly node: string;
+}
+
+/** What a member on Node.js reports. */
+type Report = { readonly ip: string; readonly isAlive: boolean } | { readonly id: string } | { readonly cause: string };
+
+/** Says what a system lacks on this machine, and how to get it. Undefined if it can run. */
+export function lackOf(system: GossipSystem, { node }: Programs): string | undefined {
+  if (system === "serf" && !isInPath("serf")) return "serf is not in PATH (Debian: apt install serf)";
+  if (system !== "gossipsub" || runsRivals(node)) return undefined;
+  const how = "micromamba create -p DIR -c conda-forge nodejs, then --node DIR/bin/node";
+  return `js-libp2p needs Node.js ${rivalsNeed} or later (conda-forge: ${how})`;
+}
+
+/** Installs a system's packages if necessary, and makes a key for its members. */
+export async function prepareSystem(
+  system: GossipSystem,
+  { build, node }: Programs,
+  progress: (line: string) => void,
+): Promise<StartMember> {
+  const key = randomBytes(32).toString("base64");
+  switch (system) {
+    case "hearsay": {
+      const library = pathToFileURL(resolve(build, "lib/index.js")).href;
+      return onNode(node, "./hearsay.mjs", { library, secret: key, contacts });
+    }
+    case "serf":
+      return (hosts, place, observer) => startSerf(hosts, place, observer, key);
+    case "gossipsub":
+      await installRivals(progress, node);
+      return onNode(node, "../rivals/gossipsub-member.mjs", {});
+  }
+}
+
+function onNode(node: string, script: string, options: object): StartMember {
+  return (hosts, place, observer) => {
+    const settings = JSON.stringify({ ...options, place, port, ips: hosts.places.map(ipOf) });
+    const [program, ...words] = hosts.command(place, node, fileURLToPath(new URL(script, import.meta.url)), settings);
+    const child = spawn(program, words, { stdio: ["ignore", "ignore", "pipe", "ipc"], env: workerEnvironment() });
+    child.on("message", (report: Report) => {
+      if ("ip" in report) observer.onMember(placeOf(report.ip), report.isAlive);
+      else if ("id" in report) observer.onMessage(report.id);
+      else observer.onRefusal(report.cause);
+    });
+    // Sending fails only if the process has ended, which the cluster reports.
+    return { process: child, publish: (id, filler) => void child.send(`${id} ${filler}`, () => {}) };
+  };
+}
+
+function startSerf(hosts: Hosts, place: number, observer: Observer, key: string): Member {
+  const others = hosts.places.slice(0, contacts).filter((other) => other !== place);
+  const joins = others.map((other) => `-retry-join=${ipOf(other)}:${port}`);
+  const flags = [`-node=${ipOf(place)}`, `-bind=${ipOf(place)}:${port}`, `-encrypt=${key}`, "-retry-interval=1s"];
+  const [program, ...words] = hosts.command(place, "serf", "agent", ...flags, ...joins);
+  const child = spawn(program, words, { stdio: ["ignore", "pipe", "pipe"] });
+  createInterface(child.stdout).on("line", (line) => readSerfLog(line, observer));
+  return {
+    process: child,
+    publish(id, filler) {
+      // The command reaches the agent on its host's loopback interface, whose traffic is not counted.
+      const [program, ...words] = hosts.command(place, "serf", "event", "-coalesce=false", id, filler);
+      execFile(program, words, { timeout: publishTimeoutMs }, (error, stdout, stderr) => {
+        if (error !== null) observer.onRefusal((stdout + stderr).trim() || error.message);
+      });
+    },
+  };
+}
+
+/**
+ * Reports what a line of a Serf agent's log says. The agent's event handlers would make Serf look slower, because they
+ * get changes of the member list up to 3 s after the log.
+ */
+export function readSerfLog(line: string, observer: Observer): void {
+  const [, change, ip] = /serf: EventMember(Join|Failed|Leave): (\S+)/.exec(line) ?? [];
+  if (ip !== undefined) observer.onMember(placeOf(ip), change === "Join");
+  const [, id] = /Received event: user-event: (\S+)/.exec(line) ?? [];
+  if (id !== undefined) observer.onMessage(id);
+}
