@@ -81,7 +81,7 @@ export function sizingTable(rows: readonly SizingRow[]): string {
     return `| ${cells.join(" | ")} |`;
   });
   return [
-    "| peers | messages a second | of one core | memory | traffic a second |",
+    "| peers | messages a second | of one core | memory | traffic a second, without headers |",
     "|---|---|---|---|---|",
     ...lines,
   ].join("\n");
