@@ -1,33 +1,28 @@
 /**
  * A job that must run in only one of several processes. When that process ends, another one takes over. Ends by itself.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import { createPeer, type Peer } from "hearsay";
 
-const job = "nightly report";
-const runs: string[] = [];
+const running = new Set<Peer>();
 
-/** Runs in each process. A real job would start a timer here, and stop it when another process becomes the owner. */
-function join(name: string, peer: Peer): void {
-  peer.follow(job, (owner) => {
-    if (owner?.isSelf) runs.push(name);
+/** Runs in each process. A real job would start a timer here, and stop it when the signal is aborted. */
+function join(peer: Peer): void {
+  peer.elect("nightly report", (signal) => {
+    running.add(peer);
+    signal.addEventListener("abort", () => running.delete(peer));
   });
 }
 
 const first = await createPeer();
-const second = await createPeer({ peers: [first.address] });
-const third = await createPeer({ peers: [first.address] });
-const cluster = new Map([first, second, third].map((peer, index) => [peer.id, { name: `process ${index + 1}`, peer }]));
-for (const { peer } of cluster.values()) await peer.ready({ atLeast: 3 });
-for (const { name, peer } of cluster.values()) join(name, peer);
+const peers = [first, await createPeer({ peers: [first.address] }), await createPeer({ peers: [first.address] })];
+for (const peer of peers) await peer.ready({ atLeast: 3 });
+for (const peer of peers) join(peer);
 
-const owner = cluster.get(first.owner(job)!.id)!;
-console.log(`the job runs once: ${runs.length === 1 && runs[0] === owner.name}`);
-cluster.delete(owner.peer.id);
-const [left] = cluster.values();
-const end = left!.peer.once("leave");
-await owner.peer.close();
-await end;
-const next = cluster.get(left!.peer.owner(job)!.id)!;
-while (runs.length < 2) await new Promise((resolve) => setTimeout(resolve, 10));
-console.log(`its process has ended, and one other runs it: ${runs[1] === next.name}`);
-for (const { peer } of cluster.values()) await peer.close();
+while (running.size === 0) await sleep(10);
+console.log(`the job runs once: ${running.size === 1}`);
+const [leader] = running;
+await leader!.drain();
+while (running.size === 0) await sleep(10);
+console.log(`its process has ended, and one other runs it: ${running.size === 1 && !running.has(leader!)}`);
+for (const peer of peers) await peer.close();

@@ -13,12 +13,15 @@ export { AnswerError, type ErrorDetail, HearsayError, type HearsayErrorCode } fr
 export type { AttemptFailedEvent } from "./api/events/attempt-failed-event.js";
 export type { HandlerErrorEvent, NoWorkerEvent } from "./api/events/call-events.js";
 export type { Listener, ListenOptions } from "./api/events/emitter.js";
+export type { DuplicateNameEvent, OwnershipEvent } from "./api/events/membership-events.js";
 export type { OverflowEvent, PeerEventMap, StorageEvent } from "./api/events/peer-events.js";
 export type { QueueTroubleCause, QueueTroubleEvent } from "./api/events/queue-trouble-event.js";
 export type { StorageCode } from "./api/events/storage-event.js";
 export type { UnclaimedEvent } from "./api/events/unclaimed-event.js";
 export type { IncomingCall, Interceptor, OutgoingCall } from "./api/interceptors.js";
 export type { Change, Latest, LatestOptions, Presence, Present, SharedValue } from "./api/maps/shared-maps.js";
+export type { ElectedTask } from "./api/membership/election.js";
+export type { ElectOptions } from "./api/membership/elections.js";
 export type { NativePeerState, PeersWhere, PeerTraitsWanted } from "./api/membership/peer-filter.js";
 export type { MessageHeaders, NoteOptions } from "./api/messages/message-note.js";
 export { type Json, json, text } from "./api/messages/payload.js";

@@ -7,6 +7,7 @@ import type { Server } from "./calls/server.js";
 import type { ApplicationEvent } from "./events/peer-events.js";
 import type { StorageEvent } from "./events/storage-event.js";
 import type { SharedMaps } from "./maps/shared-maps.js";
+import type { Membership } from "./membership/membership.js";
 import { type AssembledMessage, isPart, type MultipartAssembler } from "./outbound/multipart.js";
 import type { Publications } from "./outbound/publications.js";
 import type { Unicast, UnicastEvent } from "./outbound/unicast.js";
@@ -14,8 +15,6 @@ import type { Schedule } from "./scheduling/schedule.js";
 import type { InternalCalls } from "./short-path/internal-calls.js";
 import type { SubscriptionIndex } from "./subscribe/subscription-index.js";
 import type { UnclaimedMessages } from "./subscribe/unclaimed-messages.js";
-
-const memberEvents: ReadonlySet<string> = new Set(["joined", "join", "update", "alive", "dead", "leave"]);
 
 /**
  * An incomplete multipart message is dropped after one or two of these intervals without a new part. Until then, repair
@@ -36,7 +35,7 @@ export interface EventConsumers {
   readonly server: Server;
   readonly caller: Caller;
   readonly internalCalls: InternalCalls;
-  onMembersChange(): void;
+  readonly membership: Membership;
   emit(event: ApplicationEvent): void;
 }
 
@@ -96,7 +95,7 @@ export class CoreEventSink {
           this.#services.internalCalls.peerEnded({ id, epoch }, event.type === "leave");
         });
     }
-    if (memberEvents.has(event.type)) this.#services.onMembersChange();
+    this.#services.membership.heard(event);
     this.#services.emit(event);
   }
 

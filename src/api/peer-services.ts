@@ -11,11 +11,13 @@ import { closedError } from "./errors.js";
 import type { HandlerErrorEvent, NoWorkerEvent } from "./events/call-events.js";
 import { Emitter } from "./events/emitter.js";
 import { HandlerWarnings } from "./events/handler-warnings.js";
+import type { DuplicateNameEvent } from "./events/membership-events.js";
 import { type ApplicationEvent, type PeerEventMap, senderOf } from "./events/peer-events.js";
 import type { QueueTroubleEvent } from "./events/queue-trouble-event.js";
 import { type CodedStorageEvent, storageText } from "./events/storage-event.js";
 import { Interceptors } from "./interceptors.js";
 import { SharedMaps } from "./maps/shared-maps.js";
+import { Membership } from "./membership/membership.js";
 import { MultipartAssembler } from "./outbound/multipart.js";
 import { Publications } from "./outbound/publications.js";
 import { QueueNameHints } from "./outbound/queue-name-hints.js";
@@ -62,25 +64,24 @@ export class PeerServices {
   /** Receives the core's effects. */
   readonly sink: CoreEventSink = new CoreEventSink(this);
   /**
-   * These four are created by {@link start}. `server` handles inbound requests and jobs, and `caller` outbound ones.
+   * These five are created by {@link start}. `server` handles inbound requests and jobs, and `caller` outbound ones.
    */
   sender!: Sender;
   server!: Server;
   caller!: Caller;
   internalCalls!: InternalCalls;
+  membership!: Membership;
   /** Prints a warning. The runtime replaces this default. */
   warn: (message: string) => void = () => {};
   /** Logs what a slow operation, such as a drain, is waiting for. Unlike `warn`, it is silent without a logger. */
   reportStall: (message: string) => void = () => {};
-  /** Called when keys may have new owners. The core calls it, so it must not call the core. */
-  onMembersChange: () => void = () => {};
 
   constructor(clockMs: () => number = () => Date.now()) {
     this.schedule.clockMs = clockMs;
   }
 
   /** Connects the services to the core, and creates those that need it. */
-  start(runner: PeerRunner, id: PeerId, maxPayloadBytes: number, directory?: DataDirectory): void {
+  start(runner: PeerRunner, id: PeerId, maxPayloadBytes: number, directory?: DataDirectory, stableName?: string): void {
     const { schedule, unicast, interceptors, counts, handlerWarnings } = this;
     const report = (event: HandlerErrorEvent | NoWorkerEvent): void =>
       this.emit(event.type === "no-worker" ? this.queueHints.explain(event) : event);
@@ -99,6 +100,7 @@ export class PeerServices {
     this.server = new Server({
       ...context,
       changed: () => this.caller.providers.invalidate(),
+      withdrawn: () => this.membership.drainBegun(),
       subscribes: (topic) => this.inOrder.isWanted(topic) || this.inAnyOrder.isWanted(topic),
       topics: () => this.topics(),
       credit: (from, credit) => this.caller.credit(from, credit),
@@ -106,7 +108,12 @@ export class PeerServices {
     });
     this.internalCalls = new InternalCalls(this, directory);
     this.caller = new Caller(context, this.server);
-    table.onChange((isOfPeers) => this.caller.providers.invalidate(isOfPeers));
+    this.membership = new Membership(this, table, stableName);
+    table.onChange((isOfPeers) => {
+      this.caller.providers.invalidate(isOfPeers);
+      this.membership.tableChanged(isOfPeers);
+    });
+    table.onDrain(() => this.membership.drainBegun());
   }
 
   /** Wraps a test for `PeerCore.admitMessages`, so that a refused part ends its multipart message. */
@@ -189,9 +196,9 @@ export class PeerServices {
   }
 
   /**
-   * Emits an event. If it reports lost data or a stuck queue and has no listener, prints a warning too.
+   * Emits an event. If it reports lost data, a stuck queue or a duplicate name and has no listener, prints a warning too.
    */
-  emitLoss(event: CodedStorageEvent | UnsentEvent | QueueTroubleEvent, isLoss = true): void {
+  emitLoss(event: CodedStorageEvent | UnsentEvent | QueueTroubleEvent | DuplicateNameEvent, isLoss = true): void {
     if (isLoss && !this.events.has(event.type))
       this.warn(event.type === "storage" ? storageText(event) : event.message);
     this.emit(event);

@@ -17,8 +17,8 @@ import { checkEvent, type PeerEventMap } from "./events/peer-events.js";
 import { ExtensionHooks, extensionKey } from "./extension.js";
 import type { Interceptor, OutgoingCall } from "./interceptors.js";
 import type { Latest, LatestOptions, Presence } from "./maps/shared-maps.js";
-import { Followers } from "./membership/followers.js";
-import { ownerOf } from "./membership/ownership.js";
+import type { ElectedTask } from "./membership/election.js";
+import type { ElectOptions } from "./membership/elections.js";
 import {
   isWanted,
   type NativePeerState,
@@ -102,6 +102,8 @@ export interface PeerTraits {
   readonly dataDirectory?: DataDirectory | undefined;
   /** The option `service`. Default: none. */
   readonly service?: string | undefined;
+  /** The option `stableName`. Default: none. */
+  readonly stableName?: string | undefined;
 }
 
 /**
@@ -127,7 +129,6 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   readonly #traits: PeerTraits;
   readonly #runner: PeerRunner;
   readonly #services: PeerServices;
-  readonly #followers: Followers;
   #closing: Promise<void> | undefined;
   #draining: Promise<void> | undefined;
   /** Set by `close` when the responders have finished. Until then, they may still use this peer. */
@@ -145,13 +146,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     this.#services = services;
     Object.defineProperty(this, "address", Peer.#addressProperty);
     Object.defineProperty(this, extensionKey, { value: new ExtensionHooks(services, traits) });
-    this.#followers = new Followers({
-      schedule: services.schedule,
-      isClosed: () => this.#isClosed,
-      candidates: () => this.#candidates(),
-    });
-    services.onMembersChange = () => this.#followers.invalidate();
-    services.start(runner, traits.id, traits.maxPayloadBytes, traits.dataDirectory);
+    services.start(runner, traits.id, traits.maxPayloadBytes, traits.dataDirectory, traits.stableName);
   }
 
   /**
@@ -457,6 +452,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /**
    * The one live peer that owns a key; undefined if no peer can own it. All peers with the same member list name the
    * same owner, without exchanging messages. Observers own nothing. Until this peer has joined, no key has an owner.
+   * A peer that drains keeps its keys until it has left: see {@link owners}.
    *
    * **For a moment, two peers may both own a key**: after a death, until all peers know of it; while the network is
    * split; and while a frozen process does not know that it counts as dead. If something must never happen twice, also
@@ -472,7 +468,28 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   owner(key: string, options: OwnerOptions = {}): NativePeerState | undefined {
     warnOfUnknown("owner", options, { where: true }, this.#runner.warn);
     this.#requireFullDirectory("owner");
-    return ownerOf(key, this.#candidates().filter(isWanted(options.where)));
+    return this.#services.membership.candidates.lookup(options.where, "with-draining")(key, 1)[0];
+  }
+
+  /**
+   * The owner of a key and its successors, in order, for keeping several copies. Unlike {@link owner}, it leaves out
+   * peers that drain, as a request with a `key` does. The event `ownership` says when the result may have changed.
+   *
+   * ```ts
+   * const [primary, backup] = peer.owners("user:7", 2, { where: { tags: { role: "cache" } } });
+   * ```
+   *
+   * @param count - how many peers to return. The list is shorter if too few are eligible
+   * @param options - `where`: only peers that match this filter can own the key. Must be the same at all peers
+   * @throws HearsayError `bad-option`, also if peers know only their neighbors; `closed`
+   */
+  owners(key: string, count: number, options: OwnerOptions = {}): NativePeerState[] {
+    checkNames(options, { where: true });
+    if (typeof key !== "string") throw new HearsayError("bad-option", "key must be a string");
+    limit("count", count);
+    this.#requireFullDirectory("owners");
+    this.#services.caller.providers.agreesWithOwners = true;
+    return this.#services.membership.candidates.lookup(options.where, "without-draining")(key, count);
   }
 
   /**
@@ -488,7 +505,34 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   ): () => void {
     warnOfUnknown("follow", options, { where: true }, this.#runner.warn);
     this.#requireFullDirectory("follow");
-    return this.#followers.add(key, isWanted(options.where), listener);
+    const { candidates, followers } = this.#services.membership;
+    const find = candidates.lookup(options.where, "with-draining");
+    return followers.add(() => find(key, 1)[0], listener);
+  }
+
+  /**
+   * Runs a task in one of the processes that have called `elect` with this name. That process keeps the role, even if
+   * the task returns, until it drains, closes, dies or withdraws, or the task throws. Then another one takes over.
+   *
+   * ```ts
+   * peer.elect("cleanup", (signal) => {
+   *   const timer = setInterval(cleanUp, 60_000);
+   *   signal.addEventListener("abort", () => clearInterval(timer));
+   * });
+   * ```
+   *
+   * **This is no lock.** While the network is split, or a frozen process counts as dead, the task runs twice.
+   *
+   * @param name - 1 to 255 bytes of UTF-8
+   * @param task - must stop when its signal is aborted. The successor waits up to 10 s for its promise
+   * @returns a function that withdraws this process, and aborts its task
+   * @throws HearsayError `bad-topic`; `bad-option`, also if this peer already has a task of this name; `busy` if it has
+   *   1,024 tasks; `closed`
+   */
+  elect(name: string, task: ElectedTask, options: ElectOptions = {}): () => void {
+    this.#requireFullDirectory("elect");
+    if (this.#traits.isObserver) throw new HearsayError("bad-option", "an observer can't be elected");
+    return this.#services.membership.elections.add(name, task, options);
   }
 
   /**
@@ -670,12 +714,13 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @throws HearsayError `bad-option` for invalid tags; `closed`
    */
   setTags(tags: Tags): void {
-    const checked = ownTags(tags, this.#traits.isObserver, this.#traits.maxPauseMs);
+    const { isObserver, maxPauseMs, stableName } = this.#traits;
+    const checked = ownTags(tags, isObserver, maxPauseMs, stableName);
     this.#requireOpen();
     this.#runner.call((core, now) => core.setProfile(now, { tags: checked }));
     // A change to the local record emits no membership event, so invalidate what depends on tags by hand.
     this.#services.caller.providers.invalidate();
-    this.#followers.update();
+    this.#services.membership.tagsChanged();
   }
 
   /**
@@ -863,11 +908,6 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /** Native peers that are alive or suspect, this one included. */
   #present(): NativePeerState[] {
     return this.peers({ where: { status: ["alive", "suspect"], dialect: "native" } }) as NativePeerState[];
-  }
-
-  /** The peers that may own keys. */
-  #candidates(): NativePeerState[] {
-    return this.#isDirectoryKnown ? this.#present() : [];
   }
 
   /** Whether it is normal for this peer to be alone: it has a data directory, and no seeds or peers to look for. */

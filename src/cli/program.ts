@@ -90,6 +90,7 @@ Environment variables. An option on the command line takes precedence:
   HEARSAY_ADVERTISE                IP or hostname at which others reach a peer, with or without a port
   HEARSAY_NETWORK                  name of the network
   HEARSAY_SERVICE                  name of the application that a peer or replica belongs to
+  HEARSAY_STABLE_NAME              name by which a peer owns keys, also after a restart
   HEARSAY_MAX_PAUSE_MS             longest tolerated event-loop stall, in milliseconds
   HEARSAY_SECRET                   the network's secret: see hearsay secret --help
   HEARSAY_SECRET_FILE              file with that secret, read again when it changes

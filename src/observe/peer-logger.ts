@@ -26,6 +26,7 @@ const warnedIfUnheard = [
   "unsent",
   "unclaimed",
   "duplicate-identity",
+  "duplicate-name",
   "queue-trouble",
   "attempt-failed",
   "handler-error",

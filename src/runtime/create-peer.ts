@@ -260,6 +260,7 @@ export async function startPeer(
       hasContacts: others.length > 0,
       dataDirectory,
       service: options.service,
+      stableName: options.stableName,
     },
     runner,
     services,

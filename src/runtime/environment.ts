@@ -5,6 +5,7 @@
  * There is no HEARSAY_PORT: Kubernetes sets this variable to a URL if a service has the name `hearsay`.
  */
 import { HearsayError } from "../api/errors.js";
+import { isStableName } from "../api/membership/stable-name.js";
 import { isServiceName, maxServiceBytes } from "../api/service.js";
 import {
   type Address,
@@ -14,6 +15,7 @@ import {
   parseConfiguredAddress,
   parseWireAddress,
 } from "../core/model/address.js";
+import { tagTextMaxBytes } from "../core/model/record.js";
 import { maxPauseLimitMs } from "../core/model/reserved-tags.js";
 import { warnOnce } from "../net/platform/process-warning.js";
 import { readVariable } from "../net/platform/read-variable.js";
@@ -78,6 +80,12 @@ export const environment = {
         `the variable HEARSAY_SERVICE is ignored, because a service's name has at most ${maxServiceBytes} bytes`,
       );
     return undefined;
+  },
+  /** `HEARSAY_STABLE_NAME`: a name that the process has again after a restart. */
+  get stableName(): string | undefined {
+    warnOfQuotes(readVariable("HEARSAY_STABLE_NAME") ?? "", "HEARSAY_STABLE_NAME");
+    const read = (text: string) => (isStableName(text) ? text : undefined);
+    return variable("HEARSAY_STABLE_NAME", read, `a name of at most ${tagTextMaxBytes} bytes`);
   },
   /** `HEARSAY_MAX_PAUSE_MS`: a number of milliseconds. */
   get maxPauseMs(): number | undefined {

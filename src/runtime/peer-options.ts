@@ -28,6 +28,12 @@ export interface PeerOptions extends SecurityOptions {
    */
   readonly service?: string | undefined;
   /**
+   * A name that no other live process has, and that this one has again after a restart, such as the host name of a
+   * StatefulSet's pod. Keys are assigned by this name, so they return after a restart. At most 255 bytes of UTF-8.
+   * Default: none, so keys are assigned by the peer's id.
+   */
+  readonly stableName?: string | undefined;
+  /**
    * Addresses of seeds: `ip:port` or `name:port`. The peer registers with more than half of them, and gets the
    * addresses of other peers there.
    */
@@ -107,6 +113,7 @@ export interface PeerOptions extends SecurityOptions {
 const optionNames = {
   dataDir: true,
   service: true,
+  stableName: true,
   seeds: true,
   peers: true,
   listen: true,
@@ -153,11 +160,13 @@ export function withEnvironment(options: PeerOptions): PeerOptions {
     advertise = environment.advertise,
     maxPauseMs = environment.maxPauseMs,
     service = environment.service,
+    // A tool inherits the variables of the application beside which it runs.
+    stableName = options.observer ? undefined : environment.stableName,
   } = options;
   const listen = listenOf(options);
   return {
     ...options,
-    ...given({ seeds, peers, advertise, maxPauseMs, dataDir, service }),
+    ...given({ seeds, peers, advertise, maxPauseMs, dataDir, service, stableName }),
     listen: given(listenPlace(listen)),
   };
 }
@@ -204,7 +213,7 @@ export function settingsOf(options: PeerOptions): PeerSettings {
   const host = interfaceFor(options, { host: listen.host, advertise, contacts: [...seeds, ...peers] });
   checkNetwork(network);
   const config = configOf(options);
-  const tags = ownTags(options.tags ?? {}, options.observer, options.maxPauseMs);
+  const tags = ownTags(options.tags ?? {}, options.observer, options.maxPauseMs, options.stableName);
   return { listenPort, lastPort, host, seeds, peers, network, config, tags, joinTimeoutMs, signal };
 }
 

@@ -89,6 +89,8 @@ export interface TestPeerOptions {
   readonly dataDir?: string | undefined;
   /** The name of the peer's service, as for `createPeer`. Default: the network's. */
   readonly service?: string | undefined;
+  /** The name by which the peer owns keys, as for `createPeer`. Default: none. */
+  readonly stableName?: string | undefined;
   /**
    * With false, no other peer can dial this one, as behind a NAT. The network then needs a dialable peer. Default:
    * true.
@@ -233,7 +235,7 @@ export class TestNetwork implements AsyncDisposable {
    * Starts another peer. It joins as time passes: `await network.until(peer.once("joined"))`.
    *
    * @returns the peer, which is also the last of {@link peers}
-   * @throws HearsayError `bad-option` for invalid tags or an invalid `service`, and for another `dataDir` in a network that is one machine
+   * @throws HearsayError `bad-option` for invalid tags, `service` or `stableName`, and for another `dataDir` in a network that is one machine
    */
   addPeer(options: TestPeerOptions = {}): Peer {
     warnOfUnknown("addPeer", options, {
@@ -242,12 +244,13 @@ export class TestNetwork implements AsyncDisposable {
       maxPauseMs: true,
       dataDir: true,
       service: true,
+      stableName: true,
       dialable: true,
     } satisfies OptionNames<TestPeerOptions>);
     const { dataDir = this.#directories.defaultName, service = this.#service } = options;
     checkService(service);
     const { maxPauseMs = dataDir === undefined ? 0 : defaultMaxPauseMs } = options;
-    const tags = ownTags(options.tags ?? {}, options.observer, maxPauseMs);
+    const tags = ownTags(options.tags ?? {}, options.observer, maxPauseMs, options.stableName);
     const volume = this.#directories.admit(dataDir);
     const { hasContacts } = this.#directories;
     const address = addressOf(0, this.#peers.length);

@@ -9,7 +9,7 @@ import type { PeerConfig } from "../core/config.js";
 import type { Effects } from "../core/effects.js";
 import type { Address } from "../core/model/address.js";
 import type { Message } from "../core/model/message.js";
-import { isObserver, maxPauseMsOf } from "../core/model/reserved-tags.js";
+import { isObserver, maxPauseMsOf, stableNameOf } from "../core/model/reserved-tags.js";
 import { PeerCore } from "../core/peer-core.js";
 import type { Beginning, PeerEvent, PeerSelf } from "../core/peer-events.js";
 import type { PeerEffects } from "../core/wiring/components.js";
@@ -83,6 +83,7 @@ export class VirtualPeer {
       maxPauseMs: maxPauseMsOf({ tags: self.tags ?? {} }),
       dataDirectory: options.dataDirectory,
       service: options.service,
+      stableName: stableNameOf({ tags: self.tags ?? {} }),
     };
     this.peer = new Peer(traits, { ...runnerOf(this.process, network, options), ...options.eventLoop }, this.#services);
     this.process.call((core, now) => core.start(now, beginning));

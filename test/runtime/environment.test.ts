@@ -25,6 +25,19 @@ test("environment variables supply the missing options of a seed and of a peer",
   expect(stranger).toMatchObject({ network: "other", isAlone: true, address: expect.stringMatching(/^127\.0\.0\.1:/) });
 });
 
+test("HEARSAY_STABLE_NAME names a peer, unless it has the option or is an observer", async () => {
+  setVariables({ STABLE_NAME: "cache-0" });
+  const names = [];
+  for (const options of [{}, { stableName: "cache-1" }, { observer: true }]) {
+    await using peer = await createPeer(options);
+    peer.setTags({ role: "cache" });
+    names.push(peer.peers()[0]!.stableName);
+  }
+  expect(names).toEqual(["cache-0", "cache-1", undefined]);
+  setVariables({ STABLE_NAME: "n".repeat(256) });
+  await expect(createPeer()).rejects.toThrow("the variable HEARSAY_STABLE_NAME is");
+});
+
 test("without a variable or an option, the network is called hearsay", async () => {
   setVariables({ NETWORK: "" });
   await using seed = await createSeed();

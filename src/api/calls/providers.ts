@@ -86,6 +86,11 @@ interface ProviderSources extends CallContext {
  * Specification: docs/internals/protocol/calls.md, "Routing".
  */
 export class Providers {
+  /**
+   * Set once the application has called `Peer.owners`, which leaves out this peer while it drains. Its own keyed
+   * requests then do so too. Programs from before `owners` rely on getting those themselves.
+   */
+  agreesWithOwners = false;
   readonly #sources: ProviderSources;
   readonly #byId = new Map<PeerId, Provider>();
   /** Processes that may still be running calls that this peer has given up on, as epochs by peer id. */

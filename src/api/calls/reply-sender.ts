@@ -28,7 +28,7 @@ interface ValidatedReply {
 }
 
 /** Maximum length of an error message that is sent to the asking peer, in characters. */
-const errorCharactersMax = 1_000;
+export const errorCharactersMax = 1_000;
 /** Added to the size of each chunk, so that limits in bytes also limit the number of chunks. */
 const chunkOverheadBytes = 1_024;
 const noBytes = new Uint8Array(0);
@@ -271,10 +271,11 @@ export class ReplySender {
   }
 }
 
-function textOf(error: unknown): string {
+/** The message of whatever a handler has thrown. */
+export function textOf(error: unknown, thrower = "responder"): string {
   try {
     return String(error instanceof Error ? error.message : error);
   } catch {
-    return "the responder threw a value that can't be converted to a string";
+    return `the ${thrower} threw a value that can't be converted to a string`;
   }
 }

@@ -212,6 +212,8 @@ export class Request extends Call<Answer | AnswerStream> {
     if (key !== undefined) {
       // Suspected peers are not filtered out here, so that a brief stall does not move keys. `Peer.owner` does the
       // same.
+      const { providers, table } = this.sources;
+      if (table.own.isWithdrawn && providers.agreesWithOwners) choices = choices.filter(({ peer }) => !peer.isSelf);
       const peers = choices.map(({ peer }) => peer);
       return choices[peers.indexOf(ownerOf(key, peers)!)];
     }

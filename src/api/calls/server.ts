@@ -34,6 +34,8 @@ import { Runs } from "./runs.js";
 export interface ServerSources extends CallContext {
   /** The responders or workers have changed. */
   changed(): void;
+  /** This peer has begun to drain or close. */
+  withdrawn(): void;
   subscribes(topic: string): boolean;
   topics(): TopicState[];
   /** A worker gives this peer a credit. @returns the number of jobs that still wait for that worker */
@@ -158,7 +160,13 @@ export class Server {
     if (schedule.isEnded) return;
     // A `drainSignal` listener may reenter `drain` or `close` before they have stored their promise, so fire it later.
     schedule.soon(() => this.runs.drain());
-    if (!table.own.withdraw()) return;
+    const isFirst = !table.own.isWithdrawn;
+    const wasServing = table.own.withdraw(phase === "draining");
+    if (isFirst) this.#sources.withdrawn();
+    if (!wasServing) {
+      if (phase === "draining") schedule.runner.call((_core, now) => table.announce(now));
+      return;
+    }
     for (const worker of this.#workers.values()) worker.dismiss((process) => !process.includes(this.#sources.id));
     this.#offers.changed();
     this.#isPolling = phase === "draining";

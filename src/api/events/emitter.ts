@@ -43,6 +43,8 @@ export class Emitter<Events extends object> {
   isolated = (code: () => void): void => code();
   /** Receives a copy of each event, even while this emitter is held. Used for logs and the admin endpoint. */
   mirror: Emitter<Events> | undefined;
+  /** Called by {@link release}, when the application has had the chance to add its listeners. */
+  onRelease: () => void = () => {};
   readonly #registrations = new Map<PropertyKey, Set<Registration>>();
   /** Each function rejects a promise of `once`. They are called when no more events will come. */
   readonly #waiting = new Set<() => void>();
@@ -113,6 +115,7 @@ export class Emitter<Events extends object> {
   release(): void {
     this.#isHeld = false;
     this.#schedule();
+    this.onRelease();
   }
 
   /** Ignores all further events. Those already emitted are still delivered. */

@@ -6,6 +6,7 @@ import type { UnsentEvent } from "../outbound/sender.js";
 import type { UnicastEvent } from "../outbound/unicast.js";
 import type { AttemptFailedEvent } from "./attempt-failed-event.js";
 import type { HandlerErrorEvent, NoWorkerEvent } from "./call-events.js";
+import type { DuplicateNameEvent, OwnershipEvent } from "./membership-events.js";
 import type { QueueTroubleEvent } from "./queue-trouble-event.js";
 import type { StorageEvent } from "./storage-event.js";
 import type { UnclaimedEvent } from "./unclaimed-event.js";
@@ -28,9 +29,11 @@ export type ApplicationEvent =
       UnicastEvent | { readonly type: "direct" | "published" | "publish-failed" | "entry" | "state-known" }
     >
   | AttemptFailedEvent
+  | DuplicateNameEvent
   | HandlerErrorEvent
   | NoWorkerEvent
   | OverflowEvent
+  | OwnershipEvent
   | QueueTroubleEvent
   | UnclaimedEvent
   | UnsentEvent
@@ -44,9 +47,11 @@ export type PeerEventMap = {
 const eventNames: { readonly [Type in keyof PeerEventMap]: true } = {
   ...listenedEvents,
   "attempt-failed": true,
+  "duplicate-name": true,
   "handler-error": true,
   "no-worker": true,
   overflow: true,
+  ownership: true,
   "queue-trouble": true,
   storage: true,
   unclaimed: true,

@@ -8,17 +8,19 @@ import {
   maxPauseTag,
   observerTag,
   relaysTag,
+  stableNameTag,
   withObserverTag,
 } from "../../core/model/reserved-tags.js";
 import { HearsayError } from "../errors.js";
 import { choice } from "../options/option-names.js";
+import { checkStableName } from "./stable-name.js";
 
 /** The state of a peer that speaks the native protocol, and so has an id. */
 export interface NativePeerState extends PeerState {
   readonly id: PeerId;
 }
 
-/** The options of `owner`. */
+/** The options of `owner` and `owners`. */
 export type OwnerOptions = { readonly where?: PeersWhere | undefined };
 
 /** A filter for peers. All given properties must match. */
@@ -32,12 +34,14 @@ export interface PeerTraitsWanted {
   readonly isSelf?: boolean | undefined;
   /** True: only observers, such as tools. False: only other peers. */
   readonly isObserver?: boolean | undefined;
+  /** True: only peers that drain. False: only other peers. */
+  readonly isDraining?: boolean | undefined;
 }
 
 /** Selects peers by a filter or by a predicate. */
 export type PeersWhere = PeerTraitsWanted | ((peer: PeerState) => boolean);
 
-const traits = ["status", "dialect", "tags", "isSelf", "isObserver"] as const;
+const traits = ["status", "dialect", "tags", "isSelf", "isObserver", "isDraining"] as const;
 const statuses: readonly PeerStatus[] = ["alive", "suspect", "dead", "left"];
 const dialects: readonly Dialect[] = ["native", "classic"];
 
@@ -56,18 +60,20 @@ export function isWanted(where: PeersWhere | undefined): (peer: PeerState) => bo
   if (unknown !== undefined) {
     throw new HearsayError("bad-option", `where has no filter ${unknown}; there are ${traits.join(", ")}`);
   }
-  const { status, dialect, isSelf, isObserver } = where;
+  const { status, dialect, isSelf, isObserver, isDraining } = where;
   const wanted = status === undefined ? undefined : [status].flat();
   for (const one of wanted ?? []) choice("status", one, statuses);
   if (dialect !== undefined) choice("dialect", dialect, dialects);
   if (isSelf !== undefined) choice("isSelf", isSelf, [true, false]);
   if (isObserver !== undefined) choice("isObserver", isObserver, [true, false]);
+  if (isDraining !== undefined) choice("isDraining", isDraining, [true, false]);
   const tags = Object.entries(checkedTags(where.tags ?? {}));
   return (peer) =>
     (wanted === undefined || wanted.includes(peer.status)) &&
     (dialect === undefined || peer.dialect === dialect) &&
     (isSelf === undefined || peer.isSelf === isSelf) &&
     (isObserver === undefined || peer.isObserver === isObserver) &&
+    (isDraining === undefined || peer.isDraining === isDraining) &&
     tags.every(([name, value]) => peer.tags[name] === value);
 }
 
@@ -85,15 +91,24 @@ export function checkedTags(tags: Tags): Tags {
 /**
  * The tags for a peer's own record.
  *
- * @throws HearsayError `bad-option` for invalid tags, and for an invalid `observer` or `maxPauseMs`
+ * @throws HearsayError `bad-option` for invalid tags, and for an invalid `observer`, `maxPauseMs` or `stableName`
  */
-export function ownTags(tags: Tags, observer = false, maxPauseMs = 0): Tags {
-  const checked = withMaxPause(checkedTags(tags), maxPauseMs);
+export function ownTags(tags: Tags, observer = false, maxPauseMs = 0, stableName?: string): Tags {
+  const checked = withStableName(withMaxPause(checkedTags(tags), maxPauseMs), stableName);
   if (observerTag in checked) {
     throw new HearsayError("bad-option", `the tag ${observerTag} is reserved: start the peer with observer: true`);
   }
   if (relaysTag in checked) throw new HearsayError("bad-option", `the tag ${relaysTag} is reserved`);
   return choice("observer", observer, [true, false]) ? checkedTags(withObserverTag(checked)) : checked;
+}
+
+function withStableName(tags: Tags, stableName: string | undefined): Tags {
+  if (stableNameTag in tags) {
+    throw new HearsayError("bad-option", `the tag ${stableNameTag} is reserved: use the option stableName`);
+  }
+  if (stableName === undefined) return tags;
+  checkStableName(stableName);
+  return checkedTags({ ...tags, [stableNameTag]: stableName });
 }
 
 function withMaxPause(tags: Tags, maxPauseMs: number): Tags {

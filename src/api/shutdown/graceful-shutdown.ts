@@ -110,12 +110,14 @@ export class GracefulShutdown {
 
   /** @param refuseCalls - is called when responders and listeners no longer need the peer */
   async close(refuseCalls: () => void): Promise<void> {
-    const { publications, server, internalCalls, maps, schedule, drainHooks } = this.#services;
+    const { publications, server, internalCalls, maps, membership, schedule, drainHooks } = this.#services;
     const { closeHooks } = drainHooks;
     try {
       server.withdraw("closing");
       const running = (): number => server.running + internalCalls.running;
-      const awaited = (): number => running() - (drainHooks.phase === "finished" ? server.runs.unawaited : 0);
+      // A drain has already waited for the elected tasks.
+      const awaited = (): number =>
+        running() + (drainHooks.phase === "finished" ? -server.runs.unawaited : membership.elections.unfinished);
       if (awaited() > 0) await this.#waitUntil(() => awaited() === 0, stepTimeoutMs);
       // A responder with `awaitOnDrain: false` may itself have started the drain. Give it time to send its reply.
       if (drainHooks.phase === "finished" && server.runs.unawaited > 0) {
@@ -124,6 +126,7 @@ export class GracefulShutdown {
       this.#admitMessages(() => false);
       if (schedule.queue.isBehind) await this.#finishListeners();
       refuseCalls();
+      membership.followers.end();
       if (closeHooks.size > 0) await Promise.all([...closeHooks].map((hook) => hook()));
       // A simulated crash may have ended the core during the waits above, and then nothing can be sent.
       if (!this.#services.schedule.isEnded) {

@@ -48,6 +48,10 @@ export function peerCommand(): Command {
     .option("--subscribe <topic>", "print the messages of this topic; can be repeated", topicValues)
     .addOption(historyOption())
     .addOption(serviceOption())
+    .option(
+      "--stable-name <name>",
+      "name by which this peer owns keys, so that they return to it after a restart (default: none)",
+    )
     .option("--tag <name=value>", "tag that other peers can see, such as role=worker; can be repeated", tagValues)
     .option(
       "--observer",
@@ -92,6 +96,7 @@ const onlyNative = [
   "dataDir",
   "network",
   "service",
+  "stableName",
   "secretFile",
   "tlsCert",
   "redis",

@@ -18,6 +18,7 @@ export interface NativeOptions extends SecretOptions {
   readonly advertise?: string;
   readonly network?: string;
   readonly service?: string;
+  readonly stableName?: string;
   readonly history?: "retained" | "none";
   readonly tag?: Tags;
   readonly observer?: boolean;
@@ -46,7 +47,7 @@ export function peerOptionsOf(contacts: Omit<VisitorContacts, "placeholder">, op
   const { host = contacts.dataDir === undefined ? undefined : environment.listen?.host } = options;
   const listen = given({ port, lastPort, host });
   const traits = given({ advertise, network, service, history, tags, observer, identity, preset, maxPauseMs });
-  return { ...given(contacts), listen, ...traits, ...secretOf(options) };
+  return { ...given(contacts), listen, ...traits, ...given({ stableName: options.stableName }), ...secretOf(options) };
 }
 
 export { eventFields } from "../../observe/event-fields.js";

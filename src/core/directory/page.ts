@@ -10,7 +10,7 @@ import type { Address } from "../model/address.js";
 import type { PeerId } from "../model/identity.js";
 import { type DirectoryEntry, type DirectoryPage, entryKey, pageMax } from "../model/message.js";
 import { emptyProfile, type PeerState, profileOf, recordBytes } from "../model/record.js";
-import { withObserverTag, withRelays } from "../model/reserved-tags.js";
+import { stableNameTag, withDrainingTag, withObserverTag, withRelays } from "../model/reserved-tags.js";
 import type { NeighborState } from "../peer-events.js";
 import { TokenBucket } from "../timing/rate-limits.js";
 
@@ -84,12 +84,15 @@ export function stateWithoutRecord({ address, dialect, since, rttMs }: NeighborS
     isSelf: false,
     isObserver: false,
     isDialable: true,
+    isDraining: false,
   };
 }
 
 /** A peer's state as an entry of a member list page. */
 export function entryOf(now: number, state: PeerState): DirectoryEntry {
-  const { id, address, dialect, status, epoch, incarnation, tags, since, seenAt, rttMs } = state;
+  const { id, address, dialect, status, epoch, incarnation, since, seenAt, rttMs, stableName } = state;
+  const named = stableName === undefined ? state.tags : { ...state.tags, [stableNameTag]: stableName };
+  const tags = withRelays(state.isObserver ? withObserverTag(named) : named, state.isDialable ? undefined : []);
   const ago = (at: number) => Math.max(0, Math.floor(now - at));
   return {
     id,
@@ -102,6 +105,6 @@ export function entryOf(now: number, state: PeerState): DirectoryEntry {
     seenAgoMs: seenAt === undefined ? undefined : ago(seenAt),
     rttMs: rttMs === undefined ? undefined : Math.round(rttMs),
     ...profileOf(state),
-    tags: withRelays(state.isObserver ? withObserverTag(tags) : tags, state.isDialable ? undefined : []),
+    tags: state.isDraining ? withDrainingTag(tags) : tags,
   };
 }

@@ -5,7 +5,7 @@ import type { Keepalive } from "../links/keepalive.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
 import type { Message } from "../model/message.js";
 import { type PeerRecord, type PeerState, profileOf } from "../model/record.js";
-import { applicationTags, isObserver, isUndialable } from "../model/reserved-tags.js";
+import { applicationTags, isObserver, isUndialable, stableNameOf } from "../model/reserved-tags.js";
 import type { Directory } from "./directory.js";
 import { entryOf, PageBudget, pageAfter, stateWithoutRecord } from "./page.js";
 
@@ -15,6 +15,7 @@ interface Sources {
   readonly neighbors: readonly Neighbor[];
   readonly healthChecker: HealthChecker;
   readonly keepalive: Keepalive;
+  readonly topics: { isDraining(id: PeerId, epoch: number): boolean };
 }
 
 /** Builds {@link PeerState} snapshots, and answers member list queries. */
@@ -54,10 +55,11 @@ export class PeerStates {
   }
 
   stateOf(record: PeerRecord): PeerState {
-    const { directory, neighbors, healthChecker, keepalive } = this.#sources;
+    const { directory, neighbors, healthChecker, keepalive, topics } = this.#sources;
     const { id, address, epoch, incarnation } = record;
     const neighbor = neighbors.find(({ contact }) => contact.id === id);
     const sighting = healthChecker.sightingOf(id);
+    const stableName = stableNameOf(record);
     return {
       id,
       address,
@@ -73,6 +75,8 @@ export class PeerStates {
       isSelf: id === directory.own.id,
       isObserver: isObserver(record),
       isDialable: !isUndialable(record),
+      isDraining: topics.isDraining(id, epoch),
+      ...(stableName !== undefined && { stableName }),
     };
   }
 }

@@ -100,6 +100,10 @@ export interface PeerState extends PeerProfile {
   readonly isObserver?: AddedBoolean;
   /** False if the peer has found that others can't dial its address, as behind a NAT. It is still a full member. */
   readonly isDialable?: AddedBoolean;
+  /** Whether the peer has begun to drain, and so takes no more requests. Its status stays `alive` until it leaves. */
+  readonly isDraining?: AddedBoolean;
+  /** The peer's option `stableName`. Missing if it has none. */
+  readonly stableName?: string | undefined;
 }
 
 /** Limit for the tags of one peer. */

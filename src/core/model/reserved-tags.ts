@@ -74,9 +74,33 @@ export function withObserverTag(tags: Tags): Tags {
   return { ...tags, [observerTag]: "true" };
 }
 
+/** Holds the option `stableName`. Applications see `PeerState.stableName` instead. */
+export const stableNameTag = "hearsay.stableName";
+
+/** The stable name in a record. Undefined if it has none. */
+export function stableNameOf(record: Tagged): string | undefined {
+  return record.tags[stableNameTag];
+}
+
+/**
+ * Shows a drain in the answer to a member list query, if the limits for tags allow it. Records never have this tag:
+ * peers learn of a drain from the topic table.
+ */
+export function withDrainingTag(tags: Tags): Tags {
+  const marked = { ...tags, "hearsay.isDraining": "true" };
+  return tagsFault(marked) === undefined ? marked : tags;
+}
+
 /** A record's tags without the reserved ones. */
 export function applicationTags(record: Tagged): Tags {
-  if (!isObserver(record) && !isUndialable(record) && !(maxPauseTag in record.tags)) return record.tags;
-  const { [observerTag]: _observer, [relaysTag]: _relays, [maxPauseTag]: _pause, ...others } = record.tags;
+  const { tags } = record;
+  if (!isObserver(record) && !isUndialable(record) && !(maxPauseTag in tags) && !(stableNameTag in tags)) return tags;
+  const {
+    [observerTag]: _observer,
+    [relaysTag]: _relays,
+    [maxPauseTag]: _pause,
+    [stableNameTag]: _name,
+    ...others
+  } = tags;
   return others;
 }

@@ -1,6 +1,6 @@
 import { type TopicEntry, type TopicRole, topicRoles } from "../model/message.js";
 import type { Writable } from "../writable.js";
-import { approximate, exact } from "./topic-set.js";
+import { approximate, drainingMark, exact } from "./topic-set.js";
 
 /**
  * Above this many subscriptions or responders, topics are collapsed into prefixes. Each costs every peer about 200
@@ -107,17 +107,20 @@ function shortened(topic: string, length: number): string {
 export class OwnTopics {
   /** How many times the topics were collapsed or restored. Each time requires a new snapshot. */
   readonly refits: number = 0;
+  /** Set by {@link withdraw}. */
+  readonly isWithdrawn: boolean = false;
   readonly #writable: Writable<OwnTopics> = this;
   readonly #patterns = { subscribes: new Patterns(), answers: new Patterns() };
   readonly #workers = new Map<string, number>();
+  readonly #marks = new Map<string, number>();
   readonly #changed = { subscribes: new Set<string>(), answers: new Set<string>(), works: new Set<string>() };
   #hasServed = false;
-  #isWithdrawn = false;
   #needsSnapshot = true;
 
   /** Number of entries. */
   get size(): number {
-    return this.#patterns.subscribes.size + (this.#isWithdrawn ? 0 : this.#patterns.answers.size + this.#workers.size);
+    const served = this.isWithdrawn ? 0 : this.#patterns.answers.size + this.#workers.size;
+    return this.#patterns.subscribes.size + served + this.#marks.size;
   }
 
   get hasChanged(): boolean {
@@ -142,23 +145,38 @@ export class OwnTopics {
   }
 
   /**
-   * Stops advertising responders and workers.
+   * Advertises a number about this process, also after {@link withdraw}. The value 0 removes it. A mark travels as a
+   * worker for an internal topic, which every release forwards and no application sees.
+   */
+  setMark(topic: string, value: number): void {
+    if (value === 0) this.#marks.delete(topic);
+    else this.#marks.set(topic, value);
+    this.#changed.works.add(topic);
+  }
+
+  /**
+   * Stops advertising responders and workers. The same page says that this process drains, so that no peer learns one
+   * without the other.
    *
+   * @param isDrain - false if the process closes. It is gone in a moment, so only a process that has served says so
    * @returns whether other peers may still list one, including one that has already ended
    */
-  withdraw(): boolean {
-    const wasServing = this.#hasServed && !this.#isWithdrawn;
-    this.#isWithdrawn = true;
+  withdraw(isDrain = false): boolean {
+    if (this.isWithdrawn) return false;
+    const wasServing = this.#hasServed;
+    this.#writable.isWithdrawn = true;
     this.#needsSnapshot ||= wasServing;
+    if (wasServing || isDrain) this.setMark(drainingMark, 1);
     return wasServing;
   }
 
   /** All entries of some roles. */
   entries(roles: readonly TopicRole[] = topicRoles): TopicEntry[] {
     this.#fit();
-    return roles
+    const entries = roles
       .filter((role) => this.#isAdvertised(role))
       .flatMap((role) => this.entriesOf(role, role === "works" ? this.#workers.keys() : this.#patterns[role].topics()));
+    return roles.includes("works") ? entries.concat(this.entriesOf("works", this.#marks.keys())) : entries;
   }
 
   /** The changes since the last call, or undefined if a snapshot of all {@link entries} is needed. */
@@ -175,7 +193,10 @@ export class OwnTopics {
   entriesOf(role: TopicRole, topics: Iterable<string>): TopicEntry[] {
     this.#fit();
     return Array.from(topics, (topic) => {
-      const value = role === "works" ? (this.#workers.get(topic) ?? 0) : this.#patterns[role].valueOf(topic);
+      const value =
+        role === "works"
+          ? (this.#marks.get(topic) ?? this.#workers.get(topic) ?? 0)
+          : this.#patterns[role].valueOf(topic);
       return { role, topic, value };
     });
   }
@@ -189,6 +210,6 @@ export class OwnTopics {
   }
 
   #isAdvertised(role: TopicRole): boolean {
-    return role === "subscribes" || !this.#isWithdrawn;
+    return role === "subscribes" || !this.isWithdrawn;
   }
 }

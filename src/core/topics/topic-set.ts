@@ -6,6 +6,9 @@ export const approximate = 1;
 /** The value of a subscription or responder that uses all matching topics. A worker's value is its concurrency. */
 export const exact = 2;
 
+/** The mark of a process that drains: see `OwnTopics.setMark`. */
+export const drainingMark = "\u0001hearsay/draining";
+
 /** Sets up to this size are searched linearly. Most are this small, and indexing each would cost every peer memory. */
 export const scannedMax = 16;
 
@@ -40,19 +43,21 @@ class RoleIndex {
 export class TopicSet {
   /** A Bloom filter: a topic that the process subscribes to has its bit here. See {@link bitsOf}. */
   subscribedBits = 0;
+  /** Whether the set has {@link drainingMark}. The member list reads this for every peer, so it needs no index. */
+  isDraining = false;
   /** Changes that are not in the index yet. A peer that never looks a topic up never builds the index. */
-  #unindexed: (readonly TopicEntry[])[];
+  readonly #unindexed: (readonly TopicEntry[])[];
   #index: Record<TopicRole, RoleIndex> | undefined;
 
   constructor(entries: readonly TopicEntry[]) {
     this.#unindexed = [entries];
-    this.#addBits(entries);
+    this.#summarize(entries);
   }
 
   /** Applies changes. The value 0 removes an entry. */
   change(entries: readonly TopicEntry[]): void {
     this.#unindexed.push(entries);
-    this.#addBits(entries);
+    this.#summarize(entries);
   }
 
   /**
@@ -62,7 +67,8 @@ export class TopicSet {
     this.subscribedBits = allBits;
   }
 
-  #addBits(entries: readonly TopicEntry[]): void {
+  #summarize(entries: readonly TopicEntry[]): void {
+    this.isDraining ||= entries.some(({ role, topic }) => role === "works" && topic === drainingMark);
     for (let i = 0; i < entries.length && this.subscribedBits !== allBits; i++) {
       const { role, topic } = entries[i]!;
       if (role === "subscribes") this.subscribedBits |= isPattern(role, topic) ? allBits : bitsOf([topic]);

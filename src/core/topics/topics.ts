@@ -69,6 +69,7 @@ export class Topics implements ReplicatedSet {
   readonly own = new OwnTopics();
   readonly #writable: Writable<Topics> = this;
   #onChange: (isOfPeers: boolean) => void = () => {};
+  #onDrain: () => void = () => {};
   #firstUsers: ((now: number) => void)[] | undefined;
   readonly #self: ComponentSelf;
   readonly #config: DirectoryConfig;
@@ -137,6 +138,17 @@ export class Topics implements ReplicatedSet {
    */
   onChange(listener: (isOfPeers: boolean) => void): void {
     this.#onChange = listener;
+  }
+
+  /** Sets the one listener for drains of other peers, except observers. It runs within the core's input. */
+  onDrain(listener: () => void): void {
+    this.#onDrain = listener;
+  }
+
+  /** Whether a process that is alive or suspect has begun to drain or close. */
+  isDraining(id: PeerId, epoch: number): boolean {
+    if (id === this.#self.contact.id) return this.own.isWithdrawn;
+    return this.#table.topicsOf({ id, epoch })?.isDraining === true && this.#members.isPresent(id);
   }
 
   /** The topics of a process, or undefined until the initial sync of its log is complete. */
@@ -374,7 +386,10 @@ export class Topics implements ReplicatedSet {
   }
 
   #append(now: number, page: TopicPage, from?: Neighbor): void {
+    const wasDraining = this.isDraining(page.id, page.epoch);
     const isWhole = this.#table.append(page);
+    if (!wasDraining && this.isDraining(page.id, page.epoch) && !isObserver(this.#members.get(page.id)!))
+      this.#onDrain();
     this.#feed.spreadPage(now, page, from);
     this.#fetch.onProgress(now, page.id);
     if (isWhole) this.#logChanged(now, page.id);

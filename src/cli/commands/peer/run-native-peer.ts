@@ -31,8 +31,9 @@ export async function runNativePeer(options: PeerCommandOptions): Promise<number
   const openRedis = await prepareRedis(options);
   const contacts = await readContacts(options);
   const { advertise = environment.advertise, service = environment.service } = options;
+  const { stableName = options.observer ? undefined : environment.stableName } = options;
   const listen = listenPlace(options);
-  const started = await startNative(contacts, { ...options, ...given({ ...listen, advertise, service }) });
+  const started = await startNative(contacts, { ...options, ...given({ ...listen, advertise, service, stableName }) });
   const { peer } = started;
   const { port } = started.watch;
   const journal = journalOf(peer, { logDir: options.logDir, ...printedLog(output, eventFields, "stderr") });

@@ -1,0 +1,95 @@
+/** The elections that one peer takes part in through `Peer.elect`. */
+import type { Topics } from "../../core/topics/topics.js";
+import { errorCharactersMax, textOf } from "../calls/reply-sender.js";
+import { HearsayError } from "../errors.js";
+import { WarningLimit } from "../events/warning-limit.js";
+import { withoutPasswords } from "../messages/redaction.js";
+import { checkNames } from "../options/option-names.js";
+import type { Schedule } from "../scheduling/schedule.js";
+import type { DrainHooks, DrainTask } from "../shutdown/drain-hooks.js";
+import { checkTopic } from "../topics/topic.js";
+import type { Candidates } from "./candidates.js";
+import { type ElectedTask, Election, type ElectionSources } from "./election.js";
+
+/** Options of `Peer.elect`. */
+export interface ElectOptions {
+  /** Gets what the task throws or rejects with. By default, the error is printed as a warning. */
+  readonly onError?: ((error: unknown) => void) | undefined;
+}
+
+/** What the elections need from their peer. */
+export interface ElectionsSources {
+  readonly schedule: Schedule;
+  readonly drainHooks: Pick<DrainHooks, "addTasks">;
+  warn(message: string): void;
+}
+
+/** Limit for the elections of one peer. Each change of the member list or the topic table reviews all of them. */
+export const electionsMax = 1_024;
+
+/** Starts, reviews and ends the elections of one peer, at most one for each name. */
+export class Elections {
+  readonly #all = new Map<string, Election>();
+  readonly #sources: ElectionSources;
+  readonly #candidates: Candidates;
+  readonly #warnings = new WarningLimit();
+
+  constructor(sources: ElectionsSources, table: Topics, candidates: Candidates) {
+    const { schedule } = sources;
+    const unfinished = new Set<DrainTask>();
+    const reviewSoon = schedule.once(() => this.#review());
+    this.#sources = { schedule, table, unfinished, reviewSoon, warn: (message) => sources.warn(message) };
+    this.#candidates = candidates;
+    sources.drainHooks.addTasks({ tasks: () => unfinished });
+    // An abort listener may call `close` again, before the first call has stored its promise. So it runs later.
+    schedule.whenEnded(() => {
+      for (const election of this.#all.values()) void Promise.resolve().then(() => election.end());
+    });
+  }
+
+  /** Number of tasks that have been started here, and have yet to be aborted or to end. */
+  get unfinished(): number {
+    return this.#sources.unfinished.size;
+  }
+
+  /** Schedules a review after a change of the member list or the topic table. Safe to call during a core input. */
+  invalidate(): void {
+    if (this.#all.size > 0) this.#sources.reviewSoon();
+  }
+
+  /** Implements `Peer.elect`. */
+  add(name: string, task: ElectedTask, options: ElectOptions): () => void {
+    checkTopic(name, "name");
+    checkNames(options, { onError: true });
+    const { onError = (error) => this.#warnOfFailure(name, error) } = options;
+    if (typeof task !== "function") throw new HearsayError("bad-option", "the task must be a function");
+    if (typeof onError !== "function") throw new HearsayError("bad-option", "onError must be a function");
+    const election = this.#all.get(name) ?? new Election(name, this.#sources);
+    if (election.isWanted) {
+      throw new HearsayError("bad-option", `this peer already has a task for ${JSON.stringify(name)}: end that first`);
+    }
+    if (!this.#all.has(name) && this.#all.size >= electionsMax) {
+      throw new HearsayError("busy", `this peer takes part in ${electionsMax} elections, which is the limit`);
+    }
+    this.#all.set(name, election);
+    return election.enter({ task, onError });
+  }
+
+  #review(): void {
+    for (const [name, election] of this.#all) {
+      // A task may have closed the peer.
+      if (this.#sources.schedule.isEnded) return;
+      election.review(this.#candidates.all);
+      if (election.isOver) this.#all.delete(name);
+    }
+  }
+
+  #warnOfFailure(name: string, error: unknown): void {
+    const { schedule, warn } = this.#sources;
+    const reason = (): string => withoutPasswords(textOf(error, "task")).slice(0, errorCharactersMax);
+    const remedy = "To see every failure, pass onError to elect";
+    const describe = (): string => `the elected task ${JSON.stringify(name)} has failed: ${reason()}. ${remedy}`;
+    const text = this.#warnings.admit(name, schedule.now, describe);
+    if (text !== undefined) warn(text);
+  }
+}

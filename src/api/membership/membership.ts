@@ -1,0 +1,73 @@
+/** Connects key ownership and elections to the changes of the member list and the topic table. */
+import type { Topics } from "../../core/topics/topics.js";
+import type { Emitter } from "../events/emitter.js";
+import type { DuplicateNameEvent } from "../events/membership-events.js";
+import type { ApplicationEvent, PeerEventMap } from "../events/peer-events.js";
+import { Candidates } from "./candidates.js";
+import { Elections, type ElectionsSources } from "./elections.js";
+import { Followers } from "./followers.js";
+import { Namesakes } from "./namesakes.js";
+import { OwnershipChanges } from "./ownership-changes.js";
+
+/** What these services need from their peer. */
+export interface MembershipSources extends ElectionsSources {
+  readonly events: Emitter<PeerEventMap>;
+  emit(event: ApplicationEvent): void;
+  emitLoss(event: DuplicateNameEvent): void;
+}
+
+/** The events after which `Peer.follow` looks for new owners. */
+const followedEvents: ReadonlySet<string> = new Set(["joined", "join", "update", "alive", "dead", "leave"]);
+
+/** The services that choose among the live peers. Their inputs are safe during a core input, except {@link tagsChanged}. */
+export class Membership {
+  readonly candidates: Candidates;
+  readonly followers: Followers;
+  readonly elections: Elections;
+  readonly #changes: OwnershipChanges;
+  readonly #namesakes: Namesakes | undefined;
+
+  /** @param stableName - this peer's, if it has one */
+  constructor(sources: MembershipSources, table: Topics, stableName: string | undefined) {
+    const { schedule } = sources;
+    const candidates = new Candidates(schedule);
+    const report = (event: DuplicateNameEvent): void => sources.emitLoss(event);
+    this.candidates = candidates;
+    this.followers = new Followers(schedule);
+    this.elections = new Elections(sources, table, candidates);
+    this.#changes = new OwnershipChanges(sources, table);
+    if (stableName !== undefined) this.#namesakes = new Namesakes(stableName, { schedule, candidates, report });
+  }
+
+  /** Takes any event of the core, before the application's listeners get it. */
+  heard(event: ApplicationEvent): void {
+    if (followedEvents.has(event.type)) {
+      this.candidates.invalidate();
+      this.followers.invalidate();
+    }
+    this.#changes.heard(event);
+  }
+
+  /** The topic table or (`isOfPeers`) the member list has changed. */
+  tableChanged(isOfPeers: boolean): void {
+    this.elections.invalidate();
+    if (!isOfPeers) return;
+    this.candidates.invalidate();
+    this.#changes.listChanged();
+    this.#namesakes?.reviewSoon();
+  }
+
+  /** A peer that may own keys has begun to drain or close. It may be this one. */
+  drainBegun(): void {
+    this.tableChanged(true);
+    this.followers.invalidate();
+    this.#changes.changed();
+  }
+
+  /** This peer has replaced its tags, which causes no membership event. */
+  tagsChanged(): void {
+    this.candidates.invalidate();
+    this.#changes.changed();
+    this.followers.update();
+  }
+}
