@@ -26,6 +26,9 @@ describe("the examples", () => {
       "presence.ts",
       // It runs in several processes: test/environments/example-service.system.test.ts.
       "service.ts",
+      // These two: test/api/membership/sharded-cache.sim.test.ts and sharded-cache.system.test.ts.
+      "sharded-cache-server.ts",
+      "sharded-cache.ts",
     ]);
   });
 

@@ -1,0 +1,30 @@
+/**
+ * Serves `sharded-cache.ts` over HTTP: `PUT /<key>` stores a value, `GET /<key>` reads it, and `GET /` lists the keys
+ * of this process. Start several, each with its own `PORT` and `HEARSAY_STABLE_NAME`. Runs until SIGTERM or Ctrl-C.
+ */
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
+import { createPeer } from "hearsay";
+import { ShardedCache } from "./sharded-cache.js";
+
+const peer = await createPeer();
+const cache = new ShardedCache(peer);
+
+const server = createServer(async (request, response) => {
+  const key = request.url!.slice(1);
+  try {
+    if (key === "") return void response.end(JSON.stringify([...cache.entries.keys()]));
+    if (request.method === "PUT") await cache.set(key, await text(request));
+    const value = request.method === "PUT" ? "" : await cache.get(key);
+    response.writeHead(value === undefined ? 404 : 200).end(value);
+  } catch (error) {
+    response.writeHead(503).end(String(error));
+  }
+});
+server.listen(Number(process.env.PORT ?? 0), "127.0.0.1", () => {
+  console.log(`http://127.0.0.1:${(server.address() as AddressInfo).port} is the peer ${peer.address}`);
+});
+
+peer.onDrain(() => new Promise((resolve) => server.close(resolve)));
+for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => peer.drain());
