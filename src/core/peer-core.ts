@@ -399,6 +399,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#beginInput(now);
     self.contact.address = address;
     directory.change(now, { address });
+    this.#components.duplicateAddresses.onRecord(now, directory.own);
     registration.renew(now);
     dialability.onAddressChanged(now);
     this.#router.drain(now);
@@ -411,6 +412,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     else {
       timers.run(now, this.#drain);
       if (classic.nextWake <= now) classic.wake(now);
+      this.#components.duplicateAddresses.inspect(now);
     }
     this.#router.drain(now);
   }

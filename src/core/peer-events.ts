@@ -122,6 +122,13 @@ export type PeerEvent =
       readonly epoch: number;
       readonly message: string;
     }
+  /** Several live members advertise one address. `ids` may include this peer's. Emitted once for each such process. */
+  | {
+      readonly type: "duplicate-address";
+      readonly address: Address;
+      readonly ids: readonly PeerId[];
+      readonly message: string;
+    }
   /** A peer or seed of another network answered. Nothing was exchanged with it. */
   | { readonly type: "mismatched"; readonly address: Address; readonly ours: string; readonly theirs: string }
   /** A seed answers at an address that was given as a peer's. It is used as a seed. */
@@ -156,6 +163,7 @@ export const listenedEvents = {
   alone: true,
   undialable: true,
   "duplicate-identity": true,
+  "duplicate-address": true,
   mismatched: true,
   "seed-found": true,
   registered: true,

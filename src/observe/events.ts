@@ -79,6 +79,7 @@ const events: { readonly [Type in keyof PeerEventMap]: EventTexts<PeerEventMap[T
   undialable: { warning: ({ message }) => message, notice: ({ message }) => message },
   "duplicate-identity": { warning: ({ message }) => printable(message), notice: ({ message }) => message },
   "duplicate-name": { warning: ({ message }) => printable(message), notice: ({ message }) => message },
+  "duplicate-address": { warning: ({ message }) => printable(message), notice: ({ message }) => message },
   "caught-up": null,
   ownership: null,
   join: { line: ({ peer }) => memberLine("Join", peer, peer.tags) ?? `Observer -- ${peer.address}` },

@@ -27,6 +27,7 @@ const warnedIfUnheard = [
   "unclaimed",
   "duplicate-identity",
   "duplicate-name",
+  "duplicate-address",
   "queue-trouble",
   "attempt-failed",
   "handler-error",

@@ -151,7 +151,8 @@ export async function startPeer(
       event(event) {
         joining.heard(event);
         if (event.type === "turned-away") refusals.add(event.reason);
-        if (event.type === "duplicate-identity" && !services.events.has(event.type)) services.warn(event.message);
+        const isDuplicate = event.type === "duplicate-identity" || event.type === "duplicate-address";
+        if (isDuplicate && !services.events.has(event.type)) services.warn(event.message);
         reporter.heard(event, driver.core.inspection);
         services.sink.notify(event);
       },

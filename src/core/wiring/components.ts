@@ -6,6 +6,7 @@ import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { PeerConfig } from "../config.js";
 import { DirectoryBootstrap, type JoinEvent } from "../directory/bootstrap.js";
 import { Directory, type DirectoryEvent } from "../directory/directory.js";
+import { DuplicateAddresses } from "../directory/duplicate-addresses.js";
 import { PeerStates } from "../directory/peer-states.js";
 import type { Effects } from "../effects.js";
 import { FlapDamping, type FlapDampingEvent } from "../failure/flap-damping.js";
@@ -49,7 +50,7 @@ import type { Random } from "../random.js";
 import { type SessionEvent, Sessions } from "../session/sessions.js";
 import { Alarms } from "../timing/alarms.js";
 import { IdleDetector } from "../timing/idle-detector.js";
-import { Timers } from "../timing/timers.js";
+import { longAgo, Timers } from "../timing/timers.js";
 import { createTiming, type Timing } from "../timing/timing.js";
 import { Topics, type TopicsEvent } from "../topics/topics.js";
 
@@ -135,6 +136,7 @@ export class Components {
   readonly directory: Directory;
   /** Undefined if the member list holds only neighbors. */
   readonly directoryBootstrap: DirectoryBootstrap | undefined;
+  readonly duplicateAddresses: DuplicateAddresses;
   readonly topics: Topics;
   readonly sessions: Sessions;
   readonly maps: ReplicatedMaps;
@@ -257,6 +259,10 @@ export class Components {
     const detection = { ...shared, untested: this.untested };
     this.suspicion = new Suspicion(self, config.directory, detection, io);
     this.healthChecker = new HealthChecker(config.directory, self, { ...detection, suspicion: this.suspicion }, io);
+    const wasHeardSince = (id: PeerId, since: number) =>
+      links.wasHeardSince(id, since) || (this.healthChecker.sightingOf(id)?.seenAt ?? longAgo) >= since;
+    const claims = { members, wasHeardSince, testedAt: (id: PeerId) => this.untested.until(id) };
+    this.duplicateAddresses = new DuplicateAddresses(contact.id, claims, (event) => effects.notify(event));
     const dialing = { ...shared, checkTimeoutMs: config.directory.checkTimeoutMs, meetings: effects.meetings };
     this.reverseDials = new ReverseDials(self, { ...dialing, isUntested: () => this.dialability.isUntested }, io);
     this.requestedDials = new RequestedDials(self, { ...dialing, untested: this.untested }, io);

@@ -8,6 +8,7 @@ type Targets = Pick<
   | "healthChecker"
   | "antiEntropy"
   | "directory"
+  | "duplicateAddresses"
   | "effects"
   | "fanout"
   | "flapDamping"
@@ -57,6 +58,7 @@ export class DirectoryRoutes {
     // A peer that reappears after the member list was invalidated causes no `changed` event, so tell the topics here.
     if (event.before === undefined) topics.memberChanged(now, record.id);
     topics.checkNeighbors(now);
+    this.#components.duplicateAddresses.onRecord(now, record);
   }
 
   onMemberChanged(now: number, event: EventOf<"changed">): void {
