@@ -92,7 +92,14 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#components.classic.start(now, beginning.seeds);
     this.#components.registration.start(now, beginning.seeds);
     if (beginning.contacts !== undefined) this.#components.overlay.meet(now, beginning.contacts);
-    this.#components.overlay.start(now, beginning.peers);
+    this.#components.overlay.start(now, beginning.peers, beginning.awaitsDiscovery);
+    this.#router.drain(now);
+  }
+
+  /** See {@link Overlay.onDiscovered}. */
+  discovered(now: number, addresses: readonly Address[] | undefined): void {
+    this.#beginInput(now);
+    this.#components.overlay.onDiscovered(now, addresses);
     this.#router.drain(now);
   }
 

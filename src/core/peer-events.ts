@@ -192,6 +192,8 @@ export interface Beginning {
   readonly seeds: readonly Address[];
   /** Peers to dial. With these, a peer can join without a seed. */
   readonly peers: readonly Address[];
+  /** Whether `PeerCore.discovered` will bring addresses. Until then, this peer does not conclude that it is alone. */
+  readonly awaitsDiscovery?: boolean;
   /** Peers that are known to run. Unlike `peers`, their addresses are forgotten when they end. Default: none. */
   readonly contacts?: readonly Contact[];
   /** Whether the process has had to wait long for a CPU while it was set up. Default: false. */

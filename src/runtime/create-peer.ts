@@ -24,7 +24,7 @@ import { now } from "../net/platform/clock.js";
 import { warnOfFakeTimers } from "../net/platform/fake-timers.js";
 import { inNextTurn, nextTurn } from "../net/platform/next-turn.js";
 import { systemRandom } from "../net/platform/random.js";
-import { isConfined } from "../net/security/exposure.js";
+import { checkExposure, isConfined } from "../net/security/exposure.js";
 import { createIdentity, type Identity } from "../net/security/keys.js";
 import { securityOf } from "../net/security/options.js";
 import type { Security } from "../net/security/security.js";
@@ -44,7 +44,8 @@ import { DirectoryPeers, routeTo } from "./directory-peers.js";
 import { Joining } from "./joining.js";
 import { loadQueues } from "./load-queues.js";
 import { pauseWarning } from "./pause-warning.js";
-import { advertised, type PeerOptions, settingsOf, withEnvironment } from "./peer-options.js";
+import { PeerDiscovery } from "./peer-discovery.js";
+import { advertised, type CreatePeerOptions, hasContacts, settingsOf, withEnvironment } from "./peer-options.js";
 import type { Placeholder } from "./placeholder.js";
 import { warnOfMisspelledVariables, warnOfOverriddenDirectory } from "./setup-warnings.js";
 
@@ -59,12 +60,14 @@ const partingStepMs = 10;
  * are added before the next `await` get all events since the start.
  *
  * @typeParam Topics - the type of the payload for each topic. Default: any topic, with any payload
+ * @typeParam Compat - leave it out: see {@link CreatePeerOptions}
  * @throws HearsayError `bad-option` for an invalid option; `wrong-network` or `wrong-secret` if all given seeds and
  *   peers refuse this peer, or the data directory does; `storage` if the data directory can't be used; `aborted`.
  *   {@link IdentityError} if the identity file can't be used. {@link ListenError} if it can't listen there
  */
-export async function createPeer<Topics extends Record<string, AnyTopics> = AnyTopics>(
-  options: PeerOptions = {},
+// biome-ignore lint/suspicious/noExplicitAny: see `CreatePeerOptions`.
+export async function createPeer<Topics extends Record<string, AnyTopics> = AnyTopics, Compat extends false = any>(
+  options: CreatePeerOptions<Compat> = {},
 ): Promise<Peer<Topics>> {
   warnOfMisspelledVariables(options, options.logger);
   warnOfOverriddenDirectory(options);
@@ -102,7 +105,7 @@ export interface StartedPeer {
  * @throws HearsayError `bad-option`; {@link IdentityError}; {@link ListenError}
  */
 export async function startPeer(
-  given: PeerOptions = {},
+  given: CreatePeerOptions = {},
   watching: WatchOptions = {},
   isResident: boolean = !given.observer,
   placeholder?: Placeholder,
@@ -131,6 +134,22 @@ export async function startPeer(
   const warnOfPause = pauseWarning(config, maxPauseMs, (message) => services.warn(message));
   const joining = new Joining(others, security !== undefined);
   const guessedIp = options.advertise === undefined && isEverywhere(host) ? likelyIp() : undefined;
+  const discovery: PeerDiscovery | undefined =
+    typeof options.peers !== "function"
+      ? undefined
+      : new PeerDiscovery(options.peers, {
+          schedule: services.schedule,
+          random: systemRandom(options.randomSeed),
+          checkAddress: (address) => checkExposure(options, { contacts: [address] }),
+          use(addresses) {
+            if (addresses !== undefined && !driver.core.isDirectoryKnown) {
+              joining.dials([...seeds, ...addresses]);
+              joining.listensAt(driver.port);
+            }
+            driver.call((core, at) => core.discovered(at, addresses));
+          },
+          warn: (message) => services.warn(message),
+        });
   let setupBegunAt = 0;
   let onStall: ((forMs: number) => void) | undefined;
   const driver = await Driver.start<PeerCore, PeerEvent>(
@@ -150,6 +169,7 @@ export async function startPeer(
     {
       event(event) {
         joining.heard(event);
+        if (event.type === "unlink") discovery?.onUnlinked();
         if (event.type === "turned-away") refusals.add(event.reason);
         const isDuplicate = event.type === "duplicate-identity" || event.type === "duplicate-address";
         if (isDuplicate && !services.events.has(event.type)) services.warn(event.message);
@@ -258,7 +278,7 @@ export async function startPeer(
       directory,
       isObserver: options.observer === true,
       maxPauseMs,
-      hasContacts: others.length > 0,
+      hasContacts: hasContacts(options),
       dataDirectory,
       service: options.service,
       stableName: options.stableName,
@@ -276,10 +296,12 @@ export async function startPeer(
       const contacts = directoryPeers && { contacts: directoryPeers.enter(placeholder !== undefined) };
       const outcome = joining.wait(joinTimeoutMs, signal);
       driver.core.topics.hold();
-      driver.call((core, at) => core.start(at, { seeds, peers, isOverloaded, ...contacts }));
+      const awaitsDiscovery = discovery !== undefined;
+      driver.call((core, at) => core.start(at, { seeds, peers, isOverloaded, awaitsDiscovery, ...contacts }));
+      discovery?.start();
       await (directoryPeers === undefined ? outcome : Promise.all([outcome, directoryPeers.refuseOtherMachines()]));
       const hasBusyElders =
-        directoryPeers !== undefined && others.length === 0 && (await directoryPeers.hasBusyElders());
+        directoryPeers !== undefined && !hasContacts(options) && (await directoryPeers.hasBusyElders());
       if (hasBusyElders && options.joinTimeoutMs === undefined) {
         // Start the queue storage first, so that the following wait counts toward the timeout after which a stalled
         // holder of the directory's lock is replaced.

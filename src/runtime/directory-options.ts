@@ -15,7 +15,7 @@ import {
 import { ProcessList } from "../storage/data-directory/processes.js";
 import { ProfileKeeper } from "../storage/data-directory/profile.js";
 import { environment } from "./environment.js";
-import { listenOf, type PeerOptions, settingsOf } from "./peer-options.js";
+import { type CreatePeerOptions, hasContacts, listenOf, settingsOf } from "./peer-options.js";
 import { warn, warnOfNewDirectory } from "./setup-warnings.js";
 
 /**
@@ -29,7 +29,7 @@ export interface OpenDirectory {
   /** The real path, so that neither `process.chdir` nor a changed link moves it. */
   readonly path: string;
   /** The peer's options, with the directory's defaults. */
-  readonly options: PeerOptions;
+  readonly options: CreatePeerOptions;
   /** The generated secret, if the peer uses it. */
   readonly secret: string | undefined;
   /** Whether the peer has no network settings, and so can reach only the directory's processes. */
@@ -44,12 +44,16 @@ export interface OpenDirectory {
  * @param isResident - false for a tool that only visits the directory, and so records no profile
  * @throws HearsayError as a rejection: `bad-option`, `storage`, `wrong-network`, `aborted`
  */
-export async function openDirectory(dataDir: string, given: PeerOptions, isResident: boolean): Promise<OpenDirectory> {
+export async function openDirectory(
+  dataDir: string,
+  given: CreatePeerOptions,
+  isResident: boolean,
+): Promise<OpenDirectory> {
   if (typeof dataDir !== "string" || dataDir === "" || dataDir.includes("\0"))
     throw new HearsayError("bad-option", "dataDir must be the path of a directory");
   const processes = new ProcessList(dataDir);
   const path = processes.directory;
-  const isLocal = !isEncrypted(given) && !given.insecure && !given.seeds?.length && !given.peers?.length;
+  const isLocal = !isEncrypted(given) && !given.insecure && !hasContacts(given);
   const { secret: file } = layoutOf(path);
   // Invalid options must not leave a directory behind.
   const { network: wanted } = settingsOf(isLocal ? { ...given, secret: { file } } : given);
@@ -82,7 +86,7 @@ export async function openDirectory(dataDir: string, given: PeerOptions, isResid
 /**
  * Throws if the peer names another network than the directory's. A peer that names none uses the directory's network.
  */
-function mustBelong(path: string, network: string, options: PeerOptions): void {
+function mustBelong(path: string, network: string, options: CreatePeerOptions): void {
   const named = options.network ?? (readVariable("HEARSAY_NETWORK")?.trim() ? environment.network : network);
   if (named === network) return;
   throw new HearsayError(
@@ -95,7 +99,7 @@ function mustBelong(path: string, network: string, options: PeerOptions): void {
  * Where a peer with the directory's generated secret listens. Having a secret would normally make it listen on all
  * interfaces, so loopback is set as the default here.
  */
-function localPlace(options: PeerOptions): NonNullable<PeerOptions["listen"]> {
-  const place = listenOf(options) as NonNullable<PeerOptions["listen"]>;
+function localPlace(options: CreatePeerOptions): NonNullable<CreatePeerOptions["listen"]> {
+  const place = listenOf(options) as NonNullable<CreatePeerOptions["listen"]>;
   return place.host === undefined && options.advertise === undefined ? { ...place, host: "127.0.0.1" } : place;
 }

@@ -14,6 +14,7 @@ import { DiskDirectory } from "../storage/data-directory/directory.js";
 import type { ProcessEntry } from "../storage/data-directory/entries.js";
 import { directoryError } from "../storage/data-directory/layout.js";
 import type { OpenDirectory } from "./directory-options.js";
+import { hasContacts } from "./peer-options.js";
 
 /**
  * A process is reported as unreachable once it has been missing from the member list in this many checks. Before that,
@@ -79,7 +80,7 @@ export class DirectoryPeers {
     this.#placeholders = others.filter(({ isPlaceholder }) => isPlaceholder);
     const { isLocal, options } = this.#open;
     // A tool without seeds or peers has nobody else to ask, and would only time out.
-    const mustReachThem = isLocal || (options.observer === true && !options.seeds?.length && !options.peers?.length);
+    const mustReachThem = isLocal || (options.observer === true && !hasContacts(options));
     for (const other of others) {
       const obstacle = this.#obstacleTo(other);
       if (obstacle === undefined) continue;

@@ -19,7 +19,7 @@ const distrusts: ReadonlySet<Refusal["why"]> = new Set([
 
 /** Decides when the start is over, and whether it has failed. */
 export class Joining {
-  readonly #dialed: Set<string>;
+  #dialed: Set<string>;
   readonly #isEncrypted: boolean;
   /** Dialed addresses that refuse this peer. */
   readonly #refusing = new Set<string>();
@@ -54,6 +54,12 @@ export class Joining {
     if (isDistrust || nativeRefusal?.reason === "untrusted") {
       this.#refused(remote, "wrong-secret", distrustText(this.#isEncrypted, refused));
     }
+  }
+
+  /** Replaces the given addresses, after the `peers` function has answered. Call {@link listensAt} afterwards. */
+  dials(addresses: readonly Address[]): void {
+    this.#dialed = new Set(addresses);
+    for (const address of this.#refusing) if (!this.#dialed.has(address)) this.#refusing.delete(address);
   }
 
   /** Excludes this peer's own address, which is often in the list because all processes share one configuration. */

@@ -14,6 +14,7 @@ import type { Logger } from "../observe/logger.js";
 import { checkLogger } from "../observe/peer-logger.js";
 import { environment, type ListenPlace, listenPlace, reachableAddress, readListenPlace } from "./environment.js";
 import { checkListen, checkNetwork, checkPort, checkSignal, given } from "./option-checks.js";
+import type { PeersFunction } from "./peer-discovery.js";
 
 /** Options of {@link createPeer}, all of them optional. */
 export interface PeerOptions extends SecurityOptions {
@@ -38,7 +39,10 @@ export interface PeerOptions extends SecurityOptions {
    * addresses of other peers there.
    */
   readonly seeds?: readonly string[];
-  /** Addresses of other peers, to join without seeds. With neither, this peer waits for others to connect. */
+  /**
+   * Addresses of other peers, to join without seeds. With neither, this peer waits for others to connect. `createPeer`
+   * also takes a function: see {@link CreatePeerOptions}.
+   */
   readonly peers?: readonly string[];
   /**
    * Where to listen: an object, or a string such as `"0.0.0.0:7946-7955"`. Of a range, the first free port is taken.
@@ -110,6 +114,28 @@ export interface PeerOptions extends SecurityOptions {
   readonly randomSeed?: number;
 }
 
+/**
+ * The options that `createPeer` takes: {@link PeerOptions}, where `peers` may also be a function. `PeerOptions` itself
+ * keeps the list, because programs read it as one.
+ *
+ * @typeParam Compat - leave it out. Its default selects both forms of `peers`. A type that is derived from `createPeer`
+ *   gets its constraint instead, and so has only the list, as wrappers and test doubles written for 0.9 expect
+ */
+// biome-ignore lint/suspicious/noExplicitAny: only `any` fits the constraint and selects both branches.
+export interface CreatePeerOptions<Compat extends false = any> extends Omit<PeerOptions, "peers"> {
+  /**
+   * Addresses of other peers, or a function that looks them up, as in ECS, Consul or a table. It is called at the start,
+   * every few seconds while this peer is alone, and otherwise now and then to find partitions. If it throws or hangs,
+   * the peer warns and keeps running.
+   */
+  readonly peers?: Compat extends true ? PeersFunction : readonly string[];
+}
+
+/** Whether the options name seeds or peers to join through. */
+export function hasContacts({ seeds, peers }: CreatePeerOptions): boolean {
+  return typeof peers === "function" || Boolean(seeds?.length || peers?.length);
+}
+
 const optionNames = {
   dataDir: true,
   service: true,
@@ -154,7 +180,7 @@ export interface PeerSettings {
 }
 
 /** Fills in missing options from environment variables. */
-export function withEnvironment(options: PeerOptions): PeerOptions {
+export function withEnvironment<Options extends CreatePeerOptions>(options: Options): Options {
   const { seeds = environment.seeds, peers = environment.peers, dataDir = environment.dataDir } = options;
   const {
     advertise = environment.advertise,
@@ -172,7 +198,7 @@ export function withEnvironment(options: PeerOptions): PeerOptions {
 }
 
 /** The option `listen` as an object. @throws HearsayError `bad-option` */
-export function listenOf({ listen = {} }: PeerOptions): ListenPlace {
+export function listenOf({ listen = {} }: CreatePeerOptions): ListenPlace {
   const place = typeof listen === "string" ? readListenPlace(listen) : listen;
   if (place === undefined) {
     throw new HearsayError(
@@ -185,7 +211,7 @@ export function listenOf({ listen = {} }: PeerOptions): ListenPlace {
 }
 
 /** Checks the options that need no file. @throws HearsayError `bad-option` */
-export function settingsOf(options: PeerOptions): PeerSettings {
+export function settingsOf(options: CreatePeerOptions): PeerSettings {
   const listen = listenOf(options);
   const { network = environment.network, signal, joinTimeoutMs = 5_000 } = options;
   checkNames(options, optionNames);
@@ -193,7 +219,7 @@ export function settingsOf(options: PeerOptions): PeerSettings {
   checkLogger(options.logger);
   checkService(options.service);
   const seeds = addressesOf("seeds", options.seeds);
-  const peers = addressesOf("peers", options.peers);
+  const peers = typeof options.peers === "function" ? [] : addressesOf("peers", options.peers);
   const { port: listenPort = 0, lastPort = listenPort } = listen;
   checkPort(listenPort);
   const isRange = lastPort !== listenPort;
@@ -217,7 +243,7 @@ export function settingsOf(options: PeerOptions): PeerSettings {
   return { listenPort, lastPort, host, seeds, peers, network, config, tags, joinTimeoutMs, signal };
 }
 
-function configOf(options: PeerOptions): PeerConfig {
+function configOf(options: CreatePeerOptions): PeerConfig {
   const { config = {}, preset = "lan" } = options;
   const history = choice("history", options.history ?? config.reconcile?.history ?? "retained", ["retained", "none"]);
   const directory = choice("directory", options.directory ?? config.directory?.directory ?? "full", [
@@ -238,8 +264,9 @@ function configOf(options: PeerOptions): PeerConfig {
 }
 
 function addressesOf(name: string, texts: readonly string[] = []): Address[] {
-  if (!Array.isArray(texts)) throw new HearsayError("bad-option", `${name} must be a list of addresses: ["ip:port"]`);
-  return texts.map(addressOf);
+  if (Array.isArray(texts)) return texts.map(addressOf);
+  const alternative = name === "peers" ? ", or a function that returns one" : "";
+  throw new HearsayError("bad-option", `${name} must be a list of addresses: ["ip:port"]${alternative}`);
 }
 
 function addressOf(text: string): Address {
@@ -252,7 +279,7 @@ function addressOf(text: string): Address {
 }
 
 /** The address of the option `advertise`, with this port if it has none. @throws HearsayError `bad-option` */
-export function advertised({ advertise }: PeerOptions, port: number): Address | undefined {
+export function advertised({ advertise }: CreatePeerOptions, port: number): Address | undefined {
   const address = typeof advertise === "string" ? reachableAddress(advertise, port) : undefined;
   if (advertise === undefined || address !== undefined) return address;
   const given = typeof advertise === "string" ? quotedUnlessKey(advertise) : "advertise";

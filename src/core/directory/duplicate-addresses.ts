@@ -23,6 +23,8 @@ export interface DuplicateAddressSources {
   wasHeardSince(id: PeerId, since: number): boolean;
   /** When a new peer has had the time to find out that it is behind NAT. */
   testedAt(id: PeerId): number;
+  /** Issues a new record of this peer, as a sign of life that reaches all members. */
+  renewOwnRecord(now: number): void;
 }
 
 /** One process that advertises a contested address. */
@@ -33,6 +35,8 @@ interface Claim {
   readonly signs: number[];
   listedAt: number;
   isReported: boolean;
+  /** How often this peer has renewed its own record for this rival to see. */
+  renewals: number;
 }
 
 interface Contest {
@@ -44,6 +48,9 @@ interface Contest {
 const signsNeeded = 3;
 /** Signs of life count only if they are this far apart. It is longer than a reachability test. */
 const signGapMs = 4_000;
+/** Renewals are further apart than signs must be, so that each counts despite the delays of gossip. */
+const renewalGapMs = 5_000;
+const renewalsMax = signsNeeded + 1;
 const inspectIntervalMs = 1_000;
 /** Members at one address declare each other dead and then return, so a claim outlasts a death for this long. */
 const deadKeptMs = 60_000;
@@ -52,7 +59,7 @@ const reportGapMs = 60_000;
 const namedMax = 5;
 
 /**
- * Watches the addresses that several members advertise. It sends nothing, and has no timer of its own.
+ * Watches the addresses that several members advertise. It has no timer of its own.
  *
  * Specification: docs/internals/protocol/directory.md, "Duplicate addresses".
  */
@@ -62,6 +69,7 @@ export class DuplicateAddresses {
   readonly #report: (event: PeerEventOf<"duplicate-address">) => void;
   readonly #contests = new Map<Address, Contest>();
   #inspectedAt = longAgo;
+  #renewedAt = longAgo;
 
   constructor(
     ownId: PeerId,
@@ -100,13 +108,32 @@ export class DuplicateAddresses {
     if (this.#contests.size === 0 || now - this.#inspectedAt < inspectIntervalMs) return;
     this.#inspectedAt = now;
     for (const [address, contest] of this.#contests) this.#inspectContest(now, address, contest);
+    if (now - this.#renewedAt >= renewalGapMs) this.#showLife(now);
+  }
+
+  /**
+   * Two members with one address can't dial each other, so gossip must carry their signs of life. A peer sends none for
+   * its predecessor at that address: a rival must be younger, or have shown life after its first record.
+   */
+  #showLife(now: number): void {
+    const { members, testedAt, renewOwnRecord } = this.#sources;
+    const own = members.get(this.#ownId)!;
+    const rivals = [...(this.#contests.get(own.address)?.claims ?? [])].filter(([id, { epoch, signs, renewals }]) => {
+      const isLikely = id !== own.id && members.isPresent(id) && (epoch > own.epoch || signs.length > 1);
+      const isBehindNat = isUndialable(own) && isUndialable(members.get(id));
+      return isLikely && !isBehindNat && now >= testedAt(id) && renewals < renewalsMax;
+    });
+    if (rivals.length === 0) return;
+    for (const [, claim] of rivals) claim.renewals++;
+    this.#renewedAt = now;
+    renewOwnRecord(now);
   }
 
   #addClaim(now: number, { id, address, epoch }: PeerRecord): void {
     if (!this.#contests.has(address)) this.#contests.set(address, { claims: new Map(), reportedAt: longAgo });
     const { claims } = this.#contests.get(address)!;
     if (claims.get(id)?.epoch !== epoch)
-      claims.set(id, { epoch, since: now, signs: [], listedAt: now, isReported: false });
+      claims.set(id, { epoch, since: now, signs: [], listedAt: now, isReported: false, renewals: 0 });
   }
 
   #inspectContest(now: number, address: Address, contest: Contest): void {

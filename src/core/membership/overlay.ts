@@ -9,6 +9,7 @@ import type { Contact, Neighbor } from "../model/identity.js";
 import type { Message } from "../model/message.js";
 import { sample } from "../random.js";
 import { TokenBucket } from "../timing/rate-limits.js";
+import { DiscoveredAddresses } from "./discovered-addresses.js";
 import { InboundDispatcher } from "./inbound-dispatcher.js";
 import { NeighborSearch } from "./neighbor-search.js";
 import {
@@ -57,6 +58,7 @@ export class Overlay {
   readonly #handshakes: Handshakes;
   readonly #reconnect: Reconnect;
   readonly #context: OverlayContext;
+  readonly #discovered: DiscoveredAddresses;
   readonly #shuffler: Shuffler;
   readonly #search: NeighborSearch;
   readonly #inbound: InboundDispatcher;
@@ -70,6 +72,7 @@ export class Overlay {
   #isAlone = false;
   #isRunning = false;
   #isJoined = false;
+  #awaitsDiscovery = false;
   /** The number of joins that the member list has reported so far. */
   #joins = 0;
 
@@ -85,6 +88,7 @@ export class Overlay {
     );
     this.#reconnect = new Reconnect(this.#handshakes, sources, io);
     this.#context = { views: this.#views, handshakes: this.#handshakes, reconnect: this.#reconnect, sources, io };
+    this.#discovered = new DiscoveredAddresses(self.contact.id, this.#context);
     this.#shuffler = new Shuffler(this.#context);
     this.#search = new NeighborSearch(this.#context, this.#shuffler, {
       isRunning: () => this.#isRunning,
@@ -102,6 +106,11 @@ export class Overlay {
     return this.#isAlone;
   }
 
+  /** Whether the application's `peers` function has yet to answer or fail for the first time. */
+  get awaitsDiscovery(): boolean {
+    return this.#awaitsDiscovery;
+  }
+
   /** When the oldest open dial for a neighbor began; `Infinity` if there is none. */
   get searchingSince(): number {
     return this.#handshakes.searches().find(({ purpose }) => purpose === "search")?.since ?? Number.POSITIVE_INFINITY;
@@ -115,15 +124,27 @@ export class Overlay {
   }
 
   /** Joins through any of these addresses. Without addresses this peer is the first one, or gets contacts by `meet`. */
-  start(now: number, addresses: readonly Address[]): void {
+  start(now: number, addresses: readonly Address[], awaitsDiscovery = false): void {
     this.#isRunning = true;
+    this.#awaitsDiscovery = awaitsDiscovery;
     this.#shuffler.start(now);
     this.#expect(now, addresses);
   }
 
   /** A name resolved to these addresses. Ignored if the name is a seed's. */
   onResolved(now: number, name: Address, addresses: readonly Address[]): void {
-    if (this.#isRunning && this.#views.addresses.includes(name)) this.#expect(now, addresses);
+    if (!this.#isRunning || !this.#views.addresses.includes(name)) return;
+    this.#discovered.onResolved(name, addresses);
+    this.#expect(now, addresses);
+  }
+
+  /** The application's `peers` function has returned these addresses. Undefined if it has failed. */
+  onDiscovered(now: number, addresses: readonly Address[] | undefined): void {
+    if (!this.#isRunning) return;
+    const isFirst = this.#awaitsDiscovery;
+    this.#awaitsDiscovery = false;
+    const hasNews = addresses !== undefined && this.#discovered.replace(now, addresses);
+    if ((isFirst || hasNews) && this.#views.isShort) this.#search.restart(now);
   }
 
   /** Remembers addresses at which peers are expected. An unknown peer at such an address may be across a partition. */
@@ -166,6 +187,7 @@ export class Overlay {
    */
   checkAlone(now: number): void {
     const hasProspects = this.neighbors.length > 0 || this.passive.length > 0 || Number.isFinite(this.searchingSince);
+    if (this.#awaitsDiscovery) return;
     if (!hasProspects && !this.#sources.isWaitingForSeeds() && !this.#sources.listsOthers?.()) this.becomeAlone(now);
   }
 

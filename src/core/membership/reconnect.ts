@@ -86,6 +86,37 @@ export class Reconnect {
     }
   }
 
+  /** Like {@link expect}, for an address at which a peer is said to run right now. It replaces the oldest one. */
+  expectSoon(now: number, address: Address): void {
+    const target = this.#targets.get(address);
+    if (target === undefined) {
+      const [oldest] = this.#targets.keys();
+      if (this.#targets.size >= targetsMax) this.#targets.delete(oldest!);
+      this.#add(now, address, pauseMinMs);
+      return;
+    }
+    // Any peer is welcome there, also the successor of a lost neighbor.
+    if (target.lost !== undefined) target.isVacated = true;
+    target.dialAt = Math.min(target.dialAt, now + jittered(this.#io.random, pauseMinMs));
+    this.#setTimer();
+  }
+
+  /** Stops redialing a former start address, unless a neighbor was lost there. */
+  forgetExpected(address: Address): void {
+    const target = this.#targets.get(address);
+    if (target?.lost === undefined) this.#targets.delete(address);
+    else target.isVacated = false;
+  }
+
+  /** The peer that last answered at a start address. */
+  sightingAt(address: Address): PeerId | undefined {
+    return this.#sightings.get(address);
+  }
+
+  forgetSighting(address: Address): void {
+    this.#sightings.delete(address);
+  }
+
   /** A peer has answered at a start address. */
   onStartAddressAnswered(address: Address, id: PeerId): void {
     this.#sightings.set(address, id);

@@ -207,7 +207,8 @@ export class Components {
     const isRunning: IsRunning = ({ origin, epoch }) =>
       this.directory.table.isPresent(origin) && this.directory.table.get(origin)?.epoch === epoch;
     this.gaps = new Gaps(config, history, fetch, isRunning, io);
-    const isSearching = () => Number.isFinite(this.overlay.searchingSince) || !this.registration.isSettled;
+    const isSearching = () =>
+      Number.isFinite(this.overlay.searchingSince) || !this.registration.isSettled || this.overlay.awaitsDiscovery;
     const past = { history, fetch, gaps: this.gaps, sequencer, isSearching, isCaughtUp: () => this.catchUp.isDone };
     this.inventory = new Inventory(past, io);
     const collectHeld = (now: number, end: (now: number) => void) =>
@@ -261,7 +262,8 @@ export class Components {
     this.healthChecker = new HealthChecker(config.directory, self, { ...detection, suspicion: this.suspicion }, io);
     const wasHeardSince = (id: PeerId, since: number) =>
       links.wasHeardSince(id, since) || (this.healthChecker.sightingOf(id)?.seenAt ?? longAgo) >= since;
-    const claims = { members, wasHeardSince, testedAt: (id: PeerId) => this.untested.until(id) };
+    const renewOwnRecord = (now: number) => this.directory.change(now, {});
+    const claims = { members, wasHeardSince, renewOwnRecord, testedAt: (id: PeerId) => this.untested.until(id) };
     this.duplicateAddresses = new DuplicateAddresses(contact.id, claims, (event) => effects.notify(event));
     const dialing = { ...shared, checkTimeoutMs: config.directory.checkTimeoutMs, meetings: effects.meetings };
     this.reverseDials = new ReverseDials(self, { ...dialing, isUntested: () => this.dialability.isUntested }, io);

@@ -1,0 +1,190 @@
+/** Asks the application's `peers` function for addresses: at the start, while alone, and to find partitions. */
+
+import { WarningLimit } from "../api/events/warning-limit.js";
+import type { Schedule } from "../api/scheduling/schedule.js";
+import { type Address, isWildcard, parseConfiguredAddress } from "../core/model/address.js";
+import { jittered, type Random } from "../core/random.js";
+import { backoffMs } from "../core/timing/backoff.js";
+import { quotedUnlessKey } from "../net/security/key-text.js";
+
+/**
+ * Returns the current addresses of other peers, as `ip:port` or `name:port`. The list may be empty, and may include
+ * this peer. `signal` fires when the answer is no longer wanted.
+ */
+export type PeersFunction = (context: {
+  readonly signal: AbortSignal;
+}) => readonly string[] | PromiseLike<readonly string[]>;
+
+/** What {@link PeerDiscovery} needs from its peer. */
+export interface DiscoverySources {
+  readonly schedule: Schedule;
+  readonly random: Random;
+  /** @throws if this peer must not dial the address */
+  checkAddress(address: Address): void;
+  /** Gives the core a new list. Undefined means that a call has failed, so the last list stays in use. */
+  use(addresses: readonly Address[] | undefined): void;
+  warn(message: string): void;
+}
+
+/** A call that takes longer is reported, and no longer delays the join or the next call. Its answer still counts. */
+const overdueMs = 5_000;
+/** A call is aborted after this long. */
+const abortMs = 30_000;
+/** The first pause between two calls. It doubles, because peers that start together register within seconds. */
+const pauseMinMs = 500;
+const alonePauseMaxMs = 4_000;
+const joinedPauseMaxMs = 15_000;
+/** In a large network the pause grows by this much per member, so that all of them together call twice a second. */
+const pausePerMemberMs = 500;
+const addressesMax = 10_000;
+
+/**
+ * Calls one `peers` function until its peer ends. No outcome of a call stops the next one.
+ *
+ * Specification: docs/internals/protocol/membership.md, "Discovered addresses".
+ */
+export class PeerDiscovery {
+  readonly #find: PeersFunction;
+  readonly #sources: DiscoverySources;
+  readonly #warnings = new WarningLimit();
+  readonly #running = new Set<AbortController>();
+  #calls = 0;
+  /** The number of the newest call that has answered. An older answer is outdated. */
+  #answered = 0;
+  /** The calls since the start, or since this peer lost its last neighbor. */
+  #round = 0;
+  /** Set during the pause between two calls. */
+  #cancelPause: (() => void) | undefined;
+
+  constructor(find: PeersFunction, sources: DiscoverySources) {
+    this.#find = find;
+    this.#sources = sources;
+  }
+
+  /** Makes the first call. The core must have started. */
+  start(): void {
+    this.#sources.schedule.whenEnded(() => {
+      for (const call of this.#running) call.abort();
+    });
+    if (!this.#sources.schedule.isEnded) this.#ask();
+  }
+
+  /** A link has closed. If it was the last one, the next call comes soon. Safe to call during a core input. */
+  onUnlinked(): void {
+    this.#sources.schedule.soon(() => {
+      if (this.#hasNeighbors) return;
+      this.#round = 0;
+      if (this.#cancelPause !== undefined) this.#pause();
+    });
+  }
+
+  get #hasNeighbors(): boolean {
+    return this.#sources.schedule.runner.call((core) => core.neighbors().length > 0);
+  }
+
+  #ask(): void {
+    const { schedule, use } = this.#sources;
+    const [number, call] = [++this.#calls, new AbortController()];
+    this.#cancelPause = undefined;
+    this.#running.add(call);
+    let isAwaited = true;
+    const proceed = (addresses: readonly Address[] | undefined): void => {
+      const isNews = addresses !== undefined && number > this.#answered;
+      if (isNews) this.#answered = number;
+      if (isNews || isAwaited) use(addresses);
+      if (isAwaited) this.#pause();
+      isAwaited = false;
+    };
+    const timers = [
+      schedule.after(overdueMs, () => {
+        this.#warn("overdue", `has not answered within ${overdueMs / 1_000} s`);
+        proceed(undefined);
+      }),
+      schedule.after(abortMs, () => {
+        this.#running.delete(call);
+        call.abort();
+      }),
+    ];
+    void this.#call(call.signal).then((addresses) => {
+      for (const cancel of timers) cancel();
+      this.#running.delete(call);
+      if (!call.signal.aborted) proceed(addresses);
+    });
+  }
+
+  /** Calls the function once. Resolves with undefined if that has failed. */
+  async #call(signal: AbortSignal): Promise<Address[] | undefined> {
+    // The function belongs to the application, so it must not get this object as `this`.
+    const [find, { runner }] = [this.#find, this.#sources.schedule];
+    try {
+      const answer = await new Promise<unknown>((resolve) => runner.isolated(() => resolve(find({ signal }))));
+      return signal.aborted ? undefined : this.#read(answer);
+    } catch (error) {
+      if (!signal.aborted) this.#warn("failed", `has failed: ${textOf(error)}`);
+      return undefined;
+    }
+  }
+
+  #pause(): void {
+    const { schedule, random } = this.#sources;
+    const members = schedule.runner.call((core) => core.present);
+    const maxMs = this.#hasNeighbors ? Math.max(joinedPauseMaxMs, members * pausePerMemberMs) : alonePauseMaxMs;
+    this.#cancelPause?.();
+    const pauseMs = jittered(random, backoffMs(this.#round++, pauseMinMs, maxMs));
+    this.#cancelPause = schedule.after(pauseMs, () => this.#ask());
+  }
+
+  /** The usable addresses of an answer. One bad row of a table must not hide the others. Undefined if it is no list. */
+  #read(answer: unknown): Address[] | undefined {
+    if (!Array.isArray(answer) || answer.length > addressesMax) {
+      const what = Array.isArray(answer) ? `${answer.length} entries` : kindOf(answer);
+      this.#warn("invalid", `has returned ${what}, instead of a list of up to ${addressesMax} addresses`);
+      return undefined;
+    }
+    const addresses: Address[] = [];
+    const faults: unknown[] = [];
+    for (const entry of answer) {
+      try {
+        addresses.push(this.#addressOf(entry));
+      } catch (error) {
+        faults.push(error);
+      }
+    }
+    const share = `${faults.length} of ${answer.length}`;
+    if (faults.length > 0)
+      this.#warn("entry", `has returned entries that are skipped (${share}): ${textOf(faults[0])}`);
+    return addresses;
+  }
+
+  #addressOf(entry: unknown): Address {
+    const address = typeof entry === "string" ? parseConfiguredAddress(entry) : undefined;
+    if (address === undefined || isWildcard(address)) {
+      const what = typeof entry === "string" ? quotedUnlessKey(entry.slice(0, 300)) : kindOf(entry);
+      throw new Error(`${what} is not an address: write ip:port or name:port`);
+    }
+    this.#sources.checkAddress(address);
+    return address;
+  }
+
+  #warn(subject: string, what: string): void {
+    const describe = (): string => `the peers function ${what}. It will be asked again`;
+    const warning = this.#warnings.admit(subject, this.#sources.schedule.now, describe);
+    if (warning !== undefined) this.#sources.warn(warning);
+  }
+}
+
+function kindOf(value: unknown): string {
+  if (value === null || value === undefined) return String(value);
+  return typeof value === "object" ? "an object" : `a ${typeof value}`;
+}
+
+/** A function may throw anything, even an object that can't be converted to a string. */
+function textOf(error: unknown): string {
+  try {
+    // The `AggregateError` of a refused connection has only a code.
+    const { message, code } = Object(error) as { message?: unknown; code?: unknown };
+    return String(message || code || error).slice(0, 1_000);
+  } catch {
+    return kindOf(error);
+  }
+}
