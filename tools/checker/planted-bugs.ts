@@ -3,6 +3,7 @@
 import { bullmqBugs } from "./bullmq-bugs.js";
 import type { Guarantee } from "./common/checks/violation.js";
 import type { Call, Plan } from "./common/plan.js";
+import { hasSharedAddress } from "./common/shared-addresses.js";
 import { directoryBugs } from "./directory-bugs.js";
 import type { Edit } from "./edits.js";
 import { queueRuleBugs } from "./queue-rule-bugs.js";
@@ -56,6 +57,26 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
         file: "src/queue/leader/scheduler.ts",
         from: "filter(({ worker }) => worker)",
         to: "filter(({ worker, name }) => worker && !this.#term.group.isStalled(name))",
+      },
+    ],
+  },
+  // A direct message that arrives before its listener is acknowledged and dropped.
+  "dropped-handoff": {
+    violates: "acknowledged means delivered",
+    foundBy: 100_015,
+    needs: ({ slots }) => slots.some(({ handoff }) => handoff !== undefined),
+    edits: [{ file: "src/api/core-event-sink.ts", from: "unclaimed.keep(batch);", to: "" }],
+  },
+  // Nobody notices that two live members advertise one address.
+  "unnamed-shared-address": {
+    violates: "shared addresses are named",
+    foundBy: 100_330,
+    needs: hasSharedAddress,
+    edits: [
+      {
+        file: "src/core/wiring/directory-routes.ts",
+        from: "this.#components.duplicateAddresses.onRecord(now, record);",
+        to: "",
       },
     ],
   },

@@ -2,7 +2,9 @@
 import { Option } from "commander";
 import { drawBullPlan } from "./bullmq/draw-plan.js";
 import { drawPlan } from "./common/draw-plan.js";
+import { withDrawnHandoffs } from "./common/handoffs.js";
 import type { Plan } from "./common/plan.js";
+import { withDrawnSharedAddress } from "./common/shared-addresses.js";
 import { drawDirectoryPlan } from "./directories/draw-plan.js";
 import { drawMachinePlan } from "./machines/draw-plan.js";
 import { drawQueuePlan } from "./queues/draw-plan.js";
@@ -14,7 +16,7 @@ export type Workload = "peers" | "queues" | "bullmq" | "stalls" | "directories" 
 
 /** The generator of each workload's plans. */
 export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>> = {
-  peers: drawPlan,
+  peers: (randomSeed) => withDrawnSharedAddress(withDrawnHandoffs(drawPlan(randomSeed))),
   queues: (randomSeed) => withDrawnWaits(drawQueuePlan(randomSeed)),
   bullmq: drawBullPlan,
   stalls: (randomSeed) => withDrawnWaits(drawStallPlan(randomSeed)),

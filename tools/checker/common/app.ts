@@ -5,10 +5,12 @@ import type { Peer } from "../../../src/api/peer.js";
 import type { Subscription } from "../../../src/api/subscribe/subscription.js";
 import { BoundedLoop } from "./bounded-loop.js";
 import { Client } from "./client.js";
+import { startHandoffs } from "./handoffs.js";
 import { type Command, type Host, labelOf, nameOf, rejectionOf } from "./host.js";
 import type { ProcessName, Reader, Snapshot } from "./lines.js";
 import { encode, type Label, type Labelled } from "./payloads.js";
 import type { Slot } from "./plan.js";
+import { watchAddresses } from "./shared-addresses.js";
 
 /** Receives messages, requests and jobs through every API, and follows the script that each payload carries. */
 export class App {
@@ -27,7 +29,7 @@ export class App {
   #arrivedCount = 0;
 
   /** The peer must have joined its network. */
-  constructor(peer: Peer, host: Host, { concurrency, loop, topic, isBystander }: Slot) {
+  constructor(peer: Peer, host: Host, { concurrency, loop, topic, isBystander, handoff }: Slot) {
     this.#peer = peer;
     this.#host = host;
     this.#concurrency = concurrency;
@@ -38,6 +40,8 @@ export class App {
     peer.on("gap", ({ origin: id, epoch, first, last, count }) => {
       host.record({ event: "gap", subject: nameOf({ id, epoch }), first, last, count });
     });
+    watchAddresses(peer, host);
+    if (handoff !== undefined) startHandoffs(peer, host, handoff);
     void this.#watchPresence();
     if (isBystander) host.record({ event: "ready" });
     else {
@@ -52,7 +56,8 @@ export class App {
     this.#startWorker();
     // This comes last: the checks expect the listener to get every message after this line, and a real process takes
     // time to get here.
-    host.record({ event: "started", name: nameOf(peer.peers().find(({ isSelf }) => isSelf)!), address: peer.address });
+    const self = peer.peers().find(({ isSelf }) => isSelf)!;
+    host.record({ event: "started", name: nameOf(self), address: self.address });
   }
 
   execute(command: Command): void {

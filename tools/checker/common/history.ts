@@ -160,6 +160,8 @@ export class History {
         process.holdings.push(line);
         break;
       case "disk":
+      case "duplicate-address":
+      case "handoff":
       case "note":
       case "waiting":
       case "waited":

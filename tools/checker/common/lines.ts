@@ -126,6 +126,15 @@ export type Entry =
       readonly buffered: number;
       readonly hasAwaited: boolean;
     }
+  /** A handoff to the peer with the id `receiver`. `count` is the number that an `unclaimed` event has reported. */
+  | {
+      readonly event: "handoff";
+      readonly step: "confirmed" | "listening" | "got" | "reported";
+      readonly receiver: string;
+      readonly message?: string;
+      readonly count?: number;
+    }
+  | { readonly event: "duplicate-address"; readonly ids: readonly string[] }
   /** The loop has ended with the error `overflow`. */
   | { readonly event: "overflowed" }
   | { readonly event: "returned" | "threw"; readonly run: string; readonly isAborted?: boolean }

@@ -18,8 +18,10 @@ import { gracefulShutdown, nothingLeftOver, recordedFailures } from "./checks/pr
 import { callsArrive, handlersKeepUp } from "./checks/progress.js";
 import type { Check, Eventually, Phase, Violation } from "./checks/violation.js";
 import type { Cluster } from "./cluster.js";
+import { handoffsArrive } from "./handoffs.js";
 import type { History } from "./history.js";
 import type { Call } from "./plan.js";
+import { noFalseAddressReport, sharedAddressesAreNamed } from "./shared-addresses.js";
 import { Supervisor } from "./supervisor.js";
 
 /** These must hold for every history. */
@@ -41,12 +43,14 @@ const safety: readonly Check[] = [
   gracefulShutdown,
   aliveMeansAlive,
   failuresAreNoticed,
+  noFalseAddressReport,
 ];
 /** These must eventually hold once faults have stopped. */
 const liveness: readonly Check[] = [
   callsSettle,
   membersConverge,
   acknowledgedMeansDelivered,
+  handoffsArrive,
   noSilentLoss,
   dropsAreReported,
   presenceConverges,
@@ -62,6 +66,9 @@ const stallMs = 180_000;
 const partsKeptMs = 1_200_000;
 /** How long each job of the last phase runs: far longer than the round trips that find a free worker. */
 const probeJobMs = 3_000;
+
+/** How long peers with a shared address run without faults, so that a false report has time to come. */
+const quietMs = 30_000;
 
 /** The result of a run. */
 export interface CheckReport {
@@ -91,6 +98,19 @@ export const peerChecks: WorkloadChecks<PeerTally> = {
   safety,
   recovery,
   tally: (history) => ({ excusedCalls: [...history.calls.values()].filter((call) => isExcused(history, call)).length }),
+};
+
+/** The checks of a plan of that workload whose slots share an address. */
+export const sharedAddressChecks: WorkloadChecks<PeerTally> = {
+  safety: [noFalseAddressReport],
+  recovery: (cluster, eventually) => [
+    async () => {
+      await eventually([]);
+      await cluster.advance(quietMs);
+      return eventually([sharedAddressesAreNamed]);
+    },
+  ],
+  tally: peerChecks.tally,
 };
 
 /** Plays the steps, waits for recovery, verifies that everything works again, and drains all processes. */

@@ -16,7 +16,15 @@ import type { Application, Command } from "./host.js";
 import { type Library, ownLibrary } from "./library.js";
 import type { Entry } from "./lines.js";
 import { keepsAddress, type Outage, type Plan, type Slot, tuningOf } from "./plan.js";
-import { type CheckReport, type PeerTally, peerChecks, runPlan, type WorkloadChecks } from "./run.js";
+import {
+  type CheckReport,
+  type PeerTally,
+  peerChecks,
+  runPlan,
+  sharedAddressChecks,
+  type WorkloadChecks,
+} from "./run.js";
+import { advertisedBy, hasSharedAddress } from "./shared-addresses.js";
 import { VirtualHost, type VirtualHostOptions } from "./virtual-host.js";
 
 const networkName = "checker";
@@ -30,7 +38,8 @@ export interface SimulatedReport extends CheckReport {
 
 /** Runs a plan of the workload `peers` in the simulator. */
 export function simulatePeers(plan: Plan, library: Library = ownLibrary): Promise<SimulatedReport & PeerTally> {
-  return runCluster(new VirtualCluster(plan, library, (peer, own, slot) => new App(peer, own, slot)), peerChecks);
+  const cluster = new VirtualCluster(plan, library, (peer, own, slot) => new App(peer, own, slot));
+  return runCluster(cluster, hasSharedAddress(plan) ? sharedAddressChecks : peerChecks);
 }
 
 /** Starts the application of one process, once its peer has joined. */
@@ -100,7 +109,8 @@ export class VirtualCluster implements Cluster {
     if (keepsIdentity) this.#epochs.set(slot, epoch);
     const number = this.hosts.length + 1;
     const address = addressOf(slot, keepsAddress(plan, slot) ? port : port + number);
-    const contact = { id: keepsIdentity ? this.#identities[slot]! : peerIdOf(this.#ids), address };
+    const advertised = advertisedBy(plan.slots[slot]!, addressOf) ?? address;
+    const contact = { id: keepsIdentity ? this.#identities[slot]! : peerIdOf(this.#ids), address: advertised };
     const contacts = Array.from({ length: plan.contacts }, (_none, index) => addressOf(index, port));
     if (isBehindNat) this.network.setUndialable(address, "drop");
     this.record(number, { event: "spawned", slot, release: library.release, volume });
@@ -109,6 +119,7 @@ export class VirtualCluster implements Cluster {
       number,
       slot,
       clockAheadMs,
+      machine: address,
       startApp: (peer, own) => this.#startApp(peer, own, plan.slots[slot]!),
       self: {
         contact,

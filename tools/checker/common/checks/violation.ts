@@ -23,6 +23,7 @@ export const guarantees = [
   "graceful shutdown",
   "alive means alive",
   "failures are noticed",
+  "shared addresses are named",
   "no job lost",
   "no job repeated",
   "no early start",
