@@ -78,7 +78,7 @@ export { ClassicPeer, type ClassicPeerOptions } from "./runtime/classic-peer.js"
 export { createPeer } from "./runtime/create-peer.js";
 export { type CreateSeedOptions, createSeed, Seed, type SeedOptions } from "./runtime/create-seed.js";
 export type { PeersFunction } from "./runtime/peer-discovery.js";
-export type { CreatePeerOptions, PeerOptions } from "./runtime/peer-options.js";
+export type { PeerOptions, PeerStartOptions } from "./runtime/peer-options.js";
 export type { SeedEvent } from "./seed/seed-core.js";
 export { SimulationError } from "./sim/errors.js";
 export type { ProcessorModel, WorkCosts } from "./sim/processors/model.js";

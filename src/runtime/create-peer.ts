@@ -45,7 +45,7 @@ import { Joining } from "./joining.js";
 import { loadQueues } from "./load-queues.js";
 import { pauseWarning } from "./pause-warning.js";
 import { PeerDiscovery } from "./peer-discovery.js";
-import { advertised, type CreatePeerOptions, hasContacts, settingsOf, withEnvironment } from "./peer-options.js";
+import { advertised, hasContacts, type PeerStartOptions, settingsOf, withEnvironment } from "./peer-options.js";
 import type { Placeholder } from "./placeholder.js";
 import { warnOfMisspelledVariables, warnOfOverriddenDirectory } from "./setup-warnings.js";
 
@@ -60,14 +60,14 @@ const partingStepMs = 10;
  * are added before the next `await` get all events since the start.
  *
  * @typeParam Topics - the type of the payload for each topic. Default: any topic, with any payload
- * @typeParam Compat - leave it out: see {@link CreatePeerOptions}
+ * @typeParam Compat - leave it out: see {@link PeerStartOptions}
  * @throws HearsayError `bad-option` for an invalid option; `wrong-network` or `wrong-secret` if all given seeds and
  *   peers refuse this peer, or the data directory does; `storage` if the data directory can't be used; `aborted`.
  *   {@link IdentityError} if the identity file can't be used. {@link ListenError} if it can't listen there
  */
-// biome-ignore lint/suspicious/noExplicitAny: see `CreatePeerOptions`.
+// biome-ignore lint/suspicious/noExplicitAny: see `PeerStartOptions`.
 export async function createPeer<Topics extends Record<string, AnyTopics> = AnyTopics, Compat extends false = any>(
-  options: CreatePeerOptions<Compat> = {},
+  options: PeerStartOptions<Compat> = {},
 ): Promise<Peer<Topics>> {
   warnOfMisspelledVariables(options, options.logger);
   warnOfOverriddenDirectory(options);
@@ -105,7 +105,7 @@ export interface StartedPeer {
  * @throws HearsayError `bad-option`; {@link IdentityError}; {@link ListenError}
  */
 export async function startPeer(
-  given: CreatePeerOptions = {},
+  given: PeerStartOptions = {},
   watching: WatchOptions = {},
   isResident: boolean = !given.observer,
   placeholder?: Placeholder,

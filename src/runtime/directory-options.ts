@@ -15,7 +15,7 @@ import {
 import { ProcessList } from "../storage/data-directory/processes.js";
 import { ProfileKeeper } from "../storage/data-directory/profile.js";
 import { environment } from "./environment.js";
-import { type CreatePeerOptions, hasContacts, listenOf, settingsOf } from "./peer-options.js";
+import { hasContacts, listenOf, type PeerStartOptions, settingsOf } from "./peer-options.js";
 import { warn, warnOfNewDirectory } from "./setup-warnings.js";
 
 /**
@@ -29,7 +29,7 @@ export interface OpenDirectory {
   /** The real path, so that neither `process.chdir` nor a changed link moves it. */
   readonly path: string;
   /** The peer's options, with the directory's defaults. */
-  readonly options: CreatePeerOptions;
+  readonly options: PeerStartOptions;
   /** The generated secret, if the peer uses it. */
   readonly secret: string | undefined;
   /** Whether the peer has no network settings, and so can reach only the directory's processes. */
@@ -46,7 +46,7 @@ export interface OpenDirectory {
  */
 export async function openDirectory(
   dataDir: string,
-  given: CreatePeerOptions,
+  given: PeerStartOptions,
   isResident: boolean,
 ): Promise<OpenDirectory> {
   if (typeof dataDir !== "string" || dataDir === "" || dataDir.includes("\0"))
@@ -86,7 +86,7 @@ export async function openDirectory(
 /**
  * Throws if the peer names another network than the directory's. A peer that names none uses the directory's network.
  */
-function mustBelong(path: string, network: string, options: CreatePeerOptions): void {
+function mustBelong(path: string, network: string, options: PeerStartOptions): void {
   const named = options.network ?? (readVariable("HEARSAY_NETWORK")?.trim() ? environment.network : network);
   if (named === network) return;
   throw new HearsayError(
@@ -99,7 +99,7 @@ function mustBelong(path: string, network: string, options: CreatePeerOptions): 
  * Where a peer with the directory's generated secret listens. Having a secret would normally make it listen on all
  * interfaces, so loopback is set as the default here.
  */
-function localPlace(options: CreatePeerOptions): NonNullable<CreatePeerOptions["listen"]> {
-  const place = listenOf(options) as NonNullable<CreatePeerOptions["listen"]>;
+function localPlace(options: PeerStartOptions): NonNullable<PeerStartOptions["listen"]> {
+  const place = listenOf(options) as NonNullable<PeerStartOptions["listen"]>;
   return place.host === undefined && options.advertise === undefined ? { ...place, host: "127.0.0.1" } : place;
 }

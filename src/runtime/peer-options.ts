@@ -41,7 +41,7 @@ export interface PeerOptions extends SecurityOptions {
   readonly seeds?: readonly string[];
   /**
    * Addresses of other peers, to join without seeds. With neither, this peer waits for others to connect. `createPeer`
-   * also takes a function: see {@link CreatePeerOptions}.
+   * also takes a function: see {@link PeerStartOptions}.
    */
   readonly peers?: readonly string[];
   /**
@@ -122,7 +122,7 @@ export interface PeerOptions extends SecurityOptions {
  *   gets its constraint instead, and so has only the list, as wrappers and test doubles written for 0.9 expect
  */
 // biome-ignore lint/suspicious/noExplicitAny: only `any` fits the constraint and selects both branches.
-export interface CreatePeerOptions<Compat extends false = any> extends Omit<PeerOptions, "peers"> {
+export interface PeerStartOptions<Compat extends false = any> extends Omit<PeerOptions, "peers"> {
   /**
    * Addresses of other peers, or a function that looks them up, as in ECS, Consul or a table. It is called at the start,
    * every few seconds while this peer is alone, and otherwise now and then to find partitions. If it throws or hangs,
@@ -132,7 +132,7 @@ export interface CreatePeerOptions<Compat extends false = any> extends Omit<Peer
 }
 
 /** Whether the options name seeds or peers to join through. */
-export function hasContacts({ seeds, peers }: CreatePeerOptions): boolean {
+export function hasContacts({ seeds, peers }: PeerStartOptions): boolean {
   return typeof peers === "function" || Boolean(seeds?.length || peers?.length);
 }
 
@@ -180,7 +180,7 @@ export interface PeerSettings {
 }
 
 /** Fills in missing options from environment variables. */
-export function withEnvironment<Options extends CreatePeerOptions>(options: Options): Options {
+export function withEnvironment<Options extends PeerStartOptions>(options: Options): Options {
   const { seeds = environment.seeds, peers = environment.peers, dataDir = environment.dataDir } = options;
   const {
     advertise = environment.advertise,
@@ -198,7 +198,7 @@ export function withEnvironment<Options extends CreatePeerOptions>(options: Opti
 }
 
 /** The option `listen` as an object. @throws HearsayError `bad-option` */
-export function listenOf({ listen = {} }: CreatePeerOptions): ListenPlace {
+export function listenOf({ listen = {} }: PeerStartOptions): ListenPlace {
   const place = typeof listen === "string" ? readListenPlace(listen) : listen;
   if (place === undefined) {
     throw new HearsayError(
@@ -211,7 +211,7 @@ export function listenOf({ listen = {} }: CreatePeerOptions): ListenPlace {
 }
 
 /** Checks the options that need no file. @throws HearsayError `bad-option` */
-export function settingsOf(options: CreatePeerOptions): PeerSettings {
+export function settingsOf(options: PeerStartOptions): PeerSettings {
   const listen = listenOf(options);
   const { network = environment.network, signal, joinTimeoutMs = 5_000 } = options;
   checkNames(options, optionNames);
@@ -243,7 +243,7 @@ export function settingsOf(options: CreatePeerOptions): PeerSettings {
   return { listenPort, lastPort, host, seeds, peers, network, config, tags, joinTimeoutMs, signal };
 }
 
-function configOf(options: CreatePeerOptions): PeerConfig {
+function configOf(options: PeerStartOptions): PeerConfig {
   const { config = {}, preset = "lan" } = options;
   const history = choice("history", options.history ?? config.reconcile?.history ?? "retained", ["retained", "none"]);
   const directory = choice("directory", options.directory ?? config.directory?.directory ?? "full", [
@@ -279,7 +279,7 @@ function addressOf(text: string): Address {
 }
 
 /** The address of the option `advertise`, with this port if it has none. @throws HearsayError `bad-option` */
-export function advertised({ advertise }: CreatePeerOptions, port: number): Address | undefined {
+export function advertised({ advertise }: PeerStartOptions, port: number): Address | undefined {
   const address = typeof advertise === "string" ? reachableAddress(advertise, port) : undefined;
   if (advertise === undefined || address !== undefined) return address;
   const given = typeof advertise === "string" ? quotedUnlessKey(advertise) : "advertise";

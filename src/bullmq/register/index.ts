@@ -11,7 +11,7 @@
 import * as bullmq from "bullmq";
 import { HearsayError } from "../../api/errors.js";
 import type { Peer } from "../../api/peer.js";
-import type { CreatePeerOptions } from "../../runtime/peer-options.js";
+import type { PeerStartOptions } from "../../runtime/peer-options.js";
 import { applicationCopy } from "../installed.js";
 import { versionError } from "../version.js";
 import { noteRegistered } from "./missed-copies.js";
@@ -22,11 +22,11 @@ import { entryPoint, processPeer } from "./process-peer.js";
  * omitted ones, and a later call replaces all of them. It starts nothing, so closing the last of those objects still
  * ends the peer. The values are checked when the peer starts.
  *
- * @typeParam Compat - leave it out: see `CreatePeerOptions`
+ * @typeParam Compat - leave it out: see `PeerStartOptions`
  * @throws HearsayError `bad-option` if the peer has started, because `getPeer` was called or one of those objects is open
  */
-// biome-ignore lint/suspicious/noExplicitAny: see `CreatePeerOptions`.
-export function configurePeer<Compat extends false = any>(options: Omit<CreatePeerOptions<Compat>, "signal">): void {
+// biome-ignore lint/suspicious/noExplicitAny: see `PeerStartOptions`.
+export function configurePeer<Compat extends false = any>(options: Omit<PeerStartOptions<Compat>, "signal">): void {
   processPeer().configure(options);
 }
 
