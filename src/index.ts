@@ -70,7 +70,12 @@ export { IdentityError, ListenError, SeedsFileError } from "./net/errors.js";
 export type { SecurityOptions, TlsOptions } from "./net/security/security-options.js";
 export { addMetrics, type CustomMetric } from "./observe/custom-metrics.js";
 export type { Logger } from "./observe/logger.js";
-export { ClassicPeer, type ClassicPeerOptions } from "./runtime/classic-peer.js";
+export {
+  type ClassicNeighbor,
+  ClassicPeer,
+  type ClassicPeerOptions,
+  type MessageListEntry,
+} from "./runtime/classic-peer.js";
 export { createPeer } from "./runtime/create-peer.js";
 export { type CreateSeedOptions, createSeed, Seed, type SeedOptions } from "./runtime/create-seed.js";
 export type { PeerOptions } from "./runtime/peer-options.js";

@@ -132,7 +132,7 @@ class ClassicBridge extends ClassicMember implements ClassicSide {
     if (!this.#isUsed || this.#isIdle || now - ageMs < this.#startedAt - slackMs) return;
     for (const message of batch.messages) {
       const gossip = toClassic(message, this.#sha256);
-      if (gossip !== undefined) this.relay(now, gossip, true);
+      if (gossip !== undefined) this.relay(now, gossip);
     }
   }
 

@@ -5,6 +5,7 @@ import type { Effects } from "../core/effects.js";
 import { type Address, joinAddress } from "../core/model/address.js";
 import type { Random } from "../core/random.js";
 import { ClassicMember, type MemberEvent } from "./member.js";
+import type { Neighbor } from "./neighbors.js";
 import { composeGossip, gossipBytes, gossipMark, maxGossipBytes } from "./texts.js";
 
 /** Events of a classic peer. */
@@ -25,21 +26,28 @@ export class PeerError extends Error {
   }
 }
 
+/** What a classic peer is told about its place. */
+export interface ClassicSelf {
+  /** The port that the peer listens on. */
+  readonly port: number;
+  /** The IP where others reach the peer. Without it, the peer learns its IP from the first seed. */
+  readonly advertiseIp?: string | undefined;
+  /** Names the sender on a connection from `source`, where more than its IP is known. */
+  readonly senderOf?: ((source: Address) => string) | undefined;
+}
+
 /** A peer of the classic network. Reads no clock, opens no socket: see {@link ClassicMember}. */
 export class ClassicPeerCore extends ClassicMember {
   readonly #config: ClassicPeerConfig;
   readonly #effects: Effects<ClassicMessage, ClassicPeerEvent>;
+  readonly #senderOf: ClassicSelf["senderOf"];
   #joined = false;
   #generated = 0;
   #generateAt = Number.POSITIVE_INFINITY;
   #sequence = 0;
 
-  /**
-   * @param self - the port that the peer listens on, and the IP where others reach it. Without an IP, the peer learns
-   *   it from the first seed
-   */
   constructor(
-    { port, advertiseIp }: { readonly port: number; readonly advertiseIp?: string },
+    { port, advertiseIp, senderOf }: ClassicSelf,
     config: ClassicPeerConfig,
     random: Random,
     effects: Effects<ClassicMessage, ClassicPeerEvent>,
@@ -47,6 +55,7 @@ export class ClassicPeerCore extends ClassicMember {
     super(port, advertiseIp === undefined ? undefined : joinAddress(advertiseIp, port), config, random, effects);
     this.#config = config;
     this.#effects = effects;
+    this.#senderOf = senderOf;
   }
 
   get joined(): boolean {
@@ -56,6 +65,11 @@ export class ClassicPeerCore extends ClassicMember {
   /** Neighbors that answered their last test. */
   neighbors(): Address[] {
     return this.links.all.filter(({ silences }) => silences === 0).map(({ address }) => address);
+  }
+
+  /** All neighbors, including those that have missed tests. */
+  allNeighbors(): readonly Readonly<Neighbor>[] {
+    return this.links.all;
   }
 
   /** Registers with a majority of the seeds. */
@@ -80,7 +94,7 @@ export class ClassicPeerCore extends ClassicMember {
     if (bytes > maxGossipBytes) {
       throw new PeerError("bad-text", `a classic message has at most ${maxGossipBytes} bytes; this one has ${bytes}`);
     }
-    this.relay(now, gossip, true);
+    this.relay(now, gossip);
     return gossip;
   }
 
@@ -95,6 +109,10 @@ export class ClassicPeerCore extends ClassicMember {
     const isLast = this.#generated >= this.#config.messages;
     this.#generateAt = isLast ? Number.POSITIVE_INFINITY : now + this.#config.messageIntervalMs;
     this.publish(now, `GOSSIP${this.#generated}`);
+  }
+
+  protected override senderOf(source: Address): string {
+    return this.#senderOf?.(source) ?? super.senderOf(source);
   }
 
   protected override on(now: number, event: MemberEvent): void {

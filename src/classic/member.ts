@@ -6,11 +6,11 @@
  */
 
 import type { ClassicMessage, ClassicPeerConfig, Gossip } from "../core/classic.js";
-import { lruSet } from "../core/collections/lru.js";
 import type { Core, DownReason, Effects, LinkId } from "../core/effects.js";
 import { type Address, isWildcard, joinAddress, splitAddress, withIp } from "../core/model/address.js";
 import type { Random } from "../core/random.js";
 import { Exchanges } from "./exchange.js";
+import { MessageList } from "./message-list.js";
 import { type Acquaintances, deathReport, Neighbors, type NeighborsEvent } from "./neighbors.js";
 import { Registrations, type RegistrationsEvent } from "./registrations.js";
 
@@ -20,9 +20,16 @@ export type MemberEvent =
   | RegistrationsEvent
   /**
    * A message was seen for the first time, and has already been queued for the neighbors. `own` is true if this peer
-   * created it, and `seen` counts the distinct messages so far.
+   * created it, and `seen` counts the distinct messages so far. `from` is the IP that the message came from, or the
+   * sender's address if it runs in the same `hearsay up`.
    */
-  | { readonly type: "gossip"; readonly gossip: Gossip; readonly own: boolean; readonly seen: number }
+  | {
+      readonly type: "gossip";
+      readonly gossip: Gossip;
+      readonly own: boolean;
+      readonly seen: number;
+      readonly from?: string;
+    }
   /** Messages for a peer or seed were dropped, because too many were waiting or delivery failed too often. */
   | { readonly type: "dropped"; readonly to: Address; readonly count: number }
   /** A message has arrived of a type that peers don't answer. */
@@ -40,6 +47,7 @@ const overlapMs = 2_000;
 
 /** A member of the classic network. Reads no clock, opens no socket: see {@link Core}. */
 export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintances {
+  readonly messageList: MessageList;
   protected readonly links: Neighbors;
   protected readonly registrations: Registrations;
   /**
@@ -54,12 +62,6 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
   /** All addresses that this peer is known by. It uses the first one. */
   readonly #own = new Set<Address>();
   readonly #exchanges: Exchanges;
-  /**
-   * The original's "Message List": the texts that this peer has seen, oldest first. A forgotten text would be relayed
-   * again, so `seenMax` must exceed the number of texts that are in circulation at once.
-   */
-  readonly #seen = new Map<string, { readonly at: number; readonly gossip: Gossip }>();
-  #seenTotal = 0;
   /** Connections that others have opened, with their addresses. */
   readonly #inbound = new Map<LinkId, Address>();
   /**
@@ -82,6 +84,7 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
     if (own !== undefined) this.#own.add(own);
     this.#config = config;
     this.#effects = effects;
+    this.messageList = new MessageList(config.seenMax);
     const on = (now: number, event: MemberEvent) => this.on(now, event);
     const ownAddress = () => this.own ?? joinAddress(this.ownIp, port)!;
     this.#exchanges = new Exchanges(effects, (now, to, count) => {
@@ -178,7 +181,7 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
         break;
       }
       case "gossip":
-        this.relay(now, message, false);
+        this.relay(now, message, this.senderOf(remote));
         break;
       default:
         this.on(now, { type: "refused", remote, what: message.type });
@@ -189,12 +192,19 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
   /**
    * Sends a new text to every neighbor. That includes the sender, because an inbound connection does not reveal which
    * neighbor opened it.
+   *
+   * @param from - undefined for a message of this peer
    */
-  protected relay(now: number, gossip: Gossip, own: boolean): void {
-    if (this.#seen.has(gossip.text)) return;
-    lruSet(this.#seen, gossip.text, { at: now, gossip }, this.#config.seenMax);
+  protected relay(now: number, gossip: Gossip, from?: string): void {
+    if (!this.messageList.add({ gossip, at: now, from })) return;
     for (const { address } of this.links.all) this.#exchanges.tell(now, address, gossip);
-    this.on(now, { type: "gossip", gossip, own, seen: ++this.#seenTotal });
+    const own = from === undefined;
+    this.on(now, { type: "gossip", gossip, own, seen: this.messageList.total, ...(!own && { from }) });
+  }
+
+  /** What is known of the sender on a connection from `source`. The port is a random one, so only the IP is. */
+  protected senderOf(source: Address): string {
+    return splitAddress(source).ip;
   }
 
   reportDeath(now: number, peer: Address): void {
@@ -224,7 +234,7 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
         this.links.seek(now);
         break;
       case "linked":
-        for (const { at, gossip } of this.#seen.values()) {
+        for (const { at, gossip } of this.messageList.all()) {
           if (at >= now - overlapMs) this.#exchanges.tell(now, event.peer, gossip);
         }
         break;

@@ -1,11 +1,33 @@
 /** The events of a local network. Peers and seeds are named `p1`, `s1` and so on. */
+import type { ClassicMessage } from "../core/classic.js";
 import type { Address } from "../core/model/address.js";
 import type { PeerState, PeerStatus } from "../core/model/record.js";
 import type { Evidence } from "../seed/seed-core.js";
 import type { StatusChange } from "./local-peer.js";
 
+/** A classic text that one program has sent to another. A sender outside the network is named by its IP. */
+export interface TextEvent {
+  readonly type: "text";
+  readonly from: string;
+  readonly to: string;
+  readonly kind: ClassicMessage["type"];
+  /** The text as it was sent, with its control characters made visible. */
+  readonly text: string;
+  /**
+   * - `duplicate`: gossip that the receiver's Message List drops.
+   * - `routine`: a liveness test, or the renewal of a registration or a link.
+   * - `missed`: a liveness request that got no reply.
+   */
+  readonly outcome: "new" | "duplicate" | "routine" | "missed";
+  /** For gossip: hops from its origin. */
+  readonly round?: number;
+  /** For a missed request: how many were missed in a row. */
+  readonly misses?: number;
+}
+
 /** An event of a local network. */
 export type NetworkEvent =
+  | TextEvent
   | { readonly type: "seed-started"; readonly seed: string; readonly address: Address }
   | { readonly type: "peer-started"; readonly peer: string; readonly address: Address }
   /** The peer serves Redis clients. */
@@ -37,9 +59,7 @@ export type NetworkEvent =
       readonly id: string;
       readonly body: string;
       readonly outcome: "counted" | "complete" | "extra" | "duplicate";
-      /**
-       * The neighbor that sent the message, and the hops from its origin. Null if the dialect does not provide them.
-       */
+      /** The neighbor that sent the message, and the hops from its origin. Null if they are unknown. */
       readonly from: string | null;
       readonly round: number | null;
       /** In milliseconds since 1970. */
@@ -131,6 +151,7 @@ export function eventLine(event: NetworkEvent): string | undefined {
         : undefined;
     case "linked":
     case "published":
+    case "text":
       return undefined;
     case "demo":
       return `demo: ${event.line}`;

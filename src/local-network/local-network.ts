@@ -7,9 +7,12 @@ import type { PeerTuning } from "../core/config.js";
 import type { Dialect } from "../core/effects.js";
 import { type Address, joinAddress, splitAddress } from "../core/model/address.js";
 import type { LivenessAnswer, MessagePath, NetworkPeer, NetworkSeed } from "../http/schemas.js";
+import { Wiretap } from "../net/faults/wiretap.js";
 import { now } from "../net/platform/clock.js";
+import { wireText } from "../observe/log-lines.js";
 import { Seed } from "../runtime/create-seed.js";
 import type { SeedEvent } from "../seed/seed-core.js";
+import { ClassicTexts } from "./classic-texts.js";
 import { type Counts, Deliveries } from "./deliveries.js";
 import type { NetworkEvent } from "./events.js";
 import { Faults } from "./faults.js";
@@ -94,8 +97,10 @@ export class LocalNetwork {
   readonly #options: LocalNetworkOptions;
   readonly #seeds: RunningSeed[] = [];
   readonly #peers = new Map<string, RunningPeer>();
-  readonly #names = new Map<Address, string>();
+  readonly #names = new Map<string, string>();
   readonly #deliveries = new Deliveries();
+  /** Undefined if all peers are native. */
+  readonly #texts: ClassicTexts | undefined;
   readonly #statusViews = new StatusViews();
   readonly #listeners = new Set<(event: NetworkEvent) => void>();
   #nextPort: number | undefined;
@@ -107,6 +112,13 @@ export class LocalNetwork {
   private constructor(options: LocalNetworkOptions) {
     this.#options = options;
     this.#nextPort = options.basePort;
+    if (options.dialect === "native") return;
+    const texts = new ClassicTexts();
+    this.#texts = texts;
+    this.faults.wires.tap = new Wiretap(({ from, toPort, message }) => {
+      const to = this.nameOf(joinAddress(loopback, toPort)!);
+      if (!this.#closed) this.#emit(texts.received(this.nameOf(from), to, message));
+    });
   }
 
   /** Starts all seeds and peers. Resolves when they listen. Throws a {@link ListenError} if a port is not available. */
@@ -246,7 +258,7 @@ export class LocalNetwork {
   }
 
   /** The name of the peer or seed at an address, or the address itself if it is unknown. */
-  nameOf(address: Address): string {
+  nameOf(address: string): string {
     return this.#names.get(address) ?? address;
   }
 
@@ -423,16 +435,29 @@ export class LocalNetwork {
       case "unlinked": {
         const isKilled = event.reason === "gone" && this.#peers.get(neighbor)?.hasEnded === true;
         const reason = isKilled ? "killed" : event.reason;
+        this.#texts?.unlinked(name, neighbor);
         this.#emit({ type: "unlinked", peer: name, neighbor, reason });
         break;
       }
       case "alive":
         this.#onLiveness(neighbor, { type: "ok", roundTripMs: event.roundTripMs });
         break;
-      case "silent":
-        this.#onLiveness(neighbor, { type: "silent", silences: event.silences });
-        this.#emit({ type: "silent", peer: neighbor, observer: name, silences: event.silences });
+      case "silent": {
+        const { silences, request } = event;
+        const text = wireText(request);
+        this.#onLiveness(neighbor, { type: "silent", silences });
+        this.#emit({
+          type: "text",
+          from: name,
+          to: neighbor,
+          kind: request.type,
+          text,
+          outcome: "missed",
+          misses: silences,
+        });
+        this.#emit({ type: "silent", peer: neighbor, observer: name, silences });
         break;
+      }
       case "dead":
         this.#onLiveness(neighbor, { type: "dead", by: null, of: null });
         this.#emit({ type: "reported", peer: neighbor, observer: name });
@@ -476,14 +501,18 @@ export class LocalNetwork {
 
   #onMessage(peer: string, heard: Extract<LocalPeerEvent, { type: "heard" }>): void {
     const { id, topic, body, own, at } = heard;
-    const round = heard.round ?? null;
+    const arrival = { from: heard.from === undefined ? null : this.nameOf(heard.from), round: heard.round ?? 0 };
+    // A message that came as a classic text has been recorded already, with its sender.
+    const { from, round } = this.#texts?.floods.arrived(id, peer, arrival) ?? {
+      ...arrival,
+      round: heard.round ?? null,
+    };
     if (own) {
       const audience = this.living().filter((other) => other !== peer && this.joined(other));
       this.#deliveries.published({ id, origin: peer, topic, body, publishedAt: at }, audience, round);
       this.#emit({ type: "published", peer, id, topic, body, expected: audience.length, at });
       return;
     }
-    const from = heard.from === undefined ? null : this.nameOf(heard.from);
     const outcome = this.#deliveries.delivered(id, { peer, from, round, at });
     if (outcome === "unknown") return;
     const origin = this.nameOf(heard.origin);

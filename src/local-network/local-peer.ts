@@ -4,7 +4,7 @@ import { printMessageId, type ReceivedMessage } from "../api/messages/received-m
 import type { Peer } from "../api/peer.js";
 import type { ClassicPeerEvent } from "../classic/classic-peer-core.js";
 import { nativeIdOf } from "../classic/texts.js";
-import { classicPeerDefaults, classicTopic, type Gossip } from "../core/classic.js";
+import { classicPeerDefaults, classicTopic, type Gossip, type LivenessRequest } from "../core/classic.js";
 import type { PeerTuning } from "../core/config.js";
 import { peerDefaults } from "../core/config.js";
 import { type Address, joinAddress, splitAddress } from "../core/model/address.js";
@@ -14,7 +14,7 @@ import { now } from "../net/platform/clock.js";
 import type { LoggedEvent } from "../observe/events.js";
 import { textOf } from "../observe/format.js";
 import { journalOf } from "../observe/peer-journal.js";
-import { ClassicPeer } from "../runtime/classic-peer.js";
+import { type ClassicNeighbor, ClassicPeer } from "../runtime/classic-peer.js";
 import { type StartedPeer, startPeer } from "../runtime/create-peer.js";
 
 /** All seeds and peers of a local network listen here. */
@@ -27,7 +27,9 @@ export type StatusChange = "join" | "suspect" | "alive" | "dead" | "leave";
 export type NeighborEvent =
   | { readonly type: "linked"; readonly peer: Address }
   | { readonly type: "unlinked"; readonly peer: Address; readonly reason: string }
-  | Extract<ClassicPeerEvent, { readonly type: "alive" | "silent" | "dead" }>;
+  | Extract<ClassicPeerEvent, { readonly type: "alive" | "dead" }>
+  /** `request` has got no reply. */
+  | { readonly type: "silent"; readonly peer: Address; readonly silences: number; readonly request: LivenessRequest };
 
 /** An event at one peer. */
 export type LocalPeerEvent =
@@ -68,6 +70,12 @@ export interface LocalPeerOptions {
   readonly onWarning: (line: string) => void;
 }
 
+/** What a classic peer knows. */
+export interface ClassicState extends Pick<ClassicPeer, "messageList"> {
+  /** All neighbors, including those that have missed tests. */
+  neighbors(): ClassicNeighbor[];
+}
+
 /** A running peer. */
 export interface LocalPeer {
   readonly address: Address;
@@ -77,6 +85,8 @@ export interface LocalPeer {
   readonly roundTripMs: number | undefined;
   /** The peer itself. Undefined for a classic one. */
   readonly native: StartedPeer | undefined;
+  /** The state of a classic peer. Undefined for a native one. */
+  readonly classic: ClassicState | undefined;
   neighbors(): readonly Address[];
   /** Publishes this peer's message number `count`. */
   publish(count: number): void;
@@ -129,6 +139,7 @@ export async function startNativeLocalPeer(options: LocalPeerOptions): Promise<L
   return {
     address: peer.address,
     native,
+    classic: undefined,
     say: undefined,
     freeze: () => watch.freeze(),
     thaw: () => watch.thaw(),
@@ -238,6 +249,7 @@ function fromNative(event: LoggedEvent): LocalPeerEvent | undefined {
 /** Starts a peer of the classic dialect. Throws like {@link ClassicPeer.start}. */
 export async function startClassicLocalPeer(options: LocalPeerOptions): Promise<LocalPeer> {
   const { port, seeds, logDir, randomSeed, onEvent, onWarning } = options;
+  const lastRequests = new Map<Address, LivenessRequest>();
   const peer = await ClassicPeer.start({
     port,
     host: loopback,
@@ -248,7 +260,9 @@ export async function startClassicLocalPeer(options: LocalPeerOptions): Promise<
     wires: options.wires,
     ...(randomSeed === undefined ? {} : { randomSeed }),
     onEvent(event) {
-      const localEvent = fromClassic(event);
+      if (event.type === "testing") lastRequests.set(event.peer, event.request);
+      if (event.type === "unlinked") lastRequests.delete(event.peer);
+      const localEvent = fromClassic(event, lastRequests);
       if (localEvent !== undefined) onEvent(localEvent);
     },
     onWarning,
@@ -256,6 +270,7 @@ export async function startClassicLocalPeer(options: LocalPeerOptions): Promise<
   return {
     address: joinAddress(loopback, peer.port)!,
     native: undefined,
+    classic: { neighbors: () => peer.neighborStates(), messageList: (count) => peer.messageList(count) },
     say: (text) => peer.say(text).text,
     freeze: () => peer.freeze(),
     thaw: () => peer.thaw(),
@@ -271,22 +286,26 @@ export async function startClassicLocalPeer(options: LocalPeerOptions): Promise<
 }
 
 /** The id under which native peers know this message. For a message from a classic peer, that is its whole text. */
-function classicMessageId(gossip: Gossip): string {
+export function classicMessageId(gossip: Gossip): string {
   const native = nativeIdOf(gossip);
   if (native === undefined) return gossip.text;
   const publishedAt = Math.round(Number(gossip.timestamp) * 1_000);
   return printMessageId({ publishedAt, address: gossip.origin, seq: native.seq });
 }
 
-function fromClassic(event: ClassicPeerEvent): LocalPeerEvent | undefined {
+function fromClassic(
+  event: ClassicPeerEvent,
+  lastRequests: ReadonlyMap<Address, LivenessRequest>,
+): LocalPeerEvent | undefined {
   switch (event.type) {
     case "joined":
     case "linked":
     case "unlinked":
     case "alive":
-    case "silent":
     case "dead":
       return event;
+    case "silent":
+      return { ...event, request: lastRequests.get(event.peer)! };
     case "gossip": {
       const { gossip, own } = event;
       const { origin, body } = gossip;

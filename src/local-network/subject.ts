@@ -294,6 +294,8 @@ export class EventStream {
   eventOf(event: NetworkEvent): StreamEvent | undefined {
     const at = now();
     switch (event.type) {
+      case "text":
+        return undefined;
       case "seed-started":
         return { type: "started", at, peer: this.#who(event.seed) };
       case "peer-started":

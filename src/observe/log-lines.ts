@@ -61,7 +61,7 @@ export class PeerLines {
       case "unlinked":
         return [`Unlinked -- ${event.peer} (${event.reason})`];
       case "gossip": {
-        const hash = createHash("sha256").update(event.gossip.text).digest("hex");
+        const hash = hashOf(event.gossip.text);
         return [printable(event.gossip.text.replace(/[\0~\r\n]+$/, "")), `Message List: ${event.seen} ${hash}`];
       }
       case "testing":
@@ -149,7 +149,13 @@ const failures = {
   "not-tried": "could not be tried (this process is out of sockets)",
 };
 
-function wireText(message: ClassicMessage): string {
+/** The SHA-256 of a gossip text, by which the original programs recognize it. */
+export function hashOf(text: string): string {
+  return createHash("sha256").update(text).digest("hex");
+}
+
+/** A classic message as it is sent, with its control characters made visible. */
+export function wireText(message: ClassicMessage): string {
   return printable(Buffer.from(encodeClassic(message)).toString());
 }
 

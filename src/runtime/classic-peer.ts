@@ -17,7 +17,7 @@ import { ListenError } from "../net/errors.js";
 import { systemRandom } from "../net/platform/random.js";
 import { EventJournal } from "../observe/journal.js";
 import type { JournalOptions } from "../observe/journal-options.js";
-import { PeerLines, peerWarning } from "../observe/log-lines.js";
+import { hashOf, PeerLines, peerWarning } from "../observe/log-lines.js";
 import { ClassicReader, encodeClassic } from "../wire/classic.js";
 
 /** Options of a classic peer. Its log is `peerlog_<port>.txt`. */
@@ -52,6 +52,26 @@ const optionNames: OptionNames<ClassicPeerOptions> = {
   randomSeed: true,
 };
 
+/** A neighbor of a classic peer. */
+export interface ClassicNeighbor {
+  readonly address: Address;
+  /** Liveness tests in a row that it has not answered. After the third, it is reported dead. */
+  readonly misses: number;
+  /** Round trip of its last answered test. Undefined before the first. */
+  readonly rttMs: number | undefined;
+}
+
+/** A message in the Message List of a classic peer. */
+export interface MessageListEntry {
+  readonly text: string;
+  /** The SHA-256 of the text, in hex. */
+  readonly hash: string;
+  /** When the peer first saw it, in milliseconds since 1970. */
+  readonly at: number;
+  /** Whom it first came from, as in the event `gossip`. Undefined for the peer's own message. */
+  readonly from: string | undefined;
+}
+
 /** A running classic peer. */
 export class ClassicPeer {
   readonly #driver: Driver<ClassicPeerCore, ClassicPeerEvent>;
@@ -77,7 +97,8 @@ export class ClassicPeer {
     const advertiseIp = await resolved(options.advertiseIp);
     const localIp = advertiseIp !== undefined && isLocalIp(advertiseIp) ? advertiseIp : undefined;
     const make = (effects: Effects<ClassicMessage, ClassicPeerEvent>, port: number) => {
-      const self = advertiseIp === undefined ? { port } : { port, advertiseIp };
+      const tap = options.wires?.tap;
+      const self = { port, advertiseIp, senderOf: tap && ((source: Address) => tap.senderOf(source, port)) };
       return new ClassicPeerCore(self, config, systemRandom(options.randomSeed), effects);
     };
     const driver = await Driver.start<ClassicPeerCore, ClassicPeerEvent>({ ...options, localIp }, journal, make);
@@ -102,6 +123,21 @@ export class ClassicPeer {
   /** Neighbors that answered their last test. */
   neighbors(): Address[] {
     return this.#driver.core.neighbors();
+  }
+
+  /** All neighbors, including those that have missed tests. */
+  neighborStates(): ClassicNeighbor[] {
+    return this.#driver.core
+      .allNeighbors()
+      .map(({ address, silences, rttMs }) => ({ address, misses: silences, rttMs }));
+  }
+
+  /** The size of the Message List, and its latest `count` entries, newest first. */
+  messageList(count: number): { readonly size: number; readonly entries: MessageListEntry[] } {
+    const { messageList } = this.#driver.core;
+    const latest = [...messageList.all()].reverse().slice(0, count);
+    const entries = latest.map(({ gossip: { text }, at, from }) => ({ text, hash: hashOf(text), at, from }));
+    return { size: messageList.size, entries };
   }
 
   get connections(): number {

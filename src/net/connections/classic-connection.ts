@@ -14,6 +14,8 @@ const maxUnreadBytes = 262_144;
 
 /** Receives the events of a classic connection. */
 export interface ClassicOwner extends ConnectionOwner {
+  /** Like {@link ConnectionOwner.onMessages}, for classic texts. */
+  onTexts(from: ClassicConnection, messages: readonly ClassicMessage[]): void;
   /**
    * The input so far may be a complete message. Call {@link ClassicConnection.onSilence} if nothing follows shortly.
    */
@@ -110,7 +112,7 @@ export class ClassicConnection extends Connection {
   #read(reading: ClassicReading): void {
     if (reading.messages.length > 0) {
       this.#hasSpoken = true;
-      this.#owner.onMessages(this, reading.messages);
+      this.#owner.onTexts(this, reading.messages);
     }
     if (reading.refusal === undefined || !this.isOpen) return;
     this.#owner.onRefusal({ remote: this.remote, refusal: reading.refusal });

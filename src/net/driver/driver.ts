@@ -93,6 +93,7 @@ export class Driver<C extends Core<AnyMessage>, Event> {
     this.#links = new LinkEvents(options, {
       ...shared,
       onRefusal: (refusal) => owner.onRefusal(refusal),
+      onTexts: (connection, messages) => this.faults.tapTexts(connection, messages),
       onClosed: (connection) => this.#onConnectionClosed(connection),
     });
     this.call = this.#loop.call.bind(this.#loop);
@@ -330,6 +331,7 @@ export class Driver<C extends Core<AnyMessage>, Event> {
   }
 
   #onConnectionClosed(connection: Connection): void {
+    this.faults.closed(connection);
     this.#dialer.dialQueued(connection);
     if (this.#table.byLink.size === 0) this.#onEmpty?.();
   }

@@ -1,6 +1,7 @@
 /** Translates the events of connections into inputs to the core. */
 
 import type { Socket } from "node:net";
+import type { ClassicMessage } from "../../core/classic.js";
 import type { Core, Dialect, DownReason, LinkId } from "../../core/effects.js";
 import type { Address } from "../../core/model/address.js";
 import type { AckTiming } from "../../core/timing/ack-delay.js";
@@ -27,6 +28,8 @@ export interface LinkEventSources {
   readonly table: ConnectionTable;
   readonly deadlines: ConnectionDeadlines;
   onRefusal(refusal: Refusal): void;
+  /** Classic texts have arrived, and the core gets them next. */
+  onTexts(connection: ClassicConnection, messages: readonly ClassicMessage[]): void;
   /** A socket has closed, and its connection has been removed from the table. */
   onClosed(connection: Connection): void;
 }
@@ -108,6 +111,11 @@ export class LinkEvents implements ClassicOwner, NativeOwner {
     // batch, is written at once.
     if (this.writes.hasNew && last?.type === "straight") this.#loop.flushSoon();
     else this.#loop.flush();
+  }
+
+  onTexts(from: ClassicConnection, messages: readonly ClassicMessage[]): void {
+    if (!this.#loop.isStopped) this.#sources.onTexts(from, messages);
+    this.onMessages(from, messages);
   }
 
   onFragmentsAcked(connection: NativeConnection, acks: readonly (AckTiming | undefined)[]): void {

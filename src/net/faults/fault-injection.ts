@@ -1,5 +1,6 @@
 /** Simulates faults on real sockets, for `hearsay up` and for tests: a frozen process, and cut paths (see wires.ts). */
 import type { Socket } from "node:net";
+import type { ClassicMessage } from "../../core/classic.js";
 import { splitAddress } from "../../core/model/address.js";
 import type { Connection } from "../connections/connection.js";
 import type { Wires } from "./wires.js";
@@ -72,10 +73,25 @@ export class FaultInjection {
   dialed(socket: Socket): void {
     const wires = this.#wires;
     if (wires === undefined) return;
-    const { localPort } = socket;
+    const { localPort, remotePort } = socket;
     if (localPort === undefined) return;
+    if (remotePort !== undefined) wires.tap?.dialed(this.#target.port, localPort, remotePort);
     socket.once("close", () => wires.hungUp(localPort));
     wires.dialed(localPort, this.#target.port);
+  }
+
+  /** Shows classic texts to the wiretap, before the core gets them. */
+  tapTexts({ isInbound, remote }: Connection, messages: readonly ClassicMessage[]): void {
+    const tap = this.#wires?.tap;
+    if (tap === undefined) return;
+    const toPort = this.#target.port;
+    const from = isInbound ? tap.senderOf(remote, toPort) : remote;
+    for (const message of messages) tap.onText({ from, toPort, message });
+  }
+
+  /** A socket has closed. */
+  closed({ isInbound, remote }: Connection): void {
+    if (isInbound) this.#wires?.tap?.closed(remote, this.#target.port);
   }
 
   /** The driver has closed. */

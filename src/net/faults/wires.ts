@@ -6,9 +6,12 @@
  *
  * A program is identified by the port that it listens on. Dialers report which port a connection comes from.
  */
+import type { Wiretap } from "./wiretap.js";
 
 /** Paths that can be cut. Drivers with the same object are on the same network. */
 export class Wires {
+  /** Observes the classic texts on these paths. */
+  tap: Wiretap | undefined;
   readonly #listeners = new Map<number, () => void>();
   /** Listening port of the dialer, by the port that its connection comes from. */
   readonly #dialers = new Map<number, number>();

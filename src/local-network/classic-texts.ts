@@ -1,0 +1,46 @@
+/** Turns the classic texts between the programs of a local network into events. */
+import type { ClassicMessage, Gossip } from "../core/classic.js";
+import { lruSet } from "../core/collections/lru.js";
+import { wireText } from "../observe/log-lines.js";
+import type { TextEvent } from "./events.js";
+import { keyOf } from "./faults.js";
+import { Floods } from "./floods.js";
+import { classicMessageId } from "./local-peer.js";
+
+/** Limit for remembered registrations and links. The next renewal of a forgotten one counts as new. */
+const pairsMax = 50_000;
+
+/** Tells new texts from duplicates, and from the renewals that programs send all the time. */
+export class ClassicTexts {
+  readonly floods = new Floods();
+  /** The pairs of programs with a registration or a link. */
+  readonly #pairs = new Map<string, true>();
+
+  /** The event for a text that has reached `to`. */
+  received(from: string, to: string, message: ClassicMessage): TextEvent {
+    const event = { type: "text", from, to, kind: message.type, text: wireText(message) } as const;
+    if (message.type === "gossip") return { ...event, ...this.#gossip(from, to, message) };
+    return { ...event, outcome: this.#isRoutine(keyOf(from, to), message) ? "routine" : "new" };
+  }
+
+  /** A link has ended, so the next connect request between these peers is new. */
+  unlinked(peer: string, neighbor: string): void {
+    this.#pairs.delete(keyOf(peer, neighbor));
+  }
+
+  #gossip(from: string, to: string, gossip: Gossip): Pick<TextEvent, "outcome" | "round"> {
+    const id = classicMessageId(gossip);
+    const round = this.floods.roundFrom(id, from);
+    const outcome = this.floods.has(id, to) ? "duplicate" : "new";
+    this.floods.arrived(id, to, { from, round });
+    return { outcome, round };
+  }
+
+  #isRoutine(pair: string, { type }: ClassicMessage): boolean {
+    if (type === "liveness-request" || type === "liveness-reply") return true;
+    if (type === "death-report") return false;
+    const isRenewal = this.#pairs.has(pair);
+    if (type === "peer-list" || type === "connect-accepted") lruSet(this.#pairs, pair, true, pairsMax);
+    return isRenewal;
+  }
+}

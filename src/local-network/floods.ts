@@ -1,0 +1,38 @@
+/**
+ * Follows each message through the classic peers of a local network. A classic text has no hop count, so the hops are
+ * counted here, from the sender of each copy.
+ */
+import { lruSet } from "../core/collections/lru.js";
+
+/** How a message first reached a peer. */
+export interface FirstArrival {
+  /** Null at the origin, and if the sender is unknown. */
+  readonly from: string | null;
+  /** Hops from the origin. */
+  readonly round: number;
+}
+
+/** A flood takes seconds, and only recent ones are shown. */
+const messagesMax = 1_000;
+
+/** The first arrivals of recent messages, by message id and peer name. */
+export class Floods {
+  readonly #arrivals = new Map<string, Map<string, FirstArrival>>();
+
+  has(id: string, peer: string): boolean {
+    return this.#arrivals.get(id)?.has(peer) === true;
+  }
+
+  /** The hop count of a copy that `sender` sends. A sender outside this process counts as the origin. */
+  roundFrom(id: string, sender: string): number {
+    return (this.#arrivals.get(id)?.get(sender)?.round ?? 0) + 1;
+  }
+
+  /** Records an arrival, unless the peer has the message already. Returns its first arrival. */
+  arrived(id: string, peer: string, arrival: FirstArrival): FirstArrival {
+    if (!this.#arrivals.has(id)) lruSet(this.#arrivals, id, new Map(), messagesMax);
+    const arrivals = this.#arrivals.get(id)!;
+    if (!arrivals.has(peer)) arrivals.set(peer, arrival);
+    return arrivals.get(peer)!;
+  }
+}
