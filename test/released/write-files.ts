@@ -7,6 +7,7 @@ import { secret, values, writtenAt } from "./contents.js";
 import { writeDataDirectory } from "./write-data-directory.js";
 import { writeExtendedQueues } from "./write-extended-queues.js";
 import { writeQueue } from "./write-queue.js";
+import { writeService } from "./write-service.js";
 import { writeVoters } from "./write-voters.js";
 
 const [checkout, folder] = process.argv.slice(2) as [string, string];
@@ -41,6 +42,8 @@ if (existsSync(queues)) await writeQueue(hearsay, await import(queues), join(fol
 if (existsSync(resolve(checkout, "lib/bullmq"))) await writeExtendedQueues(checkout, folder);
 if (existsSync(resolve(checkout, "lib/bullmq/register"))) await writeDataDirectory(checkout, join(folder, "data"));
 if (existsSync(queues) && "recoverQueue" in (await import(queues))) await writeVoters(checkout, join(folder, "voters"));
+if (existsSync(queues) && "deleteQueue" in (await import(queues)))
+  await writeService(checkout, join(folder, "service"));
 
 const scenario = sim.scenario({
   peers: 4,

@@ -22,6 +22,7 @@ export const releases = {
   "0.6": { version: "0.6", commit: "2ecdaf70f680fd29a35762b4da1c7034a1776543" },
   "0.7": { version: "0.7", commit: "7af616d3dd0216977c73c9247d0bf35dd1cce340" },
   "0.8": { version: "0.8", commit: "ac63d35ccfd1d8f7ec643fb81ef79b32507a7e75" },
+  "0.9": { version: "0.9", commit: "60b53a049944bac8df2f13f1000a738c8075dfac" },
 } as const satisfies Record<string, Release>;
 
 /** The releases whose peers are refused. */
@@ -39,7 +40,7 @@ export function releasesSince(version: keyof typeof releases): Release[] {
 }
 
 /** The newest of the {@link releases}. */
-export const lastRelease: Release = releases["0.8"];
+export const lastRelease: Release = releases["0.9"];
 
 const cwd = fileURLToPath(new URL("../..", import.meta.url));
 

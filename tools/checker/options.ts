@@ -13,7 +13,7 @@ import { plantedBugs } from "./planted-bugs.js";
 import { simulatedWorkloadOption, type Workload, workloads } from "./workloads.js";
 
 /** The releases that have data directories. */
-const machineReleases = ["0.7", "0.8"];
+const machineReleases = releasesSince("0.7").map(({ version }) => version);
 
 /** The flags, by their names. */
 export interface Options {
@@ -77,7 +77,7 @@ function checkWorkload({ workload, plan, trace, shrink, upgradeFrom, release, pl
   if (workload !== "stories") {
     if (verbose) refuse("--verbose needs the workload stories");
     if (release !== undefined && !machineReleases.includes(release))
-      refuse(`--release must be ${machineReleases.join(" or ")}, except for the workload stories`);
+      refuse(`--release must be one of ${machineReleases.join(", ")}, except for the workload stories`);
     return;
   }
   if (plan ?? trace ?? shrink ?? upgradeFrom)

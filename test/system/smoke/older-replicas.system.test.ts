@@ -42,7 +42,24 @@ for (const release of releasesSince("0.7")) {
     const kept = { keepResultMs: 600_000 };
     const answer = (job) => (job.text() === "good" ? "sent" : Promise.reject(new AnswerError("no", "refused", [1])));
 
-    test("waitFor rejects with the reason while it leads, and the jobs still run", async () => {
+    const hasWaitFor = releasesSince("0.9").includes(release);
+
+    test.runIf(hasWaitFor).each(["leads", "calls"])(
+      "waitFor has results and errors if the older one %s",
+      async (role) => {
+        const { open, openOld } = await start(library);
+        const [openLeader, openCaller] = role === "leads" ? [openOld, open] : [open, openOld];
+        const leader = await openLeader({ store: true, copies: 1 });
+        const queue = await openCaller({});
+        // The handler throws the AnswerError of today's release, so that release runs the jobs.
+        (role === "leads" ? queue : leader).work(answer);
+        const [good, bad] = await Promise.all([queue.add("good", kept), queue.add("bad", { ...kept, attempts: 1 })]);
+        expect(await queue.waitFor(good)).toBe("sent");
+        await expect(queue.waitFor(bad)).rejects.toMatchObject({ detail: { code: "no", data: [1] } });
+      },
+    );
+
+    test.skipIf(hasWaitFor)("waitFor rejects with the reason while it leads, and the jobs still run", async () => {
       const { open, openOld } = await start(library);
       await openOld({ store: true, copies: 1 });
       const queue = await open({});

@@ -18,7 +18,7 @@ describe.each(Object.keys(releases))("files of release %s", (version) => {
 
   beforeEach(() => {
     folder = tempFolder();
-    for (const name of readdirSync(stored).filter((one) => one !== "data" && one !== "voters"))
+    for (const { name } of readdirSync(stored, { withFileTypes: true }).filter((one) => one.isFile()))
       writeFileSync(join(folder, name), readFileSync(join(stored, name)), { mode: 0o600 });
   });
 
