@@ -37,7 +37,20 @@ describe("a usage error prints one line on stderr, and has a documented exit cod
   // A case with an input, even an empty one, runs as a process. The others run in this one.
   const cases: readonly (readonly [args: string, code: number, line: RegExp, input?: string])[] = [
     ["pears", 2, /^error: unknown command 'pears' \(Did you mean peers\?\); see hearsay --help\n$/, ""],
-    ["seed 5001", 2, /too many arguments/],
+    ["seed 5001 5002", 2, /too many arguments/],
+    [
+      "seed 5001 --port 5001",
+      2,
+      /^error: give the port either as an argument or with --port, not both; see hearsay seed/,
+    ],
+    [
+      "peer 6001 --port 6002",
+      2,
+      /^error: give the port either as an argument or with --port, not both; see hearsay peer/,
+    ],
+    ["seed 65536", 2, /^error: "65536" is not a port: expected a number from 0/, "5001\n"],
+    ["seed 127.0.0.1:5001", 2, /^error: "127\.0\.0\.1:5001" is not a port: give only the number, 5001\n/, ""],
+    ["peer 127.0.0.1:5001", 2, /is not a port: give only the number .* a seed belongs in config\.txt or --seed\n/],
     ["up --ever 5s", 2, /unknown option '--ever' \(Did you mean --every\?\); see hearsay up --help/],
     ["seed --port 65536", 2, /A port is a number from 0/],
     ["peer --every 5", 2, /such as 250ms, 5s or 2m\. Did you mean 5s\?/],

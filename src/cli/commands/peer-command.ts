@@ -18,6 +18,7 @@ import {
   serviceOption,
   tokenOption,
 } from "../options/flags.js";
+import { portArgument, typedPort } from "../options/port-argument.js";
 import { withRedisFlags } from "../options/redis-flags.js";
 import { countValue, durationValue, portValue, tagValues, topicValues } from "../options/values.js";
 import type { PeerCommandOptions } from "./peer/peer-options.js";
@@ -33,6 +34,7 @@ export function peerCommand(): Command {
           "over these links from peer to peer.",
       ),
   )
+    .argument("[port]", `the same as --port${classic}answers the prompt for the port, so the peer writes its log`)
     .option(
       "--port <number>",
       `port to listen on; 0 picks a free port (default: 0${classic}prompts on standard input)`,
@@ -80,10 +82,14 @@ export function peerCommand(): Command {
   return withRedisFlags(command).addHelpText("after", peerExamples).action(action(runPeer));
 }
 
-async function runPeer(options: PeerCommandOptions): Promise<number> {
+async function runPeer(word: string | undefined, options: PeerCommandOptions): Promise<number> {
   checkDialect(options);
-  if (options.dialect === "native") return (await import("./peer/run-native-peer.js")).runNativePeer(options);
-  return (await import("./peer/run-classic-peer.js")).runClassicPeer(options);
+  const argument = portArgument("peer", word, options);
+  if (options.dialect === "classic")
+    return (await import("./peer/run-classic-peer.js")).runClassicPeer(argument, options);
+  // A native peer never prompts, so its argument stands for --port.
+  const place = argument === undefined ? {} : { port: typedPort("peer", argument) };
+  return (await import("./peer/run-native-peer.js")).runNativePeer({ ...options, ...place });
 }
 
 const onlyClassic = ["liveness"] as const;
@@ -122,4 +128,4 @@ Examples:
   hearsay peer --port 6001 --subscribe news     reads the seeds from config.txt, if it exists
   hearsay peer --peer 127.0.0.1:6001 --json     joins without a seed
   hearsay peer --redis 6379                     serves the Redis clients of this machine
-  hearsay peer --dialect classic --port 6002    uses the protocol of the original programs`;
+  hearsay peer --dialect classic 6002           uses the protocol of the original programs`;

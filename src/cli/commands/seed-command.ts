@@ -21,6 +21,7 @@ export function seedCommand(): Command {
       "Runs a seed until you stop it. A seed keeps a list of the peers, and tells new peers the addresses of others. It removes dead " +
         "peers from its list. Native and classic peers can use the same seed: see --dialect in hearsay peer --help.",
     )
+    .argument("[port]", "answers the prompt for the port: without a secret, anyone can connect; logs to ./seedlog.txt")
     .option("--port <number>", "port to listen on; 0 picks a free port (default: prompts on standard input)", portValue)
     .addOption(interfaceOption())
     .addOption(networkOption())
@@ -41,4 +42,4 @@ const seedExamples = `
 Examples:
   hearsay seed --port 5001                      only this machine can reach it
   hearsay seed --port 5001 --secret-file secret.txt
-  echo 5001 | hearsay seed`;
+  hearsay seed 5001                             like the original program, after typing 5001`;

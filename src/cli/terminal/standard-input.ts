@@ -7,7 +7,6 @@
 import { peerDefaults } from "../../core/config.js";
 import { exitFailed } from "../exit-codes.js";
 import { Failure, usageFailure } from "../failure.js";
-import { readPort } from "../options/values.js";
 import { type InputLine, LineSplitter, tooLong } from "./line-splitter.js";
 import type { Output } from "./output.js";
 
@@ -79,17 +78,8 @@ export async function* chatLines(input: StandardInput, output: Output): AsyncGen
   }
 }
 
-/**
- * The folder for the log, or undefined for no log. A program that asks for its port logs to the current folder, like
- * the original programs. Others need `--log-dir`, because the current folder may be read-only in a container.
- */
-export function logFolder({ port, logDir }: { port?: number | undefined; logDir?: string }): string | undefined {
-  const isPortAsked = port === undefined;
-  return logDir ?? (isPortAsked ? "." : undefined);
-}
-
-/** Asks for the port with the text of the original programs. Throws a {@link Failure} without a valid answer. */
-export async function askPort(input: StandardInput, what: "seed" | "peer", output: Output): Promise<number> {
+/** Asks for the port like the original programs, and returns the answer. Throws a {@link Failure} if there is none. */
+export async function askPort(input: StandardInput, what: "seed" | "peer", output: Output): Promise<string> {
   output.prompt(`Enter port number for ${what}: `);
   const line = await input.next();
   // A terminal echoes the typed line end, but a pipe does not, so end the prompt's line here.
@@ -97,9 +87,5 @@ export async function askPort(input: StandardInput, what: "seed" | "peer", outpu
   if (line === undefined) {
     throw usageFailure("there is no port number on standard input: give one there, or with --port");
   }
-  const answer = line === tooLong ? "…" : line.trim();
-  const port = readPort(answer);
-  if (port !== undefined) return port;
-  const shown = JSON.stringify(answer.length > 40 ? `${answer.slice(0, 40)}…` : answer);
-  throw usageFailure(`${shown} is not a port: expected a number from 0 (any free port) to 65535`);
+  return line === tooLong ? "…" : line;
 }

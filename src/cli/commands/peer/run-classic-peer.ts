@@ -12,14 +12,19 @@ import { usageFailure } from "../../failure.js";
 import { warnOfOpenPort } from "../../options/security.js";
 import { printedLog } from "../../terminal/log-print.js";
 import type { Output } from "../../terminal/output.js";
+import { logFolder, startOnTypedPort } from "../../terminal/port-prompt.js";
 import { takeTerminal } from "../../terminal/shutdown-signal.js";
-import { askPort, chatLines, logFolder, StandardInput } from "../../terminal/standard-input.js";
+import { chatLines, StandardInput } from "../../terminal/standard-input.js";
 import type { PeerCommandOptions } from "./peer-options.js";
 
 const { messages: messagesDefault, messageIntervalMs, probeIntervalMs } = classicPeerDefaults;
 
-/** Runs a peer until it is stopped. Resolves with the exit code. */
-export async function runClassicPeer(options: PeerCommandOptions): Promise<number> {
+/**
+ * Runs a peer until it is stopped. Resolves with the exit code.
+ *
+ * @param argument - the answer to the prompt for the port, if the command line has it
+ */
+export async function runClassicPeer(argument: string | undefined, options: PeerCommandOptions): Promise<number> {
   const { output, shutdown } = takeTerminal(options, "server");
   const seeds = await seedsOf(options);
   const { advertise = environment.advertise } = options;
@@ -30,30 +35,34 @@ export async function runClassicPeer(options: PeerCommandOptions): Promise<numbe
   }
   const input = new StandardInput();
   const place = listenPlace(options);
-  const port = place.port ?? (await Promise.race([askPort(input, "peer", output), shutdown.requested]));
-  if (port === undefined) {
+  const setPort = argument === undefined ? place.port : undefined;
+  const isPortTyped = setPort === undefined;
+  const log = printedLog(output, peerFields, "stdout");
+  const joining = deferred();
+  const start = (port: number) =>
+    ClassicPeer.start({
+      port,
+      host: place.host,
+      advertiseIp: advertise,
+      seeds,
+      logDir: logFolder(options, isPortTyped),
+      config: {
+        probeIntervalMs: options.liveness ?? probeIntervalMs,
+        messages: options.messages ?? messagesDefault,
+        messageIntervalMs: options.every ?? messageIntervalMs,
+      },
+      ...log,
+      onEvent(event, level) {
+        log.onEvent(event, level);
+        if (event.type === "joined") joining.resolve();
+      },
+    });
+  const prompt = { owner: "peer", argument, options, input, output, shutdown } as const;
+  const peer = await (isPortTyped ? startOnTypedPort(prompt, start) : start(setPort));
+  if (peer === undefined) {
     input.close();
     return exitFine;
   }
-  const log = printedLog(output, peerFields, "stdout");
-  const joining = deferred();
-  const peer = await ClassicPeer.start({
-    port,
-    host: place.host,
-    advertiseIp: advertise,
-    seeds,
-    logDir: logFolder({ ...options, port: place.port }),
-    config: {
-      probeIntervalMs: options.liveness ?? probeIntervalMs,
-      messages: options.messages ?? messagesDefault,
-      messageIntervalMs: options.every ?? messageIntervalMs,
-    },
-    ...log,
-    onEvent(event, level) {
-      log.onEvent(event, level);
-      if (event.type === "joined") joining.resolve();
-    },
-  });
   output.log(`Peer is listening on port ${peer.port}`);
   output.event("listening", { port: peer.port });
   if (options.insecure !== true) {

@@ -10,15 +10,17 @@ import { readSeedsFile } from "../../../storage/seeds-file.js";
 import { exitFine } from "../../exit-codes.js";
 import { impliedConfig } from "../../options/contacts.js";
 import { endpointSettings, type HttpOptions, openEndpoint, printEndpoint } from "../../options/http-options.js";
+import { portArgument } from "../../options/port-argument.js";
 import { printSecurity, type SecretOptions, secretOf, warnOfOpenPort } from "../../options/security.js";
 import { printedLog } from "../../terminal/log-print.js";
-import type { Output, OutputOptions } from "../../terminal/output.js";
-import { type ShutdownSignal, takeTerminal } from "../../terminal/shutdown-signal.js";
-import { askPort, logFolder, StandardInput } from "../../terminal/standard-input.js";
+import type { OutputOptions } from "../../terminal/output.js";
+import { logFolder, startOnTypedPort } from "../../terminal/port-prompt.js";
+import { takeTerminal } from "../../terminal/shutdown-signal.js";
+import { StandardInput } from "../../terminal/standard-input.js";
 
 /** The options of `hearsay seed`. */
 export interface SeedCommandOptions extends OutputOptions, HttpOptions, SecretOptions {
-  /** Default: asked on standard input. */
+  /** Default: typed, as an argument or on standard input. */
   readonly port?: number;
   /** Default: all interfaces, or loopback if the port is given without a secret and without `insecure`. */
   readonly host?: string;
@@ -31,31 +33,37 @@ export interface SeedCommandOptions extends OutputOptions, HttpOptions, SecretOp
 }
 
 /** Runs a seed until it is stopped. Resolves with the exit code. */
-export async function runSeed(options: SeedCommandOptions): Promise<number> {
+export async function runSeed(word: string | undefined, options: SeedCommandOptions): Promise<number> {
+  const argument = portArgument("seed", word, options);
   const { output, shutdown } = takeTerminal(options, "server");
   const httpPlace = await endpointSettings(options);
   const list = await seedListOf(options);
   const place = listenPlace(options);
-  const port = place.port ?? (await askedPort(output, shutdown));
-  if (port === undefined) return exitFine;
-  // Without a port or a secret, the seed starts like the original program: it asks for the port, and accepts anyone.
-  const isOriginals = place.port === undefined && isConfined(secretOf(options));
+  const setPort = argument === undefined ? place.port : undefined;
+  const isPortTyped = setPort === undefined;
+  // With a typed port and without a secret, the seed starts like the original program, and accepts anyone.
+  const isOriginals = isPortTyped && isConfined(secretOf(options));
   const log = printedLog(output, seedFields, "stdout");
   let forwardEvent: (event: SeedEvent) => void = () => {};
-  const seed = await Seed.start({
-    port,
-    host: place.host,
-    ...given({ network: options.network }),
-    logDir: logFolder({ ...options, port: place.port }),
-    logName: place.port === undefined ? sharedLogName : undefined,
-    ...secretOf(options),
-    ...(isOriginals ? { insecure: true } : {}),
-    ...log,
-    onEvent(event, level) {
-      log.onEvent(event, level);
-      forwardEvent(event);
-    },
-  });
+  const start = (port: number) =>
+    Seed.start({
+      port,
+      host: place.host,
+      ...given({ network: options.network }),
+      logDir: logFolder(options, isPortTyped),
+      logName: isPortTyped ? sharedLogName : undefined,
+      ...secretOf(options),
+      ...(isOriginals ? { insecure: true } : {}),
+      ...log,
+      onEvent(event, level) {
+        log.onEvent(event, level);
+        forwardEvent(event);
+      },
+    });
+  const input = new StandardInput();
+  const prompt = { owner: "seed", argument, options, input, output, shutdown } as const;
+  const seed = await (isPortTyped ? startOnTypedPort(prompt, start).finally(() => input.close()) : start(setPort));
+  if (seed === undefined) return exitFine;
   output.log(`Seed is listening on port ${seed.port}`);
   output.event("listening", { port: seed.port });
   if (isOriginals) warnOfOpenPort(output, seed.port, place.host);
@@ -91,13 +99,6 @@ async function seedListOf({ config }: SeedCommandOptions): Promise<{ path: strin
   } catch {
     return undefined;
   }
-}
-
-async function askedPort(output: Output, shutdown: ShutdownSignal): Promise<number | undefined> {
-  const input = new StandardInput();
-  const port = await Promise.race([askPort(input, "seed", output), shutdown.requested]);
-  input.close();
-  return port ?? undefined;
 }
 
 function names(seeds: readonly Address[], port: number): boolean {

@@ -1,0 +1,35 @@
+/**
+ * Flags that npm keeps from `npm run seed` and `npm run peer`.
+ *
+ * npm takes every flag before `--` for a setting of its own, and passes it on only as a variable: `--port=5001` becomes
+ * `npm_config_port=5001`. Of `--port 5001`, that variable is `true`, and `5001` stays an argument.
+ */
+import type { Command } from "commander";
+import { isVisibleVariable } from "../../net/platform/read-variable.js";
+
+function npmVariable(name: string): string | undefined {
+  return isVisibleVariable(`npm_${name}`) ? process.env[`npm_${name}`] : undefined;
+}
+
+/** The value of a flag that npm has kept. The flags of another package's script are that package's, so they don't count. */
+function keptValue(command: string, flag: string): string | undefined {
+  if (npmVariable("package_name") !== "hearsay" || npmVariable("lifecycle_event") !== command) return undefined;
+  return npmVariable(`config_${flag.slice("--".length).replaceAll("-", "_")}`);
+}
+
+/** The port of `npm run seed --port=5001`. */
+export function portKeptByNpm(command: "seed" | "peer"): string | undefined {
+  const value = keptValue(command, "--port");
+  return value === "true" ? undefined : value;
+}
+
+/** A warning that names the flags of `seed` or `peer` that npm has kept, other than `--port`. Undefined if there is none. */
+export function keptFlagsWarning(command: Command): string | undefined {
+  const name = command.name();
+  if (name !== "seed" && name !== "peer") return undefined;
+  const kept = command.options.flatMap(({ long }) =>
+    long !== undefined && long !== "--port" && keptValue(name, long) !== undefined ? [long] : [],
+  );
+  if (kept.length === 0) return undefined;
+  return `npm has not passed on ${kept.join(", ")}: put -- before the options, as in npm run ${name} -- ${kept[0]} …`;
+}
