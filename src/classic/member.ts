@@ -6,10 +6,11 @@
  */
 
 import type { ClassicMessage, ClassicPeerConfig, Gossip } from "../core/classic.js";
-import type { Core, DownReason, Effects, LinkId } from "../core/effects.js";
+import type { Core, Dialect, DownReason, Effects, LinkId } from "../core/effects.js";
 import { type Address, isWildcard, joinAddress, splitAddress, withIp } from "../core/model/address.js";
 import type { Random } from "../core/random.js";
 import { Exchanges } from "./exchange.js";
+import { isLoopbackAddress, isOtherMachine } from "./loopback.js";
 import { MessageList } from "./message-list.js";
 import { type Acquaintances, deathReport, Neighbors, type NeighborsEvent } from "./neighbors.js";
 import { Registrations, type RegistrationsEvent } from "./registrations.js";
@@ -62,8 +63,8 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
   /** All addresses that this peer is known by. It uses the first one. */
   readonly #own = new Set<Address>();
   readonly #exchanges: Exchanges;
-  /** Connections that others have opened, with their addresses. */
-  readonly #inbound = new Map<LinkId, Address>();
+  /** Connections that others have opened. */
+  readonly #inbound = new Map<LinkId, { readonly remote: Address; readonly isOtherMachine: boolean }>();
   /**
    * Pending connect requests. Each is answered after 1 ms: by then a Hearsay program has half-closed the connection,
    * and an original has not.
@@ -147,10 +148,10 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
     return this.#inbound.has(link) || this.#exchanges.has(link);
   }
 
-  linkUp(now: number, link: LinkId, remote: Address): void {
+  linkUp(now: number, link: LinkId, remote: Address, _dialect?: Dialect, localIp?: string): void {
     if (this.#exchanges.has(link)) this.#exchanges.linkUp(now, link);
     else if (this.hasLeft) this.#effects.close(link);
-    else this.#inbound.set(link, remote);
+    else this.#inbound.set(link, { remote, isOtherMachine: isOtherMachine(remote, localIp) });
   }
 
   linkEnded(now: number, link: LinkId): void {
@@ -164,14 +165,16 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
   }
 
   receive(now: number, link: LinkId, message: ClassicMessage): void {
-    const remote = this.#inbound.get(link);
-    if (remote === undefined) {
+    const inbound = this.#inbound.get(link);
+    if (inbound === undefined) {
       this.#exchanges.receive(now, link, message);
       return;
     }
+    const { remote } = inbound;
     switch (message.type) {
       case "connect-request": {
-        const from = isWildcard(message.from) ? withIp(message.from, splitAddress(remote).ip)! : message.from;
+        const isUnusable = isWildcard(message.from) || (inbound.isOtherMachine && isLoopbackAddress(message.from));
+        const from = isUnusable ? withIp(message.from, splitAddress(remote).ip)! : message.from;
         this.#requests.set(link, { from, answerAt: now + 1 });
         break;
       }

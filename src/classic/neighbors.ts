@@ -19,10 +19,11 @@ import {
   type LivenessRequest,
 } from "../core/classic.js";
 import { lruSet } from "../core/collections/lru.js";
-import type { Address } from "../core/model/address.js";
+import { type Address, isSameHost } from "../core/model/address.js";
 import { nearly, type Random, sample } from "../core/random.js";
 import { backoffMs } from "../core/timing/backoff.js";
 import type { Exchanges, Outcome } from "./exchange.js";
+import { isLoopbackAddress } from "./loopback.js";
 
 /** Unanswered tests in a row after which a neighbor is dead: the original's 3. */
 const silencesMax = 3;
@@ -55,6 +56,8 @@ export interface Neighbor {
    * whether the link exists. The original program would count each such request as another neighbor.
    */
   isHearsay: boolean;
+  /** Whether the neighbor has ever answered a request of this peer. */
+  hasAnswered: boolean;
   /**
    * True if the neighbor has answered, and then refused a connection: it has restarted, and does not know this link.
    */
@@ -103,8 +106,11 @@ export type NeighborsEvent =
   | { readonly type: "testing"; readonly peer: Address; readonly request: LivenessRequest }
   /** A neighbor answered its liveness test. */
   | { readonly type: "alive"; readonly peer: Address; readonly roundTripMs: number; readonly reply?: LivenessReply }
-  /** A neighbor did not answer, `silences` times in a row. */
-  | { readonly type: "silent"; readonly peer: Address; readonly silences: number }
+  /**
+   * A neighbor did not answer, `silences` times in a row. `isOneWay`: it has asked for the link from another machine,
+   * and has never answered.
+   */
+  | { readonly type: "silent"; readonly peer: Address; readonly silences: number; readonly isOneWay?: true }
   /** A neighbor is dead. The report goes to every seed. */
   | { readonly type: "dead"; readonly peer: Address; readonly report: DeathReport };
 
@@ -234,16 +240,22 @@ export class Neighbors {
   /**
    * The peers of which one must become a neighbor to satisfy the ladder rule. Empty if the rule is satisfied. The peer
    * with the lowest address must ask for a link too, because it may be new, and unknown to the second lowest.
+   *
+   * Other machines know a peer with a loopback address by another IP, so the two sides would disagree about who is
+   * lower. Such peers therefore form a ladder of their own, whose lowest also links to the lowest of all other peers.
    */
   #missingRungs(): Address[] {
     const { own } = this.#known;
-    const isLower = (address: Address) => own !== undefined && address < own;
+    const isOnLoopback = own !== undefined && isLoopbackAddress(own);
+    const isComparable = (address: Address) => !isOnLoopback || isLoopbackAddress(address);
+    const isLower = (address: Address) => own !== undefined && address < own && isComparable(address);
     if (this.all.some(({ address, silences }) => silences === 0 && isLower(address))) return [];
     const rungs = this.#known.rungs();
     const lower = rungs.filter(isLower);
     if (lower.length > 0) return lower;
-    const [next] = rungs.sort();
-    return next === undefined || this.#isReachable(next) ? [] : [next];
+    rungs.sort();
+    const lowest = [rungs.find(isComparable), rungs.find((address) => !isComparable(address))];
+    return lowest.filter((address) => address !== undefined).filter((address) => !this.#isReachable(address));
   }
 
   /**
@@ -284,7 +296,10 @@ export class Neighbors {
     this.#fruitless = 0;
     const neighbor = this.#all.get(by);
     if (neighbor === undefined) this.#add(now, by, true, false);
-    else neighbor.disownedAt = Number.POSITIVE_INFINITY;
+    else {
+      neighbor.hasAnswered = true;
+      neighbor.disownedAt = Number.POSITIVE_INFINITY;
+    }
   }
 
   #refusedBy(now: number, by: Address, askedAt: number): void {
@@ -304,7 +319,15 @@ export class Neighbors {
     const testAt = asked ? now : now + this.#config.probeIntervalMs;
     const acceptedAt = asked ? Number.NEGATIVE_INFINITY : now;
     const untested = { hasRefused: false, disownedAt: Number.POSITIVE_INFINITY, silences: 0, rttMs: undefined };
-    this.#all.set(peer, { address: peer, linkedAt: now, isHearsay, acceptedAt, testAt, ...untested });
+    this.#all.set(peer, {
+      address: peer,
+      linkedAt: now,
+      isHearsay,
+      hasAnswered: asked,
+      acceptedAt,
+      testAt,
+      ...untested,
+    });
     this.#emit(now, { type: "linked", peer, asked });
   }
 
@@ -334,6 +357,7 @@ export class Neighbors {
     if (outcome.type === "not-tried" || this.#all.get(peer) !== neighbor) return;
     if (outcome.type === "answered") {
       neighbor.silences = 0;
+      neighbor.hasAnswered = true;
       neighbor.rttMs = outcome.roundTripMs;
       const { roundTripMs, answer } = outcome;
       this.#emit(now, {
@@ -353,7 +377,9 @@ export class Neighbors {
     }
     neighbor.hasRefused ||= outcome.type === "refused" && neighbor.rttMs !== undefined;
     neighbor.silences = silences;
-    this.#emit(now, { type: "silent", peer, silences });
+    const { own } = this.#known;
+    const isOneWay = !neighbor.hasAnswered && own !== undefined && !isSameHost(own, peer);
+    this.#emit(now, { type: "silent", peer, silences, ...(isOneWay && { isOneWay }) });
     if (silences < silencesMax) {
       this.seek(now);
       return;

@@ -7,10 +7,11 @@
  */
 
 import type { ClassicPeerConfig } from "../core/classic.js";
-import type { Address } from "../core/model/address.js";
+import { type Address, isIPv4, splitAddress } from "../core/model/address.js";
 import { nearly, type Random, sample } from "../core/random.js";
 import { backoffMs } from "../core/timing/backoff.js";
 import type { Exchanges, Failure, Outcome } from "./exchange.js";
+import { isOtherMachine, listFromOutside } from "./loopback.js";
 
 /** Maximum number of addresses remembered from one seed's list. */
 const listMax = 10_000;
@@ -162,7 +163,7 @@ export class Registrations {
   #answered(now: number, seed: Seed, outcome: Outcome): void {
     const { address } = seed;
     if (outcome.type === "answered") {
-      const peers = outcome.answer?.type === "peer-list" ? outcome.answer.peers : [];
+      const peers = outcome.answer?.type === "peer-list" ? usableList(outcome.answer.peers, address) : [];
       const renewal = seed.isRegistered;
       seed.isRegistered = true;
       seed.wasFirst = !renewal && peers.length <= 1;
@@ -188,6 +189,16 @@ export class Registrations {
   #pause(longestMs: number): number {
     return nearly(this.#random, 0.8 * longestMs);
   }
+}
+
+/**
+ * An original seed hands out loopback addresses even to other machines. The last address shows where this peer is. A
+ * seed that is known by a name may be on this machine, so its list stays as it is.
+ */
+function usableList(peers: readonly Address[], seed: Address): readonly Address[] {
+  const { ip } = splitAddress(seed);
+  const isElsewhere = (isIPv4(ip) || ip.includes(":")) && isOtherMachine(seed, splitAddress(peers.at(-1)!).ip);
+  return isElsewhere ? listFromOutside(peers, ip, Number.POSITIVE_INFINITY) : peers;
 }
 
 function unasked(address: Address): Seed {

@@ -57,7 +57,10 @@ export interface LivenessReply {
 /** Peer → peer: `ts:ip:port:GOSSIPn`. */
 export interface Gossip {
   readonly type: "gossip";
-  /** The whole text as it came, byte for byte. It identifies the gossip, and is what peers relay. */
+  /**
+   * The whole text as it came, byte for byte. It identifies the gossip, and is what peers relay. Only a text without a
+   * port is completed first: `ts:ip:1` becomes `ts:ip:9:GOSSIP1`.
+   */
   readonly text: string;
   /** Seconds since 1970, as text. */
   readonly timestamp: string;
@@ -71,10 +74,15 @@ export interface Gossip {
 export interface DeathReport {
   readonly type: "death-report";
   readonly dead: Address;
+  /** True for `Dead Node:ip:ts:reporter-ip`. Then only the IP of `dead` is known, and its port is 9. */
+  readonly lacksPort?: true;
   /** Seconds since 1970, as text. */
   readonly timestamp: string;
   readonly reporterIp: string;
 }
+
+/** Stands for the port in a message that names only an IP. Port 9 is reserved for "discard", so no peer has it. */
+export const unknownPort = 9;
 
 /** Every message of the classic protocol. */
 export type ClassicMessage =

@@ -117,8 +117,10 @@ export interface Core<Message> {
   /**
    * A link is up: one that this core dialed, or (with an unknown id) an incoming one. The first bytes of an incoming
    * link have shown its dialect.
+   *
+   * @param localIp - for an incoming link, the IP at which the other side has reached this machine, if it is known
    */
-  linkUp(now: number, link: LinkId, remote: Address, dialect: Dialect): void;
+  linkUp(now: number, link: LinkId, remote: Address, dialect: Dialect, localIp?: string): void;
   /** The other side will send nothing more on this link. Messages to it still arrive. */
   linkEnded(now: number, link: LinkId): void;
   /** A link has ended, or could not be made. */

@@ -15,7 +15,9 @@ import { Warnings } from "./warnings.js";
 /** Turns events into text. */
 export interface JournalFormatter<Event> {
   readonly linesOf: (event: Event) => string[];
-  readonly warningOf: (event: Event) => string | undefined;
+  readonly warningsOf: (event: Event) => string[];
+  /** Decides which forms a warning about a refused text names. Default: `peer`. */
+  readonly role?: "seed" | "peer";
 }
 
 /** The journal of one seed or peer. */
@@ -56,13 +58,13 @@ export class EventJournal<Event> implements DriverOwner<Event> {
   event(event: Event): void {
     // Any line may contain text from another peer, so control characters are escaped.
     const lines = this.#formatter.linesOf(event).map(printable);
-    const warning = this.#formatter.warningOf(event);
-    this.#options.onEvent?.(event, warning !== undefined ? "warning" : lines.length > 0 ? "info" : "debug");
+    const warnings = this.#formatter.warningsOf(event);
+    this.#options.onEvent?.(event, warnings.length > 0 ? "warning" : lines.length > 0 ? "info" : "debug");
     for (const line of lines) {
       this.#log?.line(line + this.#signature);
       this.#options.onLine?.(line);
     }
-    if (warning !== undefined) this.#warnings.warn(warning);
+    for (const warning of warnings) this.#warnings.warn(warning);
   }
 
   /** Logs a warning that is not tied to an event. */
@@ -71,7 +73,7 @@ export class EventJournal<Event> implements DriverOwner<Event> {
   }
 
   onRefusal(refused: Refusal): void {
-    this.#warnings.warn(refusalWarning(refused));
+    this.#warnings.warn(refusalWarning(refused, this.#formatter.role ?? "peer"));
   }
 
   /** Reports the number of suppressed warnings, and closes the log. */

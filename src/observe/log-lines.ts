@@ -6,20 +6,26 @@
 import { createHash } from "node:crypto";
 import type { ClassicPeerEvent } from "../classic/classic-peer-core.js";
 import type { ClassicMessage } from "../core/classic.js";
-import type { Address } from "../core/model/address.js";
+import { type Address, splitAddress } from "../core/model/address.js";
 import type { Refusal } from "../net/connections/refusals.js";
-import { causeOf, nuisances, seedCauses } from "../net/connections/refusals.js";
+import { causeOf, expectationOf, nuisances, seedCauses } from "../net/connections/refusals.js";
 import type { SeedEvent } from "../seed/seed-core.js";
+import { acceptedForms } from "../wire/classic/expected-forms.js";
 import { encodeClassic } from "../wire/classic.js";
+import { reachAdvice } from "./classic-warnings.js";
 import { counted, printable } from "./format.js";
 
 /** The log lines for an event of a seed. None for events that happen all the time. */
 export function seedLines(event: SeedEvent): string[] {
   switch (event.type) {
     case "registered":
-      return [`Received Connection -- ${event.peer}`];
+      return [`Received Connection -- ${event.peer}`, `Registered -- ${event.peer} (at ${clockTime()})`];
     case "reported": {
       const report = wireText(event.report);
+      if (event.tested !== undefined) {
+        const { ip } = splitAddress(event.report.dead);
+        return [report, `No port -- ${ip} (testing ${counted(event.tested, "peer")} there)`];
+      }
       if (event.known) return [report];
       if (event.wasRemoved) return [report, `Already removed -- ${event.report.dead}`];
       return [report, `Not on the list -- ${event.report.dead} (it did not register with this seed)`];
@@ -48,6 +54,7 @@ export function seedLines(event: SeedEvent): string[] {
 /** Turns a classic peer's events into lines. Remembers the listed addresses, so that a renewal only adds new ones. */
 export class PeerLines {
   readonly #listed = new Set<Address>();
+  readonly #neighbors = new Set<Address>();
 
   /** The log lines for an event. None for events that happen all the time. */
   of(event: ClassicPeerEvent): string[] {
@@ -57,12 +64,20 @@ export class PeerLines {
       case "joined":
         return [`Joined as ${event.own}${event.alone ? ", the first here" : ""}`];
       case "linked":
+        this.#neighbors.add(event.peer);
         return [`Linked -- ${event.peer}${event.asked ? "" : " (it asked)"}`];
       case "unlinked":
+        this.#neighbors.delete(event.peer);
         return [`Unlinked -- ${event.peer} (${event.reason})`];
       case "gossip": {
-        const hash = hashOf(event.gossip.text);
-        return [printable(event.gossip.text.replace(/[\0~\r\n]+$/, "")), `Message List: ${event.seen} ${hash}`];
+        const { gossip, seen, from } = event;
+        const lines = [
+          printable(gossip.text.replace(/[\0~\r\n]+$/, "")),
+          `Message List: ${seen} ${hashOf(gossip.text)}`,
+        ];
+        return from === undefined
+          ? lines
+          : [...lines, `First from -- ${from} (at ${clockTime()}${this.#neighborsAt(from)})`];
       }
       case "testing":
         return [wireText(event.request)];
@@ -77,6 +92,13 @@ export class PeerLines {
     }
   }
 
+  /** A connection shows only the sender's IP, so the log adds the neighbors that it can be. */
+  #neighborsAt(ip: string): string {
+    const ports = [...this.#neighbors].map(splitAddress).flatMap((one) => (one.ip === ip ? [one.port] : []));
+    if (ports.length === 0) return "";
+    return `; ${ports.length === 1 ? "neighbor there: port" : "neighbors there: ports"} ${ports.join(", ")}`;
+  }
+
   /** Lists the other peers. The last address in each list is that of the asking peer. */
   #listedLines(seed: Address, peers: readonly Address[], renewal: boolean): string[] {
     const others = peers.filter((peer) => peer !== peers.at(-1));
@@ -88,66 +110,44 @@ export class PeerLines {
   }
 }
 
-/** The warning for an event of a classic peer: the problem, and what happens next. Undefined for other events. */
-export function peerWarning(event: ClassicPeerEvent): string | undefined {
-  switch (event.type) {
-    case "seed-failed": {
-      const why = failures[event.failure];
-      const rest =
-        event.answering === 0
-          ? "no seed answers so far"
-          : `${event.answering} of ${event.majority} wanted seeds answer`;
-      return `seed ${event.seed} ${why}; ${rest}; next try in ${seconds(event.retryInMs)}`;
-    }
-    case "alone":
-      return `none of the listed peers accepts a link; next try in ${seconds(event.retryInMs)}`;
-    case "dropped":
-      return `dropped ${counted(event.count, "message")} for ${event.to}`;
-    case "refused":
-      return `refused a ${event.what} from ${event.remote}: that is for seeds`;
-    case "two-names":
-      return `seed ${event.seed} lists this peer as ${event.also}, but it calls itself ${event.own}, so others take it for two peers: use the same kind of address for all seeds, and advertise an IP of this machine`;
-    case "was-away":
-      return `this process was stopped or blocked for ${seconds(event.lateMs)}; asking neighbors and seeds again`;
-    default:
-      return undefined;
-  }
-}
+const classicRequests: readonly string[] = ["gossip", "connect-request", "liveness-request"];
 
-/** The warning for an event of a seed. */
-export function seedWarning(event: SeedEvent): string | undefined {
+/** The warnings for an event of a seed. */
+export function seedWarnings(event: SeedEvent): string[] {
   if (event.type === "mismatched") {
     const [theirs, ours] = [printable(event.theirs), printable(event.ours)];
-    return `turned away ${event.remote}: it belongs to the network "${theirs}", and this seed to "${ours}"`;
+    return [`turned away ${event.remote}: it belongs to the network "${theirs}", and this seed to "${ours}"`];
   }
-  if (event.type === "credentials") return event.message;
-  if (event.type !== "refused") return undefined;
-  return `refused a ${event.what} from ${event.remote}: ${seedCauses[event.why]}`;
+  if (event.type === "credentials") return [event.message];
+  if (event.type === "kept" && event.reportedAs !== undefined) {
+    return [`${event.peer} answers here, but another machine gets no answer at ${event.reportedAs}: ${reachAdvice}`];
+  }
+  if (event.type !== "refused") return [];
+  const isForPeers = event.why === "unexpected" && classicRequests.includes(event.what);
+  const expected = isForPeers ? `; expected ${acceptedForms.seed}` : "";
+  return [`refused a ${event.what} from ${event.remote}: ${seedCauses[event.why]}${expected}`];
 }
 
 /** The warning for a refused connection, or refused bytes. */
-export function refusalWarning(refused: Refusal): string {
+export function refusalWarning(refused: Refusal, role: "seed" | "peer"): string {
   const { remote, refusal, nativeRefusal, why } = refused;
-  if (refusal !== undefined) {
-    return `refused ${counted(refusal.bytes, "byte")} from ${remote} (${refusal.reason}): "${refusal.preview}"`;
+  if (refusal !== undefined && why === undefined) {
+    return `refused ${counted(refusal.bytes, "byte")} from ${remote} (${refusal.reason}): "${refusal.preview}"${expectationOf(refused, role)}`;
   }
   if (nativeRefusal !== undefined) {
     return `closed the connection of ${remote} (${nativeRefusal.reason}): ${nativeRefusal.message}`;
   }
-  const cause = causeOf(refused);
+  const cause =
+    causeOf(refused) + (refusal === undefined ? "" : `: "${refusal.preview}"${expectationOf(refused, role)}`);
   if (why === "too-many-connections") return `refused a connection from ${remote}: ${cause}`;
   return why !== undefined && why in nuisances
     ? `closed the connection of ${remote}: ${cause}`
     : `turned away ${remote}: ${cause}`;
 }
 
-const failures = {
-  refused: "refuses connections",
-  closed: "hung up without a list",
-  silent: "does not answer",
-  unreachable: "cannot be reached (no route, or a name that does not resolve)",
-  "not-tried": "could not be tried (this process is out of sockets)",
-};
+function clockTime(): string {
+  return new Date().toISOString();
+}
 
 /** The SHA-256 of a gossip text, by which the original programs recognize it. */
 export function hashOf(text: string): string {
@@ -157,8 +157,4 @@ export function hashOf(text: string): string {
 /** A classic message as it is sent, with its control characters made visible. */
 export function wireText(message: ClassicMessage): string {
   return printable(Buffer.from(encodeClassic(message)).toString());
-}
-
-function seconds(ms: number): string {
-  return `${(ms / 1000).toFixed(1)} s`;
 }

@@ -20,6 +20,9 @@ export function formatterOf(peer: Peer): JournalFormatter<LoggedEvent> {
       const line = textsOf(event).line?.(event, reported);
       return line === undefined ? [] : [line];
     },
-    warningOf: (event) => (isCausedByObserver(event, peer) ? undefined : textsOf(event).warning?.(event, reported)),
+    warningsOf(event) {
+      const warning = isCausedByObserver(event, peer) ? undefined : textsOf(event).warning?.(event, reported);
+      return warning === undefined ? [] : [warning];
+    },
   };
 }

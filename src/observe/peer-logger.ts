@@ -52,7 +52,7 @@ export function logTo(logger: Logger, peer: Peer, watch: PeerWatch, dataDir?: st
   const formatter = formatterOf(peer);
   watchEvents(watch.events, (event) => {
     const [line] = formatter.linesOf(event);
-    const warning = formatter.warningOf(event);
+    const [warning] = formatter.warningsOf(event);
     if (warning === undefined) {
       log(line === undefined ? "debug" : levelOf(event), event.type, line ?? event.type, eventFields(event));
       return;

@@ -15,9 +15,10 @@ import { Driver } from "../net/driver/driver.js";
 import type { DriverOptions } from "../net/driver/driver-options.js";
 import { ListenError } from "../net/errors.js";
 import { systemRandom } from "../net/platform/random.js";
+import { PeerWarnings } from "../observe/classic-warnings.js";
 import { EventJournal } from "../observe/journal.js";
 import type { JournalOptions } from "../observe/journal-options.js";
-import { hashOf, PeerLines, peerWarning } from "../observe/log-lines.js";
+import { hashOf, PeerLines } from "../observe/log-lines.js";
 import { ClassicReader, encodeClassic } from "../wire/classic.js";
 
 /** Options of a classic peer. Its log is `peerlog_<port>.txt`. */
@@ -89,8 +90,11 @@ export class ClassicPeer {
    */
   static async start(options: ClassicPeerOptions): Promise<ClassicPeer> {
     const lines = new PeerLines();
-    const words = { linesOf: (event: ClassicPeerEvent) => lines.of(event), warningOf: peerWarning };
-    const journal = new EventJournal<ClassicPeerEvent>(options, words);
+    const warnings = new PeerWarnings(options.seeds);
+    const journal = new EventJournal<ClassicPeerEvent>(options, {
+      linesOf: (event) => lines.of(event),
+      warningsOf: (event) => warnings.of(event),
+    });
     warnOfUnknown("ClassicPeer.start", options, optionNames, options.onWarning);
     warnOfTunables("classic peer", options, classicPeerDefaults, retiredOfClassicPeer);
     const config = { ...classicPeerDefaults, ...options.config };

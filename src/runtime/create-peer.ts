@@ -16,7 +16,7 @@ import { PeerCore } from "../core/peer-core.js";
 import type { PeerEvent } from "../core/peer-events.js";
 import { listeningIps } from "../net/addresses/shared-network.js";
 import { isEverywhere, likelyIp, ownAddress } from "../net/addresses/socket-address.js";
-import { causeOf, type Refusal, Refusals, reasonOf } from "../net/connections/refusals.js";
+import { causeOf, expectationOf, type Refusal, Refusals, reasonOf } from "../net/connections/refusals.js";
 import { Driver } from "../net/driver/driver.js";
 import { batchPace } from "../net/pacing/batch-pace.js";
 import { isolated } from "../net/platform/async-context.js";
@@ -384,5 +384,10 @@ async function identityOf(path: string | undefined): Promise<Identity> {
 }
 
 function refusalEvent(refused: Refusal): PeerEvent {
-  return { type: "turned-away", remote: refused.remote, reason: reasonOf(refused), message: causeOf(refused) };
+  return {
+    type: "turned-away",
+    remote: refused.remote,
+    reason: reasonOf(refused),
+    message: causeOf(refused) + expectationOf(refused, "peer"),
+  };
 }

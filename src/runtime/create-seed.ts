@@ -24,7 +24,7 @@ import type { Security } from "../net/security/security.js";
 import type { SecurityOptions } from "../net/security/security-options.js";
 import { EventJournal } from "../observe/journal.js";
 import type { JournalOptions } from "../observe/journal-options.js";
-import { seedLines, seedWarning } from "../observe/log-lines.js";
+import { seedLines, seedWarnings } from "../observe/log-lines.js";
 import { type RegisteredView, SeedCore, type SeedEvent, seedDefaults } from "../seed/seed-core.js";
 import { environment, listenPlace } from "./environment.js";
 import { checkListen, checkNetwork, checkPort } from "./option-checks.js";
@@ -138,7 +138,11 @@ export class Seed {
     checkNetwork(network);
     checkPort(options.port);
     const host = interfaceFor(options, { host: options.host });
-    const journal = new EventJournal<SeedEvent>(options, { linesOf: seedLines, warningOf: seedWarning });
+    const journal = new EventJournal<SeedEvent>(options, {
+      linesOf: seedLines,
+      warningsOf: seedWarnings,
+      role: "seed",
+    });
     const refusals = new Refusals();
     warnOfTunables("seed", options, seedDefaults, retiredOfSeed);
     const config = { ...seedDefaults, ...options.config };

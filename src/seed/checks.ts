@@ -22,6 +22,12 @@ export interface Finding {
   readonly roundTripMs: number;
 }
 
+/** The tunables of a seed that apply to its tests. */
+export interface ChecksConfig {
+  readonly checkTimeoutMs: number;
+  readonly recheckMs: number;
+}
+
 /** Consecutive timeouts that confirm a death report. */
 const reportedSilencesMax = 2;
 /** Consecutive timeouts that end a lease without any report. There are pauses between them. */
@@ -48,14 +54,14 @@ export class Checks {
   /** The test connections. */
   readonly exchanges: Exchanges;
   readonly #ownIp: string;
-  readonly #config: { readonly checkTimeoutMs: number; readonly recheckMs: number };
+  readonly #config: ChecksConfig;
   readonly #onFinding: (now: number, finding: Finding) => void;
   readonly #all = new Map<Address, Check>();
 
   /** @param ownIp - this seed's IP, as sent in its liveness requests */
   constructor(
     ownIp: string,
-    config: { readonly checkTimeoutMs: number; readonly recheckMs: number },
+    config: ChecksConfig,
     effects: Effects<ClassicMessage, never>,
     onFinding: (now: number, finding: Finding) => void,
   ) {

@@ -2,9 +2,9 @@
  * The peers that are registered with a seed, each for the length of a lease.
  *
  * Handling a registration must not get slower as the number of peers grows. So the same records are kept in several
- * orders: by arrival, by the end of their leases, and in two lists for random samples.
+ * orders: by arrival, by IP, by the end of their leases, and in two lists for random samples.
  */
-import type { Address } from "../core/model/address.js";
+import { type Address, splitAddress } from "../core/model/address.js";
 import type { Contact, PeerId } from "../core/model/identity.js";
 import type { Random } from "../core/random.js";
 
@@ -51,6 +51,7 @@ export class Registry {
   /** All registrations, in order of arrival. */
   readonly #all = new Map<Address, Registered>();
   readonly #byId = new Map<PeerId, Registered>();
+  readonly #byIp = new Map<string, Set<Registered>>();
   readonly #natives: Registered[] = [];
   readonly #classics: Registered[] = [];
   /** The two ends of the chain: `after` is the lease that ends first, `before` the one that ends last. */
@@ -85,6 +86,11 @@ export class Registry {
   /** The registered addresses, in order of arrival. */
   addresses(): Address[] {
     return [...this.#all.keys()];
+  }
+
+  /** The peers at an IP, in order of arrival. Those behind NAT are left out, because they would fail any test. */
+  *dialableAt(ip: string): Iterable<Address> {
+    for (const { address, isDialable } of this.#byIp.get(ip) ?? []) if (isDialable) yield address;
   }
 
   /** Snapshots of the registrations, in order of arrival. */
@@ -146,6 +152,10 @@ export class Registry {
     const registered = this.#all.get(address);
     if (registered === undefined) return false;
     this.#all.delete(address);
+    const { ip } = splitAddress(address);
+    const sameIp = this.#byIp.get(ip)!;
+    sameIp.delete(registered);
+    if (sameIp.size === 0) this.#byIp.delete(ip);
     unchain(registered);
     this.#unlist(registered);
     this.#listBytes -= address.length + 1;
@@ -231,6 +241,8 @@ export class Registry {
       after: this.#ends,
     };
     this.#all.set(address, registered);
+    const { ip } = splitAddress(address);
+    this.#byIp.set(ip, (this.#byIp.get(ip) ?? new Set()).add(registered));
     this.#classics.push(registered);
     this.#chain(registered);
     this.#listBytes += address.length + 1;

@@ -2,11 +2,12 @@
  * A seed registers peers of both dialects on one port, tells them of each other, and removes dead ones.
  * - **Classic peers** see no difference from an original seed. But a registration is a lease. Hearsay's peers renew it,
  *   so a restarted seed knows them again. Original peers do not: the seed tests them at the end of each lease, and they
- *   stay as long as they answer. A death report alone removes no peer, see `checks.ts`.
+ *   stay as long as they answer. A death report alone removes no peer, see `removals.ts`.
  * - **Native peers** say hello, and register by their id. They get a random sample of the others instead of a list.
  *   They are on the classic list as well, because they answer both dialects on their port.
  */
 
+import { fromOutside, isOtherMachine, listFromOutside } from "../classic/loopback.js";
 import type { ClassicMessage, DeathReport, Registration } from "../core/classic.js";
 import { lruSet } from "../core/collections/lru.js";
 import { PageBudget, pageAfter } from "../core/directory/page.js";
@@ -18,8 +19,8 @@ import { type Hello, type Message, seedCapability, undialableBit } from "../core
 import { emptyProfile } from "../core/model/record.js";
 import type { CredentialsEvent } from "../core/peer-events.js";
 import type { Random } from "../core/random.js";
-import { Checks, type Evidence, type Finding } from "./checks.js";
 import { type Outcome, type RegisteredView, Registry } from "./registry.js";
+import { type RemovalEvent, Removals, type Reporter } from "./removals.js";
 
 export type { Evidence } from "./checks.js";
 export type { RegisteredView } from "./registry.js";
@@ -50,18 +51,8 @@ export const seedDefaults: SeedConfig = {
   conversationsMax: 4_096,
 };
 
-/** The shortest time between two tests for ended leases. Limits the cost of 10,000 idle registrations. */
-const leaseCheckIntervalMs = 250;
-/**
- * How many leases a dead classic peer stays registered, so that its neighbors' report removes it, as in the original.
- * The neighbors need up to 42 s: three tests, 13 s apart.
- */
-const reportLeases = 2;
-/**
- * Limit for the removed peers that are remembered. Each neighbor of a dead peer reports it, so reports keep coming
- * after the first report has removed the peer.
- */
-const removedMax = 1_000;
+/** Limit for the remembered addresses of refused processes: see `#displaced`. */
+const displacedMax = 1_000;
 /** The longest list sent. Original peers read no more than this. */
 const maxListBytes = 10_240;
 /** Contacts in an answer to a native peer: twice the 30 of HyParView's passive view. The wire format allows no more. */
@@ -84,21 +75,7 @@ export type SeedEvent =
   | { readonly type: "moved"; readonly peer: Address; readonly from: Address }
   /** A native peer has left, and is no longer registered. */
   | { readonly type: "unregistered"; readonly peer: Address }
-  /**
-   * A peer was reported dead. `known`: whether it is registered here; if so, it is being tested now. `wasRemoved`: it
-   * is not registered, because this seed has removed it.
-   */
-  | {
-      readonly type: "reported";
-      readonly report: DeathReport;
-      readonly remote: Address;
-      readonly known: boolean;
-      readonly wasRemoved?: true;
-    }
-  /** A peer was removed. `reporters`: how many reports led to the test; 0 if its lease had ended. */
-  | { readonly type: "removed"; readonly peer: Address; readonly evidence: Evidence; readonly reporters: number }
-  /** A reported peer has answered the seed, and stays registered. */
-  | { readonly type: "kept"; readonly peer: Address; readonly reporters: number; readonly roundTripMs: number }
+  | RemovalEvent
   /** A peer of another network has connected, and was sent this network's name. */
   | { readonly type: "mismatched"; readonly remote: Address; readonly ours: string; readonly theirs: string }
   | CredentialsEvent
@@ -114,9 +91,8 @@ export type SeedEvent =
     };
 
 /** A peer that has connected to the seed. */
-interface Visitor {
+interface Visitor extends Reporter {
   readonly link: LinkId;
-  readonly remote: Address;
   readonly deadline: number;
   /** The peer's contact. Undefined before its hello, and in the classic dialect. */
   peer: Contact | undefined;
@@ -134,19 +110,15 @@ export class SeedCore implements Core<Message | ClassicMessage> {
   readonly #random: Random;
   readonly #effects: Effects<Message | ClassicMessage, SeedEvent>;
   readonly #registry: Registry;
-  readonly #checks: Checks;
+  readonly #removals: Removals;
   readonly #questions = new PageBudget();
   /** The connected peers in order of arrival, which is also the order of their deadlines. */
   readonly #visitors = new Map<LinkId, Visitor>();
-  readonly #removed = new Map<Address, true>();
   /**
    * If two processes have registered the same id, the address of the older process, which was refused. It is kept until
    * the newer process has been told about it.
    */
   readonly #displaced = new Map<PeerId, Address>();
-  readonly #canTest: boolean;
-  /** When leases are checked next. Infinity after this seed has left. */
-  #nextLeaseCheckAt = 0;
 
   /**
    * @param canTest - whether the seed can test peers. Tests need the classic dialect, which is off where links are
@@ -159,14 +131,13 @@ export class SeedCore implements Core<Message | ClassicMessage> {
     effects: Effects<Message | ClassicMessage, SeedEvent>,
     canTest = true,
   ) {
-    this.#canTest = canTest;
     this.self = self;
     this.config = config;
     this.#random = random;
     this.#effects = effects;
     this.#registry = new Registry(config.leaseMs);
     const ownIp = splitAddress(self.contact.address).ip;
-    this.#checks = new Checks(ownIp, config, effects, (now, finding) => this.#found(now, finding));
+    this.#removals = new Removals(this.#registry, ownIp, config, effects, canTest);
   }
 
   /** Registered peers of both dialects, in order of arrival. */
@@ -184,11 +155,12 @@ export class SeedCore implements Core<Message | ClassicMessage> {
     return this.#registry.size;
   }
 
-  linkUp(now: number, link: LinkId, remote: Address, dialect: Dialect): void {
+  linkUp(now: number, link: LinkId, remote: Address, dialect: Dialect, localIp?: string): void {
     const { conversationsMax, conversationTimeoutMs } = this.config;
-    const { exchanges } = this.#checks;
+    const { exchanges } = this.#removals.checks;
     const deadline = now + conversationTimeoutMs;
-    const visitor = { link, remote, deadline, peer: undefined, epoch: 0, isDone: false };
+    const outerIp = isOtherMachine(remote, localIp) ? localIp : undefined;
+    const visitor = { link, remote, outerIp, deadline, peer: undefined, epoch: 0, isDone: false };
     if (exchanges.has(link)) exchanges.linkUp(now, link);
     else if (this.#visitors.size < conversationsMax) this.#visitors.set(link, visitor);
     else this.#refuse(visitor, dialect === "native" ? "hello" : "registration", "conversations-full");
@@ -203,12 +175,12 @@ export class SeedCore implements Core<Message | ClassicMessage> {
   }
 
   linkDown(now: number, link: LinkId, reason: DownReason): void {
-    if (!this.#visitors.delete(link)) this.#checks.exchanges.linkDown(now, link, reason);
+    if (!this.#visitors.delete(link)) this.#removals.checks.exchanges.linkDown(now, link, reason);
   }
 
   receive(now: number, link: LinkId, message: Message | ClassicMessage): void {
     const visitor = this.#visitors.get(link);
-    if (visitor === undefined) this.#checks.exchanges.receive(now, link, message as ClassicMessage);
+    if (visitor === undefined) this.#removals.checks.exchanges.receive(now, link, message as ClassicMessage);
     else if (message.type === "registration") this.#registerClassic(now, visitor, message);
     else if (message.type === "death-report") this.#reported(now, visitor, message);
     else if (message.type === "hello" && visitor.peer === undefined) this.#greeted(visitor, message);
@@ -222,20 +194,18 @@ export class SeedCore implements Core<Message | ClassicMessage> {
       if (deadline > now) break;
       this.#close(link);
     }
-    if (this.#nextLeaseWake() <= now) this.#checkNextLease(now);
-    this.#checks.wake(now, latenessMs);
+    this.#removals.wake(now, latenessMs);
   }
 
   get nextWake(): number {
     const oldest = this.#visitors.values().next().value?.deadline ?? Number.POSITIVE_INFINITY;
-    return Math.min(this.#checks.nextWake, this.#nextLeaseWake(), oldest);
+    return Math.min(this.#removals.nextWake, oldest);
   }
 
   /** Ends everything under way. Registrations are not stored: peers renew them with the next process. */
   leave(): void {
-    this.#checks.leave();
+    this.#removals.leave();
     for (const link of this.#visitors.keys()) this.#close(link);
-    this.#nextLeaseCheckAt = Number.POSITIVE_INFINITY;
   }
 
   // Messages from peers
@@ -278,12 +248,12 @@ export class SeedCore implements Core<Message | ClassicMessage> {
     const most = this.#registry.isRenewalDue(now, peer.id, epoch) ? renewalMax : contactsMax;
     const outcome = this.#registry.registerNative(now, peer, epoch, visitor.isDialable);
     if (outcome.type === "stale") {
-      lruSet(this.#displaced, peer.id, peer.address, removedMax);
+      lruSet(this.#displaced, peer.id, peer.address, displacedMax);
       this.#refuse(visitor, "register", "stale");
       return;
     }
     this.#tellRegistered(outcome, peer.address, "native");
-    const isDoubted = (other: Address) => this.#checks.has(other);
+    const isDoubted = (other: Address) => this.#removals.checks.has(other);
     // Include the address of any other process with this id, so that the peer can check whether that process still
     // runs. Older releases ignore a contact with their own id.
     const address = outcome.type === "moved" ? outcome.from : this.#displaced.get(peer.id);
@@ -291,7 +261,9 @@ export class SeedCore implements Core<Message | ClassicMessage> {
     const replaced = address === undefined ? [] : [{ id: peer.id, address }];
     const others = this.#registry.sampleNatives(peer.id, most - replaced.length, this.#random, isDoubted);
     const contacts = [...others, ...replaced];
-    const classic = this.#registry.sampleClassics(Math.min(most, classicMax), this.#random);
+    const sample = this.#registry.sampleClassics(Math.min(most, classicMax), this.#random);
+    const { outerIp } = visitor;
+    const classic = outerIp === undefined ? sample : sample.map((other) => fromOutside(other, outerIp));
     const observedIp = splitAddress(remote).ip;
     this.#effects.send(link, { type: "registered", leaseMs, observedIp, contacts, classic });
   }
@@ -305,8 +277,13 @@ export class SeedCore implements Core<Message | ClassicMessage> {
       return;
     }
     this.#tellRegistered(this.#registry.register(now, peer), peer, "classic");
-    const peers = this.#registry.listFor(peer, maxListBytes, this.#random);
+    const list = this.#registry.listFor(peer, maxListBytes, this.#random);
+    const peers = visitor.outerIp === undefined ? list : listFromOutside(list, visitor.outerIp, maxListBytes);
     this.#effects.send(visitor.link, { type: "peer-list", peers });
+  }
+
+  #reported(now: number, visitor: Visitor, report: DeathReport): void {
+    if (!this.#removals.reported(now, report, visitor)) this.#refuse(visitor, "death-report", "reports-full");
   }
 
   get #isFull(): boolean {
@@ -314,8 +291,7 @@ export class SeedCore implements Core<Message | ClassicMessage> {
   }
 
   #tellRegistered(outcome: Outcome, peer: Address, dialect: Dialect): void {
-    this.#removed.delete(peer);
-    this.#checks.registered(peer);
+    this.#removals.registered(peer);
     if (outcome.type === "moved") this.#effects.notify({ type: "moved", peer, from: outcome.from });
     else this.#effects.notify({ type: outcome.type === "new" ? "registered" : "renewed", peer, dialect });
   }
@@ -330,7 +306,7 @@ export class SeedCore implements Core<Message | ClassicMessage> {
       id,
       address,
       dialect: id === undefined ? "classic" : "native",
-      status: this.#checks.has(address) ? "suspect" : "alive",
+      status: this.#removals.checks.has(address) ? "suspect" : "alive",
       epoch,
       incarnation: 0,
       forMs: Math.max(0, now - since),
@@ -349,57 +325,6 @@ export class SeedCore implements Core<Message | ClassicMessage> {
   #close(link: LinkId): void {
     this.#visitors.delete(link);
     this.#effects.close(link);
-  }
-
-  // Tests of peers
-
-  #reported(now: number, visitor: Visitor, report: DeathReport): void {
-    const { remote } = visitor;
-    const { dead, reporterIp } = report;
-    const known = this.#registry.has(dead);
-    if (known && this.#checks.areFull && !this.#checks.has(dead)) {
-      this.#refuse(visitor, "death-report", "reports-full");
-      return;
-    }
-    this.#effects.notify({
-      type: "reported",
-      report,
-      remote,
-      known,
-      ...(this.#removed.has(dead) && { wasRemoved: true }),
-    });
-    if (known) this.#checks.testReported(now, dead, `${splitAddress(remote).ip} ${reporterIp}`);
-  }
-
-  #checkNextLease(now: number): void {
-    this.#nextLeaseCheckAt = now + leaseCheckIntervalMs;
-    const { address } = this.#registry.nextToEnd()!;
-    if (!this.#canTest) {
-      this.#nextLeaseCheckAt = now;
-      this.#found(now, { peer: address, evidence: "silent", reporters: 0, roundTripMs: 0 });
-      return;
-    }
-    // The peer gets a new lease while it is being tested, so that the next one in line gets its turn.
-    this.#registry.renew(now, address);
-    // Wait for a report even if the peer is alone on this list, because its neighbors may use other seeds.
-    const mayBeReported = this.#registry.isClassic(address);
-    this.#checks.testExpired(now, address, mayBeReported ? reportLeases * this.config.leaseMs : 0);
-  }
-
-  #nextLeaseWake(): number {
-    const next = this.#checks.areFull ? undefined : this.#registry.nextToEnd();
-    return next === undefined ? Number.POSITIVE_INFINITY : Math.max(next.leaseEndsAt, this.#nextLeaseCheckAt);
-  }
-
-  #found(now: number, { peer, evidence, reporters, roundTripMs }: Finding): void {
-    if (evidence !== "answered") {
-      if (!this.#registry.remove(peer)) return;
-      lruSet(this.#removed, peer, true, removedMax);
-      this.#effects.notify({ type: "removed", peer, evidence, reporters });
-      return;
-    }
-    this.#registry.renew(now, peer);
-    if (reporters > 0) this.#effects.notify({ type: "kept", peer, reporters, roundTripMs });
   }
 }
 

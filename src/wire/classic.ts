@@ -9,15 +9,15 @@
  */
 
 import { type ClassicMessage, ipField } from "../core/classic.js";
+import { splitAddress } from "../core/model/address.js";
 import { connectAccepted, readConnectAccepted, readLivenessReply, readPeerList, replyHead } from "./classic/answers.js";
-import { connectHead, deathHead, livenessHead } from "./classic/fields.js";
+import { connectHead, deathHead, livenessHead, type Moment, maxClassicMessageBytes } from "./classic/fields.js";
 import { HeldBytes } from "./classic/held-bytes.js";
-import { type Moment, readRequests, type TextReading } from "./classic/requests.js";
+import { readRequests, type TextReading } from "./classic/requests.js";
 import { readUtf8, utf8Length } from "./classic/utf8.js";
 import type { ClassicRefusal } from "./refusals.js";
 
-/** Maximum size of a message, except peer lists: the original reads that many bytes at once. */
-export const maxClassicMessageBytes = 1024;
+export { maxClassicMessageBytes };
 
 /** Maximum size of a peer list for original programs, which read no more. */
 export const maxClassicListBytes = 10_240;
@@ -55,7 +55,7 @@ function textOf(message: ClassicMessage): string {
     case "gossip":
       return message.text;
     case "death-report":
-      return `${deathHead}${message.dead}:${message.timestamp}:${bracketed(message.reporterIp)}`;
+      return `${deathHead}${message.lacksPort ? ipField(splitAddress(message.dead).ip) : message.dead}:${message.timestamp}:${bracketed(message.reporterIp)}`;
   }
 }
 
@@ -106,7 +106,7 @@ export interface ClassicReaderOptions {
  * After a refusal or the expected answer, it ignores all bytes. It holds 1,024 undecided bytes at most (a list: 1 MiB).
  */
 export class ClassicReader {
-  readonly #expects: ClassicExpectation;
+  readonly expects: ClassicExpectation;
   readonly #remoteIp: string;
   readonly #ownPort: number | undefined;
   readonly #held = new HeldBytes();
@@ -114,7 +114,7 @@ export class ClassicReader {
   #done: boolean;
 
   constructor(options: ClassicReaderOptions) {
-    this.#expects = options.expects;
+    this.expects = options.expects;
     this.#remoteIp = options.remoteIp;
     this.#ownPort = options.ownPort;
     this.#done = options.expects === "nothing";
@@ -134,7 +134,7 @@ export class ClassicReader {
    * into a buffer.
    */
   push(bytes: Uint8Array): ClassicReading {
-    const limit = this.#expects === "peer-list" ? maxReadListBytes : maxClassicMessageBytes;
+    const limit = this.expects === "peer-list" ? maxReadListBytes : maxClassicMessageBytes;
     const messages: ClassicMessage[] = [];
     let taken = 0;
     while (!this.#done && taken < bytes.length) {
@@ -164,7 +164,7 @@ export class ClassicReader {
 
   #decide(moment: Moment, messages: ClassicMessage[], unread: Uint8Array = new Uint8Array(0)): ClassicReading {
     // Parsing a list again at each chunk would take quadratic time, so it is parsed only at its end.
-    if (moment === "open" && this.#expects === "peer-list") return { messages };
+    if (moment === "open" && this.expects === "peer-list") return { messages };
     const { text, tail } = readUtf8(this.#held.view);
     const reading = this.#readText(text, tail === "ends" ? moment : "open");
     for (const message of reading.messages) messages.push(message);
@@ -179,13 +179,13 @@ export class ClassicReader {
   }
 
   #readText(text: string, moment: Moment): TextReading {
-    if (this.#expects === "requests") {
+    if (this.expects === "requests") {
       return readRequests(text, { moment, remoteIp: this.#remoteIp, first: this.#first });
     }
     const answer =
-      this.#expects === "connect-accepted"
+      this.expects === "connect-accepted"
         ? readConnectAccepted(text, moment)
-        : this.#expects === "liveness-reply"
+        : this.expects === "liveness-reply"
           ? readLivenessReply(text, moment)
           : readPeerList(text, moment, this.#ownPort);
     if (answer === "wait") return { messages: [], consumed: 0 };

@@ -237,17 +237,12 @@ describe("a peer, byte for byte", () => {
       for (const neighbor of neighbors) expect(gossipHeard(neighbor).sort()).toEqual([one, two]);
     });
 
-    test("a message with three fields is not relayed, because it would break the original's connection", async () => {
-      const wire = await openWire(stage.port);
-      await wire.say("1731234567:127.0.0.1:Msg1").end().isHungUp();
-      expect(wire.text).toBe("");
-      await until(() => stage.warnings.length > 0, "the peer says what it refused");
-      expect(stage.warnings[0]).toMatch(
-        /^refused 25 bytes from 127\.0\.0\.1:\d+ \(.*\): "1731234567:127\.0\.0\.1:Msg1"$/,
-      );
-      await askOnce(stage.port, `${head}GOSSIP1`);
-      for (const neighbor of neighbors) expect(await neighbor.hears(ours)).toBe(`${head}GOSSIP1`);
-      for (const neighbor of neighbors) expect(gossipHeard(neighbor)).toHaveLength(1);
+    test("a message with three fields is relayed with four, because three would break the original's connection", async () => {
+      expect(await askOnce(stage.port, "1731234567:127.0.0.1:Msg1")).toBe("");
+      for (const neighbor of neighbors) {
+        expect(await neighbor.hears("1731234567:")).toBe("1731234567:127.0.0.1:9:GOSSIP Msg1");
+      }
+      expect(stage.warnings).toEqual([]);
     });
   });
 });

@@ -137,9 +137,11 @@ describe("log contents", () => {
     await until(() => seed.size === 1 && seed.connections === 0, "the dead one is removed");
     await seed.close();
     const lines = readFileSync(join(folder, `seedlog_${port}.txt`), "utf8").split("\n");
-    expect(lines.slice(0, 2)).toEqual([
+    expect(lines.slice(0, 4)).toEqual([
       `Received Connection -- ${living.address}`,
+      expect.stringContaining(`Registered -- ${living.address} (at `),
       `Received Connection -- ${address}`,
+      expect.stringContaining(`Registered -- ${address} (at `),
     ]);
     expect(lines).toContain(`Dead Node:${address}:1731234567.5:127.0.0.1`);
     expect(lines).toContain(`Removed -- ${address} (1 report; it refuses connections)`);

@@ -80,6 +80,7 @@ const shards = fc.array(
       "GET / HTTP/1.1",
     ),
     fc.constantFrom("New Connect Accepted", "Liveness Reply:", "x".repeat(400), "1".repeat(70), "1731234567.5"),
+    fc.constantFrom("1731234567.5:127.0.0.1:", "1731234567:[::1]:1", "Dead Node:127.0.0.1:1731234567.5:"),
     request.map((aMessage) => new TextDecoder().decode(encodeClassic(aMessage))),
   ),
   { maxLength: 14 },

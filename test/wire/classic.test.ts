@@ -263,7 +263,7 @@ describe("invalid input is refused", () => {
     "hello world",
     "hello:world",
     "New Connect Accepted",
-    `${ts}:127.0.0.1:Msg#`,
+    `${ts}:127.0.0.1:\n`,
     `${ts}:127.0.0.1:Msg1:GOSSIP1`,
     `${ts}:127.0.0.1:5001:HELLO`,
     `${ts}:127.0.0.1:5001:gossip1`,
@@ -281,7 +281,7 @@ describe("invalid input is refused", () => {
     `Liveness Request:${ts}:1,2\n`,
     `Liveness Request:${ts}:a\tb\n`,
     "Dead Node:127.0.0.1:5\n:x",
-    "Dead Node:DeadNode.IP:1731234567:127.0.0.1\n",
+    "Dead Node:127.0.0.1:70000:1731234567:127.0.0.1\n",
     "127.0.0.1\n",
   ])("at once: %j", (text) => {
     const reader = requests();
@@ -305,7 +305,7 @@ describe("invalid input is refused", () => {
     ["127.0.0.1", "incomplete"],
     ["127.0.0.1:", "incomplete"],
     ["127.0.0.1:26120127.0.0.1", "incomplete"],
-    [`${ts}:127.0.0.1:5001`, "incomplete"],
+    [`${ts}:127.0.0.1:5001:`, "incomplete"],
     [`${ts}:[::1`, "incomplete"],
     [`${ts}:127.0.0.1:5001:GOS`, "incomplete"],
   ])("a possible prefix waits while idle, and is refused at the end: %j", (text, reason) => {

@@ -3,9 +3,10 @@
  * treated as complete after a short silence, or at once if the sender half-closes, as Hearsay does.
  */
 import type { Socket } from "node:net";
+import { fromOutside, isOtherMachine } from "../../classic/loopback.js";
 import type { ClassicMessage } from "../../core/classic.js";
 import type { LinkId } from "../../core/effects.js";
-import { type Address, isWildcard, splitAddress, withIp } from "../../core/model/address.js";
+import { type Address, canonicalIp, isWildcard, splitAddress, withIp } from "../../core/model/address.js";
 import { answerTo, ClassicReader, type ClassicReading, encodeClassic } from "../../wire/classic.js";
 import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.js";
 
@@ -77,25 +78,38 @@ export class ClassicConnection extends Connection {
 
   close(): void {
     this.#owner.cancelSilence(this);
+    // A seed hangs up on a slow sender, whose unfinished text would otherwise vanish without a warning.
+    const refusal = this.isInbound ? this.#reader!.end().refusal : undefined;
+    if (refusal !== undefined) this.#owner.onRefusal({ remote: this.remote, refusal, expects: "requests" });
     if (this.socket.connecting) this.socket.destroy();
     else this.socket.destroySoon();
   }
 
   expire(): void {
     if (this.isAttached && this.isInbound) {
+      // Gossip without a port may end with a number. The reader waits for more after that, but no more can come now.
+      const { messages, refusal } = this.#reader!.end();
+      this.#read({ messages });
       const why = this.#hasSpoken ? "stayed-too-long" : "took-too-long";
-      this.#owner.onRefusal({ remote: this.remote, why });
+      this.#owner.onRefusal({ remote: this.remote, why, ...(refusal && { refusal, expects: "requests" }) });
     }
     this.#owner.onClosed(this);
     this.#owner.onDown(this, "timeout");
     this.socket.destroy();
   }
 
-  /** A peer that does not know its own IP yet registers with the local IP of this connection. */
+  /**
+   * A peer that does not know its own IP yet registers with the local IP of this connection. One that knows only a
+   * loopback address asks another machine for a link with that IP too.
+   */
   #addressed(message: ClassicMessage): ClassicMessage {
-    const { localAddress } = this.socket;
-    if (message.type !== "registration" || !isWildcard(message.address) || localAddress === undefined) return message;
-    return { ...message, address: withIp(message.address, localAddress.replace(/%.*$/, "")) ?? message.address };
+    if (message.type !== "registration" && message.type !== "connect-request") return message;
+    const localIp = canonicalIp(this.socket.localAddress?.replace(/%.*$/, "") ?? "");
+    if (localIp === undefined) return message;
+    if (message.type === "connect-request") {
+      return isOtherMachine(this.remote, localIp) ? { ...message, from: fromOutside(message.from, localIp) } : message;
+    }
+    return isWildcard(message.address) ? { ...message, address: withIp(message.address, localIp)! } : message;
   }
 
   protected remoteEnded(): void {
@@ -115,7 +129,7 @@ export class ClassicConnection extends Connection {
       this.#owner.onTexts(this, reading.messages);
     }
     if (reading.refusal === undefined || !this.isOpen) return;
-    this.#owner.onRefusal({ remote: this.remote, refusal: reading.refusal });
+    this.#owner.onRefusal({ remote: this.remote, refusal: reading.refusal, expects: this.#reader!.expects });
     this.#owner.cancelSilence(this);
     this.#owner.onDown(this, "garbage");
     this.socket.destroySoon();

@@ -8,6 +8,8 @@
  */
 
 import type { SeedEvent } from "../../seed/seed-core.js";
+import { expectedForm } from "../../wire/classic/expected-forms.js";
+import { type ClassicExpectation, maxClassicMessageBytes } from "../../wire/classic.js";
 import type { ClassicRefusal, NativeRefusal } from "../../wire/refusals.js";
 import { upgradePath } from "./retired-releases.js";
 
@@ -56,6 +58,8 @@ export interface Refusal {
   readonly remote: string;
   /** Refused classic bytes. */
   readonly refusal?: ClassicRefusal;
+  /** What should have come in place of the refused classic bytes. */
+  readonly expects?: ClassicExpectation;
   /** Refused native bytes. */
   readonly nativeRefusal?: NativeRefusal;
   /** The reason, if no bytes were refused. */
@@ -78,6 +82,14 @@ export function causeOf({ why, nativeRefusal, refusal, error }: Refusal): string
   // Errors of OpenSSL have a reason in words, and a message full of numbers.
   const { message, reason = message } = error as Error & { readonly reason?: string };
   return `${causes[why]} (${reason})`;
+}
+
+/** For a refused classic text, an addition to its description that names the right form. Otherwise empty. */
+export function expectationOf({ refusal, expects }: Refusal, role: "seed" | "peer"): string {
+  if (refusal === undefined || expects === undefined) return "";
+  const limit =
+    refusal.reason === "too-long" && expects === "requests" ? `at most ${maxClassicMessageBytes} bytes of ` : "";
+  return `; expected ${limit}${expectedForm(refusal.preview, expects, role)}`;
 }
 
 /** Number of refusals by reason. */

@@ -92,7 +92,8 @@ export class LinkEvents implements ClassicOwner, NativeOwner {
       this.#sources.deadlines.stopHandshake(connection);
       connection.open();
     }
-    this.#loop.core.linkUp(at, connection.link, connection.remote, connection.dialect);
+    const { link, remote, dialect, isInbound } = connection;
+    this.#loop.core.linkUp(at, link, remote, dialect, isInbound ? connection.localIp : undefined);
     this.#loop.flush();
   }
 

@@ -2,8 +2,9 @@
 
 import type { ClassicMessage } from "../../core/classic.js";
 import { type Address, splitAddress } from "../../core/model/address.js";
+import type { Moment } from "./fields.js";
 import { isPlain, isSeparator, isTimestamp, readListElement, skipSeparators, splitFields } from "./fields.js";
-import type { Moment, TextRefusal } from "./requests.js";
+import type { TextRefusal } from "./requests.js";
 
 /** The answer to a connect request. */
 export const connectAccepted = "New Connect Accepted";

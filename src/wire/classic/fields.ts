@@ -1,6 +1,12 @@
 /** Parts of classic texts: fields between colons, addresses, timestamps, and bytes between messages. */
 import { type Address, canonicalIp, joinAddress, parseWireAddress, splitAddress } from "../../core/model/address.js";
 
+/**
+ * Whether more bytes may arrive. They may if the connection is `open`, probably won't if it has gone `quiet`, and can't
+ * if it has `ended`.
+ */
+export type Moment = "open" | "quiet" | "ended";
+
 /** Beginning of a connect request. */
 export const connectHead = "New Connect Request From:";
 /** Beginning of a liveness request. */
@@ -13,6 +19,9 @@ export const deathHead = `${deathMark}:`;
 export const heads: readonly string[] = [connectHead, livenessHead, deathHead];
 /** Beginning of the fourth field of a gossip. */
 export const gossipMark = "GOSSIP";
+
+/** Maximum size of a message, except peer lists: the original reads that many bytes at once. */
+export const maxClassicMessageBytes = 1024;
 
 /** Maximum length of a timestamp. The original writes some 17 characters. */
 const maxTimestampLength = 64;

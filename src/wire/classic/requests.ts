@@ -3,10 +3,11 @@
  *
  * The texts have no frames and no end marks. A message ends at the next message, at a separator, or where no more bytes
  * come. So its end may stay undecided until the connection is quiet or closed. Three kinds begin with a fixed head, and
- * end at the next head, the next gossip, or a separator. For the others, see `endOfGossip` and `splitRegistrations`.
+ * end at the next head, the next gossip, or a separator. For the others, see `endOfGossip`, `splitRegistrations` and
+ * `portless-gossip.ts`.
  */
 
-import type { ClassicMessage } from "../../core/classic.js";
+import { type ClassicMessage, unknownPort } from "../../core/classic.js";
 import { type Address, canonicalIp } from "../../core/model/address.js";
 import {
   connectHead,
@@ -19,17 +20,15 @@ import {
   isTimestamp,
   livenessHead,
   looksLikePort,
+  type Moment,
+  maxClassicMessageBytes,
   readAddress,
   skipSeparators,
   splitFields,
   stripSeparators,
 } from "./fields.js";
-
-/**
- * Whether more bytes may arrive. They may if the connection is `open`, probably won't if it has gone `quiet`, and can't
- * if it has `ended`.
- */
-export type Moment = "open" | "quiet" | "ended";
+import { readPortlessGossip } from "./portless-gossip.js";
+import { utf8Length } from "./utf8.js";
 
 /** The result of reading a string. */
 export interface TextReading {
@@ -41,7 +40,7 @@ export interface TextReading {
 }
 
 /** Why a string is not a message. */
-export type TextRefusal = "not-a-message" | "ambiguous" | "incomplete";
+export type TextRefusal = "not-a-message" | "ambiguous" | "incomplete" | "too-long";
 
 /** The context that affects how a string is parsed. */
 export interface RequestsContext {
@@ -76,6 +75,12 @@ type Step = { messages: ClassicMessage[]; length: number } | "wait" | TextRefusa
 function readOne(text: string, alone: boolean, context: RequestsContext): Step {
   const gossip = readGossipHeader(text);
   if (gossip !== undefined) return readGossip(text, gossip, alone, context.moment);
+  const portless = readPortlessGossip(text, context.moment);
+  if (portless === "wait") return portless;
+  if (portless !== undefined) {
+    const { gossip, length } = portless;
+    return utf8Length(gossip.text) > maxClassicMessageBytes ? "too-long" : { messages: [gossip], length };
+  }
   const head = heads.find((candidate) => text.startsWith(candidate));
   const end = endOf(text, head?.length ?? 1);
   const own = text.slice(0, end);
@@ -202,8 +207,16 @@ function parseHeaded(text: string): ClassicMessage | TextRefusal {
     return { type: "liveness-request", timestamp: first, ip: second };
   }
   if (second === "") return "incomplete";
-  const address = readAddress(first, second);
+  // `Dead Node:ip:ts:reporter-ip` has a timestamp in place of the port, which has five digits at most.
+  const lacksPort = text.startsWith(deathMark) && isTimestamp(second) && !/^\d{1,5}$/.test(second);
+  const address = readAddress(first, lacksPort ? String(unknownPort) : second);
   if (address === undefined) return "not-a-message";
+  if (lacksPort) {
+    if (third === "") return "incomplete";
+    return isIpOrName(third)
+      ? { type: "death-report", dead: address, lacksPort, timestamp: second, reporterIp: third }
+      : "not-a-message";
+  }
   if (text.startsWith(connectHead)) return { type: "connect-request", from: address };
   // Only the address is required, because the reported death matters even if the other fields are invalid.
   const timestamp = isTimestamp(third) ? third : "";

@@ -38,6 +38,11 @@ export class Machine {
     return machine;
   }
 
+  /** The command that runs a program on this machine. */
+  get prefix(): string[] {
+    return ["ip", "netns", "exec", this.#name];
+  }
+
   run(script: string): void {
     execFileSync("ip", ["netns", "exec", this.#name, "sh", "-ec", script], { stdio: "pipe" });
   }
