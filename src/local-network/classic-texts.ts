@@ -15,11 +15,18 @@ export class ClassicTexts {
   readonly floods = new Floods();
   /** The pairs of programs with a registration or a link. */
   readonly #pairs = new Map<string, true>();
+  readonly #nameOf: (address: string) => string;
 
-  /** The event for a text that has reached `to`. */
-  received(from: string, to: string, message: ClassicMessage): TextEvent {
+  constructor(nameOf: (address: string) => string) {
+    this.#nameOf = nameOf;
+  }
+
+  /** The event for a text that has reached its receiver. */
+  received(sender: string, receiver: string, message: ClassicMessage): TextEvent {
+    const [from, to] = [this.#nameOf(sender), this.#nameOf(receiver)];
     const event = { type: "text", from, to, kind: message.type, text: wireText(message) } as const;
     if (message.type === "gossip") return { ...event, ...this.#gossip(from, to, message) };
+    if (message.type === "death-report") return { ...event, outcome: "new", dead: this.#nameOf(message.dead) };
     return { ...event, outcome: this.#isRoutine(keyOf(from, to), message) ? "routine" : "new" };
   }
 
@@ -32,13 +39,12 @@ export class ClassicTexts {
     const id = classicMessageId(gossip);
     const round = this.floods.roundFrom(id, from);
     const outcome = this.floods.has(id, to) ? "duplicate" : "new";
-    this.floods.arrived(id, to, { from, round });
+    this.floods.arrived(id, to, from);
     return { outcome, round };
   }
 
   #isRoutine(pair: string, { type }: ClassicMessage): boolean {
     if (type === "liveness-request" || type === "liveness-reply") return true;
-    if (type === "death-report") return false;
     const isRenewal = this.#pairs.has(pair);
     if (type === "peer-list" || type === "connect-accepted") lruSet(this.#pairs, pair, true, pairsMax);
     return isRenewal;

@@ -23,6 +23,8 @@ export interface TextEvent {
   readonly round?: number;
   /** For a missed request: how many were missed in a row. */
   readonly misses?: number;
+  /** For a death report: the peer that it names. */
+  readonly dead?: string;
 }
 
 /** An event of a local network. */

@@ -1,12 +1,12 @@
 /**
- * Follows each message through the classic peers of a local network. A classic text has no hop count, so the hops are
- * counted here, from the sender of each copy.
+ * Follows each message through a local network with classic peers. A classic text has no hop count, and the native
+ * count starts again at a bridge. So the hops are counted here, from the sender of each copy.
  */
 import { lruSet } from "../core/collections/lru.js";
 
 /** How a message first reached a peer. */
 export interface FirstArrival {
-  /** Null at the origin, and if the sender is unknown. */
+  /** Null at the origin. */
   readonly from: string | null;
   /** Hops from the origin. */
   readonly round: number;
@@ -14,6 +14,7 @@ export interface FirstArrival {
 
 /** A flood takes seconds, and only recent ones are shown. */
 const messagesMax = 1_000;
+const atOrigin: FirstArrival = { from: null, round: 0 };
 
 /** The first arrivals of recent messages, by message id and peer name. */
 export class Floods {
@@ -28,11 +29,16 @@ export class Floods {
     return (this.#arrivals.get(id)?.get(sender)?.round ?? 0) + 1;
   }
 
-  /** Records an arrival, unless the peer has the message already. Returns its first arrival. */
-  arrived(id: string, peer: string, arrival: FirstArrival): FirstArrival {
+  /**
+   * Records an arrival, unless the peer has the message already. Returns its first arrival.
+   *
+   * @param from - undefined at the origin
+   */
+  arrived(id: string, peer: string, from: string | undefined): FirstArrival {
     if (!this.#arrivals.has(id)) lruSet(this.#arrivals, id, new Map(), messagesMax);
     const arrivals = this.#arrivals.get(id)!;
-    if (!arrivals.has(peer)) arrivals.set(peer, arrival);
+    if (!arrivals.has(peer))
+      arrivals.set(peer, from === undefined ? atOrigin : { from, round: this.roundFrom(id, from) });
     return arrivals.get(peer)!;
   }
 }

@@ -7,6 +7,7 @@ import type { PeerTuning } from "../core/config.js";
 import type { Dialect } from "../core/effects.js";
 import { type Address, joinAddress, splitAddress } from "../core/model/address.js";
 import type { LivenessAnswer, MessagePath, NetworkPeer, NetworkSeed } from "../http/schemas.js";
+import { ListenError } from "../net/errors.js";
 import { Wiretap } from "../net/faults/wiretap.js";
 import { now } from "../net/platform/clock.js";
 import { wireText } from "../observe/log-lines.js";
@@ -36,6 +37,8 @@ export type NetworkDialect = Dialect | "mixed";
 export interface LocalNetworkOptions {
   readonly seeds: number;
   readonly peers: number;
+  /** The ports that the seeds prefer. One that another program has taken is replaced by a free one. */
+  readonly seedPorts?: readonly number[] | undefined;
   /** The first of consecutive ports: seeds first, then peers. Default: any free ports. */
   readonly basePort?: number | undefined;
   /** The first of consecutive ports at which native peers serve Redis clients. 0: any free ports. Default: none. */
@@ -113,11 +116,10 @@ export class LocalNetwork {
     this.#options = options;
     this.#nextPort = options.basePort;
     if (options.dialect === "native") return;
-    const texts = new ClassicTexts();
+    const texts = new ClassicTexts((address) => this.nameOf(address));
     this.#texts = texts;
     this.faults.wires.tap = new Wiretap(({ from, toPort, message }) => {
-      const to = this.nameOf(joinAddress(loopback, toPort)!);
-      if (!this.#closed) this.#emit(texts.received(this.nameOf(from), to, message));
+      if (!this.#closed) this.#emit(texts.received(from, joinAddress(loopback, toPort)!, message));
     });
   }
 
@@ -154,6 +156,7 @@ export class LocalNetwork {
       randomSeed: this.#randomSeed(),
       wires: this.faults.wires,
       onEvent,
+      onArrival: this.#texts && ((id, from) => this.#texts?.floods.arrived(id, name, from && this.nameOf(from))),
       onWarning: (line) => this.#warning(name, line),
     });
     const { address } = peer;
@@ -297,9 +300,19 @@ export class LocalNetwork {
     return twoWayLinks(new Map(this.living().map((name) => [name, new Set(this.#neighborsOf(name))])));
   }
 
+  /** Links to peers in other processes, which have joined through the seeds: a name and an address each. */
+  outsideLinks(): [string, string][] {
+    return this.running.peers.flatMap(({ name, peer }) =>
+      peer.neighbors().flatMap((address): [string, string][] => (this.#names.has(address) ? [] : [[name, address]])),
+    );
+  }
+
   /** The number of peers that the first running peer reaches over two-way links, itself included. */
   reachable(): number {
-    return reachableFrom(this.living()[0], this.links());
+    // The only path between two peers may lead through other processes, whose own links can't be seen from here.
+    const gateways = this.outsideLinks().map(([name]) => name);
+    const throughOutside = gateways.map((name): [string, string] => [gateways[0]!, name]);
+    return reachableFrom(this.living()[0], [...this.links(), ...throughOutside]);
   }
 
   /** Whether all peers have joined, and two-way links connect all of them. */
@@ -361,17 +374,24 @@ export class LocalNetwork {
   async #addSeed(): Promise<void> {
     const name = `s${this.#seeds.length + 1}`;
     const randomSeed = this.#randomSeed();
-    const seed = await Seed.start({
-      port: this.#port(),
-      host: loopback,
-      // Accept both dialects even with HEARSAY_SECRET: only this machine can reach the seed, and classic peers can't
-      // encrypt.
-      dialects: ["native", "classic"],
-      logDir: this.#options.logDir,
-      wires: this.faults.wires,
-      ...(randomSeed === undefined ? {} : { randomSeed }),
-      onEvent: (event) => this.#seedEvent(name, event),
-      onWarning: (line) => this.#warning(name, line),
+    const preferred = this.#options.seedPorts?.[this.#seeds.length];
+    const start = (port: number) =>
+      Seed.start({
+        port,
+        host: loopback,
+        // Accept both dialects even with HEARSAY_SECRET: only this machine can reach the seed, and classic peers can't
+        // encrypt.
+        dialects: ["native", "classic"],
+        logDir: this.#options.logDir,
+        wires: this.faults.wires,
+        ...(randomSeed === undefined ? {} : { randomSeed }),
+        onEvent: (event) => this.#seedEvent(name, event),
+        onWarning: (line) => this.#warning(name, line),
+      });
+    const seed = await start(preferred ?? this.#port()).catch((error: unknown) => {
+      if (preferred === undefined || !(error instanceof ListenError)) throw error;
+      this.#warning(name, `uses a free port, because ${error.message}`);
+      return start(0);
     });
     const address = joinAddress(loopback, seed.port)!;
     this.#seeds.push({ name, address, seed });
@@ -501,12 +521,8 @@ export class LocalNetwork {
 
   #onMessage(peer: string, heard: Extract<LocalPeerEvent, { type: "heard" }>): void {
     const { id, topic, body, own, at } = heard;
-    const arrival = { from: heard.from === undefined ? null : this.nameOf(heard.from), round: heard.round ?? 0 };
-    // A message that came as a classic text has been recorded already, with its sender.
-    const { from, round } = this.#texts?.floods.arrived(id, peer, arrival) ?? {
-      ...arrival,
-      round: heard.round ?? null,
-    };
+    const told = { from: heard.from === undefined ? null : this.nameOf(heard.from), round: heard.round ?? null };
+    const { from, round } = this.#texts?.floods.arrived(id, peer, told.from ?? undefined) ?? told;
     if (own) {
       const audience = this.living().filter((other) => other !== peer && this.joined(other));
       this.#deliveries.published({ id, origin: peer, topic, body, publishedAt: at }, audience, round);

@@ -8,6 +8,7 @@ import { classicPeerDefaults, classicTopic, type Gossip, type LivenessRequest } 
 import type { PeerTuning } from "../core/config.js";
 import { peerDefaults } from "../core/config.js";
 import { type Address, joinAddress, splitAddress } from "../core/model/address.js";
+import type { Envelope } from "../core/model/batch.js";
 import type { PeerState } from "../core/model/record.js";
 import type { Wires } from "../net/faults/wires.js";
 import { now } from "../net/platform/clock.js";
@@ -65,6 +66,8 @@ export interface LocalPeerOptions {
   readonly logDir: string | undefined;
   readonly randomSeed: number | undefined;
   readonly onEvent: (event: LocalPeerEvent) => void;
+  /** Called as soon as a message reaches a native peer. The event `heard` comes later, when its handlers run. */
+  readonly onArrival: ((id: string, from: Address | undefined) => void) | undefined;
   /** Cuts paths between peers on request. */
   readonly wires: Wires;
   readonly onWarning: (line: string) => void;
@@ -118,7 +121,10 @@ export async function startNativeLocalPeer(options: LocalPeerOptions): Promise<L
       wires: options.wires,
       onArrival: ({ batch, round, from }) => {
         const arrival = { at: now(), round, from: from?.address };
-        for (const message of batch.messages) arrivals.set(keyOf(message), { ...arrival, deliveries: [] });
+        for (const message of batch.messages) {
+          arrivals.set(keyOf(message), { ...arrival, deliveries: [] });
+          options.onArrival?.(idOf(message), arrival.from);
+        }
       },
     },
   );
@@ -185,6 +191,11 @@ function keyOf({ origin, epoch, seq }: Pick<ReceivedMessage, "origin" | "epoch" 
   return `${origin} ${epoch} ${seq}`;
 }
 
+/** The id of a classic message is its whole text. */
+function idOf(message: Pick<Envelope, "topic" | "payload" | "publishedAt" | "address" | "seq">): string {
+  return message.topic === classicTopic ? new TextDecoder().decode(message.payload) : printMessageId(message);
+}
+
 function paceOf(livenessMs: number | undefined): PeerTuning {
   if (livenessMs === undefined) return {};
   const probeTimeoutMs = Math.min(peerDefaults.links.probeTimeoutMs, livenessMs);
@@ -201,8 +212,7 @@ async function readMessages(
   arrivalsByPeer.set(peer.id, arrivals);
   for await (const message of peer.subscribe(undefined, { order: "any", ...limits })) {
     const body = textOf(message) ?? "";
-    // The id of a classic message is its whole text.
-    const id = message.topic === classicTopic ? body : message.id;
+    const id = idOf(message);
     const name = keyOf(message);
     const { at = now(), round, from, deliveries = [] }: Partial<Arrival> = arrivals.get(name) ?? {};
     arrivals.delete(name);

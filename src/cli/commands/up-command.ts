@@ -10,6 +10,7 @@ import {
   messagesMax,
   metricsTokenOption,
   tokenOption,
+  upSeedsMax,
 } from "../options/flags.js";
 import { basePortValue, countValue, durationValue, portValue } from "../options/values.js";
 
@@ -22,7 +23,11 @@ export function upCommand(): Command {
       "--demo",
       "also run requests, and a queue with a schedule and with jobs in every state, on the native peers",
     )
-    .option("--seeds <count>", "number of seeds", countValue(1, 50), 3)
+    .option("--seeds <count>", "number of seeds (default: 3)", countValue(1, upSeedsMax))
+    .option(
+      "--config <file>",
+      "run the seeds of this list, if they are on 127.0.0.1 and their ports are free; --seeds and --base-port override it",
+    )
     .option("--peers <count>", "number of peers", countValue(1, 500), 8)
     .option(
       "--base-port <number>",
@@ -47,6 +52,7 @@ export function upCommand(): Command {
     )
     .addOption(livenessOption(" (default: 1s; with --dialect classic: 13s)"))
     .option("--log-dir <folder>", "directory for the log files (default: no log files)")
+    .option("--overlay <file>", "at the end, write the peers and their links to a .dot or .json file")
     .option(
       "--random-seed <number>",
       "seed of the random generator; the same value reproduces its choices",
@@ -74,4 +80,5 @@ Examples:
   hearsay up --demo                             kill the leader in the dashboard's Queues tab
   hearsay up --peers 20 --for 60s
   hearsay up --for 10s --json
+  hearsay up --for 10s --overlay overlay.dot    then: dot -Tpng -O overlay.dot
   hearsay up --dialect classic --liveness 2s    press k to kill a peer, and see how the others notice`;

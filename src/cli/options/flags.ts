@@ -19,6 +19,9 @@ export const day = 86_400_000;
 /** The upper limit of most count flags. */
 export const messagesMax = 1_000_000;
 
+/** Limit for the seeds of `hearsay up`. */
+export const upSeedsMax = 50;
+
 /** The flag behind a key of commander's options, such as `--data-dir` for `dataDir`. */
 export function flagOf(key: string): string {
   return `--${key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;

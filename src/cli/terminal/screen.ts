@@ -10,6 +10,14 @@ import { Keyboard } from "./terminal.js";
 /** Makes the lines of a view, for a terminal of this size. */
 export type Render = (size: Size, colors: Colors) => string[];
 
+/**
+ * Joins the lines of a view. `log-update` rewrites only the lines that have changed, and leaves the cursor one row too
+ * high if the last of them is empty. So an empty line gets a space.
+ */
+export function frameOf(lines: readonly string[]): string {
+  return lines.map((line) => line || " ").join("\n");
+}
+
 /** Controls the terminal until it is closed, or the process ends. `q` and Ctrl-C ask the command to end. */
 export class Screen {
   /** False if standard input is not a terminal. */
@@ -42,7 +50,7 @@ export class Screen {
   redraw(): void {
     if (!this.#isOpen) return;
     const { columns, rows } = process.stdout;
-    this.#draw(this.#render({ columns: columns || 80, rows: rows || 24 }, this.#colors).join("\n"));
+    this.#draw(frameOf(this.#render({ columns: columns || 80, rows: rows || 24 }, this.#colors)));
   }
 
   /** Gives the terminal back. The last view stays. */

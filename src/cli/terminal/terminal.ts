@@ -83,6 +83,31 @@ export function livenessText(liveness: LivenessAnswer): string {
   }
 }
 
+const arrows = new Map([
+  ["[A", "up"],
+  ["[B", "down"],
+  ["[C", "right"],
+  ["[D", "left"],
+]);
+
+/**
+ * The keys in one read of a terminal. A special key arrives as an escape sequence, whose letters must not count as
+ * keys: the arrow up ends with `A`. All special keys but the arrows are left out.
+ */
+export function keysIn(chunk: string): string[] {
+  const [typed = "", ...escaped] = chunk.split("\u001b");
+  const plain = (text: string) =>
+    [...text].map((key) => (key === "\u0003" || key === "\u0004" ? "ctrl-c" : key.toLowerCase()));
+  return [
+    ...plain(typed),
+    ...escaped.flatMap((piece) => {
+      const [sequence = ""] = /^(?:\[+[\d;]*.?|O?.?)/su.exec(piece) ?? [];
+      const arrow = arrows.get(sequence.replace(/^O/, "["));
+      return [...(arrow === undefined ? [] : [arrow]), ...plain(piece.slice(sequence.length))];
+    }),
+  ];
+}
+
 /** Reads single keys while open. Does nothing if standard input is not a terminal. */
 export class Keyboard {
   readonly #onKey: (key: string) => void;
@@ -91,7 +116,10 @@ export class Keyboard {
   readonly #resumed = () => process.stdin.setRawMode(true);
   #open = false;
 
-  /** @param onKey - gets one character in lower case, or `ctrl-c` for Ctrl-C and Ctrl-D, which send no signal in raw mode */
+  /**
+   * @param onKey - gets one character in lower case; `up`, `down`, `left` or `right` for an arrow; or `ctrl-c` for
+   *   Ctrl-C and Ctrl-D, which send no signal in raw mode
+   */
   constructor(onKey: (key: string) => void) {
     this.#onKey = onKey;
   }
@@ -122,8 +150,6 @@ export class Keyboard {
   }
 
   #typed(chunk: string): void {
-    // Ignore arrow keys and other special keys, which arrive as one escape sequence.
-    if (chunk.startsWith("\u001b")) return;
-    for (const key of chunk) this.#onKey(key === "\u0003" || key === "\u0004" ? "ctrl-c" : key.toLowerCase());
+    for (const key of keysIn(chunk)) this.#onKey(key);
   }
 }

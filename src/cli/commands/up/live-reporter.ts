@@ -2,21 +2,25 @@
 
 import ms from "ms";
 import { eventLine, type NetworkEvent } from "../../../local-network/events.js";
-import { type LocalNetwork, peersMax } from "../../../local-network/local-network.js";
+import { type LocalNetwork, type NetworkDialect, peersMax } from "../../../local-network/local-network.js";
 import type { Publisher } from "../../../local-network/publisher.js";
 import { now } from "../../../net/platform/clock.js";
 import { systemRandom } from "../../../net/platform/random.js";
 import type { Output, OutputOptions } from "../../terminal/output.js";
 import { type Render, Screen } from "../../terminal/screen.js";
 import type { ShutdownSignal } from "../../terminal/shutdown-signal.js";
+import { ProtocolFeed } from "./protocol-feed.js";
+import { renderProtocolView } from "./protocol-view.js";
+import { ProtocolWatch } from "./protocol-watch.js";
 import type { Reporter } from "./reporter.js";
-import { renderView, type ViewEvent, type ViewState } from "./view.js";
+import { renderView, toneOf, type ViewEvent, type ViewState } from "./view.js";
 
 /** The flags of `hearsay up` that the live view needs. `randomSeed` decides which peer a key acts on. */
 export interface LiveReporterOptions extends OutputOptions {
   /** How long the network runs, in milliseconds. Default: until stopped. */
   readonly for?: number;
   readonly randomSeed?: number;
+  readonly dialect: NetworkDialect;
 }
 
 const redrawMs = 200;
@@ -32,6 +36,8 @@ export class LiveReporter implements Reporter {
   readonly #random: ReturnType<typeof systemRandom>;
   readonly #startedAt = now();
   readonly #events: ViewEvent[] = [];
+  /** The classic texts, which take the place of the events. Undefined if all peers are native. */
+  readonly #protocol: { readonly feed: ProtocolFeed; readonly watch: ProtocolWatch } | undefined;
   #screen: Screen | undefined;
   #network: LocalNetwork | undefined;
   #publisher: Publisher | undefined;
@@ -46,15 +52,21 @@ export class LiveReporter implements Reporter {
     this.#output = output;
     this.#shutdown = shutdown;
     this.#random = systemRandom(options.randomSeed);
+    if (options.dialect === "native") return;
+    const feed = new ProtocolFeed();
+    this.#protocol = { feed, watch: new ProtocolWatch(feed, () => this.#state()) };
   }
 
   starting(): void {
-    const render: Render = (size, colors) => renderView(this.#state(), size, colors);
+    const watch = this.#protocol?.watch;
+    const render: Render = (size, colors) =>
+      watch === undefined ? renderView(this.#state(), size, colors) : renderProtocolView(watch.state(), size, colors);
     this.#screen = new Screen(this.#options, this.#shutdown, render, (key) => this.#key(key));
     this.#output.divertWarnings = (line) => this.#addEvent(line, "bad");
     this.#timer = setInterval(() => this.#screen?.redraw(), redrawMs);
     void this.#shutdown.requested.then(() => {
       this.#phase = "leaving";
+      watch?.resume();
     });
     this.#screen?.redraw();
   }
@@ -64,10 +76,18 @@ export class LiveReporter implements Reporter {
   }
 
   event(event: NetworkEvent): void {
+    if (this.#protocol !== undefined) {
+      this.#protocol.feed.event(now() - this.#startedAt, event);
+      return;
+    }
     // The table already shows these states. As log lines, they would crowd out all other events.
-    if (event.type === "silent" || event.type === "seed-started" || event.type === "peer-started") return;
+    if (event.type === "seed-started" || event.type === "peer-started") return;
     const text = eventLine(event);
     if (text !== undefined) this.#addEvent(text, toneOf(event));
+  }
+
+  note(text: string): void {
+    this.#addEvent(text, "plain");
   }
 
   open(network: LocalNetwork, publisher: Publisher): void {
@@ -98,16 +118,21 @@ export class LiveReporter implements Reporter {
     this.#phase = "ended";
     this.#endsAt = undefined;
     clearInterval(this.#timer);
+    this.#protocol?.watch.resume();
     this.#screen?.redraw();
     this.#screen?.close();
     this.#output.divertWarnings = undefined;
   }
 
   #key(key: string): void {
-    if (this.#phase !== "running" || this.#network === undefined) return;
-    if (key === "a") void this.#add(this.#network);
-    else if (key === "k") this.#kill(this.#network);
-    else if (key === "p") this.#publish(this.#network);
+    this.#protocol?.watch.key(key);
+    const network = this.#phase === "running" ? this.#network : undefined;
+    if (network !== undefined && ["a", "k", "p"].includes(key)) {
+      this.#protocol?.watch.resume();
+      if (key === "a") void this.#add(network);
+      else if (key === "k") this.#kill(network);
+      else this.#publish(network);
+    }
     this.#screen?.redraw();
   }
 
@@ -128,18 +153,25 @@ export class LiveReporter implements Reporter {
   #kill(network: LocalNetwork): void {
     const living = network.living();
     if (living.length < 2) this.#addEvent("the last peer can't be killed, because no other peer would notice", "plain");
-    else network.kill(living[this.#random.below(living.length)]!);
+    else network.kill(this.#chosen(living));
   }
 
   #publish(network: LocalNetwork): void {
     const joined = network.living().filter((name) => network.joined(name));
     if (joined.length === 0) return;
-    const name = joined[this.#random.below(joined.length)]!;
+    const name = this.#chosen(joined);
     if (network.publish(name)) this.#addEvent(`${name} published a message`, "plain");
   }
 
+  /** The peer that a key acts on: the followed one if it is among these, otherwise a random one. */
+  #chosen(names: readonly string[]): string {
+    return names.find((name) => name === this.#protocol?.watch.following) ?? names[this.#random.below(names.length)]!;
+  }
+
   #addEvent(text: string, tone: ViewEvent["tone"]): void {
-    this.#events.push({ atMs: now() - this.#startedAt, text, tone });
+    const event = { atMs: now() - this.#startedAt, text, tone };
+    this.#protocol?.feed.add(event);
+    this.#events.push(event);
     if (this.#events.length > eventsMax) this.#events.shift();
   }
 
@@ -161,29 +193,5 @@ export class LiveReporter implements Reporter {
       events: this.#events,
       ...(this.#phase === "ended" ? {} : { footer }),
     };
-  }
-}
-
-function toneOf(event: NetworkEvent): ViewEvent["tone"] {
-  switch (event.type) {
-    case "joined":
-    case "thawed":
-    case "healed":
-    case "kept":
-      return "good";
-    case "killed":
-    case "frozen":
-    case "cut":
-    case "partitioned":
-    case "reported":
-    case "dead":
-    case "status":
-    case "removed":
-    case "warning":
-      return "bad";
-    case "delivered":
-      return event.outcome === "duplicate" ? "bad" : "plain";
-    default:
-      return "plain";
   }
 }

@@ -1,16 +1,19 @@
 /** Prints a run of `hearsay up` as plain lines or JSON. The live view is in live-reporter.ts. */
 
 import ms from "ms";
-import { eventLine, type NetworkEvent } from "../../../local-network/events.js";
+import { lruSet } from "../../../core/collections/lru.js";
+import { eventLine, type NetworkEvent, type TextEvent } from "../../../local-network/events.js";
 import type { LocalNetwork } from "../../../local-network/local-network.js";
 import type { Publisher } from "../../../local-network/publisher.js";
 import { now } from "../../../net/platform/clock.js";
-import { counted } from "../../../observe/format.js";
+import { counted, printable } from "../../../observe/format.js";
 import type { Output } from "../../terminal/output.js";
 
 const plainProgressMs = 3_000;
 const linkingMs = 1_000;
 const jsonProgressMs = 2_000;
+/** As many as a Message List holds. */
+const printedTextsMax = 10_000;
 
 /** Prints a run. The methods are called in this order. */
 export interface Reporter {
@@ -18,6 +21,8 @@ export interface Reporter {
   starting(seeds: number, peers: number): void;
   /** Says where the log files are written. Not called without `--log-dir`. */
   logs(place: string): void;
+  /** Says something about the setup that is no problem. */
+  note(text: string): void;
   /** An event of the network, at any time between start and end. */
   event(event: NetworkEvent): void;
   /** All seeds and peers listen. Keys may act on the network from now on. */
@@ -41,6 +46,7 @@ export class PlainReporter implements Reporter {
   #network: LocalNetwork | undefined;
   #timer: NodeJS.Timeout | undefined;
   #printedAt = now();
+  readonly #printedTexts = new Map<string, true>();
 
   constructor(output: Output) {
     this.#output = output;
@@ -54,8 +60,12 @@ export class PlainReporter implements Reporter {
     this.#output.line(`logs: ${place}`);
   }
 
+  note(text: string): void {
+    this.#output.line(printable(text));
+  }
+
   event(event: NetworkEvent): void {
-    const line = eventLine(event);
+    const line = event.type === "text" ? this.#textLine(event) : eventLine(event);
     if (line === undefined) return;
     if (event.type === "warning") this.#output.warning(line);
     else this.#output.line(line);
@@ -91,6 +101,13 @@ export class PlainReporter implements Reporter {
     clearInterval(this.#timer);
   }
 
+  /** A gossip message and a death report are sent many times, and printed only the first time. */
+  #textLine({ from, kind, text }: TextEvent): string | undefined {
+    if ((kind !== "gossip" && kind !== "death-report") || this.#printedTexts.has(text)) return undefined;
+    lruSet(this.#printedTexts, text, true, printedTextsMax);
+    return `${from} ${kind === "gossip" ? "gossips" : "sends"} ${text}`;
+  }
+
   #progress(network: LocalNetwork): void {
     const { messages, delivered, expected } = network.counts();
     const seconds = Math.round((now() - this.#startedAt) / 1000);
@@ -115,7 +132,11 @@ export class JsonReporter implements Reporter {
 
   logs(): void {}
 
+  note(): void {}
+
   event(event: NetworkEvent): void {
+    // Texts would multiply the output, and `delivered` has the path of each message.
+    if (event.type === "text") return;
     const { type, ...fields } = event;
     if (event.type !== "status") {
       this.#output.event(type, fields);

@@ -18,13 +18,17 @@ import { type EndpointSettings, endpointSettings, type HttpOptions, openEndpoint
 import type { Output, OutputOptions } from "../../terminal/output.js";
 import { type ShutdownSignal, takeTerminal } from "../../terminal/shutdown-signal.js";
 import { LiveReporter } from "./live-reporter.js";
+import { overlayWriter } from "./overlay-file.js";
 import { messagesThatFit, publishInterval } from "./pace.js";
 import { JsonReporter, PlainReporter, type Reporter } from "./reporter.js";
+import { type SeedPorts, seedPortsOf } from "./seed-ports.js";
 
 /** The options of `hearsay up`. Times are in milliseconds. */
 export interface UpCommandOptions extends OutputOptions, HttpOptions {
   readonly demo?: boolean;
-  readonly seeds: number;
+  readonly seeds?: number;
+  /** A list of the seeds to run. */
+  readonly config?: string;
   readonly peers: number;
   readonly basePort?: number;
   /** The first port for Redis clients. 0: any free ports. */
@@ -35,11 +39,14 @@ export interface UpCommandOptions extends OutputOptions, HttpOptions {
   readonly dialect: NetworkDialect;
   readonly liveness?: number;
   readonly logDir?: string;
+  /** The file for the peers and their links. */
+  readonly overlay?: string;
   readonly randomSeed?: number;
 }
 
 /** At the end, `up` waits for missing messages until none arrives for this long. Native peers need time for repairs. */
 const settleQuietMs = { classic: 2_000, native: 6_000, mixed: 6_000 };
+const defaultSeeds = 3;
 const defaultMessages = 10;
 const settleLimitMs = 30_000;
 /** Peers link within seconds, but on a busy machine many peers take minutes. */
@@ -55,7 +62,7 @@ interface Summary extends Counts {
 
 /** Runs a network. Resolves with the exit code, which is 0 if every expected message was delivered. */
 export async function runUp(options: UpCommandOptions): Promise<number> {
-  const { seeds, peers, basePort } = options;
+  const { seeds = defaultSeeds, peers, basePort } = options;
   if (basePort !== undefined && basePort + seeds + peers - 1 > 65_535) {
     const last = basePort + seeds + peers - 1;
     throw usageFailure(
@@ -67,28 +74,33 @@ export async function runUp(options: UpCommandOptions): Promise<number> {
   }
   const place =
     options.http === false ? undefined : await endpointSettings({ ...options, http: options.http ?? { port: 0 } });
+  const writeOverlay = options.overlay === undefined ? undefined : overlayWriter(options.overlay);
   const { output, shutdown } = takeTerminal(options);
   const reporter = reporterFor(options, output, shutdown);
   try {
-    return await runNetwork(options, place, output, shutdown, reporter);
+    return await runNetwork({ ...options, writeOverlay }, place, output, shutdown, reporter);
   } finally {
     reporter.close();
   }
 }
 
 async function runNetwork(
-  options: UpCommandOptions,
+  options: UpCommandOptions & { readonly writeOverlay: ((network: LocalNetwork) => void) | undefined },
   place: EndpointSettings | undefined,
   output: Output,
   shutdown: ShutdownSignal,
   reporter: Reporter,
 ): Promise<number> {
-  const { seeds, peers, basePort, dialect, logDir, randomSeed } = options;
+  const { config, peers, basePort, dialect, logDir, randomSeed } = options;
+  const usesConfig = config !== undefined && options.seeds === undefined && basePort === undefined;
+  const listed: SeedPorts = usesConfig ? await seedPortsOf(config) : {};
+  const seeds = listed.ports?.length ?? options.seeds ?? defaultSeeds;
   const { messages = options.demo && options.for === undefined ? Number.POSITIVE_INFINITY : defaultMessages } = options;
   reporter.starting(seeds, peers);
   if (logDir !== undefined) reporter.logs(logFilesText(logDir));
   const network = await LocalNetwork.start({
     seeds,
+    seedPorts: listed.ports,
     peers,
     basePort,
     redisPort: options.redis,
@@ -120,6 +132,7 @@ async function runNetwork(
       if (fitting < messages) {
         output.warning(`--for is too short for --every: ${fitting} of ${messages} messages of each peer will fit`);
       }
+      if (listed.obstacle !== undefined) reporter.note(`seeds use free ports: ${listed.obstacle}`);
       reporter.linked(intervalMs);
       if (options.demo) demo = await startDemo(network);
       publisher.start();
@@ -133,6 +146,7 @@ async function runNetwork(
     reporter.close();
     output.line(summaryLine(summary, network));
     output.jsonLine({ summary });
+    options.writeOverlay?.(network);
     return summary.missing === 0 ? exitFine : exitFailed;
   } finally {
     demo?.stop();

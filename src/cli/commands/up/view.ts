@@ -6,6 +6,7 @@
 import stringWidth from "string-width";
 import type { LivenessAnswer, NetworkSeed } from "../../../http/schemas.js";
 import type { Counts } from "../../../local-network/deliveries.js";
+import type { NetworkEvent } from "../../../local-network/events.js";
 import type { PeerState } from "../../../local-network/local-network.js";
 import {
   type Colors,
@@ -54,6 +55,12 @@ const addressesFrom = 64;
 /** Blank lines separate the sections only in a terminal with at least this many rows. */
 const spacedRowsMin = 18;
 const eventsMin = 3;
+const networkKeys = [
+  ["a", "add a peer"],
+  ["k", "kill one"],
+  ["p", "publish"],
+  ["q", "quit"],
+] as const;
 
 function hasEnded(status: PeerState["status"]): boolean {
   return status === "killed" || status === "left";
@@ -64,18 +71,23 @@ export function renderView(state: ViewState, size: Size, colors: Colors): string
   const columns = Math.max(1, size.columns);
   const height = Math.max(1, size.rows - 1);
   const spacer = size.rows >= spacedRowsMin ? [""] : [];
-  const ports = state.redisPorts?.map(([peer, port]) => `${peer} ${port}`).join("  ");
-  const redis = ports ? [line([["redis-cli -p", colors.bold], `  ${ports}`], columns)] : [];
-  const logs = state.logs === undefined ? [] : [line([["logs", colors.bold], ` ${state.logs}`], columns)];
-  const head = [headLine(state, columns, colors), seedsLine(state, columns, colors), ...logs, ...redis, ...spacer];
-  const foot = [...spacer, totalsLine(state, columns, colors)];
-  if (state.footer !== undefined) foot.push(footerLine(state.footer, columns, colors));
+  const head = [...headLines(state, columns, colors), ...spacer];
+  const foot = [...spacer, line(totalsPieces(state, colors), columns)];
+  if (state.footer !== undefined) foot.push(footerLine(state.footer, networkKeys, columns, colors));
   const rowsLeft = Math.max(0, height - head.length - foot.length - spacer.length - 1);
   const eventRows = Math.max(Math.min(eventsMin, rowsLeft - 1), rowsLeft - state.peers.length);
   const table = tableLines(state.peers, Math.max(0, rowsLeft - eventRows), columns, colors);
   const events = state.events.slice(-Math.max(1, eventRows)).map((event) => eventLine(event, columns, colors));
   while (events.length < eventRows) events.push("");
   return [...head, ...table, ...spacer, ...events.slice(0, Math.max(0, eventRows)), ...foot].slice(0, height);
+}
+
+/** The state of the run, the seeds, and where the logs and the Redis ports are. */
+export function headLines(state: ViewState, columns: number, colors: Colors): string[] {
+  const ports = state.redisPorts?.map(([peer, port]) => `${peer} ${port}`).join("  ");
+  const redis = ports ? [line([["redis-cli -p", colors.bold], `  ${ports}`], columns)] : [];
+  const logs = state.logs === undefined ? [] : [line([["logs", colors.bold], ` ${state.logs}`], columns)];
+  return [headLine(state, columns, colors), seedsLine(state, columns, colors), ...logs, ...redis];
 }
 
 function headLine(state: ViewState, columns: number, { bold, dim }: Colors): string {
@@ -103,8 +115,14 @@ function seedsLine({ seeds }: ViewState, columns: number, { bold, dim }: Colors)
   return line(pieces(stringWidth(whole) <= columns), columns);
 }
 
-/** At most `rowsLeft` rows under a heading. */
-function tableLines(peers: readonly PeerState[], rowsLeft: number, columns: number, colors: Colors): string[] {
+/** At most `rowsLeft` rows under a heading. If not all peers fit, `kept` is among those that do. */
+export function tableLines(
+  peers: readonly PeerState[],
+  rowsLeft: number,
+  columns: number,
+  colors: Colors,
+  kept?: string,
+): string[] {
   const widths = columnWidths(columns);
   const top = [
     column("PEER", widths.name),
@@ -120,6 +138,8 @@ function tableLines(peers: readonly PeerState[], rowsLeft: number, columns: numb
     ...peers.filter(({ status }) => !hasEnded(status)),
     ...peers.filter(({ status }) => hasEnded(status)).reverse(),
   ];
+  const keptAt = sorted.findIndex(({ name }) => name === kept);
+  if (sorted.length > rowsLeft && keptAt >= rowsLeft - 1) sorted.unshift(...sorted.splice(keptAt, 1));
   const shown = sorted.length <= rowsLeft ? sorted : sorted.slice(0, rowsLeft - 1);
   for (const peer of shown) lines.push(peerLine(peer, widths, columns, colors));
   if (shown.length < sorted.length) {
@@ -166,7 +186,7 @@ function peerLine(peer: PeerState, widths: Widths, columns: number, colors: Colo
 }
 
 /** The names that fit, and the number of the others: `p2 p3 +4`. */
-function fittingNames(names: readonly string[], width: number): string {
+export function fittingNames(names: readonly string[], width: number): string {
   if (names.length === 0) return "(none)";
   for (let count = names.length; count > 0; count--) {
     const more = names.length - count;
@@ -180,27 +200,32 @@ function livenessStyle({ type }: LivenessAnswer, { green, yellow, red, dim }: Co
   return { untested: dim, ok: green, silent: yellow, suspect: yellow, dead: red }[type];
 }
 
-function eventLine({ atMs, text, tone }: ViewEvent, columns: number, { dim, green, red }: Colors): string {
-  const style = tone === "good" ? green : tone === "bad" ? red : (same: string) => same;
-  return line([[column(seconds(atMs), 6, "right"), dim], "  ", [text, style]], columns);
+function eventLine({ atMs, text, tone }: ViewEvent, columns: number, colors: Colors): string {
+  return line([[column(seconds(atMs), 6, "right"), colors.dim], "  ", [text, styleOf(tone, colors)]], columns);
 }
 
-function totalsLine({ counts }: ViewState, columns: number, { bold, yellow }: Colors): string {
+/** The color of a tone. */
+export function styleOf(tone: ViewEvent["tone"], { green, red }: Colors): (text: string) => string {
+  return tone === "good" ? green : tone === "bad" ? red : (same) => same;
+}
+
+/** The counts of messages and deliveries. */
+export function totalsPieces({ counts }: ViewState, { bold, yellow }: Colors): Piece[] {
   const { messages, delivered, expected, missing, duplicates } = counts;
   const pieces: Piece[] = [[`${messages} messages · ${delivered} of ${expected} deliveries`, bold]];
   if (missing > 0) pieces.push([` · ${missing} in flight`, yellow]);
   if (duplicates > 0) pieces.push([` · ${duplicates} duplicates`, yellow]);
-  return line(pieces, columns);
+  return pieces;
 }
 
-function footerLine(footer: "keys" | "no-keys", columns: number, { bold, dim }: Colors): string {
+/** The last line, with these keys. */
+export function footerLine(
+  footer: "keys" | "no-keys",
+  keys: readonly (readonly [key: string, text: string])[],
+  columns: number,
+  { bold, dim }: Colors,
+): string {
   if (footer === "no-keys") return line([["Ctrl-C quits", dim]], columns);
-  const keys = [
-    ["a", "add a peer"],
-    ["k", "kill one"],
-    ["p", "publish"],
-    ["q", "quit"],
-  ] as const;
   const short = columns < 50;
   const pieces: Piece[] = [];
   for (const [index, [key, text]] of keys.entries()) {
@@ -210,6 +235,32 @@ function footerLine(footer: "keys" | "no-keys", columns: number, { bold, dim }: 
   return line(pieces, columns);
 }
 
-function seconds(ms: number): string {
+/** A time since the start, for the view. */
+export function seconds(ms: number): string {
   return durationText(ms, " s");
+}
+
+/** Whether an event is good or bad news. */
+export function toneOf(event: NetworkEvent): ViewEvent["tone"] {
+  switch (event.type) {
+    case "joined":
+    case "thawed":
+    case "healed":
+    case "kept":
+      return "good";
+    case "killed":
+    case "frozen":
+    case "cut":
+    case "partitioned":
+    case "reported":
+    case "dead":
+    case "status":
+    case "removed":
+    case "warning":
+      return "bad";
+    case "delivered":
+      return event.outcome === "duplicate" ? "bad" : "plain";
+    default:
+      return "plain";
+  }
 }
