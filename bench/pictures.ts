@@ -30,7 +30,7 @@ try {
   workshop.close();
 }
 
-/** The live view of `npm run classic`, after a peer was killed and the seeds have removed it. */
+/** The live view of `npm run classic`, with a message on its way, after a peer was killed and the seeds have removed it. */
 async function classic(): Promise<void> {
   for (const name of ["package.json", "lib"]) symlinkSync(resolve(name), join(workshop.folder, name));
   const terminal = new Terminal("npm run classic -- --base-port 5001 --random-seed 7", workshop.folder);
@@ -38,6 +38,7 @@ async function classic(): Promise<void> {
     await until(() => /\b1[5-9] messages/.test(terminal.text()), "the peers have gossiped for a while");
     terminal.type("k");
     await until(() => terminal.text().split(" removed ").length > 2, "two seeds have removed the peer");
+    await until(() => /hop 2 .*p\d→p\d {2}dropped/.test(terminal.text()), "a message has taken two hops");
     const page = await browser.newPage();
     await page.setContent(terminal.html());
     await shoot(page, "classic-dark.png", "pre");

@@ -18,7 +18,7 @@ export const exitPortForbidden = 4;
 /** The list of seeds or the identity file can't be read, is empty, or is invalid. */
 export const exitConfig = 5;
 
-/** A trace, a picture or the export of a queue can't be written. */
+/** A trace, a picture, an overlay or the export of a queue can't be written. */
 export const exitUnwritable = 6;
 
 /** No other peer was found, or none that serves the topic or queue. */

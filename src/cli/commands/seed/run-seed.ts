@@ -109,5 +109,6 @@ function seedFields(event: SeedEvent): object {
   const { type: _type, ...fields } = event;
   if (!("report" in fields)) return fields;
   const { report, ...rest } = fields;
-  return { peer: report.dead, reporter: report.reporterIp, timestamp: report.timestamp, ...rest };
+  const peer = report.lacksPort ? splitAddress(report.dead).ip : report.dead;
+  return { peer, reporter: report.reporterIp, timestamp: report.timestamp, ...rest };
 }
