@@ -17,6 +17,8 @@ export interface MadeNetworkOptions {
   readonly links: number;
   /** Time between two messages. */
   readonly messageEveryMs: number;
+  /** The number of dead peers, in addition to `peers`. Default: none. */
+  readonly dead?: number;
 }
 
 interface Edge {
@@ -29,7 +31,7 @@ const startedAt = Date.now();
 const messagesKept = 10;
 
 /** Makes the network, as a subject of the admin endpoint. */
-export function madeNetwork({ peers, links, messageEveryMs }: MadeNetworkOptions): Subject {
+export function madeNetwork({ peers, links, messageEveryMs, dead = 0 }: MadeNetworkOptions): Subject {
   const random = seededRandom(1);
   const draw = (below: number) => random.below(below);
   const parent = Array.from({ length: peers }, (_, at) =>
@@ -73,7 +75,7 @@ export function madeNetwork({ peers, links, messageEveryMs }: MadeNetworkOptions
     peers: () => [pagesOf(peers)],
     seeds: () => [],
     askReport: async () => undefined,
-    network: (messagesMax) => networkOf(peers, edges, messages.slice(0, messagesMax)),
+    network: (messagesMax) => networkOf(peers, dead, edges, messages.slice(0, messagesMax)),
     listen: () => () => {},
     listenToMessages(tell) {
       const timer = setInterval(() => publish(parent, messages, tell), messageEveryMs);
@@ -82,13 +84,13 @@ export function madeNetwork({ peers, links, messageEveryMs }: MadeNetworkOptions
   };
 }
 
-function networkOf(peers: number, edges: readonly Edge[], messages: MessagePath[]): NetworkAnswer {
+function networkOf(peers: number, dead: number, edges: readonly Edge[], messages: MessagePath[]): NetworkAnswer {
   return {
     at: Date.now(),
     network: "made",
     dialect: "native",
     seeds: [1, 2, 3].map((at) => ({ name: `s${at}`, address: `10.1.0.${at}:9000`, registered: peers, group: null })),
-    peers: Array.from({ length: peers }, (_, at) => ({
+    peers: Array.from({ length: peers + dead }, (_, at) => ({
       name: nameOf(at),
       id: null,
       address: addressOf(at),
@@ -102,6 +104,7 @@ function networkOf(peers: number, edges: readonly Edge[], messages: MessagePath[
       delivered: 0,
       liveness: at % 41 === 3 ? { type: "suspect" } : { type: "ok", roundTripMs: 1 },
       group: null,
+      ...(at >= peers && { status: "killed", endedAt: startedAt, liveness: { type: "dead", by: peers, of: peers } }),
     })),
     links: edges.map(({ a, b, isEager }) => ({
       a: nameOf(a),
@@ -139,7 +142,7 @@ function publish(parent: readonly number[], messages: MessagePath[], tell: (even
 
 function pagesOf(peers: number): PeerPages {
   const entries = Array.from({ length: peers }, (_, at): DirectoryEntryAnswer => {
-    const words = { id: at.toString(16).padStart(32, "0"), name: nameOf(at), address: addressOf(at) };
+    const words = { id: at.toString(16).padStart(12, "0").padEnd(32, "0"), name: nameOf(at), address: addressOf(at) };
     const status = at % 41 === 3 ? "suspect" : "alive";
     const times = { epoch: startedAt, since: startedAt, seenAt: startedAt, rttMs: at % 30 };
     return {

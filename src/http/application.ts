@@ -35,6 +35,11 @@ export interface ApplicationOptions {
   readonly stream?: Partial<StreamLimits>;
   /** The folder of the dashboard. Default: the files that the build has put into the code. */
   readonly webFolder?: string;
+  /**
+   * The folder of the playground, which is served under `/playground/`. Default: none, and the dashboard has no link to
+   * it. `hearsay/admin` passes none, because code that looks for our folders would end up in applications' bundles.
+   */
+  readonly playgroundFolder?: string | undefined;
   /** `/metrics` serves this registry, which has the subject's metrics already. Default: a registry of its own. */
   readonly registry?: MetricsRegistry | undefined;
   /** Called with errors inside the endpoint. */
@@ -56,6 +61,8 @@ export interface Application {
  * may have consumed it.
  */
 type Env = { Bindings: Partial<HttpBindings> & { source?: IncomingMessage | undefined } };
+
+const playgroundPath = "/playground/";
 
 /** The Content-Security-Policy of pages: they may load files only from this origin, and may not be framed. */
 const pagePolicy = [
@@ -80,7 +87,7 @@ const streamHeaders = { ...safety, "Cache-Control": "no-store, no-transform", "X
 
 /** Starts to collect the events of a subject, and answers requests about it. */
 export function createApplication(subject: Subject, access: Access, options: ApplicationOptions): Application {
-  const { registry, webFolder, onError = () => {} } = options;
+  const { registry, webFolder, playgroundFolder, onError = () => {} } = options;
   const stream = new EventStream(subject, streamHeaders, { ...streamLimits, ...options.stream });
   // The metrics are created lazily, because many endpoints are never scraped. Their module is still imported
   // statically, because a dynamic import that hits EMFILE would keep failing forever.
@@ -90,8 +97,11 @@ export function createApplication(subject: Subject, access: Access, options: App
     return measuring;
   };
   const askers = { overview: new Overview(subject), topics: new Topics(), queues: new Queues() };
-  const services: RouteServices = { subject, version, startedAt: now(), metrics, stream, ...askers };
-  const application = makeApplication(services, access, new WebFiles(webFolder ?? dashboardFiles), onError);
+  const files = new WebFiles(webFolder ?? dashboardFiles);
+  if (playgroundFolder !== undefined) files.addFolder(playgroundPath, playgroundFolder);
+  const hasPlayground = files.has(playgroundPath);
+  const services: RouteServices = { subject, version, hasPlayground, startedAt: now(), metrics, stream, ...askers };
+  const application = makeApplication(services, access, files, onError);
   return {
     // `hostname` is for probes of HTTP/1.0, which send no Host.
     listener: getRequestListener(application.fetch, { overrideGlobalObjects: false, hostname: "localhost" }),
@@ -111,7 +121,9 @@ function makeApplication(
 ): Hono<Env> {
   const application = new Hono<Env>({ strict: true });
   const routes = routesFor(services.subject.kind);
-  const guard = new Guard(access, (path) => files.has(path) && routesAt(routes, path).length === 0);
+  const lacksSlash = (path: string) => services.hasPlayground && `${path}/` === playgroundPath;
+  const isPublic = (path: string) => (files.has(path) || lacksSlash(path)) && routesAt(routes, path).length === 0;
+  const guard = new Guard(access, isPublic);
   let description: object | undefined;
   const describe = () => {
     description ??= describeRoutes(routes, services.version);
@@ -140,6 +152,8 @@ function makeApplication(
   }
   application.get("*", async (context) => {
     refuseMethod(routes, context.req.path);
+    // The page finds its files only with the slash. The target is relative, because a proxy may have removed a prefix.
+    if (lacksSlash(context.req.path)) return context.redirect(`.${playgroundPath}`, 307);
     const answer = await files.answer(context, pagePolicy);
     if (answer !== undefined) return answer;
     if (context.req.path !== "/") throw unknownPath(context.req.path);

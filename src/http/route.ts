@@ -14,6 +14,8 @@ import type { Topics } from "./topics.js";
 export interface RouteServices {
   readonly subject: Subject;
   readonly version: string;
+  /** Whether the endpoint serves the playground. */
+  readonly hasPlayground: boolean;
   readonly startedAt: number;
   /** The metrics for Prometheus, created at the first request. */
   readonly metrics: () => Promise<EndpointMetrics>;

@@ -53,11 +53,11 @@ const readings: readonly Route[] = [
     kinds: everybody,
     summary: "The peer, seed or network of this endpoint, and its state.",
     answer: schemas.selfSchema,
-    async run({ services: { subject, version } }) {
+    async run({ services: { subject, version, hasPlayground } }) {
       await subject.settleReadiness?.();
       const notReady = subject.notReady();
       const isReady = notReady.length === 0;
-      return { kind: subject.kind, version, ...subject.self(), now: now(), isReady, notReady };
+      return { kind: subject.kind, version, ...subject.self(), now: now(), isReady, notReady, hasPlayground };
     },
   }),
   get("/api/v1/directory", {

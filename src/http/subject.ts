@@ -108,7 +108,7 @@ export interface WriteRequest {
 /** What stands behind an endpoint: a peer, a seed or a network. Members that do not apply to its kind are left out. */
 export interface Subject {
   readonly kind: SelfAnswer["kind"];
-  self(): Omit<SelfAnswer, "version" | "now" | "isReady" | "notReady" | "kind">;
+  self(): Omit<SelfAnswer, "version" | "now" | "isReady" | "notReady" | "kind" | "hasPlayground">;
   /** The reasons why the subject is not ready. Empty if it is ready. */
   notReady(): string[];
   /** Resolves when {@link notReady} is worth reading. It takes less than a second. */

@@ -24,7 +24,7 @@ const filesMax = 5_000;
 /** Matches names with a content hash, such as `app.3f9c1a2b.js`. Such a file never changes under the same name. */
 const hashedName = /[.-][0-9A-Za-z_-]{8,}\.\w+$/;
 
-/** The files of one page. */
+/** The files of one or more pages. */
 export class WebFiles {
   /** The function that reads each file, by URL path. */
   readonly #files = new Map<string, () => Promise<Uint8Array>>();
@@ -32,7 +32,7 @@ export class WebFiles {
 
   /** @param source - a folder, which may be missing; or files by URL path, compressed with Brotli, in base64 */
   constructor(source: string | Readonly<Record<string, string>>) {
-    if (typeof source === "string") this.#list(source);
+    if (typeof source === "string") this.addFolder("/", source);
     else {
       for (const [name, packed] of Object.entries(source)) {
         this.#files.set(name, async () => brotliDecompressSync(Buffer.from(packed, "base64")));
@@ -40,14 +40,15 @@ export class WebFiles {
     }
   }
 
-  #list(folder: string): void {
+  /** Adds the files of a folder, which may be missing, under a URL path that ends with a slash. */
+  addFolder(path: string, folder: string): void {
     if (!existsSync(folder)) return;
     const entries: Dirent[] = readdirSync(folder, { recursive: true, withFileTypes: true });
     for (const entry of entries.slice(0, filesMax)) {
       // No symbolic links: they might lead out of the folder.
       if (!entry.isFile() || entry.name.startsWith(".")) continue;
       const file = join(entry.parentPath, entry.name);
-      const name = `/${relative(folder, file).split(sep).join("/")}`;
+      const name = `${path}${relative(folder, file).split(sep).join("/")}`;
       this.#files.set(name, () => readFile(file));
     }
   }

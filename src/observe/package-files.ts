@@ -13,16 +13,16 @@ import { version } from "./version.js";
  * package.
  *
  * @param path - relative to this module, which is two folders deep: in `src/observe`, `dist/observe`, or a folder of `lib`
+ * @param exists - asked before a file is read. Deno may prompt at a terminal for the default
  */
-export function packageFile(path: string): string | undefined {
+export function packageFile(path: string, exists: (path: string) => boolean = existsSync): string | undefined {
   try {
-    const manifest = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8")) as Record<
-      string,
-      unknown
-    >;
+    const manifestFile = fileURLToPath(new URL("../../package.json", import.meta.url));
+    if (!exists(manifestFile)) return undefined;
+    const manifest = JSON.parse(readFileSync(manifestFile, "utf8")) as Record<string, unknown>;
     if (manifest.name !== "hearsay" || manifest.version !== version) return undefined;
     const file = fileURLToPath(new URL(path, import.meta.url));
-    return existsSync(file) ? file : undefined;
+    return exists(file) ? file : undefined;
   } catch {
     // A bundle may have no manifest above it, and one in CommonJS has no `import.meta.url`.
     return undefined;

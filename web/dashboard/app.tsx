@@ -186,6 +186,7 @@ function Header() {
       </h1>
       <span class="whose">{whoseText()}</span>
       <Totals />
+      {self.value?.hasPlayground === true ? <PlaygroundLinks /> : null}
       <span class={`connection ${connection.value.type}`} role="status">
         {connectionText()}
       </span>
@@ -210,6 +211,20 @@ function Header() {
         ?
       </button>
     </header>
+  );
+}
+
+/** The links open new tabs, because this page would lose the messages that it has collected. */
+function PlaygroundLinks() {
+  return (
+    <p class="learn">
+      <a href="./playground/story.html" target="_blank" rel="noopener" title="How gossip works, in eight steps">
+        Tutorial
+      </a>
+      <a href="./playground/" target="_blank" rel="noopener" title="Simulate a network in your browser">
+        Playground
+      </a>
+    </p>
   );
 }
 

@@ -1,27 +1,26 @@
 import { computed, effect } from "@preact/signals";
 import { useLayoutEffect, useRef } from "preact/hooks";
+import { imageOf } from "../graph/image.js";
+import { legendOf } from "../graph/legend.js";
 import { OverlayGraph } from "../graph/overlay-graph.js";
-import { componentCountOf, isEnded, type PointStatus } from "../graph/picture.js";
+import { componentCountOf, isEnded, isTroubled, sparseMax } from "../graph/picture.js";
+import type { PulseHop } from "../graph/pulses.js";
 import { StatusIcon, statusLabels } from "../graph/status-icon.js";
 import { theme } from "../graph/theme.js";
 import { counted } from "./format.js";
 import { onHop } from "./hops.js";
-import { messages, network, picture, selected, self, sendsStraight, traced } from "./state.js";
-
-const legend: readonly (PointStatus | "seed")[] = [
-  "seed",
-  "alive",
-  "suspect",
-  "killed",
-  "dead",
-  "frozen",
-  "joining",
-  "left",
-];
+import { saveFile } from "./save-file.js";
+import { network, picture, selected, self, sendsStraight, showNote, tracedMessage } from "./state.js";
 
 const pieces = computed(() => componentCountOf(picture.value));
 
-/** The live overlay, with its legend and zoom buttons. */
+/** The hops of the traced message. Empty if none is traced. */
+const path = computed((): PulseHop[] => {
+  const message = tracedMessage.value;
+  return message?.hops.map(({ from, peer: to }) => ({ message: message.id, from, to })) ?? [];
+});
+
+/** The live overlay, with its legend, and buttons to zoom and to save it. */
 export function GraphView() {
   const place = useRef<HTMLDivElement>(null);
   const graph = useRef<OverlayGraph | null>(null);
@@ -40,9 +39,8 @@ export function GraphView() {
         drawn.theme = theme.value;
       }),
       effect(() => {
-        const message = messages.value.find(({ id }) => id === traced.value);
-        drawn.trace((message?.hops ?? []).map(({ from, peer: to }) => ({ message: message!.id, from, to })));
-        container.dataset.tracedHops = String(message?.hops.length ?? 0);
+        drawn.trace(path.value);
+        container.dataset.tracedHops = String(path.value.length);
       }),
       onHop(({ message, from, to }) => {
         drawn.pulse({ message, from, to });
@@ -98,6 +96,17 @@ export function GraphView() {
           <button type="button" onClick={() => graph.current?.showAll()} aria-label="Show all" title="Show all (0)">
             ⤢
           </button>
+          <button
+            type="button"
+            disabled={isEmpty}
+            onClick={() => saveImage(graph.current!)}
+            aria-label="Save as a picture"
+            title="Save as a picture (PNG)"
+          >
+            <svg class="icon" viewBox="0 0 16 16" width="16" height="16" aria-hidden="true">
+              <path class="outline" d="M8 2v8M4.500 6.800L8 10.200l3.500-3.400M2.500 13.500h11" />
+            </svg>
+          </button>
         </div>
       </div>
       <Legend />
@@ -105,45 +114,39 @@ export function GraphView() {
   );
 }
 
+/** Downloads the whole overlay as a PNG file, with the path of the traced message. */
+function saveImage({ placed }: OverlayGraph): void {
+  const at = Date.now();
+  const message = tracedMessage.value;
+  const captions = [`${caption()} ${new Date(at).toLocaleString("sv-SE")}`];
+  if (message !== undefined) captions.push(`Path of “${message.preview}” from ${message.origin}.`);
+  const legend = legendOf(picture.value, { sendsStraight: sendsStraight.value, hasPaths: message !== undefined });
+  imageOf({ picture: picture.value, placed, path: path.value, captions, legend }).toBlob((file) => {
+    if (file === null) showNote("bad", "The browser could not make the picture.");
+    else saveFile(file, "hearsay-overlay", at, "png");
+  });
+}
+
 /** The meaning of all shapes and lines that are in the picture now. */
 function Legend() {
-  const { points, lines } = picture.value;
-  const there = new Set(points.map(({ role, status }) => (role === "seed" ? "seed" : status)));
-  const kinds = new Set(lines.map(({ kind, isCut }) => (isCut ? "cut" : kind)));
-  const words = {
-    eager: "eager link",
-    lazy: sendsStraight.value ? "neighbors" : "lazy link",
-    classic: "classic link",
-    registered: "registered",
-    cut: "cut",
-  };
+  const shown = { sendsStraight: sendsStraight.value, hasPaths: network.value !== undefined };
+  const { markers, lines } = legendOf(picture.value, shown);
+  const hasMarks = picture.value.points.length > sparseMax;
   return (
     <ul class="legend" aria-label="Legend">
-      {legend
-        .filter((status) => there.has(status))
-        .map((status) => (
-          <li key={status}>
-            <StatusIcon status={status} /> {statusLabels[status]}
-          </li>
-        ))}
-      {(["eager", "lazy", "classic", "registered", "cut"] as const)
-        .filter((kind) => kinds.has(kind))
-        .map((kind) => (
-          <li key={kind}>
-            <svg class={`line line-${kind}`} viewBox="0 0 22 8" width="22" height="8" aria-hidden="true">
-              <path d="M0 4H22" />
-            </svg>{" "}
-            {words[kind]}
-          </li>
-        ))}
-      {network.value === undefined ? null : (
-        <li>
-          <svg class="line line-message" viewBox="0 0 22 8" width="22" height="8" aria-hidden="true">
+      {markers.map((marker) => (
+        <li key={marker} class={hasMarks && isTroubled(marker) ? "marked" : undefined}>
+          <StatusIcon status={marker} /> {statusLabels[marker]}
+        </li>
+      ))}
+      {lines.map(([kind, words]) => (
+        <li key={kind}>
+          <svg class={`line line-${kind}`} viewBox="0 0 22 8" width="22" height="8" aria-hidden="true">
             <path d="M0 4H22" />
           </svg>{" "}
-          path of a message
+          {words}
         </li>
-      )}
+      ))}
       {sendsStraight.value ? <li>direct fan-out to subscribers</li> : null}
     </ul>
   );

@@ -98,6 +98,12 @@ export const timeline = signal<readonly TimelineLine[]>([]);
 export const selected = signal<string | undefined>(undefined);
 /** Id of the message whose path is drawn. */
 export const traced = signal<string | undefined>(undefined);
+let lastTraced: Message | undefined;
+/** The message whose path is drawn. It outlasts {@link messages}, which a busy network replaces within seconds. */
+export const tracedMessage = computed(() => {
+  lastTraced = [...messages.value, lastTraced].find((message) => message !== undefined && message.id === traced.value);
+  return lastTraced;
+});
 /** Whether the page has incidents. Only peers of Hearsay's own protocol report them. */
 export const hasWall = computed(
   () => self.value?.kind === "peer" || (self.value?.kind === "network" && self.value.dialect !== "classic"),

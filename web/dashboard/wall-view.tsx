@@ -19,6 +19,7 @@ import {
 } from "./overview.js";
 import { areQueuesFine, QueueIncidents } from "./queues/queue-incidents.js";
 import { queueTroubles, useQueues } from "./queues/queue-state.js";
+import { saveFile } from "./save-file.js";
 import { labels, overview, overviewBefore, self } from "./state.js";
 
 const signs: Readonly<Record<IncidentKind, Marker>> = {
@@ -293,11 +294,7 @@ function save(): void {
     undefined,
     1,
   );
-  const link = document.createElement("a");
-  link.href = URL.createObjectURL(new Blob([text], { type: "application/json" }));
-  link.download = `hearsay-${new Date(overview.value!.at).toISOString().slice(0, 19).replaceAll(":", "-")}.json`;
-  link.click();
-  setTimeout(() => URL.revokeObjectURL(link.href), 10_000);
+  saveFile(new Blob([text], { type: "application/json" }), "hearsay", overview.value!.at, "json");
 }
 
 /** A time in the time zone of this machine: `14:03:07.120`. */

@@ -3,15 +3,23 @@
  * one it draws only the selected point and its lines, and `webgl-renderer.ts` draws the rest.
  */
 import { type Marker, outlined, outlineWidth, shapes } from "./markers.js";
-import type { Palette } from "./palette.js";
+import { type Palette, palettes } from "./palette.js";
 import { isEnded, type Line, type Point } from "./picture.js";
-import type { Viewport } from "./viewport.js";
 
-/** What to draw. `shown`, `labelled` and `selected` are indices of points. */
+/** Converts the graph's coordinates to pixels: multiply by `scale`, and add `x` and `y`. */
+export interface Projection {
+  readonly x: number;
+  readonly y: number;
+  readonly scale: number;
+}
+
+/** What to draw. `shown`, `marked`, `labelled` and `selected` are indices of points. */
 export interface FinePart {
   readonly points: readonly Point[];
   readonly places: Float32Array;
   readonly shown: readonly number[];
+  /** The points that {@link drawMarks} makes stand out. */
+  readonly marked: ReadonlySet<number>;
   readonly lines: readonly FineLine[];
   readonly labelled: readonly number[];
   readonly selected: number | undefined;
@@ -25,11 +33,16 @@ export interface FineLine {
   readonly b: number;
 }
 
-const family = 'system-ui, -apple-system, "Segoe UI", Roboto, "Noto Sans", sans-serif';
+/** The fonts of all text on a canvas. */
+export const fontFamily = 'system-ui, -apple-system, "Segoe UI", Roboto, "Noto Sans", sans-serif';
 const labelPx = 13;
+/** The radius of a marked point, unless the other points are larger. */
+const markPx = 10;
+/** Marks shrink if there are more than this, as after a partition, so that they don't cover the whole picture. */
+const fullMarksMax = 100;
 
 /** Draws lines and points. The canvas must be empty. */
-export function drawFine(pen: CanvasRenderingContext2D, view: Viewport, palette: Palette, part: FinePart): void {
+export function drawFine(pen: CanvasRenderingContext2D, view: Projection, palette: Palette, part: FinePart): void {
   const { places, lines, shown } = part;
   const { x, y, scale } = view;
   const xOf = (point: number) => x + scale * places[2 * point]!;
@@ -52,26 +65,70 @@ export function drawFine(pen: CanvasRenderingContext2D, view: Viewport, palette:
   }
   pen.setLineDash([]);
   for (const index of shown) {
-    const point = part.points[index]!;
-    const marker = markerOf(point);
-    const size = part.radiusPx * sizeOf(point, index === part.selected);
-    const color = marker === "seed" ? palette.seed : palette.status[marker];
-    pen.beginPath();
-    shapes[marker](pen, xOf(index), yOf(index), size);
-    pen.fillStyle = color;
-    pen.strokeStyle = color;
-    pen.lineWidth = outlineWidth(marker, size);
-    if (outlined.has(marker)) pen.stroke();
-    else pen.fill();
+    if (part.marked.has(index)) continue;
+    const size = radiusOf(part, index);
+    drawMarker(pen, markerOf(part.points[index]!), xOf(index), yOf(index), size, palette);
     if (index === part.selected) ringAround(pen, xOf(index), yOf(index), size, palette);
   }
 }
 
+/**
+ * Draws the marked points. Among hundreds of small points, a shape or a colour alone goes unnoticed. So each is larger,
+ * and is cut out of a disc in the colour of text, which has the highest contrast in both themes.
+ */
+export function drawMarks(pen: CanvasRenderingContext2D, view: Projection, palette: Palette, part: FinePart): void {
+  for (const index of part.marked) {
+    const x = view.x + view.scale * part.places[2 * index]!;
+    const y = view.y + view.scale * part.places[2 * index + 1]!;
+    const size = radiusOf(part, index);
+    drawMark(pen, markerOf(part.points[index]!), x, y, size, palette);
+    if (index === part.selected) ringAround(pen, x, y, size, palette);
+  }
+}
+
+/** Draws one marked point. `size` is the radius of its disc. */
+export function drawMark(
+  pen: CanvasRenderingContext2D,
+  marker: Marker,
+  x: number,
+  y: number,
+  size: number,
+  palette: Palette,
+): void {
+  pen.beginPath();
+  pen.arc(x, y, size, 0, 2 * Math.PI);
+  pen.strokeStyle = palette.ground;
+  pen.lineWidth = 4;
+  pen.stroke();
+  pen.fillStyle = palette.ink;
+  pen.fill();
+  drawMarker(pen, marker, x, y, 0.66 * size, palette === palettes.dark ? palettes.light : palettes.dark);
+}
+
+/** Draws one shape in its colour. `size` is about its radius. */
+export function drawMarker(
+  pen: CanvasRenderingContext2D,
+  marker: Marker,
+  x: number,
+  y: number,
+  size: number,
+  palette: Palette,
+): void {
+  const color = marker === "seed" ? palette.seed : palette.status[marker];
+  pen.beginPath();
+  shapes[marker](pen, x, y, size);
+  pen.fillStyle = color;
+  pen.strokeStyle = color;
+  pen.lineWidth = outlineWidth(marker, size);
+  if (outlined.has(marker)) pen.stroke();
+  else pen.fill();
+}
+
 /** Draws the labels. They have a canvas above all others, so that messages do not hide them. */
-export function drawLabels(pen: CanvasRenderingContext2D, view: Viewport, palette: Palette, part: FinePart): void {
+export function drawLabels(pen: CanvasRenderingContext2D, view: Projection, palette: Palette, part: FinePart): void {
   const { places, labelled } = part;
   const { x, y, scale } = view;
-  pen.font = `${labelPx}px ${family}`;
+  pen.font = `${labelPx}px ${fontFamily}`;
   pen.textAlign = "center";
   pen.textBaseline = "top";
   pen.lineJoin = "round";
@@ -80,8 +137,7 @@ export function drawLabels(pen: CanvasRenderingContext2D, view: Viewport, palett
   pen.fillStyle = palette.ink;
   for (const index of labelled) {
     const center = x + scale * places[2 * index]!;
-    const top =
-      y + scale * places[2 * index + 1]! + part.radiusPx * sizeOf(part.points[index]!, index === part.selected) + 5;
+    const top = y + scale * places[2 * index + 1]! + radiusOf(part, index) + 5;
     // The outline in the background's colour separates the letters from the lines behind them.
     pen.strokeText(part.points[index]!.title, center, top);
     pen.fillText(part.points[index]!.title, center, top);
@@ -93,8 +149,18 @@ export function markerOf({ role, status }: Point): Marker {
   return role === "seed" ? "seed" : status;
 }
 
-function sizeOf(point: Point, isSelected: boolean): number {
-  return isSelected ? 1.4 : point.role === "seed" ? 1.1 : isEnded(point.status) ? 0.85 : 1;
+/** Radius of a point. Large networks have smaller points, so that they do not hide each other. */
+export function radiusFor(count: number): number {
+  if (count <= 30) return 11;
+  if (count <= 120) return 8;
+  if (count <= 400) return 6;
+  return count <= 2_000 ? 4 : 2.5;
+}
+
+function radiusOf({ points, marked, selected, radiusPx }: FinePart, index: number): number {
+  if (marked.has(index)) return Math.max(1.6 * radiusPx, markPx * Math.min(1, Math.sqrt(fullMarksMax / marked.size)));
+  const { role, status } = points[index]!;
+  return radiusPx * (index === selected ? 1.4 : role === "seed" ? 1.1 : isEnded(status) ? 0.85 : 1);
 }
 
 function ringAround(pen: CanvasRenderingContext2D, x: number, y: number, size: number, palette: Palette): void {
@@ -107,7 +173,8 @@ function ringAround(pen: CanvasRenderingContext2D, x: number, y: number, size: n
 
 type StyleName = Line["kind"] | "cut";
 
-interface Style {
+/** How one kind of line is drawn. */
+export interface Style {
   readonly name: StyleName;
   readonly color: string;
   readonly width: number;
@@ -120,7 +187,7 @@ function styleOf({ kind, isCut }: Line): StyleName {
 }
 
 /** The styles in drawing order: the most important lines are last, above the others. */
-function stylesOf({ line }: Palette): readonly Style[] {
+export function stylesOf({ line }: Palette): readonly Style[] {
   return [
     { name: "registered", color: line.registered, width: 1.3, dash: [], isFaint: true },
     { name: "lazy", color: line.lazy, width: 1.3, dash: [], isFaint: true },

@@ -12,7 +12,12 @@ const rows = 3;
 /** The points, and the size of the picture. */
 export interface Labelled {
   readonly count: number;
+  /** Points that always get a label. */
   readonly first: readonly number[];
+  /** Points that get a label before the others, and that no label may hide. */
+  readonly marked?: ReadonlySet<number>;
+  /** Whether a point that is not marked may get a label. Default: all may. */
+  readonly isWanted?: (index: number) => boolean;
   readonly lettersOf: (index: number) => number;
   readonly screenPlaceOf: (index: number) => Place;
   readonly width: number;
@@ -23,10 +28,11 @@ export interface Labelled {
 
 /** Indices of the points that get a label. The first of several close points gets it, so that labels do not flicker. */
 export function labelsFor(options: Labelled): number[] {
-  const { count, first, lettersOf, screenPlaceOf, width, height, coversPoints } = options;
+  const { count, first, marked = new Set<number>(), lettersOf, screenPlaceOf, width, height, coversPoints } = options;
   const columns = Math.ceil(width / cellPx) + 1;
   const taken = new Uint16Array(columns * (Math.ceil(height / cellPx) + rows + 1));
   const labelled: number[] = [];
+  const marks = [...marked].map(screenPlaceOf);
   const label = (index: number, isFirst: boolean) => {
     const { x, y } = screenPlaceOf(index);
     const reach = (lettersOf(index) * letterPx + paddingPx) / 2;
@@ -37,6 +43,7 @@ export function labelsFor(options: Labelled): number[] {
     const top = Math.floor(y / cellPx);
     // The label may cover one point: its own.
     if (!isFirst && takenIn(taken, columns, from, to, top) > (coversPoints ? 0 : 1)) return;
+    if (!isFirst && marks.some((mark) => Math.abs(mark.x - x) < reach + 4 && isInLabelRow(mark.y - y))) return;
     for (let row = top; row < top + rows; row++) taken.fill(2, row * columns + from, row * columns + to + 1);
     labelled.push(index);
   };
@@ -49,8 +56,16 @@ export function labelsFor(options: Labelled): number[] {
     }
   }
   for (const index of first) label(index, true);
-  for (let index = 0; index < count; index++) if (!first.includes(index)) label(index, false);
+  for (const index of marked) if (!first.includes(index)) label(index, false);
+  for (let index = 0; index < count; index++) {
+    if (!first.includes(index) && !marked.has(index) && options.isWanted?.(index) !== false) label(index, false);
+  }
   return labelled;
+}
+
+/** Whether a mark that is this far below a point reaches into the height of the point's label. */
+function isInLabelRow(belowPx: number): boolean {
+  return belowPx > cellPx / 2 && belowPx < rows * cellPx;
 }
 
 function takenIn(taken: Uint16Array, columns: number, from: number, to: number, top: number): number {

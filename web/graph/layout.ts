@@ -6,7 +6,7 @@ import { placesInRings } from "./rings.js";
 
 /** How strongly links pull their ends together. Eager links pull most, so that trees can be seen. */
 const weights = { eager: 1.5, lazy: 0.7, classic: 1, registered: 1 } as const;
-/** Most unlinked points in one column. */
+/** Most unlinked points in one column. With more than three columns, they grow longer instead. */
 const unlinkedPerColumnMax = 12;
 /** The golden angle. Points placed at its multiples never form rows. */
 const turn = Math.PI * (3 - Math.sqrt(5));
@@ -140,7 +140,10 @@ export class Layout {
     const size = Math.max(right - left, bottom - top, 1);
     const middle = (top + bottom) / 2;
     const stand = (points: readonly number[], edge: number, outward: number) => {
-      const perColumn = Math.min(points.length, unlinkedPerColumnMax);
+      const perColumn = Math.min(
+        points.length,
+        Math.max(unlinkedPerColumnMax, Math.ceil(2 * Math.sqrt(points.length))),
+      );
       points.forEach((point, nth) => {
         const [column, row] = [Math.floor(nth / perColumn), nth % perColumn];
         const x = edge + outward * size * (0.16 + 0.09 * column);

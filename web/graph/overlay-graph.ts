@@ -5,15 +5,15 @@
  * 2. `drawFine`, in 2D with widths and dashes: all points and lines of a small network, or the selected ones of a large
  *    one.
  * 3. `Pulses`: messages on their way.
- * 4. Labels, where there is space for them.
+ * 4. The suspects and dead peers of a crowded picture, and labels, where there is space for them.
  */
 
-import { drawFine, drawLabels, type FineLine, markerOf } from "./fine-drawing.js";
+import { drawFine, drawLabels, drawMarks, type FineLine, markerOf, radiusFor } from "./fine-drawing.js";
 import { labelsFor } from "./labels.js";
 import { Layout } from "./layout.js";
 import { LineBudget } from "./line-budget.js";
 import { type Palette, palettes, type Theme } from "./palette.js";
-import { emptyPicture, type Picture } from "./picture.js";
+import { emptyPicture, markedIn, type Picture, sparseMax } from "./picture.js";
 import type { Place, Placed } from "./place.js";
 import { type PulseHop, Pulses } from "./pulses.js";
 import { Viewport } from "./viewport.js";
@@ -25,7 +25,8 @@ const fineLinesMax = 400;
 const finePointsMax = 250;
 /** Up to this many lines, the very first frame is drawn in 2D: starting WebGL would take longer. */
 const penLinesMax = 20_000;
-const labelledMax = 60;
+/** Up to this zoom factor, a large network with marked points has labels only for those and for seeds. */
+const overviewNearness = 1.5;
 /** The picture counts as idle once nothing has moved for this long. */
 const idleMs = 200;
 /** A click counts for a point up to this distance from its edge, in CSS pixels. */
@@ -50,6 +51,7 @@ export class OverlayGraph {
   #picture: Picture = emptyPicture;
   #index = new Map<string, number>();
   #lines: readonly FineLine[] = [];
+  #marked: ReadonlySet<number> = new Set();
   #placed: Placed = { places: new Float32Array(0), bounds: { left: -1, right: 1, top: -1, bottom: 1 } };
   #palette: Palette;
   #selected: string | undefined;
@@ -90,6 +92,11 @@ export class OverlayGraph {
     return this.#pulses.drawn;
   }
 
+  /** The places of all points, in the order of the picture that is shown. */
+  get placed(): Placed {
+    return this.#placed;
+  }
+
   /** The place of a point, in CSS pixels from the element's upper left corner. Undefined if it is not drawn. */
   placeOf(key: string): Place | undefined {
     const index = this.#index.get(key);
@@ -101,6 +108,7 @@ export class OverlayGraph {
     this.#picture = picture;
     this.#index = new Map(picture.points.map(({ key }, at) => [key, at]));
     this.#lines = picture.lines.map((line) => ({ line, a: this.#index.get(line.a)!, b: this.#index.get(line.b)! }));
+    this.#marked = markedIn(picture);
     this.#hovered = undefined;
     this.#areLooksStale = true;
     this.#container.dataset.points = String(picture.points.length);
@@ -165,7 +173,7 @@ export class OverlayGraph {
 
   /** Whether there is space for all labels. In rings, points may stand too close for that. */
   get #areAllLabelled(): boolean {
-    return this.#picture.points.length <= labelledMax && this.#picture.center === undefined;
+    return this.#picture.points.length <= sparseMax && this.#picture.center === undefined;
   }
 
   get #canvases(): readonly HTMLCanvasElement[] {
@@ -193,7 +201,7 @@ export class OverlayGraph {
   #fit(): void {
     const { points } = this.#picture;
     // Leaves space for the labels of points at the edge.
-    const padding = points.length > labelledMax ? 40 : Math.max(40, 8 + 3.8 * longestLabel(this.#picture));
+    const padding = points.length > sparseMax ? 40 : Math.max(40, 8 + 3.8 * longestLabel(this.#picture));
     this.#view.fit(this.#placed.bounds, this.#width, this.#height, padding);
   }
 
@@ -237,9 +245,11 @@ export class OverlayGraph {
     const everybody = isField ? special : points.map((_, index) => index);
     const lines = isField ? this.#lines.filter(({ a, b }) => a === selected || b === selected) : this.#lines;
     const labelled = this.#labelled(special, isField);
-    const part = { points, places, shown: everybody, lines, labelled, selected, radiusPx };
+    const part = { points, places, shown: everybody, marked: this.#marked, lines, labelled, selected, radiusPx };
     drawFine(this.#penOf(this.#fineCanvas), this.#view, this.#palette, part);
-    drawLabels(this.#penOf(this.#labelCanvas), this.#view, this.#palette, part);
+    const topPen = this.#penOf(this.#labelCanvas);
+    drawMarks(topPen, this.#view, this.#palette, part);
+    drawLabels(topPen, this.#view, this.#palette, part);
     if (points.length === 0) return;
     if (this.#container.dataset.settled === undefined) {
       performance.mark("graph-drawn");
@@ -265,7 +275,10 @@ export class OverlayGraph {
     const lettersOf = (index: number) => points[index]!.title.length;
     const [count, width, height] = [points.length, this.#width, this.#height];
     const coversPoints = this.#picture.center === undefined;
-    return labelsFor({ count, first: special, lettersOf, screenPlaceOf, width, height, coversPoints });
+    // Among the labels of hundreds of healthy peers, the marks would be hard to find.
+    const isQuiet = isField && this.#marked.size > 0 && this.#view.nearness <= overviewNearness;
+    const marks = { marked: this.#marked, isWanted: (index: number) => !isQuiet || points[index]!.role === "seed" };
+    return labelsFor({ count, first: special, ...marks, lettersOf, screenPlaceOf, width, height, coversPoints });
   }
 
   #drawWithWebGl(now: number, radiusPx: number): void {
@@ -319,14 +332,19 @@ export class OverlayGraph {
   #indexAt({ clientX, clientY }: MouseEvent): number | undefined {
     const { left, top } = this.#container.getBoundingClientRect();
     const [x, y] = [clientX - left, clientY - top];
-    let nearest: number | undefined;
-    let best = (radiusFor(this.#picture.points.length) + nearPx) ** 2;
-    for (let index = 0; index < this.#picture.points.length; index++) {
-      const place = this.#screenPlaceOf(index);
-      const distance = (place.x - x) ** 2 + (place.y - y) ** 2;
-      if (distance < best) [best, nearest] = [distance, index];
-    }
-    return nearest;
+    const nearestOf = (indices: Iterable<number>, withinPx: number): number | undefined => {
+      let nearest: number | undefined;
+      let best = withinPx ** 2;
+      for (const index of indices) {
+        const place = this.#screenPlaceOf(index);
+        const distance = (place.x - x) ** 2 + (place.y - y) ** 2;
+        if (distance < best) [best, nearest] = [distance, index];
+      }
+      return nearest;
+    };
+    const { points } = this.#picture;
+    // A mark covers the points below it, so a click on it means the mark.
+    return nearestOf(this.#marked, nearPx) ?? nearestOf(points.keys(), radiusFor(points.length) + nearPx);
   }
 
   #keyAt(event: MouseEvent): string | undefined {
@@ -360,13 +378,5 @@ export class OverlayGraph {
 
 /** The length of the longest label among the first points. The other labels are about as long. */
 function longestLabel({ points }: Picture): number {
-  return Math.max(0, ...points.slice(0, labelledMax + 1).map(({ title }) => title.length));
-}
-
-/** Radius of a point. Large networks have smaller points, so that they do not hide each other. */
-function radiusFor(count: number): number {
-  if (count <= 30) return 11;
-  if (count <= 120) return 8;
-  if (count <= 400) return 6;
-  return count <= 2_000 ? 4 : 2.5;
+  return Math.max(0, ...points.slice(0, sparseMax + 1).map(({ title }) => title.length));
 }

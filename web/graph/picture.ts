@@ -48,6 +48,10 @@ export const emptyPicture: Picture = { points: [], lines: [] };
 
 /** How many ended peers the picture shows: the latest ones. A network can lose many peers in a day. */
 const endedShownMax = 20;
+/** A large network shows more ended peers: this share of its living ones. */
+const endedShownShare = 0.1;
+/** Up to this many points, each is large enough for its status to be seen, and has a label. */
+export const sparseMax = 60;
 
 /**
  * Identifies a peer or seed: by its name, else by its id. The address is not unique, because a new peer may use that of
@@ -79,7 +83,7 @@ export function pictureOfNetwork(network: NetworkAnswer): Picture {
   const forgotten = new Set(
     [...ended]
       .sort((a, b) => b.endedAt! - a.endedAt!)
-      .slice(endedShownMax)
+      .slice(Math.max(endedShownMax, endedShownShare * (network.peers.length - ended.length)))
       .map(({ name }) => name),
   );
   const peers = network.peers.filter(({ name }) => !forgotten.has(name));
@@ -200,6 +204,17 @@ export function componentCountOf({ points, lines }: Picture): number {
     pieces--;
   }
   return pieces;
+}
+
+/** The indices of the points that must stand out: the suspects and dead peers of a crowded picture. */
+export function markedIn({ points }: Picture): ReadonlySet<number> {
+  if (points.length <= sparseMax) return new Set();
+  return new Set(points.flatMap(({ status }, index) => (isTroubled(status) ? [index] : [])));
+}
+
+/** Whether a peer with this status is a suspect, or has ended without a goodbye. */
+export function isTroubled(status: string): boolean {
+  return status === "suspect" || status === "killed" || status === "dead";
 }
 
 /** Whether a peer with this status has ended. */

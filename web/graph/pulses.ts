@@ -29,6 +29,8 @@ const fineMax = 250;
 /** Steps in which thin lines fade. */
 const shades = 4;
 const arrivalsMax = 20_000;
+/** The opacity of moving messages while a path is drawn. At full strength, they would look like a part of it. */
+const besidePathAlpha = 0.2;
 
 /** Draws messages on a canvas above the graph. */
 export class Pulses {
@@ -55,6 +57,10 @@ export class Pulses {
   /** Whether anything still moves or fades. */
   get isBusy(): boolean {
     return this.#pulses.length > 0;
+  }
+
+  get #alpha(): number {
+    return this.#path.length === 0 ? 1 : besidePathAlpha;
   }
 
   set palette(palette: Palette) {
@@ -89,7 +95,7 @@ export class Pulses {
     context.strokeStyle = this.#palette.pulse;
     context.fillStyle = this.#palette.pulse;
     context.lineCap = "round";
-    for (const hop of this.#path) this.#drawHop(context, hop);
+    drawPath(context, this.#path, this.#locate, this.#palette);
     if (this.#pulses.length > fineMax) this.#drawMany(context, now);
     else for (const pulse of this.#pulses) this.#drawPulse(context, pulse, now);
     context.globalAlpha = 1;
@@ -115,10 +121,10 @@ export class Pulses {
     }
     context.lineWidth = 1;
     trails.forEach((trail, at) => {
-      context.globalAlpha = (0.8 * (at + 1)) / shades;
+      context.globalAlpha = (0.8 * this.#alpha * (at + 1)) / shades;
       context.stroke(trail);
     });
-    context.globalAlpha = 1;
+    context.globalAlpha = this.#alpha;
     context.fill(heads);
   }
 
@@ -131,7 +137,7 @@ export class Pulses {
     const fading = Math.max(0, 1 - Math.max(0, now - startAt - hopMs) / trailMs);
     const x = start.x + (end.x - start.x) * share;
     const y = start.y + (end.y - start.y) * share;
-    context.globalAlpha = 0.8 * fading;
+    context.globalAlpha = 0.8 * this.#alpha * fading;
     if (from !== null) {
       context.lineWidth = 2.5;
       context.beginPath();
@@ -140,41 +146,51 @@ export class Pulses {
       context.stroke();
     }
     if (share < 1) {
-      context.globalAlpha = 1;
+      context.globalAlpha = this.#alpha;
       context.beginPath();
       context.arc(x, y, 4.5, 0, 2 * Math.PI);
       context.fill();
     } else if (fading > 0.5) {
-      context.globalAlpha = fading;
+      context.globalAlpha = this.#alpha * fading;
       context.lineWidth = 2;
       context.beginPath();
       context.arc(end.x, end.y, 10 + 8 * (1 - fading), 0, 2 * Math.PI);
       context.stroke();
     }
   }
+}
 
-  #drawHop(context: CanvasRenderingContext2D, { from, to }: PulseHop): void {
-    const end = this.#locate(to);
-    if (end === undefined) return;
-    context.globalAlpha = 0.95;
-    context.lineWidth = 2.5;
+/** Draws the whole path of a message: a ring around its origin, and an arrow for each hop. */
+export function drawPath(
+  context: CanvasRenderingContext2D,
+  hops: readonly PulseHop[],
+  locate: Locate,
+  palette: Palette,
+): void {
+  context.strokeStyle = palette.pulse;
+  context.fillStyle = palette.pulse;
+  context.lineCap = "round";
+  context.lineWidth = 2.5;
+  for (const { from, to } of hops) {
+    const end = locate(to);
+    const start = from === null ? end : locate(from);
+    if (start === undefined || end === undefined) continue;
     context.beginPath();
     if (from === null) {
       context.arc(end.x, end.y, 15, 0, 2 * Math.PI);
       context.stroke();
-      return;
+      continue;
     }
-    const start = this.#locate(from);
-    if (start === undefined) return;
     context.moveTo(start.x, start.y);
     context.lineTo(end.x, end.y);
     context.stroke();
     const angle = Math.atan2(end.y - start.y, end.x - start.x);
     const tip = { x: start.x + (end.x - start.x) * 0.58, y: start.y + (end.y - start.y) * 0.58 };
+    const arrowPx = hops.length > fineMax ? 9 : 13;
     context.beginPath();
     context.moveTo(tip.x, tip.y);
-    context.lineTo(tip.x - 9 * Math.cos(angle - 0.45), tip.y - 9 * Math.sin(angle - 0.45));
-    context.lineTo(tip.x - 9 * Math.cos(angle + 0.45), tip.y - 9 * Math.sin(angle + 0.45));
+    context.lineTo(tip.x - arrowPx * Math.cos(angle - 0.45), tip.y - arrowPx * Math.sin(angle - 0.45));
+    context.lineTo(tip.x - arrowPx * Math.cos(angle + 0.45), tip.y - arrowPx * Math.sin(angle + 0.45));
     context.closePath();
     context.fill();
   }

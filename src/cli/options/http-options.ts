@@ -2,6 +2,7 @@
 import { isLoopback } from "../../core/model/address.js";
 import type { Endpoint } from "../../http/server.js";
 import type { Subject } from "../../http/subject.js";
+import { isVisibleFile } from "../../net/platform/permissions.js";
 import {
   adminTokenVariable,
   checkDistinct,
@@ -12,6 +13,7 @@ import {
   tokenOfEnvironment,
 } from "../../net/security/endpoint-tokens.js";
 import { readTokenFile } from "../../net/security/token.js";
+import { packageFile } from "../../observe/package-files.js";
 import { exitToken } from "../exit-codes.js";
 import { Failure, usageFailure } from "../failure.js";
 import type { Output } from "../terminal/output.js";
@@ -69,7 +71,8 @@ export async function openEndpoint(
   const { tokens, ...address } = place;
   // The token files are polled until the command ends, which does not keep the process running.
   const { token, metricsToken } = followTokens(tokens, (text) => output.warning(text));
-  return startEndpoint(await subjectOf(), { ...address, token, metricsToken, onError });
+  const playgroundFolder = packageFile("../../lib/playground/", isVisibleFile);
+  return startEndpoint(await subjectOf(), { ...address, token, metricsToken, onError, playgroundFolder });
 }
 
 /** Prints the address of the endpoint. */

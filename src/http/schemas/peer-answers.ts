@@ -48,6 +48,7 @@ export const selfSchema = z
     actions: z
       .array(z.enum(actionNames))
       .describe("the POST requests that this endpoint accepts, apart from those for queues"),
+    hasPlayground: z.boolean().optional().describe("true: it serves /playground/; missing before release 1.0"),
   })
   .meta({ id: "Self" });
 
