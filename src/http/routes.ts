@@ -8,7 +8,7 @@ import { queueRoutes } from "./queue-routes.js";
 import { RequestFailure, unknownNameFailure } from "./request-failure.js";
 import { get, pageOf, post, type Route, type RouteServices } from "./route.js";
 import * as schemas from "./schemas.js";
-import type { PeerPages, SeedPages, Subject, WriteRequest } from "./subject.js";
+import type { ClassicPages, PeerPages, SeedPages, Subject, WriteRequest } from "./subject.js";
 
 const everybody = ["peer", "seed", "network"] as const;
 const peers = ["peer", "network"] as const;
@@ -168,6 +168,16 @@ const readings: readonly Route[] = [
     answer: schemas.networkSchema,
     run: ({ services, query }) => services.subject.network?.(query.messages) ?? unreachableRoute(),
   }),
+  get("/api/v1/classic", {
+    kinds: network,
+    summary: "The neighbors of one classic peer, the tests that they have missed, and its Message List.",
+    query: schemas.classicQuerySchema,
+    answer: schemas.classicPeerSchema,
+    run({ services: { subject }, query }) {
+      const { who, neighbors, messageList } = classicPeerOf(subject, query.peer);
+      return { observer: who, neighbors: neighbors(), messageList: messageList(query.messages) };
+    },
+  }),
   get("/api/v1/overview", {
     kinds: peers,
     summary:
@@ -283,6 +293,15 @@ function peerOf(subject: Subject, name: string | undefined): PeerPages {
 
 function seedOf(subject: Subject, name: string | undefined): SeedPages {
   return named(subject.seeds(), name, "seed");
+}
+
+function classicPeerOf(subject: Subject, name: string | undefined): ClassicPages {
+  const found = subject
+    .classicPeers?.()
+    .find(({ who }) => name === undefined || [who.name, who.address].includes(name));
+  if (found !== undefined) return found;
+  const which = name === undefined ? "" : ` called ${name}`;
+  throw new RequestFailure(404, "nobody", `no classic peer${which} is running here`);
 }
 
 function named<Pages extends PeerPages | SeedPages>(all: readonly Pages[], name: string | undefined, what: string) {

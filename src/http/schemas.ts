@@ -8,6 +8,7 @@
  * In a network in one process (`hearsay up`), peers and seeds have names (`p1`, `s1`), which actions take. Elsewhere,
  * the field `name` is null.
  */
+export * from "./schemas/classic.js";
 export * from "./schemas/events.js";
 export * from "./schemas/maps.js";
 export * from "./schemas/network.js";

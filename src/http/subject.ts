@@ -17,6 +17,7 @@ import type {
   AddPeersRequest,
   AnswersAnswer,
   AskRequest,
+  ClassicPeerAnswer,
   CountersAnswer,
   CutRequest,
   DirectoryEntryAnswer,
@@ -59,6 +60,14 @@ export interface PeerPages {
   /** Number of refused connections since the start, by reason. */
   refusals(): ReadonlyMap<string, number>;
   config(): Record<string, unknown>;
+}
+
+/** What the endpoint reads of one classic peer. */
+export interface ClassicPages {
+  readonly who: PeerRef;
+  neighbors(): ClassicPeerAnswer["neighbors"];
+  /** The size of the Message List, and at most `count` of its latest entries. */
+  messageList(count: number): ClassicPeerAnswer["messageList"];
 }
 
 /** What the endpoint reads of one seed. */
@@ -116,6 +125,8 @@ export interface Subject {
   counters(): CountersAnswer;
   /** The living native peers, in order of start; frozen ones come last. */
   peers(): PeerPages[];
+  /** The living classic peers, in order of start. */
+  classicPeers?(): ClassicPages[];
   /** The living seeds, in order of start. */
   seeds(): SeedPages[];
   /** Publishes a message. Throws a RequestFailure if that fails. */

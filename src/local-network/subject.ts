@@ -12,8 +12,6 @@ import type {
   AnswersAnswer,
   AskRequest,
   CountersAnswer,
-  NetworkAnswer,
-  NetworkLink,
   PeerRef,
   PublishedAnswer,
   PublishRequest,
@@ -21,16 +19,13 @@ import type {
 } from "../http/schemas.js";
 import { actionNames } from "../http/schemas.js";
 import { seedPagesOf } from "../http/seed-subject.js";
-import type { NetworkActions, PeerPages, SeedPages, Subject, WriteRequest } from "../http/subject.js";
+import type { ClassicPages, NetworkActions, PeerPages, SeedPages, Subject, WriteRequest } from "../http/subject.js";
 import { now } from "../net/platform/clock.js";
 import type { ReportRequest } from "../observe/peer-report.js";
 import { eventLine, type NetworkEvent } from "./events.js";
-import { keyOf } from "./faults.js";
-import { type LocalNetwork, type NetworkDialect, type PeerState, peersMax, type RunningPeer } from "./local-network.js";
+import { type LocalNetwork, type NetworkDialect, peersMax, type RunningPeer } from "./local-network.js";
 import type { StatusChange } from "./local-peer.js";
-
-/** Maximum number of ended peers to show. Older ones are left out. */
-const endedMax = 1_000;
+import { networkAnswer } from "./network-answer.js";
 
 /** How to show a network. */
 export interface NetworkSubjectOptions {
@@ -103,6 +98,22 @@ export class NetworkSubject implements Subject {
     const awakeFirst = [...peers].sort((a, b) => Number(a.isFrozen) - Number(b.isFrozen));
     const natives = awakeFirst.flatMap(({ peer }) => peer.native ?? []);
     return natives.map(({ peer, watch }) => pagesOf(peer, watch, this.#nameOf));
+  }
+
+  classicPeers(): ClassicPages[] {
+    return this.#network.running.peers.flatMap(({ name, address, peer: { classic } }): ClassicPages[] => {
+      if (classic === undefined) return [];
+      const neighbors = () =>
+        classic.neighbors().map(({ address, misses, rttMs }) => {
+          return { name: this.#nameOf(address), address, misses, rttMs: rttMs ?? null };
+        });
+      const messageList = (count: number) => {
+        const { size, entries } = classic.messageList(count);
+        const nameOf = (from: string | undefined) => (from === undefined ? null : this.#network.nameOf(from));
+        return { size, entries: entries.map(({ text, hash, at, from }) => ({ text, hash, at, from: nameOf(from) })) };
+      };
+      return [{ who: { id: null, name, address }, neighbors, messageList }];
+    });
   }
 
   seeds(): SeedPages[] {
@@ -221,60 +232,6 @@ function actionsOn(network: LocalNetwork, onAdded: (name: string) => void): Netw
   };
 }
 
-/** The whole network, with the latest messages. */
-function networkAnswer(network: LocalNetwork, dialect: NetworkDialect, messagesMax: number): NetworkAnswer {
-  const { faults } = network;
-  const peers = network.peers();
-  const ended = peers.filter(({ endedAt }) => endedAt !== null).length;
-  let omitted = Math.max(0, ended - endedMax);
-  const shown = peers.filter(({ endedAt }) => endedAt === null || omitted-- <= 0);
-  const natives = network.running.peers.flatMap(({ peer }) => peer.native ?? []);
-  return {
-    at: now(),
-    network: network.running.seeds[0]?.seed.network ?? "",
-    dialect,
-    seeds: network.seeds(),
-    peers: shown.map(({ generated: _generated, ...peer }) => peer),
-    links: linksOf(network, peers),
-    cuts: faults.cuts,
-    isPartitioned: faults.isPartitioned,
-    sendsStraight: natives.length > 0 && natives.every(({ watch }) => watch.inspection.sendsStraight),
-    messages: network.latestMessages(messagesMax),
-  };
-}
-
-/** Lists each link once, even if only one side knows it. */
-function linksOf(network: LocalNetwork, peers: readonly PeerState[]): NetworkLink[] {
-  const at = now();
-  const dialects = new Map(peers.map(({ name, dialect }) => [name, dialect]));
-  const names = new Map(peers.flatMap(({ id, name }) => (id === null ? [] : [[id, name] as const])));
-  const links = new Map<string, { a: string; b: string; sides: number; roots: Set<string> }>();
-  const linkOf = (one: string, other: string) => {
-    const [a, b] = one < other ? [one, other] : [other, one];
-    const link = links.get(`${a} ${b}`) ?? { a, b, sides: 0, roots: new Set() };
-    links.set(`${a} ${b}`, link);
-    return link;
-  };
-  for (const { name, neighbors } of peers) {
-    for (const other of neighbors) if (dialects.has(other)) linkOf(name, other).sides++;
-  }
-  for (const { name, peer } of network.running.peers) {
-    for (const tree of peer.native?.watch.inspection.trees(at) ?? []) {
-      if (!tree.isInUse) continue;
-      for (const { id } of tree.eager) {
-        const other = names.get(id);
-        const link = other === undefined ? undefined : links.get(keyOf(name, other));
-        link?.roots.add(names.get(tree.root) ?? tree.root);
-      }
-    }
-  }
-  return [...links.values()].map(({ a, b, sides, roots }) => {
-    const isNative = dialects.get(a) === "native" && dialects.get(b) === "native";
-    const kind = !isNative ? "classic" : roots.size > 0 ? "eager" : "lazy";
-    return { a, b, kind, roots: [...roots], isTwoWay: sides > 1, isCut: network.faults.isCut(a, b) };
-  });
-}
-
 type Status = Extract<NetworkEvent, { readonly type: "status" }>;
 
 /**
@@ -337,6 +294,8 @@ export class EventStream {
           observer: this.#who(event.observer),
           code: event.type,
           text: eventLine(event) ?? "",
+          about: this.#who(event.peer),
+          ...(event.type === "silent" && { misses: event.silences }),
         };
       case "redis":
       case "demo":

@@ -50,8 +50,8 @@ export class ActionClient {
     this.#onSuccess = onSuccess;
   }
 
-  /** Publishes a message. `peer` chooses the publisher in a network. */
-  async publish(topic: string, text: string, peer: string | undefined): Promise<boolean> {
+  /** Publishes a message. `peer` chooses the publisher in a network. A classic one needs no topic. */
+  async publish(topic: string | undefined, text: string, peer: string | undefined): Promise<boolean> {
     const body = { topic, text, ...(peer === undefined ? {} : { peer }) };
     return this.#attempt("publish", body, ({ neighbors, peer: by }: PublishedAnswer) => {
       const who = by === null ? "Published" : `${by} has published it`;

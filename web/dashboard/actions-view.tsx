@@ -1,8 +1,8 @@
 import { useState } from "preact/hooks";
 import type { ActionName } from "../../src/http/schemas.js";
-import { isEnded } from "../graph/picture.js";
+import { isLivingPeer } from "../graph/picture.js";
 import type { ActionClient } from "./action-client.js";
-import { actions, disabledReason, network, picture, selected, self } from "./state.js";
+import { actions, disabledReason, isClassic, network, picture, selected, self } from "./state.js";
 
 /** The network-wide actions that this endpoint supports. They are disabled while it is disconnected. */
 export function ActionsView({ actionClient }: { readonly actionClient: ActionClient }) {
@@ -57,27 +57,31 @@ function PublishForm({ actionClient }: { readonly actionClient: ActionClient }) 
   const [isBusy, setBusy] = useState(false);
   const why = disabledReason("publish");
   const speaker = publisherOf();
-  const isComplete = topic.trim() !== "" && text.trim() !== "";
+  // Classic messages have no topic.
+  const hasTopic = !isClassic.value && network.value?.peers.find(({ name }) => name === speaker)?.dialect !== "classic";
+  const isComplete = (!hasTopic || topic.trim() !== "") && text.trim() !== "";
   const onSubmit = async (event: Event) => {
     event.preventDefault();
     if (!isComplete) return;
     setBusy(true);
-    if (await actionClient.publish(topic.trim(), text, speaker)) setText("");
+    if (await actionClient.publish(hasTopic ? topic.trim() : undefined, text, speaker)) setText("");
     setBusy(false);
   };
   return (
     <form class="publish" onSubmit={onSubmit}>
-      <input
-        id="publish-topic"
-        aria-label="Topic of the message"
-        placeholder="Topic"
-        value={topic}
-        required
-        autocapitalize="off"
-        spellcheck={false}
-        disabled={why !== undefined}
-        onInput={({ currentTarget }) => setTopic(currentTarget.value)}
-      />
+      {hasTopic ? (
+        <input
+          id="publish-topic"
+          aria-label="Topic of the message"
+          placeholder="Topic"
+          value={topic}
+          required
+          autocapitalize="off"
+          spellcheck={false}
+          disabled={why !== undefined}
+          onInput={({ currentTarget }) => setTopic(currentTarget.value)}
+        />
+      ) : null}
       <input
         id="publish"
         aria-label="Message to all peers"
@@ -106,7 +110,7 @@ function publisherOf(): string | undefined {
 
 /** The first half of the living peers, and of the seeds. */
 function half(): string[] {
-  const living = picture.value.points.filter(({ role, status }) => role === "peer" && !isEnded(status));
+  const living = picture.value.points.filter(isLivingPeer);
   const seeds = picture.value.points.filter(({ role }) => role === "seed");
   const first = (all: typeof living) => all.slice(0, Math.floor(all.length / 2)).map(({ key }) => key);
   return [...first(living), ...first(seeds)];

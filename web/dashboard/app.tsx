@@ -16,11 +16,14 @@ import { now } from "./now.js";
 import { PeerPanel } from "./peer-panel.js";
 import { docks, stages, type View } from "./place.js";
 import { QueuesView } from "./queues/queues-view.js";
+import { SeedsView } from "./seeds-view.js";
 import {
   connection,
   counters,
   dock,
+  hasPart,
   hasWall,
+  isClassic,
   isHelpOpen,
   nameOf,
   notes,
@@ -56,6 +59,7 @@ const views: readonly (readonly [view: View, words: string, path: string])[] = [
   ["queues", "Queues", "M2 4v8M5.500 4v8M9 8h5M11.800 5.500L14.200 8l-2.400 2.500"],
   ["messages", "Messages", "M2.500 3.500h11v7h-6l-3 3v-3h-2Z"],
   ["directory", "Directory", "M3 4h10M3 8h10M3 12h10"],
+  ["seeds", "Seeds", "M2.500 2.500h4v4h-4ZM2.500 9.500h4v4h-4ZM9.500 4.500h4M9.500 11.500h4"],
   ["timeline", "Timeline", "M8 2.500a5.500 5.500 0 1 1 0 11 5.500 5.500 0 1 1 0-11M8 5v3.200l2.200 1.300"],
   [
     "values",
@@ -101,15 +105,16 @@ function Parts({ endpoint, actionClient }: Pick<AppProps, "endpoint" | "actionCl
         <Stage endpoint={endpoint} />
         <div class="dock" data-dock={dock.value}>
           <div class="tabs" role="tablist" aria-label="Under the graph">
-            {docks.map((tab) => (
+            {docks.filter(hasPart).map((tab) => (
               <button type="button" role="tab" key={tab} aria-selected={dock.value === tab} onClick={() => show(tab)}>
                 {tabLabel(tab)}
               </button>
             ))}
           </div>
-          <DirectoryView />
+          {hasPart("directory") ? <DirectoryView /> : null}
+          {hasPart("seeds") ? <SeedsView /> : null}
           <TimelineView />
-          <ValuesView endpoint={endpoint} />
+          {hasPart("values") ? <ValuesView endpoint={endpoint} /> : null}
         </div>
         <aside class="side">
           {selected.value === undefined ? null : (
@@ -145,11 +150,10 @@ function Parts({ endpoint, actionClient }: Pick<AppProps, "endpoint" | "actionCl
 }
 
 /**
- * Whether a part has its own button on narrow screens. Only eight fit, so the actions may be shown above the messages.
+ * Whether a part has its own button on narrow screens. Space is short, so the actions may be shown above the messages.
  */
 function isPartHere(part: View): boolean {
-  if (part === "wall" || part === "topics" || part === "queues") return hasWall.value;
-  return part !== "actions" || !hasWall.value;
+  return hasPart(part) && (part !== "actions" || !hasWall.value);
 }
 
 /** Incidents, overlay, topics and queues. Seeds and classic peers ask no other peers, so they have only the overlay. */
@@ -174,6 +178,7 @@ function Stage({ endpoint }: Pick<AppProps, "endpoint">) {
 
 function tabLabel(tab: typeof dock.value): string {
   if (tab === "timeline") return "Timeline";
+  if (tab === "seeds") return "Seeds’ lists";
   if (tab === "values") return "Shared maps";
   return self.value?.kind === "seed" ? "Registrations" : "Directory";
 }
@@ -231,8 +236,9 @@ function PlaygroundLinks() {
 function whoseText(): string {
   const { value } = self;
   if (value === undefined) return "";
-  if (value.kind === "network")
-    return `${value.dialect === "mixed" ? "mixed" : value.dialect} network “${value.network}”`;
+  // The classic protocol has no names of networks.
+  if (isClassic.value) return "classic network";
+  if (value.kind === "network") return `${value.dialect} network “${value.network}”`;
   return `${value.kind} ${nameOf({ id: value.id, name: null, address: value.address ?? "" })} of “${value.network}”`;
 }
 

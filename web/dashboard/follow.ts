@@ -37,6 +37,7 @@ const lastRetryMs = 10_000;
 const silenceMs = 35_000;
 const pageLimit = 1_000;
 const entriesMax = 20_000;
+const removalsMax = 200;
 
 /** Events after which the state of the network is read again. */
 const changing = new Set<StreamEvent["type"]>([
@@ -190,6 +191,7 @@ export class EndpointFollower {
     let hasEntries = false;
     for (const one of received) {
       const { event } = one;
+      if (event.type === "registration" && event.change === "removed") noteRemoval(event.seed, event.peer);
       if (isReplayed(one)) {
         // Earlier events belong only in the timeline. All other state was read after them.
         if (this.#timeline.onEvent(event)) hasLines = true;
@@ -200,7 +202,8 @@ export class EndpointFollower {
       if (event.type === "hop") emitHop(event);
       if (this.#changeEntry(event)) hasEntries = true;
       if (state.network.value !== undefined) state.network.value = changedBy(state.network.value, event);
-      if (changing.has(event.type)) this.#structure.soon();
+      // A notice about a peer is a missed test or a report, which changes that peer's status.
+      if (changing.has(event.type) || (event.type === "notice" && event.about !== undefined)) this.#structure.soon();
       if (changing.has(event.type) && event.type !== "link" && event.type !== "unlink") this.#overview.soon();
       // The member list that is shown may belong to a peer that noticed the death later than others.
       if (event.type === "mourned") this.#directory.soon();
@@ -290,7 +293,7 @@ export class EndpointFollower {
   }
 
   async #readDirectory(): Promise<void> {
-    if (this.#self?.kind === "seed") return;
+    if (this.#self?.kind === "seed" || this.#self?.dialect === "classic") return;
     const all = new Map<string, DirectoryEntryAnswer>();
     let answer: DirectoryAnswer;
     let after: string | undefined;
@@ -301,7 +304,7 @@ export class EndpointFollower {
         after = answer.next ?? undefined;
       } while (after !== undefined && all.size < entriesMax);
     } catch (error) {
-      // Classic peers keep no member list.
+      // Only classic peers are left, and they keep no member list.
       if (error instanceof RequestError && error.status === 404) return;
       throw error;
     }
@@ -345,6 +348,10 @@ function directoryOf(observer: PeerRef, all: readonly DirectoryEntryAnswer[]): s
     entries: all.filter(({ isObserver, status }) => !isObserver || !isEnded(status)),
     endedIds: new Set(all.filter(({ status }) => isEnded(status)).map(({ id }) => id)),
   };
+}
+
+function noteRemoval(seed: PeerRef, peer: PeerRef): void {
+  state.removals.value = [...state.removals.value.slice(1 - removalsMax), { seed: keyOf(seed), peer: keyOf(peer) }];
 }
 
 /** Whether an event is from before the connection. Such events have no id. */

@@ -3,7 +3,7 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 import { imageOf } from "../graph/image.js";
 import { legendOf } from "../graph/legend.js";
 import { OverlayGraph } from "../graph/overlay-graph.js";
-import { componentCountOf, isEnded, isTroubled, sparseMax } from "../graph/picture.js";
+import { componentCountOf, isLivingPeer, isTroubled, sparseMax } from "../graph/picture.js";
 import type { PulseHop } from "../graph/pulses.js";
 import { StatusIcon, statusLabels } from "../graph/status-icon.js";
 import { theme } from "../graph/theme.js";
@@ -155,7 +155,7 @@ function Legend() {
 function caption(): string {
   const { points, lines, center } = picture.value;
   if (self.value?.kind === "peer" && center !== undefined) return captionOfPeer();
-  const peers = points.filter(({ role, status }) => role === "peer" && !isEnded(status)).length;
+  const peers = points.filter(isLivingPeer).length;
   if (self.value?.kind === "seed") return `This seed, and ${counted(peers, "peer")} registered with it.`;
   const seeds = points.filter(({ role }) => role === "seed").length;
   const links = lines.filter(({ isCut }) => !isCut).length;

@@ -1,5 +1,5 @@
 import { useEffect, useRef } from "preact/hooks";
-import { keys } from "./keys.js";
+import { keysHere } from "./keys.js";
 import { isHelpOpen, self } from "./state.js";
 
 /** A dialog that lists the keyboard shortcuts. */
@@ -13,7 +13,7 @@ export function Help() {
     <dialog ref={dialog} class="help" aria-label="Keys" onClose={close}>
       <h2>Keys</h2>
       <dl>
-        {keys.map(([key, does]) => (
+        {keysHere().map(([key, does]) => (
           <div key={key}>
             <dt>
               <kbd>{key}</kbd>

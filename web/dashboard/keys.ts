@@ -1,24 +1,30 @@
 import { toggleTheme } from "../graph/theme.js";
 import { open } from "./action-client.js";
 import type { View } from "./place.js";
-import { hasWall, isHelpOpen, selected, show, traced } from "./state.js";
+import { hasPart, isHelpOpen, selected, show, traced } from "./state.js";
 
-/** The global keyboard shortcuts and their descriptions. */
-export const keys: readonly (readonly [key: string, does: string])[] = [
+/** The global keyboard shortcuts, their descriptions, and the parts of the page that they need. */
+const keys: readonly (readonly [key: string, does: string, part?: View])[] = [
   ["g", "go to the graph; arrow keys go from peer to peer, + and - zoom, 0 shows all"],
-  ["i", "incidents"],
-  ["o", "topics"],
-  ["q", "queues"],
-  ["d", "directory"],
+  ["i", "incidents", "wall"],
+  ["o", "topics", "topics"],
+  ["q", "queues", "queues"],
+  ["d", "directory", "directory"],
+  ["s", "the seeds’ lists", "seeds"],
   ["l", "timeline"],
-  ["v", "shared maps"],
+  ["v", "shared maps", "values"],
   ["m", "messages"],
   ["p", "publish a message"],
-  ["/", "search the directory"],
+  ["/", "search for a peer"],
   ["t", "dark or light theme"],
   ["Esc", "close the open panel"],
   ["?", "show keyboard shortcuts"],
 ];
+
+/** The shortcuts that work on this endpoint's page. */
+export function keysHere(): typeof keys {
+  return keys.filter(([, , part]) => part === undefined || hasPart(part));
+}
 
 /** Installs the keyboard shortcuts. Returns a function that removes them. */
 export function listenToKeys(): () => void {
@@ -43,13 +49,15 @@ function press(key: string): boolean {
     case "g":
       return go("graph", ".graph .canvas");
     case "i":
-      return hasWall.value && go("wall", ".wall button");
+      return go("wall", ".wall button");
     case "o":
-      return hasWall.value && go("topics", "#search-topics");
+      return go("topics", "#search-topics");
     case "q":
-      return hasWall.value && go("queues", "#search-queues");
+      return go("queues", "#search-queues");
     case "d":
       return go("directory", ".directory button, .directory input");
+    case "s":
+      return go("seeds", "#search-seeds");
     case "l":
       return go("timeline", ".timeline button");
     case "v":
@@ -59,14 +67,15 @@ function press(key: string): boolean {
     case "p":
       return go("actions", "#publish");
     case "/":
-      return go("directory", "#search");
+      return go("directory", "#search") || go("seeds", "#search-seeds");
     default:
       return false;
   }
 }
 
-/** Shows a part of the page, and moves the focus to an element in it. */
+/** Shows a part of the page, and moves the focus to an element in it. Returns false if there is no such part. */
 function go(part: View, place: string): boolean {
+  if (!hasPart(part)) return false;
   show(part);
   // Only an element that is already on the page can get the focus.
   requestAnimationFrame(() => document.querySelector<HTMLElement>(place)?.focus());

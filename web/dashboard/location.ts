@@ -1,7 +1,7 @@
 /** Keeps the URL and the page in agreement, so that links, reloads and the Back button work. */
 import { batch, computed, effect } from "@preact/signals";
-import { fragmentOf, type Place, placeOf } from "./place.js";
-import { dock, hasWall, inQueues, isOnStage, selected, self, stage, view } from "./state.js";
+import { docks, fragmentOf, type Place, placeOf } from "./place.js";
+import { dock, hasPart, inQueues, isOnStage, selected, self, stage, view } from "./state.js";
 
 function currentPlace(): Place {
   return { view: view.value, stage: stage.value, dock: dock.value, peer: selected.value, inQueues: inQueues.value };
@@ -29,8 +29,10 @@ export function followLocation(): void {
   showLocation();
   addEventListener("hashchange", showLocation);
   effect(() => {
-    // A seed has none of the other tabs.
-    if (self.value !== undefined && !hasWall.value && isOnStage(view.value)) view.value = "graph";
+    // The URL or a default may name a tab that this endpoint lacks.
+    if (self.value === undefined) return;
+    if (!hasPart(dock.value)) dock.value = docks.find(hasPart)!;
+    if (!hasPart(view.value)) view.value = isOnStage(view.value) ? "graph" : dock.value;
   });
   // A clicked link changes the URL before its event fires. So write the URL only when the place changes, or the click
   // could be undone.
@@ -47,7 +49,8 @@ function writeLocation(): void {
   if (fragment === location.hash) return;
   // The arrow keys step through the peers. A history entry for each would bury the previous view.
   const before = placeOf(location.hash);
-  if (before === undefined || fragmentOf({ ...before, peer: place.peer }) === fragment)
-    history.replaceState(null, "", fragment);
+  // Going back to a tab that this endpoint lacks would lead here again.
+  const isCorrected = before === undefined || !hasPart(before.view) || !hasPart(before.dock);
+  if (isCorrected || fragmentOf({ ...before, peer: place.peer }) === fragment) history.replaceState(null, "", fragment);
   else history.pushState(null, "", fragment);
 }

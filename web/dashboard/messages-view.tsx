@@ -1,12 +1,13 @@
 import { scaleLinear } from "d3-scale";
 import { curveStepAfter, line } from "d3-shape";
-import { formatLatency, formatTime, formatTransit } from "./format.js";
+import { formatLatency, formatNumber, formatTime, formatTransit } from "./format.js";
 import { deliveredOf, type Message } from "./messages.js";
-import { messages, nameOf, self, traced, view } from "./state.js";
+import { messages, nameOf, self, toggleTrace, traced, tracedMessage } from "./state.js";
 
 /** How many messages have a curve. More curves would hide each other. */
 const curvesMax = 8;
 const listedMax = 30;
+const hopsListedMax = 20;
 const size = { width: 340, height: 132, left: 42, right: 26, top: 10, bottom: 24 };
 
 /** The latest messages, and how fast they reached all peers. A click on one draws its path on the graph. */
@@ -17,6 +18,7 @@ export function MessagesView() {
   return (
     <section class="card messages" aria-label="Messages">
       <h2>Messages</h2>
+      {tracedMessage.value === undefined ? null : <Hops message={tracedMessage.value} />}
       {isNetwork ? <CoverageChart messages={withPaths.slice(0, curvesMax)} /> : null}
       {all.length === 0 ? (
         <p class="empty">
@@ -43,10 +45,7 @@ function TracedLine({ message }: { readonly message: Message }) {
   const delivered = deliveredOf(message);
   const { expected } = message;
   const isEverywhere = expected !== null && delivered >= expected;
-  const onClick = () => {
-    traced.value = isTraced ? undefined : message.id;
-    if (!isTraced) view.value = "graph";
-  };
+  const onClick = () => toggleTrace(message.id);
   return (
     <button type="button" class="message" aria-pressed={isTraced} onClick={onClick} title="Draw its path on the graph">
       <MessageText message={message} />
@@ -55,6 +54,35 @@ function TracedLine({ message }: { readonly message: Message }) {
         {delivered === 0 ? "" : ` in ${formatLatency(lengthOf(message))}`}
       </span>
     </button>
+  );
+}
+
+/** The traced message hop by hop. It stands above the list, where newer messages don't push it away. */
+function Hops({ message }: { readonly message: Message }) {
+  const hops = message.hops.filter(({ peer }) => peer !== message.origin);
+  return (
+    <div class="hops">
+      <header>
+        <h3>
+          Path of “{message.preview}” from {message.origin}
+        </h3>
+        <button type="button" class="close" onClick={() => toggleTrace(message.id)} aria-label="Hide the path">
+          ✕
+        </button>
+      </header>
+      <ol class="steps" aria-label="Hops">
+        {hops.slice(0, hopsListedMax).map(({ peer, from, round, at }) => (
+          <li key={peer}>
+            <span class="more">{round === null ? "" : `hop ${round}`}</span>
+            <span>
+              {from ?? "?"} → {peer}{" "}
+              <span class="more">after {formatLatency(Math.max(0, at - message.publishedAt))}</span>
+            </span>
+          </li>
+        ))}
+      </ol>
+      {hops.length > hopsListedMax ? <p class="more">and {formatNumber(hops.length - hopsListedMax)} more</p> : null}
+    </div>
   );
 }
 

@@ -13,10 +13,12 @@ import { isEnded, keyIn, keyOf, type Point } from "../graph/picture.js";
 import { StatusIcon, statusLabels } from "../graph/status-icon.js";
 import { type ActionClient, open } from "./action-client.js";
 import { ActionButton } from "./actions-view.js";
+import { ClassicDetails } from "./classic-details.js";
 import type { Endpoint } from "./endpoint.js";
 import { counted, formatBytes, formatDuration, formatLatency, formatNumber } from "./format.js";
 import { Lock, securityText } from "./link-security.js";
 import { now } from "./now.js";
+import { SeedList } from "./seeds-view.js";
 import { directory, ending, neighbors as linked, nameOf, network, overview, picture, self } from "./state.js";
 
 interface Details {
@@ -52,7 +54,15 @@ export function PeerPanel(props: {
       </header>
       <PeerSummary name={name} point={point} entry={entry} peer={peer} seed={seed} link={linkTo(of)} />
       {peer === undefined ? null : <PeerActions peer={peer} actionClient={actionClient} />}
-      {details === undefined ? (
+      {seed === undefined ? null : (
+        <>
+          <h3>Its list</h3>
+          <SeedList seed={seed.name} />
+        </>
+      )}
+      {peer?.dialect === "classic" ? (
+        <ClassicDetails peer={peer} endpoint={endpoint} actionClient={actionClient} />
+      ) : details === undefined ? (
         peer === undefined ? null : (
           <PlainNeighbors peer={peer} actionClient={actionClient} />
         )
@@ -139,6 +149,7 @@ function PeerSummary({ name, point, entry, peer, seed, link }: PeerSummaryProps)
     );
     rows.push(["Received", `${formatNumber(peer.delivered)} of ${formatNumber(peer.expected)}`]);
     rows.push(["Published", formatNumber(peer.published)]);
+    if (peer.dialect === "classic") rows.push(...classicRows(peer.name));
   } else if (entry !== undefined) {
     rows.push(["Dialect", entry.dialect], ["In this state", formatDuration(now.value - entry.since)]);
     rows.push(["Round trip", formatLatency(entry.rttMs)], ["Incarnation", `${entry.incarnation}`]);
@@ -179,6 +190,15 @@ function PeerSummary({ name, point, entry, peer, seed, link }: PeerSummaryProps)
       )}
     </>
   );
+}
+
+/** What the others know of a classic peer: which seeds list it, and whose tests it is missing. */
+function classicRows(name: string): [string, string][] {
+  const { seedLists = [], misses = [] } = network.value ?? {};
+  const seeds = seedLists.filter(({ peers }) => peers.includes(name)).map(({ seed }) => seed);
+  const missed = misses.filter(({ peer }) => peer === name).map(({ observer, count }) => `${count} from ${observer}`);
+  const rows: [string, string][] = [["Listed by", seeds.join(", ") || "no seed"]];
+  return missed.length === 0 ? rows : [...rows, ["Missed tests", missed.join(", ")]];
 }
 
 function Facts({ rows }: { readonly rows: readonly (readonly [key: string, value: string])[] }) {

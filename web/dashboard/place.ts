@@ -8,6 +8,7 @@ const paths = {
   queues: "queues",
   messages: "messages",
   directory: "directory",
+  seeds: "seeds",
   timeline: "timeline",
   values: "maps",
   actions: "actions",
@@ -16,7 +17,7 @@ const paths = {
 /** The tabs in the middle, on wide screens. */
 export const stages = ["wall", "graph", "topics", "queues"] as const;
 /** The tabs at the bottom, on wide screens. */
-export const docks = ["directory", "timeline", "values"] as const;
+export const docks = ["directory", "seeds", "timeline", "values"] as const;
 /** What the page of a queue can list. */
 export const listings = ["waiting", "delayed", "running", "completed", "failed", "doubtful", "schedules"] as const;
 

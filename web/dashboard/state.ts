@@ -26,7 +26,7 @@ import {
 import { shortIdOf } from "./incidents.js";
 import type { Message } from "./messages.js";
 import { labelsOf } from "./names.js";
-import { type Place, type QueuePlace, stages, type View } from "./place.js";
+import { docks, type Place, type QueuePlace, stages, type View } from "./place.js";
 import type { TimelineLine } from "./timeline.js";
 
 /** The state of the connection to the endpoint. */
@@ -94,6 +94,9 @@ export const messages = signal<readonly Message[]>([]);
 /** The timeline, newest first. */
 export const timeline = signal<readonly TimelineLine[]>([]);
 
+/** The latest removals from the lists of a network's seeds, oldest first, by name. */
+export const removals = signal<readonly { readonly seed: string; readonly peer: string }[]>([]);
+
 /** Key of the peer or seed whose panel is open. */
 export const selected = signal<string | undefined>(undefined);
 /** Id of the message whose path is drawn. */
@@ -108,6 +111,16 @@ export const tracedMessage = computed(() => {
 export const hasWall = computed(
   () => self.value?.kind === "peer" || (self.value?.kind === "network" && self.value.dialect !== "classic"),
 );
+/** Whether the page is that of a network with only classic peers. */
+export const isClassic = computed(() => self.value?.kind === "network" && self.value.dialect === "classic");
+
+/** Whether the endpoint has anything to show in a part of the page. */
+export function hasPart(part: View): boolean {
+  if (part === "wall" || part === "topics" || part === "queues") return hasWall.value;
+  if (part === "directory" || part === "values") return !isClassic.value;
+  return part !== "seeds" || (self.value?.kind === "network" && self.value.dialect !== "native");
+}
+
 /** The visible part on narrow screens. */
 export const view = signal<View>("graph");
 /** The selected tab in the middle. */
@@ -125,9 +138,15 @@ export function show(part: View): void {
   batch(() => {
     view.value = part;
     if (isOnStage(part)) stage.value = part;
-    if (part === "directory" || part === "timeline" || part === "values") dock.value = part;
+    dock.value = docks.find((tab) => tab === part) ?? dock.value;
     if (part === "queues") inQueues.value = {};
   });
+}
+
+/** Draws the path of a message on the graph, or removes it if it is drawn. */
+export function toggleTrace(id: string): void {
+  traced.value = traced.value === id ? undefined : id;
+  if (traced.value !== undefined) show("graph");
 }
 
 /** The tab at the bottom, on wide screens. */

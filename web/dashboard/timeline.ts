@@ -1,5 +1,5 @@
 import type { PeerRef, StreamEvent } from "../../src/http/schemas.js";
-import { keyOf, titleOf } from "../graph/picture.js";
+import { keyOf, missesMax, titleOf } from "../graph/picture.js";
 
 /** The kinds of lines in the timeline. */
 export type TimelineKind = "join" | "suspicion" | "death" | "leave" | "link" | "action" | "notice";
@@ -140,6 +140,11 @@ function describeEvent(event: StreamEvent): Description | undefined {
       return { kind: "notice", subject: keyOf(observer), render, observer: titleOf(observer) };
     }
     case "notice":
+      if (event.about !== undefined) {
+        return event.misses === undefined
+          ? about("death", event.about, "was reported to the seeds as a Dead Node", event.observer)
+          : about("suspicion", event.about, `missed liveness test ${event.misses} of ${missesMax}`, event.observer);
+      }
       return {
         kind: "notice",
         subject: keyOf(event.observer),

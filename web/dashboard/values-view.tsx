@@ -81,7 +81,6 @@ function follow(endpoint: Endpoint): () => void {
 
 function emptyText(): string {
   if (self.value?.kind === "seed") return "Seeds hold no shared maps.";
-  if (self.value?.dialect === "classic") return "Classic peers have no shared maps.";
   if (answer.value === undefined) return "Connecting to the endpoint …";
   const { latest, presence } = answer.value.counts;
   return latest + presence === 0

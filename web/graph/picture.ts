@@ -24,6 +24,8 @@ export interface Point {
   readonly status: PointStatus;
   /** More about its status, in words. May be empty. */
   readonly remark: string;
+  /** True for a suspect whose process has ended. It does not count as a part of the network. */
+  readonly isGone?: boolean;
 }
 
 /** A link, or a registration with a seed. */
@@ -50,6 +52,8 @@ export const emptyPicture: Picture = { points: [], lines: [] };
 const endedShownMax = 20;
 /** A large network shows more ended peers: this share of its living ones. */
 const endedShownShare = 0.1;
+/** A classic peer reports a neighbor dead that has missed this many tests in a row. */
+export const missesMax = 3;
 /** Up to this many points, each is large enough for its status to be seen, and has a label. */
 export const sparseMax = 60;
 
@@ -92,7 +96,9 @@ export function pictureOfNetwork(network: NetworkAnswer): Picture {
       return { key: name, title: name, role: "seed", status: "alive", remark: `${registered} registered` };
     }),
     ...peers.map((peer): Point => {
-      return { key: peer.name, title: peer.name, role: "peer", status: statusOf(peer), remark: remarkOf(peer) };
+      const status = statusOf(peer);
+      const gone = status === "suspect" && peer.endedAt !== null && { isGone: true };
+      return { key: peer.name, title: peer.name, role: "peer", status, remark: remarkOf(peer), ...gone };
     }),
   ];
   const known = new Set(points.map(({ key }) => key));
@@ -183,7 +189,7 @@ export function countsOf(statuses: readonly PointStatus[]): ReadonlyMap<PointSta
 
 /** Number of connected parts of the network. Counts living peers, and links that are not cut. */
 export function componentCountOf({ points, lines }: Picture): number {
-  const living = points.filter(({ role, status }) => role === "peer" && !isEnded(status));
+  const living = points.filter(isLivingPeer);
   const parent = new Map(living.map(({ key }) => [key, key]));
   const rootOf = (key: string): string => {
     let root = key;
@@ -217,13 +223,23 @@ export function isTroubled(status: string): boolean {
   return status === "suspect" || status === "killed" || status === "dead";
 }
 
+/** Whether a point is a peer that has not ended. */
+export function isLivingPeer({ role, status, isGone }: Point): boolean {
+  return role === "peer" && !isEnded(status) && isGone !== true;
+}
+
 /** Whether a peer with this status has ended. */
 export function isEnded(status: PointStatus): boolean {
   return status === "killed" || status === "dead" || status === "left";
 }
 
 /** The status of a peer in a network: what has happened to its process, and what the others have noticed of it. */
-export function statusOf({ status, liveness }: NetworkPeer): PointStatus {
+export function statusOf({ status, liveness, dialect }: NetworkPeer): PointStatus {
+  // Classic peers share no suspicions, so a missed test is all that the network knows of a failure.
+  if (dialect === "classic" && status !== "left") {
+    if (liveness.type === "silent" || liveness.type === "suspect") return "suspect";
+    if (liveness.type === "dead" && status === "frozen") return "suspect";
+  }
   if (status === "killed") return isConsideredDead(liveness) ? "dead" : "killed";
   if (status !== "joined") return status;
   // Its process runs. Peers that consider it dead are cut off from it.
@@ -238,18 +254,24 @@ function isConsideredDead(liveness: LivenessAnswer): boolean {
 
 /** The details shown after a peer's status, without repeating it. */
 function remarkOf(peer: NetworkPeer): string {
+  const isHidden = statusOf(peer) === "suspect" && (peer.status === "killed" || peer.status === "frozen");
+  return [isHidden ? peer.status : "", livenessText(peer)].filter((text) => text !== "").join(", ");
+}
+
+function livenessText(peer: NetworkPeer): string {
   const { status, liveness } = peer;
   switch (liveness.type) {
     case "ok":
       return status === "joined" ? `answers in ${roundedMs(liveness.roundTripMs)}` : "";
     case "silent":
-      return `${liveness.silences} silent ${liveness.silences === 1 ? "test" : "tests"}`;
+      return `missed ${liveness.silences} of ${missesMax} tests`;
     case "suspect":
       return statusOf(peer) === "suspect" ? "" : "suspected";
     case "dead": {
       const witnesses =
         liveness.of === null || liveness.by === null ? [] : [`seen by ${liveness.by} of ${liveness.of}`];
-      return [...(statusOf(peer) === "dead" ? [] : ["dead"]), ...witnesses].join(", ");
+      const verdict = peer.dialect === "classic" ? "reported dead" : "dead";
+      return [...(statusOf(peer) === "dead" ? [] : [verdict]), ...witnesses].join(", ");
     }
     default:
       return "";

@@ -67,6 +67,8 @@ export const streamEventSchema = z
       ...observed,
       code: z.string().describe("such as alone, registered, seed-failed, turned-away, credentials, warning"),
       text: z.string(),
+      about: peerRefSchema.optional().describe("for the codes silent and reported: the peer that does not answer"),
+      misses: count.optional().describe("for the code silent: the tests in a row that this peer has missed"),
     }),
     z.object({
       type: z.literal("registration"),

@@ -61,7 +61,7 @@ export const hopSchema = z
   .object({
     peer: z.string().describe("the peer that received it"),
     from: z.string().nullable().describe("the peer that sent it; null at its origin, and if unknown"),
-    round: count.nullable().describe("hops from the origin; null for classic peers"),
+    round: count.nullable().describe("hops from the origin; null if unknown"),
     at: time,
   })
   .meta({ id: "Hop" });
@@ -89,6 +89,14 @@ export const networkSchema = z
     seeds: z.array(networkSeedSchema),
     peers: z.array(networkPeerSchema).describe("in order of start; includes the latest 1,000 that have ended"),
     links: z.array(networkLinkSchema),
+    seedLists: z
+      .array(z.object({ seed: z.string(), peers: z.array(z.string()) }))
+      .optional()
+      .describe("each seed's list in order of arrival: names, or else addresses; missing before release 1.0"),
+    misses: z
+      .array(z.object({ peer: z.string(), observer: z.string(), count }))
+      .optional()
+      .describe("`peer` has missed the last `count` tests of its classic neighbor; missing before release 1.0"),
     cuts: z.array(z.object({ a: z.string(), b: z.string() })).describe("paths that were cut one by one"),
     isPartitioned: z.boolean(),
     sendsStraight: z

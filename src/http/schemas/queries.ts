@@ -74,6 +74,12 @@ export const networkQuerySchema = z.strictObject({
   messages: z.coerce.number().int().min(0).max(100).default(20).describe("number of latest messages in the answer"),
 });
 
+/** `GET /api/v1/classic`. */
+export const classicQuerySchema = z.strictObject({
+  peer: z.string().optional().describe("name or address of a classic peer; default: the first living one"),
+  messages: z.coerce.number().int().min(0).max(100).default(20).describe("number of entries of its Message List"),
+});
+
 /** `GET /api/v1/events`. */
 export const eventsQuerySchema = z.strictObject({
   types: several("only these events, separated by commas; hello and dropped always come").optional(),
