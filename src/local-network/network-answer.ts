@@ -1,5 +1,5 @@
 /** The state of a whole local network, as the admin endpoint serves it. */
-import type { NetworkAnswer, NetworkLink, NetworkPeer } from "../http/schemas.js";
+import type { LivenessAnswer, NetworkAnswer, NetworkLink, NetworkPeer } from "../http/schemas.js";
 import { now } from "../net/platform/clock.js";
 import { keyOf } from "./faults.js";
 import type { LocalNetwork, NetworkDialect, PeerState } from "./local-network.js";
@@ -18,17 +18,19 @@ export function networkAnswer(network: LocalNetwork, dialect: NetworkDialect, me
   const shown = peers.filter(({ endedAt }) => endedAt === null || omitted-- <= 0);
   const natives = network.running.peers.flatMap(({ peer }) => peer.native ?? []);
   const misses = missesOf(network);
+  const seedLists = network.running.seeds.map(({ name, seed }) => {
+    const inOrder = [...seed.registrations()].sort((a, b) => a.since - b.since);
+    return { seed: name, peers: inOrder.map(({ address }) => network.nameOf(address)) };
+  });
+  const listed = new Set(seedLists.flatMap((list) => list.peers));
   return {
     at: now(),
     network: network.running.seeds[0]?.seed.network ?? "",
     dialect,
     seeds: network.seeds(),
-    peers: shown.map(({ generated: _generated, ...peer }) => withMisses(peer, misses)),
-    links: linksOf(network, peers),
-    seedLists: network.running.seeds.map(({ name, seed }) => {
-      const inOrder = [...seed.registrations()].sort((a, b) => a.since - b.since);
-      return { seed: name, peers: inOrder.map(({ address }) => network.nameOf(address)) };
-    }),
+    peers: shown.map(({ generated: _generated, ...peer }) => ({ ...peer, liveness: livenessOf(peer, misses, listed) })),
+    links: linksOf(network, peers, misses),
+    seedLists,
     misses,
     cuts: faults.cuts,
     isPartitioned: faults.isPartitioned,
@@ -46,18 +48,19 @@ function missesOf(network: LocalNetwork): Misses {
   );
 }
 
-/**
- * A classic peer's liveness is the result of the latest test by any neighbor. Behind one cut link, it would alternate
- * between `ok` and `silent`. So the highest count of misses takes precedence.
- */
-function withMisses(peer: NetworkPeer, misses: Misses): NetworkPeer {
-  if (peer.dialect !== "classic" || peer.liveness.type === "dead") return peer;
-  const silences = Math.max(0, ...misses.filter((miss) => miss.peer === peer.name).map(({ count }) => count));
-  return silences === 0 ? peer : { ...peer, liveness: { type: "silent", silences } };
+/** A classic peer's liveness is that of the latest test by any classic neighbor, with two corrections. */
+function livenessOf(peer: NetworkPeer, misses: Misses, listed: ReadonlySet<string>): LivenessAnswer {
+  const { name, dialect, status, liveness } = peer;
+  if (dialect !== "classic" || liveness.type === "dead") return liveness;
+  // If all its neighbors were native, only the seeds' lists show that its death was noticed.
+  if (status === "killed" && !listed.has(name)) return { type: "dead", by: null, of: null };
+  // Behind one cut link, the latest test would alternate between `ok` and `silent`.
+  const silences = Math.max(0, ...misses.filter((miss) => miss.peer === name).map(({ count }) => count));
+  return silences === 0 ? liveness : { type: "silent", silences };
 }
 
 /** Lists each link once, even if only one side knows it. */
-function linksOf(network: LocalNetwork, peers: readonly PeerState[]): NetworkLink[] {
+function linksOf(network: LocalNetwork, peers: readonly PeerState[], misses: Misses): NetworkLink[] {
   const at = now();
   const dialects = new Map(peers.map(({ name, dialect }) => [name, dialect]));
   const names = new Map(peers.flatMap(({ id, name }) => (id === null ? [] : [[id, name] as const])));
@@ -71,6 +74,8 @@ function linksOf(network: LocalNetwork, peers: readonly PeerState[]): NetworkLin
   for (const { name, neighbors } of peers) {
     for (const other of neighbors) if (dialects.has(other)) linkOf(name, other).sides++;
   }
+  // A classic peer leaves a silent neighbor out of `neighbors`, but keeps the link until the third miss.
+  for (const { observer, peer } of misses) if (dialects.has(peer)) linkOf(observer, peer).sides++;
   for (const { name, peer } of network.running.peers) {
     for (const tree of peer.native?.watch.inspection.trees(at) ?? []) {
       if (!tree.isInUse) continue;

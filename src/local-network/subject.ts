@@ -41,6 +41,8 @@ export class NetworkSubject implements Subject {
   readonly #network: LocalNetwork;
   readonly #dialect: NetworkDialect;
   readonly #startedAt = now();
+  /** How many texts each classic peer has published here. Unlike a native peer, it has no counter of its own. */
+  readonly #saidCounts = new Map<string, number>();
   readonly #nameOf = (address: Address) => nameAt(this.#network, address);
 
   constructor(network: LocalNetwork, { dialect, onAdded }: NetworkSubjectOptions) {
@@ -127,7 +129,9 @@ export class NetworkSubject implements Subject {
     if (request.text === undefined)
       throw new RequestFailure(400, "bad-payload", `${name} is a classic peer, which can publish only text`);
     try {
-      return { id: peer.say!(request.text), peer: name, neighbors: peer.neighbors().length };
+      const id = peer.say!(request.text);
+      this.#saidCounts.set(name, (this.#saidCounts.get(name) ?? 0) + 1);
+      return { id, peer: name, neighbors: peer.neighbors().length };
     } catch (error) {
       if (!(error instanceof PeerError)) throw error;
       throw new RequestFailure(error.code === "bad-text" ? 400 : 503, error.code, error.message);
@@ -154,7 +158,9 @@ export class NetworkSubject implements Subject {
   }
 
   network(messagesMax: number): ReturnType<NonNullable<Subject["network"]>> {
-    return networkAnswer(this.#network, this.#dialect, messagesMax);
+    const answer = networkAnswer(this.#network, this.#dialect, messagesMax);
+    for (const peer of answer.peers) peer.published += this.#saidCounts.get(peer.name) ?? 0;
+    return answer;
   }
 
   listen(emit: (event: StreamEvent) => void): () => void {

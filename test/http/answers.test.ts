@@ -15,8 +15,8 @@ import {
 let peer: PeerScene;
 let seed: Scene;
 let network: NetworkScene;
+const config = { broadcast: { straightPeersMax: 0 } };
 beforeAll(async () => {
-  const config = { broadcast: { straightPeersMax: 0 } };
   [peer, seed, network] = await Promise.all([peerScene({}, { config }), seedScene(), networkScene(4, {}, config)]);
 });
 
@@ -58,7 +58,8 @@ interface Operation {
 describe("responses match the API description", () => {
   for (const kind of ["peer", "seed", "network"] as const) {
     test(`on a ${kind}, for every path and method`, async () => {
-      const scene = { peer, seed, network }[kind];
+      // Only a mixed network has peers for all routes.
+      const scene = kind === "network" ? await networkScene(4, {}, config, "mixed") : { peer, seed }[kind];
       const description = (await json(await scene.get("/api/v1/openapi.json"))) as {
         readonly openapi: string;
         readonly paths: Record<string, Record<string, Operation>>;
@@ -91,7 +92,7 @@ describe("responses match the API description", () => {
           called.push(`${method} ${path}`);
         }
       }
-      expect(called).toHaveLength({ peer: 38, seed: 8, network: 48 }[kind]);
+      expect(called).toHaveLength({ peer: 38, seed: 8, network: 49 }[kind]);
       const failure = await scene.get("/api/v1/nothing");
       const error = description.paths["/healthz"]!.get!.responses.default!.content["application/json"]!.schema;
       expect(ajv.validate(rebased(error), await failure.json())).toBe(true);

@@ -6,7 +6,7 @@ import { peerSubject } from "../../src/http/peer-subject.js";
 import { SeedSubject } from "../../src/http/seed-subject.js";
 import { type Endpoint, type EndpointOptions, startEndpoint } from "../../src/http/server.js";
 import type { Subject } from "../../src/http/subject.js";
-import { LocalNetwork } from "../../src/local-network/local-network.js";
+import { LocalNetwork, type NetworkDialect } from "../../src/local-network/local-network.js";
 import { NetworkSubject } from "../../src/local-network/subject.js";
 import type { SecurityOptions } from "../../src/net/security/security-options.js";
 import { type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";
@@ -68,11 +68,12 @@ export async function networkScene(
   peers: number,
   options: Options = {},
   config: PeerTuning = {},
+  dialect: NetworkDialect = "native",
 ): Promise<NetworkScene> {
-  const network = await LocalNetwork.start({ seeds: 1, peers, dialect: "native", livenessMs: 200, config });
+  const network = await LocalNetwork.start({ seeds: 1, peers, dialect, livenessMs: 200, config });
   closedAtEnd(network);
   await until(() => network.connected, "the network is connected");
-  const subject = new NetworkSubject(network, { dialect: "native", onAdded: () => {} });
+  const subject = new NetworkSubject(network, { dialect, onAdded: () => {} });
   const scene = await sceneOf(subject, options);
   return { ...scene, network };
 }

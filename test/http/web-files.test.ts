@@ -63,6 +63,28 @@ test("only static files are served without the token, and no API response or act
   }
 });
 
+test("the playground's files are served under their own path, also without the token", async () => {
+  const playgroundFolder = tempFolder();
+  writeFileSync(join(playgroundFolder, "index.html"), "<!doctype html><title>playground</title>");
+  const token = "correct-horse-battery-staple";
+  const { get } = await peerScene({ webFolder: join(folder, "web"), playgroundFolder, token });
+  const page = await get("/playground/");
+  expect(await page.text()).toContain("<title>playground</title>");
+  expect(page.headers.get("content-security-policy")).toContain("default-src 'self'");
+  expect((await get("/playground", { redirect: "manual" })).headers.get("location")).toBe("./playground/");
+  expect(await (await get("/")).text()).toContain("<title>x</title>");
+  expect((await get("/playground/nothing")).status).toBe(401);
+  const self = await get("/api/v1/self", { headers: { Authorization: `Bearer ${token}` } });
+  expect(await self.json()).toMatchObject({ hasPlayground: true });
+});
+
+test("an endpoint without the playground's files says so", async () => {
+  for (const { get } of [scene, await peerScene({ playgroundFolder: join(folder, "missing") })]) {
+    expect(await (await get("/api/v1/self")).json()).toMatchObject({ hasPlayground: false });
+    expect([(await get("/playground")).status, (await get("/playground/")).status]).toEqual([404, 404]);
+  }
+});
+
 test("nothing outside of the folder is served, however the path is written", async () => {
   const paths = [
     "/../secret.txt",

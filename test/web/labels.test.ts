@@ -19,6 +19,14 @@ describe("labels of many points", () => {
       height: 300,
     });
 
+  test("go to marked points first, and hide no mark", () => {
+    const places = [100, 105, 200, 220].map((y) => ({ x: 100, y }));
+    const room = { count: 4, first: [], lettersOf: () => 3, width: 400, height: 300, coversPoints: true };
+    expect(labelsFor({ ...room, marked: new Set([1, 2, 3]), screenPlaceOf: (index) => places[index]! })).toEqual([
+      1, 3,
+    ]);
+  });
+
   test("do not overlap, and earlier labels take precedence", () => {
     expect(
       labelled([

@@ -4,9 +4,14 @@ import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { madeNetwork } from "../../bench/dashboard/made-network.js";
 import { type Endpoint, startEndpoint } from "../../src/http/server.js";
+import { palettes } from "../../web/graph/palette.js";
 import { hasBrowser, launchBrowser, type WatchedPage, watchedPage } from "./browser.js";
+import { countColors, savedPicture } from "./pixels.js";
 
-const peers = 600;
+const peers = 1_000;
+const dead = 30;
+/** Every 41st peer of the made network is a suspect. */
+const suspects = 25;
 const webFolder = fileURLToPath(new URL("../../lib/web", import.meta.url));
 
 describe.skipIf(!hasBrowser())("the dashboard of a large network", () => {
@@ -15,7 +20,7 @@ describe.skipIf(!hasBrowser())("the dashboard of a large network", () => {
   let watched: WatchedPage;
 
   beforeAll(async () => {
-    const subject = madeNetwork({ peers, links: 3 * peers, messageEveryMs: 1_000 });
+    const subject = madeNetwork({ peers, links: 3 * peers, messageEveryMs: 1_000, dead });
     endpoint = await startEndpoint(subject, { port: 0, webFolder });
     browser = await launchBrowser();
     watched = await watchedPage(browser);
@@ -29,7 +34,7 @@ describe.skipIf(!hasBrowser())("the dashboard of a large network", () => {
 
   test("draws all points and lines on the graphics card", async () => {
     const { page } = watched;
-    expect(await page.getAttribute(".canvas", "data-points")).toBe(`${peers + 3}`);
+    expect(await page.getAttribute(".canvas", "data-points")).toBe(`${peers + dead + 3}`);
     const show = (canvas: string) =>
       page.evaluate(
         `for (const one of document.querySelectorAll(".canvas canvas")) one.style.visibility = one.matches("${canvas}") ? "" : "hidden"`,
@@ -41,6 +46,34 @@ describe.skipIf(!hasBrowser())("the dashboard of a large network", () => {
     // Thousands of lines make a large picture: the empty one has but the buttons above it.
     await expect.poll(bytes).toBeGreaterThan(10 * empty);
     await show("canvas");
+  });
+
+  test("draws suspects and dead peers on discs of the highest contrast, in both themes", async () => {
+    const { page } = watched;
+    await page.waitForSelector('.canvas[data-settled="true"]');
+    for (const _ of ["light", "dark"]) {
+      await page.keyboard.press("t");
+      const { ink } = palettes[(await page.getAttribute("html", "data-theme")) as "light" | "dark"];
+      const inked = async () => (await countColors(page, await page.locator(".canvas").screenshot(), [ink]))[0];
+      // A disc has 300 pixels, and its shape covers about half of them. A whole label has fewer than 20.
+      await expect.poll(inked).toBeGreaterThan(80 * (suspects + dead));
+    }
+  });
+
+  test("saves the whole graph as a picture, although WebGL draws it and the view is zoomed", async () => {
+    const { page } = watched;
+    const colors = [palettes.light.status.alive, palettes.dark.status.suspect, palettes.dark.status.dead];
+    // This puts the dead peers, which stand at the side, out of sight.
+    for (let i = 0; i < 4; i++) await page.locator(".canvas").press("+");
+    const whole = await countColors(page, (await savedPicture(page)).png, colors, 0.85);
+    expect(whole[0]).toBeGreaterThan(200 * peers);
+    expect(whole[1]).toBeGreaterThan(100 * suspects);
+    expect(whole[2]).toBeGreaterThan(100 * dead);
+    await page.getByRole("button", { name: "Show all" }).click();
+  });
+
+  test("has no link to a playground that its endpoint does not serve", async () => {
+    expect(await watched.page.getByRole("link").count()).toBe(0);
   });
 
   test("pans, zooms, and shows the peer that is clicked", async () => {

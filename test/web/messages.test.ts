@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { MessagePath, PeerRef, StreamEvent } from "../../src/http/schemas.js";
-import { deliveredOf, Messages, messagesMax } from "../../web/dashboard/messages.js";
+import { deliveredOf, Messages, messagesMax, numberedHopsOf } from "../../web/dashboard/messages.js";
 
 const someone = (name: string): PeerRef => ({ id: null, name, address: "127.0.0.1:1" });
 const published = (id: string, publishedAt: number): StreamEvent => ({
@@ -63,4 +63,13 @@ describe("the latest messages", () => {
     expect(messages.latest.length).toBe(messagesMax);
     expect(messages.latest[0]!.id).toBe(`m${messagesMax + 6}`);
   });
+});
+
+test("hops are numbered along the path, whatever their rounds say", () => {
+  const messages = new Messages();
+  const senders = { p1: null, p3: "p2", p2: "p1", p4: null, p5: "p6", p6: "p5" };
+  const hops = Object.entries(senders).map(([peer, from]) => ({ peer, from, round: 1, at: 0 }));
+  messages.answer([{ id: "m", origin: "p1", topic: "", preview: "", publishedAt: 0, expected: 5, delivered: 5, hops }]);
+  const numbers = numberedHopsOf(messages.latest[0]!).map(({ number }) => number);
+  expect(numbers).toEqual([2, 1, undefined, undefined, undefined]);
 });

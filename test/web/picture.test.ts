@@ -6,7 +6,7 @@ import type {
   NetworkPeer,
   SelfAnswer,
 } from "../../src/http/schemas.js";
-import { componentCountOf, lineKey, pictureOfNetwork, pictureOfPeer } from "../../web/graph/picture.js";
+import { componentCountOf, lineKey, markedIn, pictureOfNetwork, pictureOfPeer } from "../../web/graph/picture.js";
 import { placesInRings } from "../../web/graph/rings.js";
 
 const peer = (name: string, change: Partial<NetworkPeer> = {}): NetworkPeer => ({
@@ -52,6 +52,32 @@ describe("the picture of a network", () => {
     expect(statusOf({ status: "killed", endedAt: 1, liveness: dead(null, null) })).toBe("dead");
     expect(statusOf({ liveness: dead(4, 6) })).toBe("suspect");
     expect(statusOf({ status: "frozen", liveness: dead(4, 6) })).toBe("frozen");
+  });
+
+  test("a classic peer is a suspect from its first missed test, whatever has happened to its process", () => {
+    const missing = { dialect: "classic", liveness: { type: "silent", silences: 1 } } as const;
+    const peers = [
+      peer("p1", missing),
+      peer("p2", { ...missing, status: "frozen" }),
+      peer("p3", { ...missing, status: "killed", endedAt: 1 }),
+    ];
+    const picture = network(peers, [link("p1", "p2")]);
+    expect(picture.points.map(({ status, remark }) => `${status}: ${remark}`)).toEqual([
+      "suspect: missed 1 of 3 tests",
+      "suspect: frozen, missed 1 of 3 tests",
+      "suspect: killed, missed 1 of 3 tests",
+    ]);
+    // The killed suspect is no partition of its own.
+    expect(componentCountOf(picture)).toBe(1);
+  });
+
+  test("suspects and dead peers are marked in a crowd, which also shows more of its dead", () => {
+    const many = (count: number, stem: string, change: Partial<NetworkPeer> = {}) =>
+      Array.from({ length: count }, (_, at) => peer(`${stem}${at}`, change));
+    const suspect = peer("suspect", { liveness: { type: "suspect" } });
+    const dead = many(50, "dead", { status: "killed", endedAt: 1, liveness: { type: "dead", by: null, of: null } });
+    expect([...markedIn(network([suspect, ...dead, ...many(950, "p")], []))]).toEqual([...Array(51).keys()]);
+    expect(markedIn(network([suspect, ...many(5, "p")], [])).size).toBe(0);
   });
 
   test("a remark does not repeat the status", () => {

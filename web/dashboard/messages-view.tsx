@@ -1,7 +1,7 @@
 import { scaleLinear } from "d3-scale";
 import { curveStepAfter, line } from "d3-shape";
 import { formatLatency, formatNumber, formatTime, formatTransit } from "./format.js";
-import { deliveredOf, type Message } from "./messages.js";
+import { deliveredOf, type Message, numberedHopsOf } from "./messages.js";
 import { messages, nameOf, self, toggleTrace, traced, tracedMessage } from "./state.js";
 
 /** How many messages have a curve. More curves would hide each other. */
@@ -59,7 +59,7 @@ function TracedLine({ message }: { readonly message: Message }) {
 
 /** The traced message hop by hop. It stands above the list, where newer messages don't push it away. */
 function Hops({ message }: { readonly message: Message }) {
-  const hops = message.hops.filter(({ peer }) => peer !== message.origin);
+  const hops = numberedHopsOf(message);
   return (
     <div class="hops">
       <header>
@@ -71,9 +71,9 @@ function Hops({ message }: { readonly message: Message }) {
         </button>
       </header>
       <ol class="steps" aria-label="Hops">
-        {hops.slice(0, hopsListedMax).map(({ peer, from, round, at }) => (
+        {hops.slice(0, hopsListedMax).map(({ peer, from, number, at }) => (
           <li key={peer}>
-            <span class="more">{round === null ? "" : `hop ${round}`}</span>
+            <span class="more">{number === undefined ? "" : `hop ${number}`}</span>
             <span>
               {from ?? "?"} → {peer}{" "}
               <span class="more">after {formatLatency(Math.max(0, at - message.publishedAt))}</span>

@@ -92,6 +92,22 @@ export function deliveredOf({ hops, origin }: Message): number {
   return count;
 }
 
+/**
+ * The hops of a message, each with its number along the drawn path, and without that of the origin. A hop's `round`
+ * would not do, because it starts again where a classic message passes to native peers.
+ */
+export function numberedHopsOf({ hops, origin }: Message): (Hop & { readonly number: number | undefined })[] {
+  const senders = new Map(hops.map(({ peer, from }) => [peer, from]));
+  const numberOf = (peer: string): number | undefined => {
+    let at: string | null | undefined = peer;
+    for (let number = 0; typeof at === "string" && number <= hops.length; number++, at = senders.get(at)) {
+      if (at === origin) return number;
+    }
+    return undefined;
+  };
+  return hops.filter(({ peer }) => peer !== origin).map((hop) => ({ ...hop, number: numberOf(hop.peer) }));
+}
+
 function add({ hops }: Entry, hop: Hop): void {
   if (!hops.has(hop.peer) && hops.size < hopsMax) hops.set(hop.peer, hop);
 }

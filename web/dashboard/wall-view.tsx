@@ -62,6 +62,9 @@ export function WallView({ endpoint }: { readonly endpoint: Endpoint }) {
           Save
         </button>
       </header>
+      {self.value?.dialect === "mixed" ? (
+        <p class="why">Classic peers send no reports. The overlay and the timeline show them.</p>
+      ) : null}
       <QueueIncidents endpoint={endpoint} />
       <Incidents />
       <Disagreements />
@@ -79,10 +82,11 @@ function verdict(): string {
     wanted.reduce((sum, condition) => sum + (counts.get(condition) ?? 0), 0);
   const alive = count("alive", "late");
   const gone = (["killed", "frozen", "unreachable", "suspected"] as const).filter((condition) => counts.has(condition));
+  const noun = self.value?.dialect === "mixed" ? "native peer" : "peer";
   if (gone.length === 0)
-    return alive === 1 ? "This is the only running peer" : `All ${counted(alive, "peer")} are alive`;
+    return alive === 1 ? `This is the only running ${noun}` : `All ${counted(alive, noun)} are alive`;
   const total = alive + count(...gone);
-  return `${formatNumber(alive)} of ${counted(total, "peer")} ${alive === 1 ? "is" : "are"} alive: ${gone.map((condition) => `${count(condition)} ${condition}`).join(", ")}`;
+  return `${formatNumber(alive)} of ${counted(total, noun)} ${alive === 1 ? "is" : "are"} alive: ${gone.map((condition) => `${count(condition)} ${condition}`).join(", ")}`;
 }
 
 /** Warns of late processes: they suspect others wrongly, and their times are wrong. */

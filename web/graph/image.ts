@@ -48,7 +48,8 @@ export function imageOf({ picture, placed, path, captions, legend }: ImageConten
   // The caption grows with the image, so that it stays legible when the image is fitted to a page.
   const textScale = width / widthMinPx;
   const canvas = document.createElement("canvas");
-  const pen = canvas.getContext("2d")!;
+  // The image is drawn once and then read, which is faster without the graphics card.
+  const pen = canvas.getContext("2d", { willReadFrequently: true })!;
   const entries = arrange(pen, legend);
   const rows = captions.length + (entries.at(-1)?.row ?? 0) + 1;
   const fullHeight = height + textScale * rowPx * (rows + 1);

@@ -16,7 +16,7 @@ export const classicNeighborSchema = z
 export const messageListEntrySchema = z
   .object({
     text: z.string().describe("the whole message, as it travels"),
-    hash: z.string().describe("the hash of the text, by which the peer recognizes a duplicate"),
+    hash: z.string().describe("SHA-256 of the text, in hexadecimal digits"),
     at: time.describe("when the peer first had it"),
     from: z.string().nullable().describe("name of the first sender, or else its address or IP; null for its own"),
   })
