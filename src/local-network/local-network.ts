@@ -17,6 +17,7 @@ import { ClassicTexts } from "./classic-texts.js";
 import { type Counts, Deliveries } from "./deliveries.js";
 import type { NetworkEvent } from "./events.js";
 import { Faults } from "./faults.js";
+import { reachableFrom, twoWayLinks } from "./link-graph.js";
 import type { NeighborEvent } from "./local-peer.js";
 import {
   type LocalPeer,
@@ -578,28 +579,4 @@ function statusOf({ hasEnded, hasLeft, isFrozen, peer }: RunningPeer): PeerState
 /** Sorts p2 before p10. */
 function byNumber(a: string, b: string): number {
   return a.localeCompare(b, "en", { numeric: true });
-}
-
-/** Links that both sides know: each once, as a pair of names. */
-function twoWayLinks(neighbors: ReadonlyMap<string, ReadonlySet<string>>): [string, string][] {
-  const pairs: [string, string][] = [];
-  for (const [name, others] of neighbors) {
-    for (const other of others) {
-      if (name < other && neighbors.get(other)?.has(name)) pairs.push([name, other]);
-    }
-  }
-  return pairs;
-}
-
-/** Number of peers that `first` reaches over these links, itself included. */
-function reachableFrom(first: string | undefined, links: readonly (readonly [string, string])[]): number {
-  if (first === undefined) return 0;
-  const adjacency = new Map<string, string[]>();
-  for (const [a, b] of links) {
-    adjacency.set(a, [...(adjacency.get(a) ?? []), b]);
-    adjacency.set(b, [...(adjacency.get(b) ?? []), a]);
-  }
-  const found = new Set([first]);
-  for (const name of found) for (const next of adjacency.get(name) ?? []) found.add(next);
-  return found.size;
 }

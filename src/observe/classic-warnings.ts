@@ -44,7 +44,8 @@ export class PeerWarnings {
         this.#isAlone = true;
         return [`none of the listed peers accepts a link; next try in ${seconds(event.retryInMs)}`];
       case "silent":
-        if (!event.isOneWay || event.silences > 1) return [];
+        // The first miss proves little, because the original program asks for links before it listens.
+        if (!event.isOneWay || event.silences !== 2) return [];
         return [`${event.peer} has reached this peer, but has never answered it. If it still runs, ${reachAdvice}`];
       case "dropped":
         return [`dropped ${counted(event.count, "message")} for ${event.to}`];
