@@ -196,9 +196,9 @@ function PeerSummary({ name, point, entry, peer, seed, link }: PeerSummaryProps)
 function classicRows(name: string): [string, string][] {
   const { seedLists = [], misses = [] } = network.value ?? {};
   const seeds = seedLists.filter(({ peers }) => peers.includes(name)).map(({ seed }) => seed);
-  const missed = misses.filter(({ peer }) => peer === name).map(({ observer, count }) => `${count} from ${observer}`);
+  const missed = misses.filter(({ peer }) => peer === name).map(({ observer, count }) => `${observer}: ${count}`);
   const rows: [string, string][] = [["Listed by", seeds.join(", ") || "no seed"]];
-  return missed.length === 0 ? rows : [...rows, ["Missed tests", missed.join(", ")]];
+  return missed.length === 0 ? rows : [...rows, ["Misses at", missed.join(", ")]];
 }
 
 function Facts({ rows }: { readonly rows: readonly (readonly [key: string, value: string])[] }) {
