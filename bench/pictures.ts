@@ -30,19 +30,33 @@ try {
   workshop.close();
 }
 
-/** The live view of `npm run classic`, with a message on its way, after a peer was killed and the seeds have removed it. */
+/** One run of `npm run classic` in the terminal and in the dashboard: a message's path, and the death of a peer. */
 async function classic(): Promise<void> {
   for (const name of ["package.json", "lib"]) symlinkSync(resolve(name), join(workshop.folder, name));
   const terminal = new Terminal("npm run classic -- --base-port 5001 --random-seed 7", workshop.folder);
   try {
+    await until(() => terminal.text().includes("all are linked"), "the network is there");
+    const dashboardPage = await opened(/http:\S+/.exec(terminal.text())![0], 1280, 800, "dark");
     await until(() => /\b1[5-9] messages/.test(terminal.text()), "the peers have gossiped for a while");
     terminal.type("k");
     await until(() => terminal.text().split(" removed ").length > 2, "two seeds have removed the peer");
     await until(() => /hop 2 .*p\d→p\d {2}dropped/.test(terminal.text()), "a message has taken two hops");
+    const [screen, text] = [terminal.html(), terminal.text()];
+
+    await dashboardPage
+      .locator(".message", { hasText: /(p\d) gossips/.exec(text)![1]! })
+      .first()
+      .click();
+    await dashboardPage
+      .locator(`[data-removed="${/(p\d) was killed/.exec(text)![1]}"] button`)
+      .first()
+      .click();
+    await dashboardPage.waitForSelector(".hops");
+    await shoot(dashboardPage, "classic-dashboard-dark.png");
     const page = await browser.newPage();
-    await page.setContent(terminal.html());
+    await page.setContent(screen);
     await shoot(page, "classic-dark.png", "pre");
-    await page.close();
+    await Promise.all([page.close(), dashboardPage.close()]);
   } finally {
     terminal.close();
   }
