@@ -30,6 +30,19 @@ test("a bridge reports a dead classic neighbor, and forgets it", () => {
   expect(bridge.core.knowsPeers).toBe(false);
 });
 
+test("a liveness test of an ended link does not count against a new link to the same address", () => {
+  const bridge = linkedBridge();
+  bridge.conduct.set(classic, "frozen");
+  // The third missed test would end at 42 s.
+  bridge.runTo(40_000);
+  bridge.core.becameNative(bridge.now, classic);
+  bridge.conduct.delete(classic);
+  bridge.say(classic, { type: "connect-request", from: classic });
+  bridge.runTo(45_000);
+  expect(bridge.sentTo(seeds[0]!, "death-report")).toEqual([]);
+  expect(bridge.core.neighbors()).toMatchObject([{ address: classic, since: 40_001 }]);
+});
+
 test("a bridge does not pass on messages from more than ten seconds before its start", () => {
   const bridge = linkedBridge();
   bridge.runTo(5_000);

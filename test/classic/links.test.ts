@@ -76,6 +76,23 @@ describe("a liveness test", () => {
     ]);
   });
 
+  test("that is missed shows a one-way link only if the neighbor has never answered", () => {
+    const [asked, tested, untested] = others as [Address, Address, Address];
+    const peer = new ScriptedPeer();
+    peer.conduct.set(asked, (request) => (request.type === "connect-request" ? usualReply(request, asked) : undefined));
+    peer.join(listing(asked)).accepts(tested);
+    peer.runTo(14_000);
+    peer.accepts(untested);
+    for (const address of [tested, untested]) peer.conduct.set(address, "frozen");
+    peer.runTo(31_000);
+    const firstMisses = peer.eventsOf("silent").filter(({ silences }) => silences === 1);
+    expect(firstMisses.map((event) => [event.peer, event.isOneWay])).toEqual([
+      [asked, undefined],
+      [tested, undefined],
+      [untested, true],
+    ]);
+  });
+
   test("that is missed starts the search for another neighbor, long before the old one is dead", () => {
     const candidates = others.slice(0, 3);
     const peer = new ScriptedPeer({ renewIntervalMs: 600_000 }).join(listing(...candidates));

@@ -1,5 +1,6 @@
 /** What a classic peer sends to its neighbors, also if they are new or unreachable. */
 import { describe, expect, test } from "vitest";
+import { composeGossip } from "../../src/classic/texts.js";
 import type { Address } from "../../src/core/model/address.js";
 import { gossipOf, listing, others, ScriptedPeer } from "./scripted-peer.js";
 
@@ -19,6 +20,13 @@ test("two equal lines of the same millisecond are two messages", () => {
   for (const body of ["GOSSIP yes", "GOSSIP yes"]) peer.core.publish(peer.now, body);
   peer.run(0);
   expect(peer.bodiesAt(neighbor)).toEqual(["GOSSIP yes", "GOSSIP yes"]);
+});
+
+test("a restarted peer's GOSSIP1 is a new message, because its timestamp differs", () => {
+  const peer = linked();
+  for (const timestamp of ["1700000000.5", "1700000060.5"])
+    peer.say(stranger, composeGossip(timestamp, stranger, "GOSSIP1"));
+  expect(peer.bodiesAt(neighbor)).toEqual(["GOSSIP1", "GOSSIP1"]);
 });
 
 test("a message is passed on once, and its event names the IP that it first came from", () => {

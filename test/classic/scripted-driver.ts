@@ -27,6 +27,8 @@ export class ScriptedDriver<C extends Core<AnyMessage>, Event extends { readonly
   readonly conduct = new Map<Address, Conduct>();
   readonly calls: Call[] = [];
   now = 0;
+  /** The IP at which others reach the core's machine, if the core is to know it. */
+  localIp: string | undefined;
   readonly #events: (Event & { readonly at: number })[] = [];
   readonly #dialed = new Map<LinkId, Call>();
   readonly #replies = new Map<LinkId, AnyMessage[]>();
@@ -68,7 +70,7 @@ export class ScriptedDriver<C extends Core<AnyMessage>, Event extends { readonly
     const link = ++this.#links as LinkId;
     const replies: AnyMessage[] = [];
     this.#replies.set(link, replies);
-    this.core.linkUp(this.now, link, from, messages[0]!.type === "hello" ? "native" : "classic");
+    this.core.linkUp(this.now, link, from, messages[0]!.type === "hello" ? "native" : "classic", this.localIp);
     for (const message of messages) this.core.receive(this.now, link, message);
     this.run(messages[0]!.type === "connect-request" ? 1 : 0);
     this.core.linkDown(this.now, link, "closed");

@@ -1,34 +1,9 @@
 /** When a seed tests a peer, and what it takes to remove one. Leases last 25 s, and a test times out after 2 s. */
 import { describe, expect, test } from "vitest";
-import { type Address, splitAddress } from "../../src/core/model/address.js";
-import { seededRandom } from "../../src/core/random.js";
-import { SeedCore, type SeedEvent, seedDefaults } from "../../src/seed/seed-core.js";
-import { type Conduct, ScriptedDriver } from "../classic/scripted-driver.js";
-import { seedAddress } from "../support/core/world.js";
-import { idOf } from "../support/numbered.js";
 import { helloOf, peerAddress } from "./registering-peers.js";
+import { ScriptedSeed } from "./scripted-seed.js";
 
 const peer = peerAddress(1);
-const reporter = peerAddress(9_999);
-
-class ScriptedSeed extends ScriptedDriver<SeedCore, SeedEvent> {
-  constructor() {
-    const self = { contact: { id: idOf(0), address: seedAddress(0) }, epoch: 1, network: "test" };
-    super((effects) => new SeedCore(self, seedDefaults, seededRandom(1), effects));
-  }
-
-  register(address: Address, conduct: Conduct): this {
-    this.conduct.set(address, conduct);
-    this.say(address, { type: "registration", address });
-    return this;
-  }
-
-  report(dead: Address): this {
-    const reporterIp = splitAddress(reporter).ip;
-    this.say(reporter, { type: "death-report", dead, timestamp: "1700000000.5", reporterIp });
-    return this;
-  }
-}
 
 describe("a reported peer", () => {
   test("is removed at the second timeout in a row", () => {
@@ -126,9 +101,11 @@ test("a flood of reports opens 64 connections at a time, and is refused beyond 1
   const seed = new ScriptedSeed();
   const peers = Array.from({ length: 1_001 }, (_none, index) => peerAddress(index));
   for (const one of peers) seed.register(one, "frozen").report(one);
-  expect(seed.openCalls).toBe(64);
   expect(seed.eventsOf("refused")).toMatchObject([{ what: "death-report", why: "reports-full" }]);
   expect(seed.report(peers[0]!).eventsOf("refused")).toHaveLength(1);
+  // The first tests time out, and all the others are due.
+  seed.runTo(2_000);
+  expect(seed.openCalls).toBe(64);
   seed.runTo(70_000);
   expect(seed.core.peers()).toEqual([peers[1_000]]);
 });
