@@ -44,7 +44,7 @@ async function classic(): Promise<void> {
     const [screen, text] = [terminal.html(), terminal.text()];
 
     await dashboardPage
-      .locator(".message", { hasText: /(p\d) gossips/.exec(text)![1]! })
+      .locator(".message", { hasText: new RegExp(/(p\d) gossips/.exec(text)![1]!) })
       .first()
       .click();
     await dashboardPage

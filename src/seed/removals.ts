@@ -124,7 +124,8 @@ export class Removals {
         this.#effects.notify({ type: "reported", report, remote, known: tested > 0, tested });
       return isComplete;
     }
-    const peer = meanings.find((one) => this.#registry.has(one) || this.#removed.has(one)) ?? report.dead;
+    const peer =
+      meanings.find((one) => this.#registry.has(one)) ?? meanings.find((one) => this.#removed.has(one)) ?? report.dead;
     const known = this.#registry.has(peer);
     if (known && !test(peer)) return false;
     if (known && isLoopbackAddress(peer) && peer !== report.dead) this.#reportedAs.set(peer, report.dead);

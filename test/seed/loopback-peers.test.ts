@@ -42,3 +42,9 @@ test("only the test for a report from another machine names the address that was
   seed.say(local, { type: "death-report", dead: local, timestamp: "1700000000.5", reporterIp: "127.0.0.1" });
   expect(seed.eventsOf("kept").map(({ reportedAs }) => reportedAs)).toEqual([outer, undefined]);
 });
+
+test("a reported loopback peer is tested although its predecessor was removed under the seed's IP", () => {
+  const seed = new ScriptedSeed().register(outer, "refused").report(outer);
+  seed.register(local, "refused").report(outer);
+  expect(seed.core.peers()).toEqual([]);
+});
