@@ -17,6 +17,7 @@ import type {
   AddPeersRequest,
   AnswersAnswer,
   AskRequest,
+  ClassicPeerAnswer,
   CountersAnswer,
   CutRequest,
   DirectoryEntryAnswer,
@@ -59,6 +60,14 @@ export interface PeerPages {
   /** Number of refused connections since the start, by reason. */
   refusals(): ReadonlyMap<string, number>;
   config(): Record<string, unknown>;
+}
+
+/** What the endpoint reads of one classic peer. */
+export interface ClassicPages {
+  readonly who: PeerRef;
+  neighbors(): ClassicPeerAnswer["neighbors"];
+  /** The size of the Message List, and at most `count` of its latest entries. */
+  messageList(count: number): ClassicPeerAnswer["messageList"];
 }
 
 /** What the endpoint reads of one seed. */
@@ -108,7 +117,7 @@ export interface WriteRequest {
 /** What stands behind an endpoint: a peer, a seed or a network. Members that do not apply to its kind are left out. */
 export interface Subject {
   readonly kind: SelfAnswer["kind"];
-  self(): Omit<SelfAnswer, "version" | "now" | "isReady" | "notReady" | "kind">;
+  self(): Omit<SelfAnswer, "version" | "now" | "isReady" | "notReady" | "kind" | "hasPlayground">;
   /** The reasons why the subject is not ready. Empty if it is ready. */
   notReady(): string[];
   /** Resolves when {@link notReady} is worth reading. It takes less than a second. */
@@ -116,6 +125,8 @@ export interface Subject {
   counters(): CountersAnswer;
   /** The living native peers, in order of start; frozen ones come last. */
   peers(): PeerPages[];
+  /** The living classic peers, in order of start. */
+  classicPeers?(): ClassicPages[];
   /** The living seeds, in order of start. */
   seeds(): SeedPages[];
   /** Publishes a message. Throws a RequestFailure if that fails. */

@@ -7,12 +7,17 @@ import type { PeerTuning } from "../core/config.js";
 import type { Dialect } from "../core/effects.js";
 import { type Address, joinAddress, splitAddress } from "../core/model/address.js";
 import type { LivenessAnswer, MessagePath, NetworkPeer, NetworkSeed } from "../http/schemas.js";
+import { ListenError } from "../net/errors.js";
+import { Wiretap } from "../net/faults/wiretap.js";
 import { now } from "../net/platform/clock.js";
+import { wireText } from "../observe/log-lines.js";
 import { Seed } from "../runtime/create-seed.js";
 import type { SeedEvent } from "../seed/seed-core.js";
+import { ClassicTexts } from "./classic-texts.js";
 import { type Counts, Deliveries } from "./deliveries.js";
 import type { NetworkEvent } from "./events.js";
 import { Faults } from "./faults.js";
+import { reachableFrom, twoWayLinks } from "./link-graph.js";
 import type { NeighborEvent } from "./local-peer.js";
 import {
   type LocalPeer,
@@ -33,6 +38,8 @@ export type NetworkDialect = Dialect | "mixed";
 export interface LocalNetworkOptions {
   readonly seeds: number;
   readonly peers: number;
+  /** The ports that the seeds prefer. One that another program has taken is replaced by a free one. */
+  readonly seedPorts?: readonly number[] | undefined;
   /** The first of consecutive ports: seeds first, then peers. Default: any free ports. */
   readonly basePort?: number | undefined;
   /** The first of consecutive ports at which native peers serve Redis clients. 0: any free ports. Default: none. */
@@ -94,8 +101,10 @@ export class LocalNetwork {
   readonly #options: LocalNetworkOptions;
   readonly #seeds: RunningSeed[] = [];
   readonly #peers = new Map<string, RunningPeer>();
-  readonly #names = new Map<Address, string>();
+  readonly #names = new Map<string, string>();
   readonly #deliveries = new Deliveries();
+  /** Undefined if all peers are native. */
+  readonly #texts: ClassicTexts | undefined;
   readonly #statusViews = new StatusViews();
   readonly #listeners = new Set<(event: NetworkEvent) => void>();
   #nextPort: number | undefined;
@@ -107,6 +116,12 @@ export class LocalNetwork {
   private constructor(options: LocalNetworkOptions) {
     this.#options = options;
     this.#nextPort = options.basePort;
+    if (options.dialect === "native") return;
+    const texts = new ClassicTexts((address) => this.nameOf(address));
+    this.#texts = texts;
+    this.faults.wires.tap = new Wiretap(({ from, toPort, message }) => {
+      if (!this.#closed) this.#emit(texts.received(from, joinAddress(loopback, toPort)!, message));
+    });
   }
 
   /** Starts all seeds and peers. Resolves when they listen. Throws a {@link ListenError} if a port is not available. */
@@ -142,6 +157,7 @@ export class LocalNetwork {
       randomSeed: this.#randomSeed(),
       wires: this.faults.wires,
       onEvent,
+      onArrival: this.#texts && ((id, from) => this.#texts?.floods.arrived(id, name, from && this.nameOf(from))),
       onWarning: (line) => this.#warning(name, line),
     });
     const { address } = peer;
@@ -246,7 +262,7 @@ export class LocalNetwork {
   }
 
   /** The name of the peer or seed at an address, or the address itself if it is unknown. */
-  nameOf(address: Address): string {
+  nameOf(address: string): string {
     return this.#names.get(address) ?? address;
   }
 
@@ -285,9 +301,19 @@ export class LocalNetwork {
     return twoWayLinks(new Map(this.living().map((name) => [name, new Set(this.#neighborsOf(name))])));
   }
 
+  /** Links to peers in other processes, which have joined through the seeds: a name and an address each. */
+  outsideLinks(): [string, string][] {
+    return this.running.peers.flatMap(({ name, peer }) =>
+      peer.neighbors().flatMap((address): [string, string][] => (this.#names.has(address) ? [] : [[name, address]])),
+    );
+  }
+
   /** The number of peers that the first running peer reaches over two-way links, itself included. */
   reachable(): number {
-    return reachableFrom(this.living()[0], this.links());
+    // The only path between two peers may lead through other processes, whose own links can't be seen from here.
+    const gateways = this.outsideLinks().map(([name]) => name);
+    const throughOutside = gateways.map((name): [string, string] => [gateways[0]!, name]);
+    return reachableFrom(this.living()[0], [...this.links(), ...throughOutside]);
   }
 
   /** Whether all peers have joined, and two-way links connect all of them. */
@@ -349,17 +375,24 @@ export class LocalNetwork {
   async #addSeed(): Promise<void> {
     const name = `s${this.#seeds.length + 1}`;
     const randomSeed = this.#randomSeed();
-    const seed = await Seed.start({
-      port: this.#port(),
-      host: loopback,
-      // Accept both dialects even with HEARSAY_SECRET: only this machine can reach the seed, and classic peers can't
-      // encrypt.
-      dialects: ["native", "classic"],
-      logDir: this.#options.logDir,
-      wires: this.faults.wires,
-      ...(randomSeed === undefined ? {} : { randomSeed }),
-      onEvent: (event) => this.#seedEvent(name, event),
-      onWarning: (line) => this.#warning(name, line),
+    const preferred = this.#options.seedPorts?.[this.#seeds.length];
+    const start = (port: number) =>
+      Seed.start({
+        port,
+        host: loopback,
+        // Accept both dialects even with HEARSAY_SECRET: only this machine can reach the seed, and classic peers can't
+        // encrypt.
+        dialects: ["native", "classic"],
+        logDir: this.#options.logDir,
+        wires: this.faults.wires,
+        ...(randomSeed === undefined ? {} : { randomSeed }),
+        onEvent: (event) => this.#seedEvent(name, event),
+        onWarning: (line) => this.#warning(name, line),
+      });
+    const seed = await start(preferred ?? this.#port()).catch((error: unknown) => {
+      if (preferred === undefined || !(error instanceof ListenError)) throw error;
+      this.#warning(name, `uses a free port, because ${error.message}`);
+      return start(0);
     });
     const address = joinAddress(loopback, seed.port)!;
     this.#seeds.push({ name, address, seed });
@@ -423,16 +456,29 @@ export class LocalNetwork {
       case "unlinked": {
         const isKilled = event.reason === "gone" && this.#peers.get(neighbor)?.hasEnded === true;
         const reason = isKilled ? "killed" : event.reason;
+        this.#texts?.unlinked(name, neighbor);
         this.#emit({ type: "unlinked", peer: name, neighbor, reason });
         break;
       }
       case "alive":
         this.#onLiveness(neighbor, { type: "ok", roundTripMs: event.roundTripMs });
         break;
-      case "silent":
-        this.#onLiveness(neighbor, { type: "silent", silences: event.silences });
-        this.#emit({ type: "silent", peer: neighbor, observer: name, silences: event.silences });
+      case "silent": {
+        const { silences, request } = event;
+        const text = wireText(request);
+        this.#onLiveness(neighbor, { type: "silent", silences });
+        this.#emit({
+          type: "text",
+          from: name,
+          to: neighbor,
+          kind: request.type,
+          text,
+          outcome: "missed",
+          misses: silences,
+        });
+        this.#emit({ type: "silent", peer: neighbor, observer: name, silences });
         break;
+      }
       case "dead":
         this.#onLiveness(neighbor, { type: "dead", by: null, of: null });
         this.#emit({ type: "reported", peer: neighbor, observer: name });
@@ -476,14 +522,14 @@ export class LocalNetwork {
 
   #onMessage(peer: string, heard: Extract<LocalPeerEvent, { type: "heard" }>): void {
     const { id, topic, body, own, at } = heard;
-    const round = heard.round ?? null;
+    const told = { from: heard.from === undefined ? null : this.nameOf(heard.from), round: heard.round ?? null };
+    const { from, round } = this.#texts?.floods.arrived(id, peer, told.from ?? undefined) ?? told;
     if (own) {
       const audience = this.living().filter((other) => other !== peer && this.joined(other));
       this.#deliveries.published({ id, origin: peer, topic, body, publishedAt: at }, audience, round);
       this.#emit({ type: "published", peer, id, topic, body, expected: audience.length, at });
       return;
     }
-    const from = heard.from === undefined ? null : this.nameOf(heard.from);
     const outcome = this.#deliveries.delivered(id, { peer, from, round, at });
     if (outcome === "unknown") return;
     const origin = this.nameOf(heard.origin);
@@ -533,28 +579,4 @@ function statusOf({ hasEnded, hasLeft, isFrozen, peer }: RunningPeer): PeerState
 /** Sorts p2 before p10. */
 function byNumber(a: string, b: string): number {
   return a.localeCompare(b, "en", { numeric: true });
-}
-
-/** Links that both sides know: each once, as a pair of names. */
-function twoWayLinks(neighbors: ReadonlyMap<string, ReadonlySet<string>>): [string, string][] {
-  const pairs: [string, string][] = [];
-  for (const [name, others] of neighbors) {
-    for (const other of others) {
-      if (name < other && neighbors.get(other)?.has(name)) pairs.push([name, other]);
-    }
-  }
-  return pairs;
-}
-
-/** Number of peers that `first` reaches over these links, itself included. */
-function reachableFrom(first: string | undefined, links: readonly (readonly [string, string])[]): number {
-  if (first === undefined) return 0;
-  const adjacency = new Map<string, string[]>();
-  for (const [a, b] of links) {
-    adjacency.set(a, [...(adjacency.get(a) ?? []), b]);
-    adjacency.set(b, [...(adjacency.get(b) ?? []), a]);
-  }
-  const found = new Set([first]);
-  for (const name of found) for (const next of adjacency.get(name) ?? []) found.add(next);
-  return found.size;
 }

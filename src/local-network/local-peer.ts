@@ -4,17 +4,18 @@ import { printMessageId, type ReceivedMessage } from "../api/messages/received-m
 import type { Peer } from "../api/peer.js";
 import type { ClassicPeerEvent } from "../classic/classic-peer-core.js";
 import { nativeIdOf } from "../classic/texts.js";
-import { classicPeerDefaults, classicTopic, type Gossip } from "../core/classic.js";
+import { classicPeerDefaults, classicTopic, type Gossip, type LivenessRequest } from "../core/classic.js";
 import type { PeerTuning } from "../core/config.js";
 import { peerDefaults } from "../core/config.js";
 import { type Address, joinAddress, splitAddress } from "../core/model/address.js";
+import type { Envelope } from "../core/model/batch.js";
 import type { PeerState } from "../core/model/record.js";
 import type { Wires } from "../net/faults/wires.js";
 import { now } from "../net/platform/clock.js";
 import type { LoggedEvent } from "../observe/events.js";
 import { textOf } from "../observe/format.js";
 import { journalOf } from "../observe/peer-journal.js";
-import { ClassicPeer } from "../runtime/classic-peer.js";
+import { type ClassicNeighbor, ClassicPeer } from "../runtime/classic-peer.js";
 import { type StartedPeer, startPeer } from "../runtime/create-peer.js";
 
 /** All seeds and peers of a local network listen here. */
@@ -27,7 +28,9 @@ export type StatusChange = "join" | "suspect" | "alive" | "dead" | "leave";
 export type NeighborEvent =
   | { readonly type: "linked"; readonly peer: Address }
   | { readonly type: "unlinked"; readonly peer: Address; readonly reason: string }
-  | Extract<ClassicPeerEvent, { readonly type: "alive" | "silent" | "dead" }>;
+  | Extract<ClassicPeerEvent, { readonly type: "alive" | "dead" }>
+  /** `request` has got no reply. */
+  | { readonly type: "silent"; readonly peer: Address; readonly silences: number; readonly request: LivenessRequest };
 
 /** An event at one peer. */
 export type LocalPeerEvent =
@@ -63,9 +66,17 @@ export interface LocalPeerOptions {
   readonly logDir: string | undefined;
   readonly randomSeed: number | undefined;
   readonly onEvent: (event: LocalPeerEvent) => void;
+  /** Called as soon as a message reaches a native peer. The event `heard` comes later, when its handlers run. */
+  readonly onArrival: ((id: string, from: Address | undefined) => void) | undefined;
   /** Cuts paths between peers on request. */
   readonly wires: Wires;
   readonly onWarning: (line: string) => void;
+}
+
+/** What a classic peer knows. */
+export interface ClassicState extends Pick<ClassicPeer, "messageList"> {
+  /** All neighbors, including those that have missed tests. */
+  neighbors(): ClassicNeighbor[];
 }
 
 /** A running peer. */
@@ -77,6 +88,8 @@ export interface LocalPeer {
   readonly roundTripMs: number | undefined;
   /** The peer itself. Undefined for a classic one. */
   readonly native: StartedPeer | undefined;
+  /** The state of a classic peer. Undefined for a native one. */
+  readonly classic: ClassicState | undefined;
   neighbors(): readonly Address[];
   /** Publishes this peer's message number `count`. */
   publish(count: number): void;
@@ -108,7 +121,10 @@ export async function startNativeLocalPeer(options: LocalPeerOptions): Promise<L
       wires: options.wires,
       onArrival: ({ batch, round, from }) => {
         const arrival = { at: now(), round, from: from?.address };
-        for (const message of batch.messages) arrivals.set(keyOf(message), { ...arrival, deliveries: [] });
+        for (const message of batch.messages) {
+          arrivals.set(keyOf(message), { ...arrival, deliveries: [] });
+          options.onArrival?.(idOf(message), arrival.from);
+        }
       },
     },
   );
@@ -129,6 +145,7 @@ export async function startNativeLocalPeer(options: LocalPeerOptions): Promise<L
   return {
     address: peer.address,
     native,
+    classic: undefined,
     say: undefined,
     freeze: () => watch.freeze(),
     thaw: () => watch.thaw(),
@@ -174,6 +191,11 @@ function keyOf({ origin, epoch, seq }: Pick<ReceivedMessage, "origin" | "epoch" 
   return `${origin} ${epoch} ${seq}`;
 }
 
+/** The id of a classic message is its whole text. */
+function idOf(message: Pick<Envelope, "topic" | "payload" | "publishedAt" | "address" | "seq">): string {
+  return message.topic === classicTopic ? new TextDecoder().decode(message.payload) : printMessageId(message);
+}
+
 function paceOf(livenessMs: number | undefined): PeerTuning {
   if (livenessMs === undefined) return {};
   const probeTimeoutMs = Math.min(peerDefaults.links.probeTimeoutMs, livenessMs);
@@ -190,8 +212,7 @@ async function readMessages(
   arrivalsByPeer.set(peer.id, arrivals);
   for await (const message of peer.subscribe(undefined, { order: "any", ...limits })) {
     const body = textOf(message) ?? "";
-    // The id of a classic message is its whole text.
-    const id = message.topic === classicTopic ? body : message.id;
+    const id = idOf(message);
     const name = keyOf(message);
     const { at = now(), round, from, deliveries = [] }: Partial<Arrival> = arrivals.get(name) ?? {};
     arrivals.delete(name);
@@ -238,6 +259,7 @@ function fromNative(event: LoggedEvent): LocalPeerEvent | undefined {
 /** Starts a peer of the classic dialect. Throws like {@link ClassicPeer.start}. */
 export async function startClassicLocalPeer(options: LocalPeerOptions): Promise<LocalPeer> {
   const { port, seeds, logDir, randomSeed, onEvent, onWarning } = options;
+  const lastRequests = new Map<Address, LivenessRequest>();
   const peer = await ClassicPeer.start({
     port,
     host: loopback,
@@ -248,7 +270,9 @@ export async function startClassicLocalPeer(options: LocalPeerOptions): Promise<
     wires: options.wires,
     ...(randomSeed === undefined ? {} : { randomSeed }),
     onEvent(event) {
-      const localEvent = fromClassic(event);
+      if (event.type === "testing") lastRequests.set(event.peer, event.request);
+      if (event.type === "unlinked") lastRequests.delete(event.peer);
+      const localEvent = fromClassic(event, lastRequests);
       if (localEvent !== undefined) onEvent(localEvent);
     },
     onWarning,
@@ -256,6 +280,7 @@ export async function startClassicLocalPeer(options: LocalPeerOptions): Promise<
   return {
     address: joinAddress(loopback, peer.port)!,
     native: undefined,
+    classic: { neighbors: () => peer.neighborStates(), messageList: (count) => peer.messageList(count) },
     say: (text) => peer.say(text).text,
     freeze: () => peer.freeze(),
     thaw: () => peer.thaw(),
@@ -271,22 +296,26 @@ export async function startClassicLocalPeer(options: LocalPeerOptions): Promise<
 }
 
 /** The id under which native peers know this message. For a message from a classic peer, that is its whole text. */
-function classicMessageId(gossip: Gossip): string {
+export function classicMessageId(gossip: Gossip): string {
   const native = nativeIdOf(gossip);
   if (native === undefined) return gossip.text;
   const publishedAt = Math.round(Number(gossip.timestamp) * 1_000);
   return printMessageId({ publishedAt, address: gossip.origin, seq: native.seq });
 }
 
-function fromClassic(event: ClassicPeerEvent): LocalPeerEvent | undefined {
+function fromClassic(
+  event: ClassicPeerEvent,
+  lastRequests: ReadonlyMap<Address, LivenessRequest>,
+): LocalPeerEvent | undefined {
   switch (event.type) {
     case "joined":
     case "linked":
     case "unlinked":
     case "alive":
-    case "silent":
     case "dead":
       return event;
+    case "silent":
+      return { ...event, request: lastRequests.get(event.peer)! };
     case "gossip": {
       const { gossip, own } = event;
       const { origin, body } = gossip;
