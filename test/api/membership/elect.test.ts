@@ -1,4 +1,5 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { Topics } from "../../../src/core/topics/topics.js";
 import { createTestNetwork, type ElectedTask, type Peer, type TestNetwork } from "../../../src/index.js";
 import { peerWithWarnings } from "./warnings.js";
 
@@ -94,6 +95,22 @@ describe("elect", () => {
       expect(runs.running).toHaveLength(1);
     }
     expect(runs.most).toBe(1);
+  });
+
+  test.each([
+    [3_000, 1],
+    [7_000, 2],
+  ])("a newcomer waits five seconds for the topics of the others (late by %i ms)", async (lateMs, count) => {
+    await using network = await createTestNetwork({ peers: 1 });
+    const runs = new Runs();
+    await elected(network, runs);
+    const unknown = vi.spyOn(Topics.prototype, "of").mockReturnValue(undefined);
+    onTestFinished(() => unknown.mockRestore());
+    runs.elect(network.addPeer());
+    await network.advance(lateMs);
+    unknown.mockRestore();
+    await network.advance(10_000);
+    expect(runs.started).toHaveLength(count);
   });
 
   test("tasks with different names spread over the processes", async () => {

@@ -18,7 +18,14 @@ test("the cache keeps every value through a join, a rolling restart and a kill, 
 
   const start = async (name: string) => {
     const child = spawn(process.execPath, ["--import", "tsx", "examples/sharded-cache-server.ts"], {
-      env: { ...process.env, PORT: "0", HEARSAY_STABLE_NAME: name, HEARSAY_PEERS: watcher.address },
+      env: {
+        ...process.env,
+        PORT: "0",
+        HEARSAY_STABLE_NAME: name,
+        HEARSAY_PEERS: watcher.address,
+        // A busy host stalls processes, which would count as further deaths. A kill is still noticed at once.
+        HEARSAY_MAX_PAUSE_MS: "30000",
+      },
     });
     killedAtEnd(child).stderr.on("data", (text) => (warnings += text));
     const [line] = await inTime(once(createInterface(child.stdout), "line"), `the start of ${name}`);
