@@ -37,7 +37,12 @@ export type Failure =
 /** How an exchange ended. */
 export type Outcome =
   /** The reply has arrived or, if the message needs none, the network has accepted the message. */
-  | { readonly type: "answered"; readonly answer: ClassicMessage | undefined; readonly roundTripMs: number }
+  | {
+      readonly type: "answered";
+      readonly answer: ClassicMessage | undefined;
+      readonly roundTripMs: number;
+      readonly isOtherMachine: boolean;
+    }
   | { readonly type: Failure };
 
 /** One exchange to make. */
@@ -81,6 +86,7 @@ interface Exchange extends ExchangeOrder {
   readonly startedAt: number;
   deadline: number;
   isUp: boolean;
+  isOtherMachine: boolean;
   isAnswered: boolean;
 }
 
@@ -142,7 +148,14 @@ export class Exchanges {
     if (this.#hasLeft) return;
     const link = this.#effects.dial(order.to, "classic");
     const deadline = now + (order.limitMs ?? defaultLimitMs);
-    this.#underWay.set(link, { ...order, startedAt: now, deadline, isUp: false, isAnswered: false });
+    this.#underWay.set(link, {
+      ...order,
+      startedAt: now,
+      deadline,
+      isUp: false,
+      isOtherMachine: false,
+      isAnswered: false,
+    });
   }
 
   /** Ends all exchanges without an outcome. */
@@ -156,10 +169,11 @@ export class Exchanges {
     return this.#underWay.has(link);
   }
 
-  linkUp(now: number, link: LinkId): void {
+  linkUp(now: number, link: LinkId, isOtherMachine = false): void {
     const exchange = this.#underWay.get(link);
     if (exchange === undefined) return;
     exchange.isUp = true;
+    exchange.isOtherMachine = isOtherMachine;
     this.#effects.send(link, exchange.message);
     if (answerTypes[exchange.message.type] === undefined) this.#answered(now, link, exchange, undefined);
     else this.#effects.end(link);
@@ -227,7 +241,8 @@ export class Exchanges {
       exchange.isAnswered = true;
       exchange.deadline = now + hangUpLimitMs;
     }
-    exchange.onOutcome(now, { type: "answered", answer, roundTripMs: now - exchange.startedAt });
+    const { startedAt, isOtherMachine } = exchange;
+    exchange.onOutcome(now, { type: "answered", answer, roundTripMs: now - startedAt, isOtherMachine });
   }
 
   #failed(now: number, link: LinkId, exchange: Exchange, failure: Failure): void {

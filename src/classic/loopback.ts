@@ -4,18 +4,11 @@
  * machines are connected.
  */
 
-import { type Address, isLoopback, splitAddress, withIp } from "../core/model/address.js";
+import { type Address, withIp } from "../core/model/address.js";
 
 /** Like `isLoopback`, but fast enough for whole lists, because an address is canonical already. */
 export function isLoopbackAddress(address: Address): boolean {
   return /^(?:127\.[\d.]+|\[::1\]|localhost):/.test(address);
-}
-
-/** Whether a connection leads to another machine. `localIp` is the IP of its end on this one. */
-export function isOtherMachine(remote: Address, localIp: string | undefined): boolean {
-  return (
-    !isLoopbackAddress(remote) && localIp !== undefined && localIp !== splitAddress(remote).ip && !isLoopback(localIp)
-  );
 }
 
 /** An address of the machine at `machineIp`, as another machine must dial it. */

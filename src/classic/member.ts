@@ -10,7 +10,7 @@ import type { Core, Dialect, DownReason, Effects, LinkId } from "../core/effects
 import { type Address, isWildcard, joinAddress, splitAddress, withIp } from "../core/model/address.js";
 import type { Random } from "../core/random.js";
 import { Exchanges } from "./exchange.js";
-import { isLoopbackAddress, isOtherMachine } from "./loopback.js";
+import { isLoopbackAddress } from "./loopback.js";
 import { MessageList } from "./message-list.js";
 import { type Acquaintances, deathReport, Neighbors, type NeighborsEvent } from "./neighbors.js";
 import { Registrations, type RegistrationsEvent } from "./registrations.js";
@@ -148,10 +148,10 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
     return this.#inbound.has(link) || this.#exchanges.has(link);
   }
 
-  linkUp(now: number, link: LinkId, remote: Address, _dialect?: Dialect, localIp?: string): void {
-    if (this.#exchanges.has(link)) this.#exchanges.linkUp(now, link);
+  linkUp(now: number, link: LinkId, remote: Address, _dialect?: Dialect, outerIp?: string): void {
+    if (this.#exchanges.has(link)) this.#exchanges.linkUp(now, link, outerIp !== undefined);
     else if (this.hasLeft) this.#effects.close(link);
-    else this.#inbound.set(link, { remote, isOtherMachine: isOtherMachine(remote, localIp) });
+    else this.#inbound.set(link, { remote, isOtherMachine: outerIp !== undefined });
   }
 
   linkEnded(now: number, link: LinkId): void {
@@ -211,7 +211,9 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
   }
 
   reportDeath(now: number, peer: Address): void {
-    for (const seed of this.seeds) this.#exchanges.tell(now, seed, deathReport(now, peer, this.ownIp));
+    for (const seed of this.seeds) {
+      this.#exchanges.tell(now, seed, deathReport(now, this.registrations.listedAs(seed, peer), this.ownIp));
+    }
   }
 
   /**

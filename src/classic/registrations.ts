@@ -7,11 +7,11 @@
  */
 
 import type { ClassicPeerConfig } from "../core/classic.js";
-import { type Address, isIPv4, splitAddress } from "../core/model/address.js";
+import { type Address, splitAddress } from "../core/model/address.js";
 import { nearly, type Random, sample } from "../core/random.js";
 import { backoffMs } from "../core/timing/backoff.js";
 import type { Exchanges, Failure, Outcome } from "./exchange.js";
-import { isOtherMachine, listFromOutside } from "./loopback.js";
+import { fromOutside, isLoopbackAddress, listFromOutside } from "./loopback.js";
 
 /** Maximum number of addresses remembered from one seed's list. */
 const listMax = 10_000;
@@ -52,6 +52,8 @@ interface Seed {
   /** When to ask the seed next. Infinity if it is being asked, is not needed, or is an original that has answered. */
   askAt: number;
   peers: readonly Address[];
+  /** The loopback addresses in the seed's list, for which `peers` has the seed's IP. */
+  translated: readonly Address[];
 }
 
 /** The seeds that a peer has registered with, and their answers. */
@@ -118,6 +120,12 @@ export class Registrations {
     return new Set(this.#all.flatMap(({ peers }) => peers));
   }
 
+  /** The address under which a seed lists a peer. An original seed recognizes no other in a death report. */
+  listedAs(seed: Address, peer: Address): Address {
+    const { ip } = splitAddress(seed);
+    return this.#seeds.get(seed)?.translated.find((listed) => fromOutside(listed, ip) === peer) ?? peer;
+  }
+
   /** Removes a dead peer from the remembered lists. */
   forget(dead: Address): void {
     for (const seed of this.#all) seed.peers = seed.peers.filter((peer) => peer !== dead);
@@ -163,7 +171,12 @@ export class Registrations {
   #answered(now: number, seed: Seed, outcome: Outcome): void {
     const { address } = seed;
     if (outcome.type === "answered") {
-      const peers = outcome.answer?.type === "peer-list" ? usableList(outcome.answer.peers, address) : [];
+      const listed = outcome.answer?.type === "peer-list" ? outcome.answer.peers : [];
+      // An original seed hands out loopback addresses even to other machines. If it lists this peer under one too, it
+      // stands behind a proxy, and its list says nothing about machines.
+      const isTranslated = outcome.isOtherMachine && !isLoopbackAddress(listed.at(-1)!);
+      const peers = isTranslated ? listFromOutside(listed, splitAddress(address).ip, Number.POSITIVE_INFINITY) : listed;
+      seed.translated = isTranslated ? listed.slice(-listMax).filter(isLoopbackAddress) : [];
       const renewal = seed.isRegistered;
       seed.isRegistered = true;
       seed.wasFirst = !renewal && peers.length <= 1;
@@ -191,16 +204,6 @@ export class Registrations {
   }
 }
 
-/**
- * An original seed hands out loopback addresses even to other machines. The last address shows where this peer is. A
- * seed that is known by a name may be on this machine, so its list stays as it is.
- */
-function usableList(peers: readonly Address[], seed: Address): readonly Address[] {
-  const { ip } = splitAddress(seed);
-  const isElsewhere = (isIPv4(ip) || ip.includes(":")) && isOtherMachine(seed, splitAddress(peers.at(-1)!).ip);
-  return isElsewhere ? listFromOutside(peers, ip, Number.POSITIVE_INFINITY) : peers;
-}
-
 function unasked(address: Address): Seed {
   return {
     address,
@@ -211,6 +214,7 @@ function unasked(address: Address): Seed {
     failures: 0,
     askAt: Number.POSITIVE_INFINITY,
     peers: [],
+    translated: [],
   };
 }
 

@@ -118,9 +118,9 @@ export interface Core<Message> {
    * A link is up: one that this core dialed, or (with an unknown id) an incoming one. The first bytes of an incoming
    * link have shown its dialect.
    *
-   * @param localIp - for an incoming link, the IP at which the other side has reached this machine, if it is known
+   * @param outerIp - the IP of this side of the link. Undefined unless the other side is known to be another machine
    */
-  linkUp(now: number, link: LinkId, remote: Address, dialect: Dialect, localIp?: string): void;
+  linkUp(now: number, link: LinkId, remote: Address, dialect: Dialect, outerIp?: string): void;
   /** The other side will send nothing more on this link. Messages to it still arrive. */
   linkEnded(now: number, link: LinkId): void;
   /** A link has ended, or could not be made. */

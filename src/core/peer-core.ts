@@ -332,9 +332,9 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return inReleaseOrder(batches.filter((batch) => this.#components.sequencer.hasReleased(batch)));
   }
 
-  linkUp(now: number, link: LinkId, remote: Address, dialect: Dialect, localIp?: string): void {
+  linkUp(now: number, link: LinkId, remote: Address, dialect: Dialect, outerIp?: string): void {
     const links = this.#beginInput(now);
-    if (dialect === "classic") this.#components.classic.linkUp(now, link, remote, dialect, localIp);
+    if (dialect === "classic") this.#components.classic.linkUp(now, link, remote, dialect, outerIp);
     else links.linkUp(now, link, remote);
     this.#router.drain(now);
   }

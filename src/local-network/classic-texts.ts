@@ -1,6 +1,7 @@
 /** Turns the classic texts between the programs of a local network into events. */
 import type { ClassicMessage, Gossip } from "../core/classic.js";
 import { lruSet } from "../core/collections/lru.js";
+import { type Address, withIp } from "../core/model/address.js";
 import { wireText } from "../observe/log-lines.js";
 import type { TextEvent } from "./events.js";
 import { keyOf } from "./faults.js";
@@ -23,7 +24,7 @@ export class ClassicTexts {
 
   /** The event for a text that has reached its receiver. */
   received(sender: string, receiver: string, message: ClassicMessage): TextEvent {
-    const [from, to] = [this.#nameOf(sender), this.#nameOf(receiver)];
+    const [from, to] = [this.#nameOf(statedAddress(sender, message) ?? sender), this.#nameOf(receiver)];
     const event = { type: "text", from, to, kind: message.type, text: wireText(message) } as const;
     if (message.type === "gossip") return { ...event, ...this.#gossip(from, to, message) };
     if (message.type === "death-report") return { ...event, outcome: "new", dead: this.#nameOf(message.dead) };
@@ -45,8 +46,16 @@ export class ClassicTexts {
 
   #isRoutine(pair: string, { type }: ClassicMessage): boolean {
     if (type === "liveness-request" || type === "liveness-reply") return true;
-    const isRenewal = this.#pairs.has(pair);
-    if (type === "peer-list" || type === "connect-accepted") lruSet(this.#pairs, pair, true, pairsMax);
+    // A list for a peer in another process is not seen here, so a registration is remembered apart from its answer.
+    const key = type === "registration" ? `${type} ${pair}` : pair;
+    const isRenewal = this.#pairs.has(key);
+    if (type !== "connect-request") lruSet(this.#pairs, key, true, pairsMax);
     return isRenewal;
   }
+}
+
+/** Of a sender in another process, only the IP is known, unless its text names its port. */
+function statedAddress(sender: string, message: ClassicMessage): Address | undefined {
+  if (message.type === "registration") return withIp(message.address, sender);
+  return message.type === "connect-request" ? withIp(message.from, sender) : undefined;
 }

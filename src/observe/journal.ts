@@ -16,6 +16,8 @@ import { Warnings } from "./warnings.js";
 export interface JournalFormatter<Event> {
   readonly linesOf: (event: Event) => string[];
   readonly warningsOf: (event: Event) => string[];
+  /** Whether an event has the level `warning` even without a text, because the same problem was reported before. */
+  readonly isRepeatedProblem?: (event: Event) => boolean;
   /** Decides which forms a warning about a refused text names. Default: `peer`. */
   readonly role?: "seed" | "peer";
 }
@@ -59,7 +61,8 @@ export class EventJournal<Event> implements DriverOwner<Event> {
     // Any line may contain text from another peer, so control characters are escaped.
     const lines = this.#formatter.linesOf(event).map(printable);
     const warnings = this.#formatter.warningsOf(event);
-    this.#options.onEvent?.(event, warnings.length > 0 ? "warning" : lines.length > 0 ? "info" : "debug");
+    const isProblem = warnings.length > 0 || this.#formatter.isRepeatedProblem?.(event);
+    this.#options.onEvent?.(event, isProblem ? "warning" : lines.length > 0 ? "info" : "debug");
     for (const line of lines) {
       this.#log?.line(line + this.#signature);
       this.#options.onLine?.(line);

@@ -94,6 +94,7 @@ export class ClassicPeer {
     const journal = new EventJournal<ClassicPeerEvent>(options, {
       linesOf: (event) => lines.of(event),
       warningsOf: (event) => warnings.of(event),
+      isRepeatedProblem: ({ type }) => type === "seed-failed" || type === "alone",
     });
     warnOfUnknown("ClassicPeer.start", options, optionNames, options.onWarning);
     warnOfTunables("classic peer", options, classicPeerDefaults, retiredOfClassicPeer);

@@ -7,7 +7,7 @@
  *   They are on the classic list as well, because they answer both dialects on their port.
  */
 
-import { fromOutside, isOtherMachine, listFromOutside } from "../classic/loopback.js";
+import { fromOutside, listFromOutside } from "../classic/loopback.js";
 import type { ClassicMessage, DeathReport, Registration } from "../core/classic.js";
 import { lruSet } from "../core/collections/lru.js";
 import { PageBudget, pageAfter } from "../core/directory/page.js";
@@ -155,11 +155,10 @@ export class SeedCore implements Core<Message | ClassicMessage> {
     return this.#registry.size;
   }
 
-  linkUp(now: number, link: LinkId, remote: Address, dialect: Dialect, localIp?: string): void {
+  linkUp(now: number, link: LinkId, remote: Address, dialect: Dialect, outerIp?: string): void {
     const { conversationsMax, conversationTimeoutMs } = this.config;
     const { exchanges } = this.#removals.checks;
     const deadline = now + conversationTimeoutMs;
-    const outerIp = isOtherMachine(remote, localIp) ? localIp : undefined;
     const visitor = { link, remote, outerIp, deadline, peer: undefined, epoch: 0, isDone: false };
     if (exchanges.has(link)) exchanges.linkUp(now, link);
     else if (this.#visitors.size < conversationsMax) this.#visitors.set(link, visitor);

@@ -149,9 +149,13 @@ export class ClassicReader {
     return { messages };
   }
 
-  /** Called after a silence: parses the complete messages, and keeps bytes that may begin another. */
-  quiet(): ClassicReading {
-    return this.#done ? { messages: [] } : this.#decide("quiet", []);
+  /**
+   * Called after a silence: parses the complete messages, and keeps bytes that may begin another.
+   *
+   * @param isStalled - the silence is so long that a number after `ts:ip:` is no longer taken for an unfinished port
+   */
+  quiet(isStalled = false): ClassicReading {
+    return this.#done ? { messages: [] } : this.#decide(isStalled ? "stalled" : "quiet", []);
   }
 
   /** Called when the other side has ended: parses all remaining bytes, and holds nothing afterwards. */

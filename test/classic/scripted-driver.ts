@@ -2,6 +2,7 @@
  * Drives one core in virtual time, among programs whose conduct the test dictates. Nothing takes any time, so a test can
  * state the exact moment of each connection. Unlike the virtual network, it can also fail a connection for any reason.
  */
+import { isLoopbackAddress } from "../../src/classic/loopback.js";
 import type { ClassicMessage } from "../../src/core/classic.js";
 import type { Core, DownReason, Effects, LinkId } from "../../src/core/effects.js";
 import { type Address, splitAddress } from "../../src/core/model/address.js";
@@ -70,7 +71,8 @@ export class ScriptedDriver<C extends Core<AnyMessage>, Event extends { readonly
     const link = ++this.#links as LinkId;
     const replies: AnyMessage[] = [];
     this.#replies.set(link, replies);
-    this.core.linkUp(this.now, link, from, messages[0]!.type === "hello" ? "native" : "classic", this.localIp);
+    const outerIp = isLoopbackAddress(from) || splitAddress(from).ip === this.localIp ? undefined : this.localIp;
+    this.core.linkUp(this.now, link, from, messages[0]!.type === "hello" ? "native" : "classic", outerIp);
     for (const message of messages) this.core.receive(this.now, link, message);
     this.run(messages[0]!.type === "connect-request" ? 1 : 0);
     this.core.linkDown(this.now, link, "closed");

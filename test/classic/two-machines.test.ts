@@ -29,20 +29,27 @@ function staged<C extends Core<ClassicMessage>, Event>(make: (effects: Effects<C
     core,
     events,
     dials,
+    sent,
     now: () => now,
     /** Sends a message from `ip` to `localIp`, and returns the answer. */
     visit(ip: string, localIp: string, message: ClassicMessage) {
       const link = ++links;
       const before = sent.length;
-      core.linkUp(now, link, at(`${ip}:40000`), "classic", localIp);
+      core.linkUp(
+        now,
+        link,
+        at(`${ip}:40000`),
+        "classic",
+        ip === localIp || ip.startsWith("127.") ? undefined : localIp,
+      );
       core.receive(now, link, message);
       core.linkEnded(now, link);
       return sent[before];
     },
     /** Answers the latest dial to an address. */
-    answer(to: string, reply: (asked: ClassicMessage) => ClassicMessage) {
+    answer(to: string, reply: (asked: ClassicMessage) => ClassicMessage, outerIp?: string) {
       const { link } = dials.findLast((dial) => dial.to === to)!;
-      core.linkUp(now, link, at(to), "classic");
+      core.linkUp(now, link, at(to), "classic", outerIp);
       core.receive(now, link, reply(sent.at(-1)!));
     },
     wake(afterMs = 0) {
@@ -125,16 +132,30 @@ describe("a peer", () => {
       (effects) => new ClassicPeerCore({ port: 6001 }, config, seededRandom(1), effects),
     );
     peer.core.start(peer.now(), [at(seed)]);
-    peer.answer(seed, () => ({ type: "peer-list", peers: list.map(at) }));
+    peer.answer(
+      seed,
+      () => ({ type: "peer-list", peers: list.map(at) }),
+      /^(10\.0\.0\.1|laptop):/.test(seed) && !list.at(-1)!.startsWith("10.0.0.1:") ? "10.0.0.2" : undefined,
+    );
     return peer;
   }
 
   test.each([
     ["another machine", "10.0.0.1:5001", "10.0.0.2:6001", "10.0.0.1:6002"],
     ["its own machine", "10.0.0.1:5001", "10.0.0.1:6001", "127.0.0.1:6002"],
-    ["a machine with a name, which may be its own", "laptop:5001", "10.0.0.1:6001", "127.0.0.1:6002"],
+    ["a machine with a name", "laptop:5001", "10.0.0.2:6001", "laptop:6002"],
+    ["a machine with a proxy", "10.0.0.1:5001", "127.0.0.1:6001", "127.0.0.1:6002"],
   ])("dials a loopback address in the list of an original seed on %s", (_, seed, own, dialed) => {
     expect(peerWith(seed, "127.0.0.1:6002", own).dials.map(({ to }) => to)).toEqual([seed, dialed]);
+  });
+
+  test("reports a dead peer to an original seed under the loopback address that the seed has listed", () => {
+    const peer = peerWith("10.0.0.1:5001", "127.0.0.1:6002", "10.0.0.2:6001");
+    for (const dead of ["10.0.0.1:6002", "10.0.0.1:6003"]) {
+      peer.core.reportDeath(peer.now(), at(dead));
+      peer.answer("10.0.0.1:5001", (asked) => asked);
+    }
+    expect(peer.sent.slice(-2)).toMatchObject([{ dead: "127.0.0.1:6002" }, { dead: "10.0.0.1:6003" }]);
   });
 
   test("takes a loopback address in a connect request for the requester's machine, even with its own port", () => {

@@ -31,14 +31,17 @@ function watching(peerCount = 5) {
       liveness: { type: "untested" },
     };
   }) as unknown as PeerState[];
-  const texts = new ClassicTexts((address) => names.find((name) => addressOf(name) === address) ?? address);
+  const texts = new ClassicTexts(
+    (address) => names.find((name) => addressOf(name) === address) ?? address.replace("seed ", "s"),
+  );
   const feed = new ProtocolFeed();
   const clock = { upMs: 0 };
   const counts = { messages: 1, expected: 4, delivered: 4, missing: 0, duplicates: 0 };
   const state = { phase: "running", logs: "logs", leftMs: undefined, seeds: [], linkCount: 0, events: [] };
   const watch = new ProtocolWatch(feed, () => ({ ...state, ...clock, peers, counts, footer: "keys" }));
   const event = (one: NetworkEvent) => feed.event(clock.upMs, one);
-  const send = (from: string, to: string, message: ClassicMessage) => event(texts.received(from, to, message));
+  const send = (from: string, to: string, message: ClassicMessage) =>
+    event(texts.received(from[0] === "p" ? addressOf(from) : from.replace(/^s/, "seed "), to, message));
   const render = (size = { columns: 80, rows: 24 }) => renderProtocolView(watch.state(), size, pc.createColors(false));
   const section = (title: string) => {
     const lines = render().slice(0, -1);
@@ -114,6 +117,14 @@ test("a peer's first registration is shown with its list, and its renewals only 
   ]);
   view.press("t");
   expect(view.others().at(-2)).toBe("p5→s1  127.0.0.1:46005  renewal");
+});
+
+test("a peer in another process is named by its port, and its renewals are routine too", () => {
+  const view = watching();
+  for (const port of [6001, 6002, 6001]) {
+    view.send("127.0.0.1", "s1", { type: "registration", address: `0.0.0.0:${port}` as Address });
+  }
+  expect(view.others()).toEqual([":6001→s1  0.0.0.0:6001  registration", ":6002→s1  0.0.0.0:6002  registration"]);
 });
 
 test("a list that is too long keeps its end, where the asker is", () => {

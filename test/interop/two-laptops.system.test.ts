@@ -45,3 +45,19 @@ test.skipIf(skipsNat())("a peer that the second laptop can't reach is explained 
   await prints(seed, `warning: 127.0.0.1:6001 answers here, but another machine gets no answer at ${firstIp}:6001`);
   for (const { stderr } of [seed, remote]) expect(stderr()).toMatch(/not only on loopback, and that its firewall/);
 });
+
+test.skipIf(skipsNat())("a machine with two IPs is still one machine, whose peers may listen on loopback", async () => {
+  const machine = Machine.switch().plug(firstIp, switchIp);
+  machine.run(`ip addr add ${secondIp}/24 dev lan`);
+  const workshop = new Workshop();
+  const start = (...args: string[]) => workshop.run(args, "", {}, machine.prefix);
+  const peer = ["peer", "--dialect", "classic", "--every", "300ms", "--messages", "1000"];
+  await prints(start("seed", "5001"), "listening");
+  const inner = start(...peer, "6001", "--seed", "127.0.0.1:5001", "--host", "127.0.0.1");
+  await prints(inner, "Joined");
+  await prints(
+    start(...peer, "6002", "--seed", `${firstIp}:5001`, "--advertise", secondIp),
+    "Linked -- 127.0.0.1:6001",
+  );
+  await prints(inner, `${secondIp}:6002:GOSSIP3`);
+});

@@ -28,10 +28,13 @@ test("gossip without a port is logged and forwarded once, whichever form comes b
   expect(peer.messageList(1)).toMatchObject({ size: 2, entries: [{ text: both[1], from: "127.0.0.1" }] });
 });
 
-test("a numbered gossip without a port or a line end is not lost if its connection stays open", async () => {
-  const { port, neighbor } = await peerWithNeighbor({ connectionLifeMs: 2_000 });
-  (await openWire(port)).say(`${ts}:10.0.0.7:1`);
-  expect(await neighbor.hears(ts)).toBe(`${ts}:10.0.0.7:9:GOSSIP1`);
+test("numbered gossip without a port or a line end is forwarded while its connection stays open", async () => {
+  const { port, neighbor } = await peerWithNeighbor({ connectionLifeMs: 600_000 });
+  const wire = await openWire(port);
+  for (const number of [1, 2]) {
+    wire.say(`${ts}:10.0.0.7:${number}`);
+    expect(await neighbor.hears(new RegExp(`GOSSIP${number}`))).toBe(`${ts}:10.0.0.7:9:GOSSIP${number}`);
+  }
 });
 
 test("a peer logs from where and when a message first came, after the two lines that programs parse", async () => {
@@ -97,8 +100,10 @@ test("a peer without a seed says once how to start one, and again only after it 
   const ports = await freePorts(3);
   const seeds = ports.map((port) => parseAddress(`127.0.0.1:${port}`)!);
   const config = { retryMinMs: 5, retryMaxMs: 20, renewIntervalMs: 20 };
-  const { peer, events, warnings } = await startClassicPeer(seeds, { config });
-  const failures = () => events.filter(({ type }) => type === "seed-failed").length;
+  const levels: string[] = [];
+  const onEvent = ({ type }: { type: string }, level: string) => type === "seed-failed" && levels.push(level);
+  const { peer, warnings } = await startClassicPeer(seeds, { config, onEvent });
+  const failures = () => levels.length;
   const problems = () => warnings.filter((line) => !line.includes("stopped or blocked"));
   await until(() => failures() > 30, "the peer has retried");
   expect(problems().slice(0, 3)).toEqual(Array(3).fill(expect.stringMatching(/refuses connections; no seed answers/)));
@@ -110,4 +115,5 @@ test("a peer without a seed says once how to start one, and again only after it 
   const before = failures();
   await until(() => failures() > before + 30, "the peer has retried");
   expect(problems().slice(4)).toEqual([expect.stringContaining(`seed ${seeds[1]} `), problems()[3]]);
+  expect(new Set(levels)).toEqual(new Set(["warning"]));
 });

@@ -49,6 +49,8 @@ describe("gossip without a port", () => {
     ["1731234567:10.0.0.1:10", "1731234572:10.0.0.1:Msg2"],
     ["1731234567123:10.0.0.1:1", "1731234572123:10.0.0.1:2"],
     [`${ts}:10.0.0.1:done.`, "1731234572:10.0.0.1:6001:GOSSIP2"],
+    [`${ts}:10.0.0.1:6001:GOSSIP10`, "1731234572.5:10.0.0.1:2"],
+    [`${ts}:10.0.0.1:6001:GOSSIP1`, "1731234572:[::1]:Msg2"],
     [`${ts}:10.0.0.1:1`, `Liveness Request:${ts}:10.0.0.1`],
   ])("%j is separated from a following %j", (first, second) => {
     const apart = [...read(first).texts, ...read(second).texts];
@@ -71,6 +73,12 @@ describe("gossip without a port", () => {
     const one = reader();
     expect(one.push(bytes(`${ts}:10.0.0.1:Msg1`)).messages).toEqual([]);
     expect(one.quiet().messages).toMatchObject([{ body: "GOSSIP Msg1" }]);
+  });
+
+  test("that ends with a number is read on an open connection only after a long silence", () => {
+    const one = reader();
+    one.push(bytes(`${ts}:10.0.0.1:1`));
+    expect([one.quiet().messages, one.quiet(true).messages]).toMatchObject([[], [{ body: "GOSSIP1" }]]);
   });
 
   test("is refused if the completed text would exceed what the original program reads", () => {

@@ -162,9 +162,9 @@ describe("concatenated messages are separated", () => {
 
   test("the first of two messages is emitted as soon as the second begins", () => {
     const reader = requests();
-    expect(reader.push(bytes(`${g1}1731234572.89:127.0.0.1:5002:GOSSI`)).messages).toEqual([]);
-    expect(reader.push(bytes("P")).messages.map(textOf)).toEqual([g1]);
-    expect(reader.push(bytes("10")).messages).toEqual([]);
+    expect(reader.push(bytes(`${g1}1731234572.89:127.0.0.1`)).messages).toEqual([]);
+    expect(reader.push(bytes(":")).messages.map(textOf)).toEqual([g1]);
+    expect(reader.push(bytes("5002:GOSSIP10")).messages).toEqual([]);
     expect(reader.quiet().messages.map(textOf)).toEqual([g2]);
   });
 
@@ -388,6 +388,7 @@ describe("the answer to a registration", () => {
     const reader = new ClassicReader({ expects: "peer-list", remoteIp: "127.0.0.1", ownPort: 5001 });
     expect(reader.push(bytes(list.slice(0, 29)))).toEqual({ messages: [] });
     expect(reader.quiet()).toEqual({ messages: [] });
+    expect(reader.quiet(true)).toEqual({ messages: [] });
     reader.push(bytes(list.slice(29, -1)));
     expect(reader.quiet()).toEqual({ messages: [] });
     reader.push(bytes(list.slice(-1)));

@@ -1,5 +1,5 @@
 /**
- * Flags that npm keeps from `npm run seed` and `npm run peer`.
+ * Flags that npm keeps from `npm run seed`, `npm run peer` and the scripts that run `up`.
  *
  * npm takes every flag before `--` for a setting of its own, and passes it on only as a variable: `--port=5001` becomes
  * `npm_config_port=5001`. Of `--port 5001`, that variable is `true`, and `5001` stays an argument.
@@ -12,8 +12,8 @@ function npmVariable(name: string): string | undefined {
 }
 
 /** The value of a flag that npm has kept. The flags of another package's script are that package's, so they don't count. */
-function keptValue(command: string, flag: string): string | undefined {
-  if (npmVariable("package_name") !== "hearsay" || npmVariable("lifecycle_event") !== command) return undefined;
+function keptValue(script: string, flag: string): string | undefined {
+  if (npmVariable("package_name") !== "hearsay" || npmVariable("lifecycle_event") !== script) return undefined;
   return npmVariable(`config_${flag.slice("--".length).replaceAll("-", "_")}`);
 }
 
@@ -23,13 +23,16 @@ export function portKeptByNpm(command: "seed" | "peer"): string | undefined {
   return value === "true" ? undefined : value;
 }
 
-/** A warning that names the flags of `seed` or `peer` that npm has kept, other than `--port`. Undefined if there is none. */
+/** The scripts of this package that run a command. */
+const scripts: Record<string, readonly string[]> = { seed: ["seed"], peer: ["peer"], up: ["classic", "start"] };
+
+/** A warning that names the flags that npm has kept, other than `--port`. Undefined if there is none. */
 export function keptFlagsWarning(command: Command): string | undefined {
-  const name = command.name();
-  if (name !== "seed" && name !== "peer") return undefined;
+  const script = scripts[command.name()]?.find((name) => name === npmVariable("lifecycle_event"));
+  if (script === undefined) return undefined;
   const kept = command.options.flatMap(({ long }) =>
-    long !== undefined && long !== "--port" && keptValue(name, long) !== undefined ? [long] : [],
+    long !== undefined && long !== "--port" && keptValue(script, long) !== undefined ? [long] : [],
   );
   if (kept.length === 0) return undefined;
-  return `npm has not passed on ${kept.join(", ")}: put -- before the options, as in npm run ${name} -- ${kept[0]} …`;
+  return `npm has not passed on ${kept.join(", ")}: put -- before the options, as in npm run ${script} -- ${kept[0]} …`;
 }

@@ -3,15 +3,18 @@
  * treated as complete after a short silence, or at once if the sender half-closes, as Hearsay does.
  */
 import type { Socket } from "node:net";
-import { fromOutside, isOtherMachine } from "../../classic/loopback.js";
+import { fromOutside } from "../../classic/loopback.js";
 import type { ClassicMessage } from "../../core/classic.js";
 import type { LinkId } from "../../core/effects.js";
-import { type Address, canonicalIp, isWildcard, splitAddress, withIp } from "../../core/model/address.js";
+import { type Address, isWildcard, splitAddress, withIp } from "../../core/model/address.js";
 import { answerTo, ClassicReader, type ClassicReading, encodeClassic } from "../../wire/classic.js";
 import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.js";
 
 /** With more unsent bytes than this, the other side is evidently not reading, and the connection is reset. */
 const maxUnreadBytes = 262_144;
+
+/** After this many silences in a row, about a second by default, not even a retransmission is on its way. */
+const stallSilences = 7;
 
 /** Receives the events of a classic connection. */
 export interface ClassicOwner extends ConnectionOwner {
@@ -37,6 +40,8 @@ export class ClassicConnection extends Connection {
   /** Undefined on a dialed link until the first message is sent, which decides what answer to expect. */
   #reader: ClassicReader | undefined;
   #hasSpoken = false;
+  /** Silences since the last bytes. */
+  #silences = 0;
 
   constructor(owner: ClassicOwner, socket: Socket, link: LinkId, remote: Address, isInbound: boolean) {
     super(owner, socket, link, remote, isInbound);
@@ -47,13 +52,17 @@ export class ClassicConnection extends Connection {
   take(bytes: Uint8Array): void {
     if (!this.isAttached || this.#reader === undefined) return;
     this.#owner.cancelSilence(this);
+    this.#silences = 0;
     this.#read(this.#reader.push(bytes));
     if (this.isAttached && this.#reader.waiting) this.#owner.awaitSilence(this);
   }
 
   /** Nothing has arrived for a moment, so the buffered input is taken as a complete message. */
   onSilence(): void {
-    if (this.#reader !== undefined) this.#read(this.#reader.quiet());
+    if (this.#reader === undefined) return;
+    const isStalled = ++this.#silences >= stallSilences;
+    this.#read(this.#reader.quiet(isStalled));
+    if (this.isAttached && this.#reader.waiting && !isStalled) this.#owner.awaitSilence(this);
   }
 
   send(anyMessage: AnyMessage): void {
@@ -87,9 +96,7 @@ export class ClassicConnection extends Connection {
 
   expire(): void {
     if (this.isAttached && this.isInbound) {
-      // Gossip without a port may end with a number. The reader waits for more after that, but no more can come now.
-      const { messages, refusal } = this.#reader!.end();
-      this.#read({ messages });
+      const { refusal } = this.#reader!.end();
       const why = this.#hasSpoken ? "stayed-too-long" : "took-too-long";
       this.#owner.onRefusal({ remote: this.remote, why, ...(refusal && { refusal, expects: "requests" }) });
     }
@@ -103,13 +110,13 @@ export class ClassicConnection extends Connection {
    * loopback address asks another machine for a link with that IP too.
    */
   #addressed(message: ClassicMessage): ClassicMessage {
-    if (message.type !== "registration" && message.type !== "connect-request") return message;
-    const localIp = canonicalIp(this.socket.localAddress?.replace(/%.*$/, "") ?? "");
-    if (localIp === undefined) return message;
     if (message.type === "connect-request") {
-      return isOtherMachine(this.remote, localIp) ? { ...message, from: fromOutside(message.from, localIp) } : message;
+      const { outerIp } = this;
+      return outerIp === undefined ? message : { ...message, from: fromOutside(message.from, outerIp) };
     }
-    return isWildcard(message.address) ? { ...message, address: withIp(message.address, localIp)! } : message;
+    const { localAddress } = this.socket;
+    if (message.type !== "registration" || !isWildcard(message.address) || localAddress === undefined) return message;
+    return { ...message, address: withIp(message.address, localAddress.replace(/%.*$/, "")) ?? message.address };
   }
 
   protected remoteEnded(): void {

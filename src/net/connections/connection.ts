@@ -12,6 +12,7 @@ import type { ClassicMessage } from "../../core/classic.js";
 import type { Dialect, DownReason, LinkId } from "../../core/effects.js";
 import { type Address, canonicalIp } from "../../core/model/address.js";
 import type { Message } from "../../core/model/message.js";
+import { outerIpOf } from "../addresses/outer-ip.js";
 import { downReasonOf } from "../addresses/socket-address.js";
 import { isDenial } from "../platform/permissions.js";
 import { warnOnce } from "../platform/process-warning.js";
@@ -119,6 +120,11 @@ export abstract class Connection {
   /** The IP of this side; undefined before the socket has one. */
   get localIp(): string | undefined {
     return canonicalIp(this.socket.localAddress ?? "");
+  }
+
+  /** Like {@link localIp}, but undefined if the other side is on this machine. */
+  get outerIp(): string | undefined {
+    return outerIpOf(this.socket);
   }
 
   /** Records that the other side's certificate has been verified. */

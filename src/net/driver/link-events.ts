@@ -92,8 +92,7 @@ export class LinkEvents implements ClassicOwner, NativeOwner {
       this.#sources.deadlines.stopHandshake(connection);
       connection.open();
     }
-    const { link, remote, dialect, isInbound } = connection;
-    this.#loop.core.linkUp(at, link, remote, dialect, isInbound ? connection.localIp : undefined);
+    this.#loop.core.linkUp(at, connection.link, connection.remote, connection.dialect, connection.outerIp);
     this.#loop.flush();
   }
 

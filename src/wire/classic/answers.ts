@@ -51,7 +51,7 @@ export function readPeerList(text: string, moment: Moment, ownPort: number | und
   const elements = text.split(/[,\s~\0]+/).filter((element) => element !== "");
   if (elements.length === 0) return moment === "ended" && text !== "" ? "not-a-message" : "wait";
   const last = readListElement(elements.at(-1)!);
-  if (moment === "quiet" && !isAsker(last, ownPort)) return "wait";
+  if (moment !== "ended" && !isAsker(last, ownPort)) return "wait";
   const peers = elements.flatMap((element) => readListElement(element) ?? []);
   return peers.length > 0 ? { type: "peer-list", peers } : "not-a-message";
 }

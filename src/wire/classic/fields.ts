@@ -2,10 +2,10 @@
 import { type Address, canonicalIp, joinAddress, parseWireAddress, splitAddress } from "../../core/model/address.js";
 
 /**
- * Whether more bytes may arrive. They may if the connection is `open`, probably won't if it has gone `quiet`, and can't
- * if it has `ended`.
+ * Whether more bytes may arrive. They may if the connection is `open`, probably won't if it has gone `quiet`, even less
+ * if it has `stalled`, and can't if it has `ended`.
  */
-export type Moment = "open" | "quiet" | "ended";
+export type Moment = "open" | "quiet" | "stalled" | "ended";
 
 /** Beginning of a connect request. */
 export const connectHead = "New Connect Request From:";

@@ -113,7 +113,7 @@ function readGossip(text: string, header: GossipHeader, alone: boolean, moment: 
   const whole = next === undefined && alone ? text : stripSeparators(text.slice(0, length));
   const body = whole.slice(header.bodyAt);
   // No program writes a gossip without a number or a body: the rest is still on its way.
-  if (next === undefined && moment === "quiet" && stripSeparators(body) === gossipMark) return "wait";
+  if (next === undefined && moment !== "ended" && stripSeparators(body) === gossipMark) return "wait";
   const { timestamp, origin } = header;
   return { messages: [{ type: "gossip", text: whole, timestamp, origin, body }], length };
 }
@@ -121,16 +121,21 @@ function readGossip(text: string, header: GossipHeader, alone: boolean, moment: 
 /**
  * Finds the end of a gossip. Its body can be any text, so it ends only where another gossip begins with
  * `ts:ip:port:GOSSIP`. A timestamp has ten digits of seconds (the years 2001–2286), so in `GOSSIP11731234567.8:…` the
- * last ten digits are the next timestamp. A numbered gossip (`GOSSIP7`) also ends at a fixed head. Text that a person
- * typed does not: typing `Dead Node:…` must not report a death.
+ * last ten digits are the next timestamp. A numbered gossip (`GOSSIP7`) also ends at a fixed head, and at a gossip
+ * without a port. Text that a person typed does not: typing `Dead Node:…` must not report a death.
  */
 function endOfGossip(text: string, bodyAt: number): number | undefined {
   let afterNumber = bodyAt + gossipMark.length;
   while (isDigit(text.charCodeAt(afterNumber))) afterNumber++;
   while (isSeparator(text.charCodeAt(afterNumber))) afterNumber++;
   if (heads.some((head) => text.startsWith(head, afterNumber))) return afterNumber;
-  return nextGossip(text, bodyAt);
+  const portless = numberBeforePortless.exec(text.slice(bodyAt));
+  return portless !== null && isIpOrName(portless[1]!) ? bodyAt + portless[0].length : nextGossip(text, bodyAt);
 }
+
+/** A gossip's number and separators, if `ts:ip:` follows. Without a separator, the timestamp has ten digits. */
+const numberBeforePortless =
+  /^GOSSIP(?:\d*[\0\n\r~]+(?=\d{10})|\d*?(?=\d{10}[.:]))(?=\d+(?:\.\d*)?:(\[[^\]]*\]|[^:[\]]+):)/;
 
 /** Index of the next gossip from `from` on. Looks for `:GOSSIP`, and reads backwards from there. */
 function nextGossip(text: string, from: number): number | undefined {
@@ -196,7 +201,7 @@ function readHeaded(text: string, moment: Moment): Step {
   const outcome = parseHeaded(text);
   if (typeof outcome !== "string") return { messages: [outcome], length: text.length };
   // The message may be cut in two, or the first half of the next one may follow it.
-  return moment === "quiet" ? "wait" : outcome;
+  return moment === "ended" ? outcome : "wait";
 }
 
 function parseHeaded(text: string): ClassicMessage | TextRefusal {
@@ -233,7 +238,7 @@ function readRegistrations(text: string, moment: Moment, remoteIp: string): Step
   if (addresses !== undefined) {
     return { messages: addresses.map((address) => ({ type: "registration", address })), length: text.length };
   }
-  if (moment === "quiet") return "wait";
+  if (moment !== "ended") return "wait";
   const wholeButWrong = /:\d+$/.test(text.slice(-8)) && !isTimestamp(splitFields(text, 2)[0]!);
   return couldBegin(text) && !wholeButWrong ? "incomplete" : "not-a-message";
 }

@@ -44,12 +44,17 @@ export function renderProtocolView(state: ViewState & ProtocolState, size: Size,
   const height = Math.max(1, size.rows - 1);
   const head = headLines(state, columns, colors);
   const foot = state.footer === undefined ? [] : [footerLine(state.footer, keysOf(state), columns, colors)];
+  const isMixed = state.peers.some(({ dialect }) => dialect === "native");
   // The table and both sections have a heading each.
   const rows = rowsOf(Math.max(0, height - head.length - foot.length - 3), state.peers.length);
   return [
     ...head,
     ...padded(tableLines(state.peers, rows.table, columns, colors, state.following), rows.table + 1),
-    rule([["gossip", colors.bold], " · ", ...totalsPieces(state, colors)], columns, colors),
+    rule(
+      [[isMixed ? "gossip on classic links" : "gossip", colors.bold], " · ", ...totalsPieces(state, colors)],
+      columns,
+      colors,
+    ),
     ...padded(floodLines(state, rows.flood, columns, colors), rows.flood),
     rule([["other texts", colors.bold], ...filterPieces(state, colors)], columns, colors),
     ...padded(feedLines(state.lines, rows.feed, columns, colors), rows.feed),
@@ -141,7 +146,8 @@ function entryLines({ atMs, text, tone, route, note }: FeedLine, columns: number
   const style = styleOf(tone, colors);
   if (route === undefined) return [line([...timePieces(atMs, colors), [text, style]], columns)];
   const receivers = route.to.length > 3 ? `${route.to.length} seeds` : route.to.toSorted().join(",");
-  const who = `${route.from}→${receivers}  `;
+  // The address of a peer in another process would leave no room for the text.
+  const who = `${route.from}→${receivers}  `.replaceAll("127.0.0.1:", ":");
   const indent = timeColumns + 2 + who.length;
   const tail = note === undefined ? "" : `  ${note}`;
   const parts = wrapped(text, columns - indent, tail.length);

@@ -132,7 +132,9 @@ export class JsonReporter implements Reporter {
 
   logs(): void {}
 
-  note(): void {}
+  note(text: string): void {
+    this.#output.event("note", { line: text });
+  }
 
   event(event: NetworkEvent): void {
     // Texts would multiply the output, and `delivered` has the path of each message.
