@@ -64,11 +64,25 @@ export class RouteSelector {
     return [...this.#table.all].some((one) => one.isPresent && this.#needsTree(one));
   }
 
+  /** Whether direct fan-out has a working connection to some peer. It needs no neighbor for that. */
+  hasDirectRoute(now: number): boolean {
+    return this.#candidates(now).some((one) => this.#isServed(now, one) && !one.isSuspect);
+  }
+
   /** Chooses the route, and requests missing connections for later batches. @returns undefined to use a tree */
   select(now: number, batch: Batch): FanoutRoute | undefined {
-    const all =
-      this.isSmall && this.#sources.isDirectoryKnown() && !this.#isObserverWithoutLinks ? this.#table.present(now) : [];
+    const all = this.#candidates(now);
     return this.#shouldSendDirectly(now, batch, all) ? this.#routeOverConnections(now, all) : undefined;
+  }
+
+  /** The sessions with all other peers, or none if this peer does not use direct fan-out. */
+  #candidates(now: number): readonly Session[] {
+    const isUsed = this.isSmall && this.#sources.isDirectoryKnown() && !this.#isObserverWithoutLinks;
+    return isUsed ? this.#table.present(now) : [];
+  }
+
+  #isServed(now: number, session: Session): boolean {
+    return session.reach === "healthy" && this.#sources.sessions.dialer.isLinked(now, session);
   }
 
   /** An observer, such as a CLI command, joins briefly and should not dial every peer for a single message. */
@@ -82,9 +96,7 @@ export class RouteSelector {
     const { payloadBytes } = batch;
     if (this.#bandwidth.isOverdrawn(now) && this.#prefersTree(batch, all)) return false;
     if (!this.#bandwidth.admits(now, payloadBytes, all.length)) return false;
-    if (payloadBytes * all.length > copiesMaxBytes && this.#prefersTree(batch, all)) return false;
-    for (const session of all) if (this.#needsTree(session)) return false;
-    return true;
+    return payloadBytes * all.length <= copiesMaxBytes || !this.#prefersTree(batch, all);
   }
 
   /**
@@ -109,20 +121,24 @@ export class RouteSelector {
   #routeOverConnections(now: number, all: readonly Session[]): FanoutRoute | undefined {
     const { members, topics } = this.#context;
     const { dialer } = this.#sources.sessions;
-    const isServed = (one: Session): boolean => one.reach === "healthy" && dialer.isLinked(now, one);
-    if (members.present <= smallNetworkMax || all.every(isServed)) return { receivers: all, forward: undefined };
-    for (const one of all) if (one.link === undefined) dialer.prepare(now, one, all.length);
-    const receivers = all.filter(isServed);
-    // Peers that get the batch from the tree forward it, mostly to peers that already have it. If they are the
-    // majority, using only the tree is cheaper.
-    if (2 * receivers.length < all.length || all.length - receivers.length > listMax) return undefined;
+    const waitsForDials = members.present <= smallNetworkMax;
+    const isDirect = (one: Session): boolean => (waitsForDials ? !this.#needsTree(one) : this.#isServed(now, one));
+    if (all.every(isDirect)) return { receivers: all, forward: undefined };
+    const receivers = all.filter(isDirect);
+    const rest = all.filter((one) => !isDirect(one));
+    if (!waitsForDials) for (const one of rest) if (one.link === undefined) dialer.prepare(now, one, all.length);
     // Peers without the topic table do not support `forward`.
-    if (topics.isMixed) return undefined;
-    const rest = all.filter((one) => !isServed(one));
+    if (topics.isMixed || rest.length > listMax || !receivers.some(({ reach }) => reach === "healthy"))
+      return undefined;
+    // Peers that get the batch from the tree forward it, mostly to peers that already have it. If they are the
+    // majority, using only the tree is cheaper. Peers that have stopped answering don't count: the tree may lead
+    // through them, and would then miss the peers that are still connected.
+    const unconnected = rest.filter(({ reach, isSuspect }) => reach === "healthy" && !isSuspect);
+    if (receivers.length < unconnected.length) return undefined;
     const tree = this.#sources.chooseTree(now);
     // If the root is not connected, the batch also travels up the tree, which costs about two redundant copies for each
     // unconnected peer.
-    if (4 * rest.length > all.length && rest.some(({ process }) => process.id === tree)) return undefined;
+    if (4 * unconnected.length > all.length && unconnected.some(({ process }) => process.id === tree)) return undefined;
     const forward: Forward = { tree, to: rest.map(({ fingerprint }) => fingerprint >>> 0) };
     return { receivers, forward };
   }

@@ -41,9 +41,12 @@ export class FanoutSender {
   readonly #io: ComponentContext<FanoutSenderEvent>;
   readonly #holdTimer: Timer;
   readonly #askTimer: Timer;
+  readonly #askRestTimer: Timer;
   readonly #checkTimer: Timer;
   /** Awaited batches for which only one reader has been asked so far, oldest first. */
   readonly #awaited = new Set<Writable<OutboundBatch>>();
+  /** A batch for which several readers have been asked, but not all. Undefined once it has an ack. */
+  #partlyAsked: OutboundBatch | undefined;
   readonly #backpressure: Backpressure;
   #lastNumber = 0;
   /** The reader that sent the last awaited ack, and so is likely to respond quickly. */
@@ -60,6 +63,7 @@ export class FanoutSender {
     this.#io = io;
     this.#holdTimer = io.timers.add("write-held", (now) => this.writeHeld(now));
     this.#askTimer = io.timers.add("ask-all-readers", (now) => this.askAll(now));
+    this.#askRestTimer = io.timers.add("ask-remaining-readers", (now) => this.#askRest(now));
     this.#checkTimer = io.timers.get("check-readers");
     this.#backpressure = new Backpressure(config.publishTimeoutMs, io.load, this.#checkTimer);
   }
@@ -220,12 +224,22 @@ export class FanoutSender {
       session.broadcastOut.queue.size > 0 &&
       session.broadcastOut.queue.toArray().some(({ isAwaited, asked }) => isAwaited && asked !== session.broadcastOut);
     const others = [...this.#sessions.table.all].filter((session) => isUrgent || isLeftOut(session));
+    const newest = [...this.#awaited].at(-1);
     for (const outbound of this.#awaited) outbound.asked = undefined;
     this.#awaited.clear();
     this.writeHeld(now);
     let left = isUrgent ? Number.POSITIVE_INFINITY : this.#bandwidth.neighborsMax;
     for (const { broadcastOut, reach } of others)
       if (left > 0 && broadcastOut.askForAck() && reach === "healthy") left--;
+    if (left > 0 || this.#partlyAsked !== undefined) return;
+    this.#partlyAsked = newest;
+    this.#askRestTimer.set(now + this.#io.load.scale(askAllAfterMs));
+  }
+
+  /** A partition may have cut off all readers that were asked. The others would delay their acks for seconds. */
+  #askRest(now: number): void {
+    this.#partlyAsked = undefined;
+    if (this.#io.admission.permits("redundant")) this.askAll(now, true);
   }
 
   #settle(now: number, outbound: Writable<OutboundBatch>): void {
@@ -233,6 +247,10 @@ export class FanoutSender {
     outbound.isAcked = true;
     outbound.isAwaited = false;
     this.#awaited.delete(outbound);
+    if (outbound === this.#partlyAsked) {
+      this.#partlyAsked = undefined;
+      this.#askRestTimer.clear();
+    }
     this.#io.emit(now, { type: "fanout-acked", batch: outbound.frame.batch, readers: outbound.readers });
   }
 

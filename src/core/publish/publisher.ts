@@ -61,7 +61,7 @@ export type PublisherEvent = PeerEventOf<"published" | "publish-failed">;
 export interface PublisherSources {
   readonly own: Pick<OwnEpoch, "next" | "has" | "copiesPayloads">;
   readonly plumtree: Pick<Plumtree, "publish" | "keep" | "resend">;
-  readonly fanout: Pick<DirectFanout, "sender" | "publish" | "publishUnretained" | "bandwidth">;
+  readonly fanout: Pick<DirectFanout, "sender" | "publish" | "publishUnretained" | "bandwidth" | "routes">;
   readonly keepalive: Pick<Keepalive, "request">;
   readonly links: Pick<ConnectionPool, "progressAt" | "pooledConnectionOf">;
   /** Whether there is no other peer. */
@@ -333,19 +333,23 @@ export class Publisher {
   /**
    * Whether a request can be sent now.
    *
-   * Without neighbors, requests normally wait, so that `alone` can still mean that nothing was sent. The exception is a
-   * peer that may be paused, whose link closes long before it is declared dead. It is treated like a slow neighbor:
-   * batches enter the window, and the next neighbor gets them.
+   * Without neighbors, requests wait, so that `alone` can still mean that nothing was sent. But they are sent if some
+   * peer can take them: one with a direct connection, or one that may be paused, whose link closes long before it is
+   * declared dead. The latter is treated like a slow neighbor: batches enter the window, and the next neighbor gets them.
    */
   #maySend(now: number, { request, bytes }: Waiting): boolean {
     const { windowMax, windowMaxBytes } = this.#config;
     const { neighbors } = this.#io;
-    if (neighbors.length === 0 && (request.allowAlone || !this.#sources.hasSilentSuspect())) return request.allowAlone;
+    if (neighbors.length === 0 && (request.allowAlone || !this.#hasOtherReceiver(now))) return request.allowAlone;
     if (!this.#sources.fanout.sender.hasCapacity(now)) return false;
     if (request.retain === false) return true;
     const { size } = this.#sent;
     if (neighbors.length > 0 && !neighbors.some(isUncongested)) return false;
     return size < windowMax && (size === 0 || this.#sentBytes + bytes <= windowMaxBytes);
+  }
+
+  #hasOtherReceiver(now: number): boolean {
+    return this.#sources.hasSilentSuspect() || this.#sources.fanout.routes.hasDirectRoute(now);
   }
 
   #takeFirst(): Waiting {

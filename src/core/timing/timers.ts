@@ -18,6 +18,7 @@ const timerNames = [
   "expire-handshakes",
   "shuffle-contacts", // IDLE: every 10 s; 40 s while quiet
   "redial-lost-peers", // for a day after a loss, with pauses that grow to 8 min
+  "pass-silent-contacts",
   "search-neighbors", // IDLE while a neighbor slot is free: pauses grow to 60 s, or 2 s without any neighbor
 
   // nat/
@@ -81,6 +82,7 @@ const timerNames = [
   "tell-interest",
   "write-held",
   "ask-all-readers",
+  "ask-remaining-readers",
   "dial-sessions",
   "admit-dials",
   "check-readers",

@@ -52,6 +52,7 @@ function scene(config: Partial<PublishConfig> = {}): Scene {
       fanout: {
         bandwidth: new BandwidthEstimator(5, io.load, () => 5),
         sender: { hasCapacity: () => true, inTransfer: () => new Set() },
+        routes: { hasDirectRoute: () => false },
         publish: () => undefined,
         publishUnretained: () => 0,
       },
