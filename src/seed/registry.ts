@@ -4,8 +4,10 @@
  * Handling a registration must not get slower as the number of peers grows. So the same records are kept in several
  * orders: by arrival, by IP, by the end of their leases, and in two lists for random samples.
  */
+import { peerDefaults } from "../core/config.js";
 import { type Address, splitAddress } from "../core/model/address.js";
 import type { Contact, PeerId } from "../core/model/identity.js";
+import { recentContactsMax } from "../core/model/message.js";
 import type { Random } from "../core/random.js";
 
 /** A link in the chain of registrations, ordered by the end of their leases. */
@@ -219,6 +221,23 @@ export class Registry {
       if (id !== asker) (!isDialable ? undialable : isDoubted(address) ? doubted : contacts).push({ id: id!, address });
     }
     return (contacts.length + doubted.length > 0 ? [...contacts, ...doubted] : undialable).slice(0, most);
+  }
+
+  /**
+   * Puts the native peers that were heard from last in front of a sample, unless a newcomer can try all peers anyway.
+   * Peers whose machines are lost stay registered for more than a lease. After a whole fleet was replaced, a random
+   * sample may therefore have no living peer, while this order leads each newcomer to the one before it.
+   */
+  withRecentFirst(sample: Contact[], asker: PeerId, isDoubted: (address: Address) => boolean): Contact[] {
+    if (sample.length <= peerDefaults.overlay.passiveViewMax) return sample;
+    const recent: Contact[] = [];
+    let place = this.#ends.before;
+    for (let i = 0; i < sample.length && recent.length < recentContactsMax; i++, place = place.before) {
+      const { id, address, isDialable } = place as Registered;
+      if (id !== undefined && id !== asker && isDialable && !isDoubted(address)) recent.push({ id, address });
+    }
+    const others = sample.filter(({ id }) => !recent.some((one) => one.id === id));
+    return [...recent, ...others].slice(0, sample.length);
   }
 
   /** A random sample of the classic peers, in random order. */

@@ -259,7 +259,7 @@ export class SeedCore implements Core<Message | ClassicMessage> {
     this.#displaced.delete(peer.id);
     const replaced = address === undefined ? [] : [{ id: peer.id, address }];
     const others = this.#registry.sampleNatives(peer.id, most - replaced.length, this.#random, isDoubted);
-    const contacts = [...others, ...replaced];
+    const contacts = [...this.#registry.withRecentFirst(others, peer.id, isDoubted), ...replaced];
     const sample = this.#registry.sampleClassics(Math.min(most, classicMax), this.#random);
     const { outerIp } = visitor;
     const classic = outerIp === undefined ? sample : sample.map((other) => fromOutside(other, outerIp));

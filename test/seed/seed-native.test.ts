@@ -78,12 +78,24 @@ describe("a seed that serves a native peer", () => {
       expect(new Set(ids).size).toBe(64);
       expect(ids).not.toContain(idOf(5));
       expect(new Set(answer!.classic).size).toBe(32);
-      for (const id of ids) named.set(id, (named.get(id) ?? 0) + 1);
+      for (const id of ids.slice(3)) named.set(id, (named.get(id) ?? 0) + 1);
     }
-    // 26 times each on average.
-    expect(named.size).toBe(149);
+    // 25 times each on average, apart from the three peers that always come first.
+    expect(named.size).toBe(146);
     expect(Math.max(...named.values())).toBeLessThan(45);
     expect(Math.min(...named.values())).toBeGreaterThan(8);
+  });
+
+  test("begins a long sample with the peers that it has heard from last", () => {
+    const world = new SeedWorld(3, { seeds: 1 });
+    for (let i = 0; i < 80; i++) world.startPeer(i);
+    for (const latest of [80, 81, 82]) {
+      world.run(secondMs);
+      world.startPeer(latest);
+    }
+    world.run(secondMs);
+    const { answer } = conversation(world, "10.3.0.1:7001", ...helloOf(99, {}, register));
+    expect(answer!.contacts.slice(0, 3).map(({ id }) => id)).toEqual([82, 81, 80].map((index) => idOf(index)));
   });
 
   test("returns few contacts for a regular renewal, and many for an early one or a restarted peer", () => {

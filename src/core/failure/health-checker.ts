@@ -490,21 +490,21 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     // peer's machine still accepts connections, unless it is behind NAT.
     const mayBePaused =
       maxPauseMsOf(current) > 0 && (!isUnreachable || isUndialable(current) || untested.hasFailed(id));
-    if (evidence !== "silent") this.#accuse(now, current, evidence, isUrgent);
+    if (evidence !== "silent") this.#accuse(now, current, evidence, isUrgent, begunAt);
     else if (suspicion.damping.mayAccuse(now) && (mayBePaused || !keepalive.isIsolated)) {
       const neighbor = this.#neighbor(id);
       // A frozen process must count only as `silent`. Its kernel still accepts connections, so a dial that never
       // connects is what marks a peer as `unresponsive`.
       const isUndialed = maxPauseMsOf(current) > 0 ? !mayBePaused : wasActive && state === "dialing";
       const isUnresponsive = isUndialed || (neighbor !== undefined && keepalive.isUnresponsive(now, neighbor));
-      if (isUnresponsive) this.#accuse(now, current, "unresponsive", isUrgent);
-      else if (!wasHeard) this.#accuse(now, current, "silent", isUrgent);
+      if (isUnresponsive) this.#accuse(now, current, "unresponsive", isUrgent, begunAt);
+      else if (!wasHeard) this.#accuse(now, current, "silent", isUrgent, begunAt);
     }
   }
 
-  #accuse(now: number, record: PeerRecord, evidence: Evidence, isUrgent: boolean): void {
+  #accuse(now: number, record: PeerRecord, evidence: Evidence, isUrgent: boolean, checkedSince = now): void {
     const { suspicion } = this.#sources;
-    suspicion.accuse(now, record, evidence);
+    suspicion.accuse(now, record, evidence, checkedSince);
     if (!isUrgent || suspicion.hasEnoughAccusers(now, record.id)) return;
     const others = this.io.neighbors.filter(({ contact }) => contact.id !== record.id);
     for (const { link } of sample(this.io.random, others, indirectProbesMax)) {

@@ -69,6 +69,8 @@ interface Case {
   checkAt: number;
   /** When this peer gossips the accusations a second time, if they still lack a quorum. */
   repeatAt: number;
+  /** When this peer last gossiped its own accusation. */
+  accusedAt: number;
   /** When enough accusers first said that the process is gone. */
   goneAt: number;
   /** The grace period that starts at `goneAt`. It is fixed, because the news of a death itself slows round trips. */
@@ -90,6 +92,8 @@ const silentAccusersMin = 3;
 export const suspicionMaxMs = 30_000;
 /** Pause before this peer checks a suspect that has too few accusers, and between such checks. */
 const checkAfterMs = 1_000;
+/** After an outage, a living suspect gets this long to return, before a check of it can confirm an old accusation. */
+const returnMs = 3_000;
 /** Delay before unconfirmed accusations are gossiped again. A suspect that got them has usually refuted by then. */
 const repeatAfterMs = 4_000;
 /**
@@ -201,18 +205,51 @@ export class Suspicion {
     this.#timer.setBy(Math.max(now, this.connectivity.seedProbeAt));
   }
 
-  accuse(now: number, { id, incarnation }: PeerRecord, evidence: Evidence): void {
-    const accusation = { subject: id, incarnation, accuser: this.#self.contact.id, evidence };
-    this.onAccusation(now, this.#self.signatures.sign(accusation), undefined);
+  /** @param checkedSince - when the check began that has found this evidence */
+  accuse(now: number, record: PeerRecord, evidence: Evidence, checkedSince = now): void {
+    const { id: subject, incarnation } = record;
+    const accusation = this.#self.signatures.sign({ subject, incarnation, accuser: this.#self.contact.id, evidence });
+    const isNews = this.onAccusation(now, accusation, undefined);
+    const one = this.#cases.get(subject);
+    if (one?.incarnation !== incarnation) return;
+    if (isNews) one.accusedAt = now;
+    else this.#accuseAgain(now, record, one, accusation, checkedSince);
   }
 
-  /** Adds an accusation. It must be about the newest record of its subject. */
-  onAccusation(now: number, accusation: Accusation, from: Neighbor | undefined): void {
+  /**
+   * Gossips this peer's accusation again if a neighbor has connected since. Accusations made during an outage have
+   * reached nobody, so each peer would otherwise wait for a quorum that exists already.
+   *
+   * An outage makes living peers look dead too. So a check counts only if it began after the suspect has had time to
+   * return, and an earlier one is repeated. Silence never counts if the suspect has declared pauses, because a pause may
+   * have begun long after the first accusation.
+   */
+  #accuseAgain(now: number, record: PeerRecord, one: Case, accusation: Accusation, checkedSince: number): void {
+    const linkedAt = Math.min(...this.#io.neighbors.map(({ since }) => (since >= one.accusedAt ? since : never)));
+    if (linkedAt === never || (accusation.evidence === "silent" && one.maxPauseMs > 0)) return;
+    if (checkedSince >= linkedAt + returnMs) {
+      one.accusedAt = now;
+      this.#io.emit(now, { type: "accused", record, accusation, accusations: one.accusations, from: undefined });
+    } else if (one.agreedAt === undefined) {
+      one.checkAt = Math.max(now, linkedAt + returnMs);
+      this.#timer.setBy(one.checkAt);
+    }
+  }
+
+  /** Adds an accusation. It must be about the newest record of its subject. @returns whether it is news */
+  onAccusation(now: number, accusation: Accusation, from: Neighbor | undefined): boolean {
     const { members } = this.#sources;
     const record = members.get(accusation.subject);
-    if (record === undefined) return;
+    if (record === undefined) return false;
     const accusations = members.isPresent(record.id) ? this.#add(now, accusation) : this.#addLate(accusation);
-    if (accusations !== undefined) this.#io.emit(now, { type: "accused", record, accusation, accusations, from });
+    if (accusations === undefined) return false;
+    this.#io.emit(now, { type: "accused", record, accusation, accusations, from });
+    // If this completes a quorum with an accusation that only this peer knows, the others need that one too.
+    const one = this.#cases.get(record.id);
+    const own = accusations.find(({ accuser }) => accuser === this.#self.contact.id);
+    if (from !== undefined && one !== undefined && own !== undefined && this.#isAgreed(now, decisive(one)))
+      this.#accuseAgain(now, record, one, own, now);
+    return true;
   }
 
   /**
@@ -316,6 +353,7 @@ export class Suspicion {
         ...unagreed,
         checkAt,
         repeatAt: now + repeatAfterMs,
+        accusedAt: never,
         hearingSince: now,
         progressAt: now,
       };

@@ -46,6 +46,8 @@ export interface Handshake extends Exchange {
   rttMs: number;
   /** When the link was dialed or accepted. */
   readonly since: number;
+  /** Whether the search has moved on, because no machine has answered this dial. It may still succeed. */
+  isPassed?: boolean;
 }
 
 /** Why a hello is rejected: it came from another network or version, from this peer itself, or from a seed. */
@@ -80,12 +82,28 @@ export class Handshakes extends PendingExchanges<Handshake, never, HelloFailure>
    * Whether a search waits for a slow peer. Further dials would mostly go to the same few peers, and slow them more.
    */
   isSearchSlow(now: number): boolean {
-    return this.searches().some(({ purpose, since }) => purpose === "search" && now - since > slowSearchMs);
+    return this.awaitedSearches().some(({ since }) => now - since > slowSearchMs);
+  }
+
+  /** The dials that the neighbor search waits for: all but the passed ones that are still unanswered. */
+  awaitedSearches(): Handshake[] {
+    return this.searches().filter((one) => one.purpose === "search" && !this.#isPassed(one));
+  }
+
+  /** The awaited dials for which TCP has not connected yet. */
+  unansweredSearches(): Handshake[] {
+    return this.awaitedSearches().filter((one) => !this.isConnected(one));
+  }
+
+  #isPassed(one: Handshake): boolean {
+    return one.isPassed === true && !this.isConnected(one);
   }
 
   /** Starts an outgoing handshake. @returns false if too many are in progress, or a search exceeds its rate limit */
   dial(now: number, purpose: Purpose, to: Contact | Address): boolean {
-    const dialed = this.all.filter((one) => one.purpose !== "accepted" && one.state !== "parting");
+    const dialed = this.all.filter(
+      (one) => one.purpose !== "accepted" && one.state !== "parting" && !this.#isPassed(one),
+    );
     if (dialed.length >= dialedMax || (purpose === "search" && !this.#searches.take(now, 1))) return false;
     const [address, contact] = typeof to === "string" ? [to, undefined] : [to.address, to];
     // A pooled connection from before a partition may be stuck in TCP backoff, so a recall dials a new one.

@@ -1,4 +1,6 @@
+import type { Handshake } from "../links/handshake.js";
 import type { Contact, PeerId } from "../model/identity.js";
+import { recentContactsMax } from "../model/message.js";
 import { jittered } from "../random.js";
 import { backoffMs } from "../timing/backoff.js";
 import { TokenBucket } from "../timing/rate-limits.js";
@@ -8,6 +10,18 @@ import type { Shuffler } from "./shuffler.js";
 
 /** Simultaneous dials in search of neighbors. With two, a dial that hangs does not stop the search. */
 const searchesMax = 2;
+/**
+ * A machine that is gone answers no dial, while even the kernel of a busy one does. So after this time without an
+ * answer, the search *passes* a dial: it leaves it open, and dials other contacts meanwhile. The time is the connection
+ * attempt delay of Happy Eyeballs (RFC 8305).
+ */
+const passAfterMs = 250;
+/**
+ * Rate limit for passing dials, because no dial of a peer that is cut off is answered. The burst covers the contacts in
+ * a seed's reply.
+ */
+const passesPerSecond = 0.1;
+const passesBurst = 64;
 /** The search pauses after this many refusals: most likely no peer has a free neighbor slot. */
 const refusalsMax = 4;
 /** The pause after the first search without success, ±50 %. Doubles each time. */
@@ -27,6 +41,9 @@ const failedDialsBurst = 100;
 const spareDialsPerSecond = 1 / 15;
 const spareDialsBurst = 2;
 
+/** Limit for the recently heard contacts that are kept: those of three seeds. */
+const likelyAliveMax = 3 * recentContactsMax;
+
 /** What the search needs of the overlay. */
 export interface SearchOwner {
   isRunning(): boolean;
@@ -38,7 +55,8 @@ export interface SearchOwner {
  * Dials contacts until the active view is full.
  *
  * The search is in one of three states:
- * - Dialing: up to two handshakes are open, and each contact is tried once per round.
+ * - Dialing: up to two handshakes are open, and each contact is tried once per round. A peer that is starting or has
+ *   no neighbor passes unanswered dials. While one of those is open, there is a handshake for each free slot.
  * - Backing off: the round has run out of contacts, or met too many refusals. The timer starts the next round.
  * - Done: the active view is full. The loss of a neighbor starts a new round.
  *
@@ -49,10 +67,14 @@ export class NeighborSearch {
   readonly #shuffler: Shuffler;
   readonly #owner: SearchOwner;
   readonly #timer: Timer;
+  readonly #passTimer: Timer;
+  readonly #passes = new TokenBucket(passesPerSecond, passesBurst);
   readonly #failedDials = new TokenBucket(failedDialsPerSecond, failedDialsBurst);
   readonly #spareDials = new TokenBucket(spareDialsPerSecond, spareDialsBurst);
   /** The newcomer for which a neighbor is evicting this peer. It probably has free slots, so it is dialed first. */
   #successor: Contact | undefined;
+  /** The contacts that seeds have named first, and that were not dialed in place of a passed dial yet. */
+  #likelyAlive: Contact[] = [];
   /** Refusals in the current search. */
   #refusals = 0;
   /** The number of consecutive searches that have failed. */
@@ -63,6 +85,7 @@ export class NeighborSearch {
     this.#shuffler = shuffler;
     this.#owner = owner;
     this.#timer = context.io.timers.add("search-neighbors", (now) => this.restart(now));
+    this.#passTimer = context.io.timers.add("pass-silent-contacts", (now) => this.#passSilent(now));
   }
 
   /** Whether any peer has refused in the current round. */
@@ -72,6 +95,7 @@ export class NeighborSearch {
 
   stop(): void {
     this.#timer.clear();
+    this.#passTimer.clear();
   }
 
   /**
@@ -89,8 +113,24 @@ export class NeighborSearch {
     this.resume(now);
   }
 
-  onDialFailed(now: number): void {
-    this.#failedDials.spend(now, 1);
+  /** A passed dial has been counted by its own rate limit. */
+  onDialFailed(now: number, { isPassed }: Handshake): void {
+    if (!isPassed) this.#failedDials.spend(now, 1);
+    this.onDialAnswered();
+  }
+
+  /** A machine has accepted or refused a dial. Most do, and then nothing needs to wake this peer. */
+  onDialAnswered(): void {
+    if (this.#passTimer.isOn && this.#context.handshakes.unansweredSearches().length === 0) this.#passTimer.clear();
+  }
+
+  /**
+   * Like {@link meet}, for the reply of a seed. If the seed knows more peers than the passive view holds, it names
+   * those first that it has heard from last. They are kept in case the others turn out to be gone.
+   */
+  onSeedContacts(now: number, contacts: readonly Contact[]): void {
+    this.#likelyAlive = [...this.#likelyAlive, ...contacts.slice(0, recentContactsMax)].slice(-likelyAliveMax);
+    this.meet(now, contacts);
   }
 
   onNeighborUp(now: number): void {
@@ -140,12 +180,13 @@ export class NeighborSearch {
     const { neighborsMax, isFull } = views;
     const count = views.neighbors.length;
     if (!this.#owner.isRunning() || isFull || this.#timer.isOn) return;
-    let searches = handshakes.searches().filter(({ purpose }) => purpose === "search").length;
-    while (searches < searchesMax && count + searches < neighborsMax) {
+    let searches = handshakes.awaitedSearches().length;
+    const isPassing = handshakes.searches().some(({ isPassed }) => isPassed);
+    while ((searches < searchesMax || isPassing) && count + searches < neighborsMax) {
       if (this.#refusals >= refusalsMax && count > 0) break;
       const successor = this.#successor;
       this.#successor = undefined;
-      const next = views.tryNext(successor);
+      const next = views.tryNext(successor ?? (isPassing ? this.#nextLikelyAlive() : undefined));
       if (next === undefined) break;
       const isSpare = count > 0 && count + searches === neighborsMax - 1 && next !== successor && sources.isLarge?.();
       if (next !== successor && this.#hasEnoughUnderLoad(count + searches)) break;
@@ -158,12 +199,14 @@ export class NeighborSearch {
       if (typeof next !== "string" && !this.#failedDials.take(now, 0)) continue;
       if (!handshakes.dial(now, "search", next)) {
         // Dials are rate-limited. Contacts are left, so there is no need to ask the seeds for more.
-        if (searches === 0) this.#backOff(now);
+        if (searches === 0 && !isPassing) this.#backOff(now);
         return;
       }
       searches++;
+      if (this.#isUrgent && handshakes.unansweredSearches().length > 0)
+        this.#passTimer.setBy(now + io.load.scale(passAfterMs));
     }
-    if (searches > 0) return;
+    if (searches > 0 || isPassing) return;
     this.#backOff(now);
     // Other peers may know more contacts. While dials are rate-limited, each reply would only start the next shuffle.
     const needsContacts = count > 0 && !this.#hasEnoughUnderLoad(count);
@@ -171,6 +214,37 @@ export class NeighborSearch {
     if (count > 0 && views.passive.length > 0) return;
     this.#owner.onExhausted(now);
     io.emit(now, { type: "contacts-needed" });
+  }
+
+  /**
+   * Whether this peer is starting or has no neighbor. Any other peer can wait for its dials, which may be late only
+   * because its uplink is full.
+   */
+  get #isUrgent(): boolean {
+    const { views, sources } = this.#context;
+    return views.neighbors.length === 0 || sources.isDirectoryKnown?.() === false;
+  }
+
+  /** Passes the dials that have been unanswered for too long. */
+  #passSilent(now: number): void {
+    if (!this.#isUrgent) return;
+    const { handshakes, io } = this.#context;
+    let hasPassed = false;
+    for (const dial of handshakes.unansweredSearches()) {
+      const dueAt = io.load.deadline(dial.since, passAfterMs);
+      if (dueAt > now) this.#passTimer.setBy(dueAt);
+      else if (this.#passes.take(now, 1)) dial.isPassed = hasPassed = true;
+    }
+    if (hasPassed) this.resume(now);
+  }
+
+  /** The next of the contacts that seeds have heard from last. It returns to the passive view, if it was evicted. */
+  #nextLikelyAlive(): Contact | undefined {
+    const { views } = this.#context;
+    this.#likelyAlive = this.#likelyAlive.filter(({ id }) => !views.isTried(id) && views.neighbor(id) === undefined);
+    const next = this.#likelyAlive.shift();
+    if (next !== undefined) views.remember(next);
+    return next;
   }
 
   /** Under overload half of the neighbors suffice. The free slots admit newcomers without a refusal or an eviction. */

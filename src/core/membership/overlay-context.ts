@@ -53,6 +53,8 @@ export interface OverlaySources extends ReconnectSources {
   isWaitingForSeeds(): boolean;
   /** Whether the member list shows another peer as alive or suspect. Default: false. */
   listsOthers?(): boolean;
+  /** Whether this peer has received the member list, or has found that there is no other peer. */
+  isDirectoryKnown?(): boolean;
   /** The reply to a request from a peer that is not a neighbor; undefined if it gets none. */
   answerTo(now: number, message: Message): Message | undefined;
   isUndialable?(id: PeerId): boolean;

@@ -159,6 +159,11 @@ export class Overlay {
     this.#search.meet(now, contacts);
   }
 
+  /** See {@link NeighborSearch.onSeedContacts}. */
+  onSeedContacts(now: number, contacts: readonly Contact[]): void {
+    this.#search.onSeedContacts(now, contacts);
+  }
+
   /** See {@link NeighborSearch.fallBackOn}. */
   fallBackOn(now: number, contacts: readonly Contact[]): void {
     this.#search.fallBackOn(now, contacts);
@@ -210,6 +215,13 @@ export class Overlay {
     if (this.#isRunning) dialUnlessLinked(now, this.#context, "call", { id, address });
   }
 
+  /** Links to a peer that has just answered again. An earlier dial to it would wait seconds for TCP's next attempt. */
+  onPathRestored(now: number, contact: Contact): void {
+    for (const dial of this.#handshakes.searches(contact.id))
+      if (dial.state === "dialing") this.#handshakes.close(dial);
+    this.forceNeighbor(now, contact);
+  }
+
   /**
    * The member list has changed. It provides more contacts than shuffles do, and learns sooner which peers have ended.
    */
@@ -225,6 +237,7 @@ export class Overlay {
   linkUp(now: number, link: LinkId, remote: Address): void {
     if (this.#isRunning) this.#handshakes.linkUp(now, link, remote);
     else this.#io.close(link);
+    this.#search.onDialAnswered();
   }
 
   linkDown(now: number, link: LinkId, reason: DownReason): void {
@@ -466,7 +479,7 @@ export class Overlay {
       }
     } else if (contact === undefined) this.#io.emit(now, { type: "address-failed", address, reason });
     else if (state !== "asked") {
-      if (purpose === "search") this.#search.onDialFailed(now);
+      if (purpose === "search") this.#search.onDialFailed(now, handshake);
       // Redials of lost peers fail for a day, and must not keep shuffles from slowing down.
       if (purpose !== "recall") this.#shuffler.markActive(now);
       this.#io.emit(now, { type: "dial-failed", contact, reason });

@@ -237,6 +237,10 @@ export class Views {
     return next;
   }
 
+  isTried(id: PeerId): boolean {
+    return this.#tried.has(id);
+  }
+
   markTried(id: PeerId): void {
     this.#tried.add(id);
   }

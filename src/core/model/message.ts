@@ -434,6 +434,9 @@ export interface Register {
   readonly type: "register";
 }
 
+/** How many contacts at the start of a long {@link Registered} are those that the seed has heard from last. */
+export const recentContactsMax = 3;
+
 /** Seed → peer, the answer to `register`: a sample of the other peers. */
 export interface Registered {
   readonly type: "registered";

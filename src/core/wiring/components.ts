@@ -292,6 +292,7 @@ export class Components {
         answerTo: (now, message) => this.peerStates.answer(now, message),
         isWaitingForSeeds: () => !this.registration.isSettled,
         listsOthers,
+        isDirectoryKnown,
         usesOf: (now, neighbor) => this.plumtree.trees.usesOf(now, neighbor),
         known: () => this.#known(),
         isUndialable: (id) => isUndialable(members.get(id)),

@@ -253,7 +253,7 @@ export class EventRouter {
         this.#failure.onPeersSilent(now);
         break;
       case "cleared":
-        components.directory.table.clear(now, event.record);
+        this.#failure.onCleared(now, event);
         break;
       case "died":
         this.#failure.onDied(now, event);

@@ -11,6 +11,7 @@ type Targets = Pick<
   | "flapDamping"
   | "keepalive"
   | "neighbors"
+  | "overlay"
   | "publisher"
   | "registration"
   | "self"
@@ -37,6 +38,13 @@ export class FailureRoutes {
     directory.onAccused(now, event);
     if (neighbors.length === 0) publisher.onCapacity(now);
     if (event.from !== undefined) keepalive.onAccused(now, event.record.id, config.directory.checkTimeoutMs);
+  }
+
+  /** For a peer without neighbors, a suspect that answers again is the first sign that an outage is over. */
+  onCleared(now: number, { record }: EventOf<"cleared">): void {
+    const { directory, neighbors, overlay } = this.#components;
+    directory.table.clear(now, record);
+    if (neighbors.length === 0) overlay.onPathRestored(now, record);
   }
 
   onPeersSilent(now: number): void {

@@ -38,7 +38,7 @@ export class JoinRoutes {
     joinStatus.onRegistered(contacts);
     suspicion.connectivity.onSeedAnswered(now);
     healthChecker.onSeedAnswered(now);
-    overlay.meet(now, contacts);
+    overlay.onSeedContacts(now, contacts);
     directory.onSeedContacts(now, contacts);
     // A slow seed may have been mistaken for a classic one before it answered.
     classic.becameNative(now, seed);
