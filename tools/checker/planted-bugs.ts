@@ -6,6 +6,7 @@ import type { Call, Plan } from "./common/plan.js";
 import { hasSharedAddress } from "./common/shared-addresses.js";
 import { directoryBugs } from "./directory-bugs.js";
 import type { Edit } from "./edits.js";
+import { incidentBugs } from "./incident-bugs.js";
 import { queueRuleBugs } from "./queue-rule-bugs.js";
 import { voterRuleBugs } from "./voter-rule-bugs.js";
 import type { Workload } from "./workloads.js";
@@ -38,6 +39,7 @@ function hasSchedule(plan: Plan): boolean {
 export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   ...bullmqBugs,
   ...directoryBugs,
+  ...incidentBugs,
   ...queueRuleBugs,
   ...voterRuleBugs,
   // The queue waits for a leader that stalls within its `maxPauseMs`, instead of replacing it.
@@ -223,7 +225,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     edits: [
       {
         file: "src/core/publish/publisher.ts",
-        from: "(request.allowAlone || !this.#sources.hasSilentSuspect())",
+        from: "(request.allowAlone || !this.#hasOtherReceiver(now))",
         to: "true",
       },
       { file: "src/core/membership/overlay.ts", from: " && !this.#sources.listsOthers?.()", to: "" },

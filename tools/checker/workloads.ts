@@ -1,6 +1,7 @@
 /** The choice of plans that `npm run checker` and `npm run soak` share. */
 import { Option } from "commander";
 import { drawBullPlan } from "./bullmq/draw-plan.js";
+import { withDrawnIncident } from "./common/draw-incidents.js";
 import { drawPlan } from "./common/draw-plan.js";
 import { withDrawnHandoffs } from "./common/handoffs.js";
 import type { Plan } from "./common/plan.js";
@@ -16,7 +17,7 @@ export type Workload = "peers" | "queues" | "bullmq" | "stalls" | "directories" 
 
 /** The generator of each workload's plans. */
 export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>> = {
-  peers: (randomSeed) => withDrawnSharedAddress(withDrawnHandoffs(drawPlan(randomSeed))),
+  peers: (randomSeed) => withDrawnIncident(withDrawnSharedAddress(withDrawnHandoffs(drawPlan(randomSeed)))),
   queues: (randomSeed) => withDrawnWaits(drawQueuePlan(randomSeed)),
   bullmq: drawBullPlan,
   stalls: (randomSeed) => withDrawnWaits(drawStallPlan(randomSeed)),

@@ -19,13 +19,14 @@ const unplanted = join(folder, "unplanted.mjs");
 await bundle("tools/checker/thread.ts", unplanted);
 const control = closedAtEnd(new SimulatorPool(unplanted, 2));
 
-/** Tries the seed that has found the bug before, and then all from 1. */
+/** Tries the seed that has found the bug before, and then all from 1, or from 100,000 for the newer plans. */
 async function search(name: string, bug: PlantedBug): Promise<Plan | undefined> {
   const script = join(folder, `${name}.mjs`);
   await bundle("tools/checker/thread.ts", script, bug.edits);
   const simulator = new Simulator(script);
+  const first = bug.foundBy < 100_000 ? 1 : 100_000;
   try {
-    for (const randomSeed of new Set([bug.foundBy, ...Array.from({ length: seedsMax }, (_none, index) => index + 1)])) {
+    for (const randomSeed of new Set([bug.foundBy, ...Array.from({ length: seedsMax }, (_none, at) => first + at)])) {
       const plan = workloads[bug.workload ?? "peers"](randomSeed);
       if (bug.needs?.(plan) === false) continue;
       if ((await simulator.run(plan)).violations.some(({ promise }) => promise === bug.violates)) return plan;

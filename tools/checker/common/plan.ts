@@ -218,6 +218,8 @@ export interface Plan {
   readonly features?: { readonly settings: QueueSettings; readonly claims: boolean };
   /** Whether each process calls `waitFor` for the jobs that it adds. */
   readonly waits?: boolean;
+  /** The incident that the steps stage, which has checks of its own. */
+  readonly incident?: "split" | "blackout" | "replacement";
   readonly slots: readonly Slot[];
   readonly steps: readonly Step[];
 }

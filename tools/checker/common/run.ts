@@ -3,6 +3,7 @@ import { atMostOnce, callsSettle, isExcused, resultOrStatedError } from "./check
 import { catchUpMs } from "./checks/delays.js";
 import { failuresAreNoticed } from "./checks/detection.js";
 import { noFalseGap } from "./checks/gaps.js";
+import { incidentsAreContained } from "./checks/incidents.js";
 import { allSlotsWork, boundedConcurrency, firstResultCounts, noIdleWorker, poisonFailsAlone } from "./checks/jobs.js";
 import { dropsAreReported, noIdleDrop } from "./checks/loops.js";
 import { latestConverges, presenceConverges } from "./checks/maps.js";
@@ -41,6 +42,7 @@ const safety: readonly Check[] = [
   noIdleWorker,
   allSlotsWork,
   gracefulShutdown,
+  incidentsAreContained,
   aliveMeansAlive,
   failuresAreNoticed,
   noFalseAddressReport,

@@ -83,7 +83,7 @@ async function work(): Promise<void> {
   const draw = workloads[options.workload];
   while (performance.now() < endAt) {
     const plan: Plan = options.plan === undefined ? draw(nextSeed++) : JSON.parse(readFileSync(options.plan, "utf8"));
-    if (options.plan === undefined && plan.slots.length > slotsMax) continue;
+    if (options.plan === undefined && (plan.slots.length > slotsMax || plan.incident !== undefined)) continue;
     const hasBystander = plan.slots.some(({ isBystander }) => isBystander);
     const lacksOlderPeer = plan.queue && !hasBystander && options.release?.some(sharesQueues) === false;
     if (options.plan === undefined && lacksOlderPeer) continue;

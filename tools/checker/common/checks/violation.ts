@@ -20,6 +20,7 @@ export const guarantees = [
   "bounded concurrency",
   "no idle worker",
   "a stall is not a crash",
+  "prompt start",
   "graceful shutdown",
   "alive means alive",
   "failures are noticed",

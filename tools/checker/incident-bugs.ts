@@ -1,0 +1,43 @@
+/** Planted bugs that only the incidents of the workload `peers` reveal. */
+import type { Guarantee } from "./common/checks/violation.js";
+import type { Plan } from "./common/plan.js";
+import type { Edit } from "./edits.js";
+
+interface IncidentBug {
+  readonly violates: Guarantee;
+  readonly foundBy: number;
+  readonly needs: (plan: Plan) => boolean;
+  readonly edits: readonly Edit[];
+}
+
+function bug(
+  incident: Plan["incident"],
+  violates: Guarantee,
+  foundBy: number,
+  [file, from, to]: readonly [string, string, string],
+): IncidentBug {
+  const edits = [{ file: `src/core/${file}.ts`, from, to }];
+  return { violates, foundBy, needs: (plan) => plan.incident === incident, edits };
+}
+
+/** The bugs, by their names for `--plant`. */
+export const incidentBugs: Readonly<Record<string, IncidentBug>> = {
+  // One unreachable peer moves all messages to a tree, which may not reach the connected peers.
+  "tree-for-all": bug("split", "progress", 100_001, [
+    "fanout/route-selector",
+    "const receivers = all.filter(isDirect);",
+    "const receivers = this.needsTree ? [] : all.filter(isDirect);",
+  ]),
+  // An accusation that was made without a neighbor never spreads.
+  "unheard-accusations": bug("blackout", "failures are noticed", 100_021, [
+    "failure/suspicion",
+    "checkedSince >= linkedAt + returnMs",
+    "false",
+  ]),
+  // The neighbor search waits for the timeout of each dial to a lost machine.
+  "awaited-dead-contacts": bug("replacement", "prompt start", 100_007, [
+    "membership/neighbor-search",
+    "this.#passes.take(now, 1)",
+    "false",
+  ]),
+};
