@@ -56,6 +56,8 @@ interface Source {
   /** The tree that should have delivered these batches. */
   readonly tree: PeerId;
   readonly knownSince: number;
+  /** Whether a tree may still deliver these batches, so that their request waits for the backlog of the trees. */
+  readonly awaitsTree: boolean;
   /** When to send the request or, once it is sent, when it times out. */
   dueAt: number;
   askedAt: number | undefined;
@@ -196,7 +198,7 @@ export class RepairFetcher {
    * Records that a neighbor can supply these sequence numbers, all of which are missing here.
    *
    * @param tree - the tree that should deliver them; {@link noTree} for none
-   * @param forMs - how long to wait before asking for them
+   * @param forMs - how long to wait before asking for them; 0 if no tree will deliver them
    */
   add(now: number, neighbor: Neighbor, { origin, epoch }: EpochId, seqs: Ranges, tree: PeerId, forMs: number): void {
     const key = epochKey({ origin, epoch });
@@ -209,7 +211,15 @@ export class RepairFetcher {
     );
     if (news.length === 0 || this.#rangesHeld >= rangesHeldMax) return;
     this.#missing.set(key, missing);
-    missing.sources.push({ neighbor, seqs: news, tree, knownSince: now, dueAt, askedAt: undefined });
+    missing.sources.push({
+      neighbor,
+      seqs: news,
+      tree,
+      knownSince: now,
+      awaitsTree: forMs > 0,
+      dueAt,
+      askedAt: undefined,
+    });
     missing.dueAt = Math.min(missing.dueAt, dueAt);
     this.#rangesHeld += news.length / 2;
     this.#timer.setBy(forMs === 0 ? dueAt : this.#timing.load.coalesce(dueAt));
@@ -420,7 +430,7 @@ export class RepairFetcher {
     // The tree's backlog may have grown since the announcement, so extend the wait for batches not yet requested.
     const { backlogMs } = this;
     for (const source of missing.sources) {
-      const mayWait = source.askedAt === undefined && source.dueAt > source.knownSince && !source.isUrgent;
+      const mayWait = source.askedAt === undefined && source.awaitsTree && !source.isUrgent;
       const waitsUntil = Math.min(source.knownSince + backlogMs, now + waitMaxMs);
       if (mayWait) source.dueAt = Math.max(source.dueAt, waitsUntil);
     }

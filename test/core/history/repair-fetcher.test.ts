@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { peerDefaults } from "../../../src/core/config.js";
 import { History } from "../../../src/core/history/history.js";
-import { noTree, RepairFetcher } from "../../../src/core/history/repair-fetcher.js";
+import { type IsComing, noTree, RepairFetcher } from "../../../src/core/history/repair-fetcher.js";
 import { type Neighbor, parsePeerId } from "../../../src/core/model/identity.js";
 import { createTiming } from "../../../src/core/timing/timing.js";
 import { batch, idOf } from "../../support/numbered.js";
@@ -16,6 +16,36 @@ test("another neighbor is asked immediately when the first no longer retains a m
   expect(fetch.takeDue(1)).toEqual([]);
   fetch.onInventory(2, first!, life, [5, 9]);
   expect(fetch.takeDue(2).map(({ neighbor, seqs }) => [neighbor, seqs])).toEqual([[second, [3, 4]]]);
+});
+
+/** A peer that counts as overloaded, as one does whose replies are late because it loses packets. */
+function lossyPeer(isComing?: IsComing) {
+  const timing = createTiming();
+  const fetch = new RepairFetcher(new History(peerDefaults.history), timing, isComing);
+  timing.load.penalize(0);
+  return {
+    offer(link, seq, tree = noTree, forMs = 0) {
+      fetch.add(0, { link, contact: { id: idOf(10) } }, { origin: idOf(1), epoch: 1 }, [seq, seq], tree, forMs);
+    },
+    backlogMs: () => fetch.backlogMs,
+    /** The requests of the first two seconds, with their times. */
+    requests: () =>
+      Array.from({ length: 40 }, (_, step) => 50 * step).flatMap((now) =>
+        fetch.takeDue(now).map(({ neighbor, seqs }) => [now, neighbor.link, seqs[0]]),
+      ),
+  };
+}
+
+test("after a request has timed out, a batch that no tree carries does not wait for the backlog of the trees", () => {
+  const { offer, requests, backlogMs } = lossyPeer();
+  offer("a", 1);
+  offer("b", 1);
+  offer("c", 2, idOf(1), 300);
+  expect(backlogMs()).toBe(2_000);
+  expect(requests()).toEqual([
+    [0, "a", 1],
+    [1_600, "b", 1],
+  ]);
 });
 
 const batchBytes = 100_000;
