@@ -109,7 +109,10 @@ export interface Expected extends Pick<Source, "tree" | "knownSince"> {
 /** A request to send to a neighbor. */
 export type Request = EpochId & Pick<Source, "neighbor" | "seqs" | "tree" | "knownSince">;
 
-/** Whether direct fan-out will probably still deliver this message. `knownSince`: when it was found to be missing. */
+/**
+ * Whether direct fan-out will probably still deliver this message. Without `knownSince`, the time at which it was found
+ * to be missing, only a link that has lately delivered a batch counts.
+ */
 export type IsComing = (id: MessageId, knownSince?: number) => boolean;
 
 /**
@@ -441,7 +444,7 @@ export class RepairFetcher {
       const seqs = subtract(source.seqs, open).slice(0, 2 * rangesMax);
       source.dueAt = openUntil;
       if (seqs.length === 0) continue;
-      if (tree === noTree && this.#isComing({ origin, epoch, seq: seqs[0]! }, knownSince)) continue;
+      if (tree === noTree && this.#leavesToPublisher(now, source, { origin, epoch, seq: seqs[0]! })) continue;
       // Keep the numbers left out of this request as a separate source, so that this neighbor can supply them later.
       const rest = subtract(source.seqs, seqs);
       if (rest.length > 0) missing.sources.push({ ...source, seqs: rest });
@@ -456,6 +459,18 @@ export class RepairFetcher {
       open = union(open, seqs);
     }
     missing.dueAt = missing.sources.reduce((first, { dueAt }) => Math.min(first, dueAt), Number.POSITIVE_INFINITY);
+  }
+
+  /**
+   * Whether to wait for the publisher's own copy of an offered message. A link that has been quiet gets {@link waitMs}
+   * for it, also under overload: packet loss looks like overload, and TCP may then hold that copy back for seconds.
+   */
+  #leavesToPublisher(now: number, source: Source, id: MessageId): boolean {
+    const quietLinkUntil = this.#timing.load.after(source.knownSince, waitMs);
+    if (now >= quietLinkUntil) return this.#isComing(id);
+    if (!this.#isComing(id, source.knownSince)) return false;
+    source.dueAt = Math.min(source.dueAt, quietLinkUntil);
+    return true;
   }
 
   /** The neighbor with the lowest rank is asked first. Usually that is the one with the fewest requests in flight. */

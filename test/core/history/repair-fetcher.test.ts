@@ -48,6 +48,18 @@ test("after a request has timed out, a batch that no tree carries does not wait 
   ]);
 });
 
+test("an offered batch waits 300 ms for a quiet link to its publisher, also under overload", () => {
+  const { offer, requests } = lossyPeer((_id, knownSince) => knownSince !== undefined);
+  offer("a", 1);
+  expect(requests()).toEqual([[300, "a", 1]]);
+});
+
+test("an offered batch is not requested while the link to its publisher keeps delivering", () => {
+  const { offer, requests } = lossyPeer(() => true);
+  offer("a", 1);
+  expect(requests()).toEqual([]);
+});
+
 const batchBytes = 100_000;
 
 /** Two neighbors that offer messages of publishers 1 and 2. Bulk data keeps arriving from both. */
