@@ -9,7 +9,7 @@ import { closedAtEnd } from "../support/cleanup.js";
 import { until } from "../support/patience.js";
 import { eventsUntil, json, networkScene } from "./endpoints.js";
 
-const classicScene = (peers: number) => networkScene(peers, {}, {}, "classic");
+const classicScene = (peers: number, livenessMs?: number) => networkScene(peers, {}, {}, "classic", livenessMs);
 
 test("a Message List has the latest texts, with their hashes and first senders", async () => {
   const { get, post, network } = await classicScene(2);
@@ -44,7 +44,7 @@ test("a native, ended or unknown peer has no Message List", async () => {
 });
 
 test("a killed peer misses three tests, is reported, and leaves the seed's list", async () => {
-  const { get, network, subject } = await classicScene(2);
+  const { get, network, subject } = await classicScene(2, 1_000);
   const stream = await get("/api/v1/events?types=notice,registration");
   const atMisses: NetworkAnswer[] = [];
   network.listen((event) => void (event.type === "silent" && atMisses.push(subject.network!(0))));
@@ -66,7 +66,7 @@ test("a killed peer misses three tests, is reported, and leaves the seed's list"
 });
 
 test("a peer that misses the tests of one neighbor stays silent while it answers another", async () => {
-  const { network, subject } = await classicScene(3);
+  const { network, subject } = await classicScene(3, 1_000);
   await until(() => network.links().length === 3, "each peer has two neighbors");
   network.faults.cut("p1", "p2");
   const seen = await new Promise<NetworkAnswer>((resolve) =>

@@ -69,8 +69,10 @@ export async function networkScene(
   options: Options = {},
   config: PeerTuning = {},
   dialect: NetworkDialect = "native",
+  // The timeout of a classic test is shorter than its interval, and one miss takes the link out of the overlay.
+  livenessMs = dialect === "native" ? 200 : undefined,
 ): Promise<NetworkScene> {
-  const network = await LocalNetwork.start({ seeds: 1, peers, dialect, livenessMs: 200, config });
+  const network = await LocalNetwork.start({ seeds: 1, peers, dialect, livenessMs, config });
   closedAtEnd(network);
   await until(() => network.connected, "the network is connected");
   const subject = new NetworkSubject(network, { dialect, onAdded: () => {} });

@@ -59,7 +59,9 @@ describe("a seed on a real port", () => {
     const answer = third.core.of("registered")[0]!;
     expect(answer.contacts.map(({ id }) => id).sort()).toEqual([idOf(1), idOf(2)]);
     expect(answer).toMatchObject({ classic: [`${loopback}:7001`] });
-    expect(seed.lines).toHaveLength(4);
+    expect(seed.lines.map((line) => line.split(" -- ")[0])).toEqual(
+      Array(4).fill(["Received Connection", "Registered"]).flat(),
+    );
     expect(seed.warnings).toEqual([]);
   });
 
