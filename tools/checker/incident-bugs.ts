@@ -23,7 +23,7 @@ function bug(
 /** The bugs, by their names for `--plant`. */
 export const incidentBugs: Readonly<Record<string, IncidentBug>> = {
   // One unreachable peer moves all messages to a tree, which may not reach the connected peers.
-  "tree-for-all": bug("split", "progress", 100_001, [
+  "tree-for-all": bug("split", "progress", 100_146, [
     "fanout/route-selector",
     "const receivers = all.filter(isDirect);",
     "const receivers = this.needsTree ? [] : all.filter(isDirect);",
