@@ -1,6 +1,7 @@
 /** Asks the application's `peers` function for addresses: at the start, while alone, and to find partitions. */
 
 import { WarningLimit } from "../api/events/warning-limit.js";
+import { withoutPasswords } from "../api/messages/redaction.js";
 import type { Schedule } from "../api/scheduling/schedule.js";
 import { type Address, isWildcard, parseConfiguredAddress } from "../core/model/address.js";
 import { jittered, type Random } from "../core/random.js";
@@ -183,7 +184,7 @@ function textOf(error: unknown): string {
   try {
     // The `AggregateError` of a refused connection has only a code.
     const { message, code } = Object(error) as { message?: unknown; code?: unknown };
-    return String(message || code || error).slice(0, 1_000);
+    return withoutPasswords(String(message || code || error)).slice(0, 1_000);
   } catch {
     return kindOf(error);
   }

@@ -141,6 +141,7 @@ describe("in virtual time", () => {
     ["rejects", () => Promise.reject(new Error("no route")), "has failed: no route"],
     ["throws", () => JSON.parse("{"), "has failed: "],
     ["rejects with an object that has no text", () => Promise.reject(Object.create(null)), "has failed: an object"],
+    ["quotes a URL with a password", () => Promise.reject(new Error("pg://ann:tea@db is down")), "pg://ann:***@db"],
     ["hangs", never, "has not answered within 5 s"],
     ["returns nothing", async () => {}, "has returned undefined, instead of a list"],
     ["returns a string", async () => "10.0.0.1:5000", "has returned a string, instead of a list"],
