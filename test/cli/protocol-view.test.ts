@@ -155,14 +155,25 @@ test.each([5, 40])("a whole death fits 80×24 among %i peers, however many neigh
   ]);
 });
 
-test("another neighbor's misses are shown once the first witness has died, or the peer has answered", () => {
+test("the misses that are shown are those of the neighbor that reports first, even if another one missed first", () => {
+  const view = watching();
+  view.miss("p2", "p4", 1);
+  view.miss("p5", "p4", 1);
+  view.miss("p2", "p4", 2);
+  view.miss("p5", "p4", 2);
+  expect(view.others().map((line) => line.split(" ")[0])).toEqual(["p2→p4", "p2→p4"]);
+  view.miss("p5", "p4", 3);
+  view.send("p5", "s1", { type: "death-report", dead: addressOf("p4"), timestamp: ts, reporterIp: "127.0.0.1" });
+  view.miss("p2", "p4", 3);
+  expect(view.others().map((line) => line.split(" ")[0])).toEqual(["p5→p4", "p5→p4", "p5→p4", "p5→s1"]);
+});
+
+test("a miss is shown again after the peer has answered in between", () => {
   const view = watching();
   view.miss("p2", "p4", 1);
   view.probe("p1", "p4");
   view.miss("p3", "p4", 1);
-  view.event({ type: "killed", peer: "p3" });
-  view.miss("p5", "p4", 2);
-  expect(view.others().map((line) => line.split(" ")[0])).toEqual(["p2→p4", "p3→p4", "p3", "p5→p4"]);
+  expect(view.others().map((line) => line.split(" ")[0])).toEqual(["p2→p4", "p3→p4"]);
 });
 
 test("routine tests are hidden until t shows them", () => {

@@ -36,7 +36,18 @@ export interface FeedFilter {
 /** `detail`: links, and what a further seed or neighbor repeats. `routine`: liveness tests and renewals. */
 type Level = "main" | "detail" | "routine";
 
+/**
+ * A peer that has stopped answering. All its neighbors notice, but only the misses and the report of the `witness` are
+ * main lines. That is the first neighbor with the most misses, because its report will remove the peer.
+ */
+interface Silence {
+  witness: string;
+  misses: number;
+}
+
 interface Entry extends FeedLine {
+  /** For a miss or a report. */
+  readonly silence?: Silence | undefined;
   readonly order: number;
   readonly level: Level;
   /** The peers and seeds that the line is about. Empty if it concerns all. */
@@ -64,8 +75,7 @@ export class ProtocolFeed {
   readonly #entries: Record<Level, Entry[]> = { main: [], detail: [], routine: [] };
   /** For each peer, the seed that its first registration has reached. */
   readonly #firstSeeds = new Map<string, string>();
-  /** For each silent peer, the neighbor that missed it first. Only that one's misses and report are main lines. */
-  readonly #witnesses = new Map<string, string>();
+  readonly #silences = new Map<string, Silence>();
   #order = 0;
 
   /** Adds a line of the view itself, which every filter passes. */
@@ -78,9 +88,6 @@ export class ProtocolFeed {
       this.#text(atMs, event);
       return;
     }
-    if (event.type === "killed" || event.type === "left" || event.type === "frozen") {
-      for (const [peer, witness] of this.#witnesses) if (witness === event.peer) this.#witnesses.delete(peer);
-    }
     // The table or a text already shows these.
     if (event.type === "silent" || event.type === "seed-started" || event.type === "peer-started") return;
     const text = eventLine(event);
@@ -91,7 +98,9 @@ export class ProtocolFeed {
   }
 
   snapshot(): FeedSnapshot {
-    const entries = Object.values(this.#entries).flat();
+    const entries = Object.values(this.#entries)
+      .flat()
+      .map((entry) => (isRepetition(entry) ? { ...entry, level: "detail" as const } : entry));
     return {
       floods: [...this.#floods.values()],
       lines: (filter) => entries.filter((entry) => isShown(entry, filter)).sort((a, b) => a.order - b.order),
@@ -115,14 +124,27 @@ export class ProtocolFeed {
     const tone = kind === "death-report" || event.outcome === "missed" ? "bad" : "plain";
     const note = noteOf(event);
     const about = [from, to, ...(event.dead === undefined ? [] : [event.dead])];
-    this.#add({ atMs, text, tone, route: { from, to: [to] }, ...(note !== undefined && { note }) }, level, about);
+    const silence = this.#silenceOf(event);
+    this.#add(
+      { atMs, text, tone, silence, route: { from, to: [to] }, ...(note !== undefined && { note }) },
+      level,
+      about,
+    );
   }
 
-  #levelOf({ from, to, kind, outcome, dead }: TextEvent): Level {
-    if (kind === "liveness-reply") this.#witnesses.delete(from);
+  /** Records a reply or a miss. Returns the silence that a miss or a report belongs to. */
+  #silenceOf({ from, to, kind, dead, misses }: TextEvent): Silence | undefined {
+    if (kind === "liveness-reply") this.#silences.delete(from);
+    if (misses === undefined) return dead === undefined ? undefined : this.#silences.get(dead);
+    const silence = this.#silences.get(to) ?? { witness: from, misses };
+    if (misses > silence.misses) Object.assign(silence, { witness: from, misses });
+    this.#silences.set(to, silence);
+    return silence;
+  }
+
+  #levelOf({ from, to, kind, outcome }: TextEvent): Level {
     if (outcome === "routine") return "routine";
-    if (outcome === "missed") return firstOf(this.#witnesses, to, from) === from ? "main" : "detail";
-    if (dead !== undefined) return (this.#witnesses.get(dead) ?? from) === from ? "main" : "detail";
+    if (outcome === "missed" || kind === "death-report") return "main";
     if (kind === "registration") return firstOf(this.#firstSeeds, from, to) === to ? "main" : "detail";
     return kind === "peer-list" && this.#firstSeeds.get(to) === from ? "main" : "detail";
   }
@@ -138,6 +160,10 @@ export class ProtocolFeed {
 function firstOf(values: Map<string, string>, key: string, offered: string): string {
   if (!values.has(key)) values.set(key, offered);
   return values.get(key)!;
+}
+
+function isRepetition({ silence, route }: Entry): boolean {
+  return silence !== undefined && silence.witness !== route?.from;
 }
 
 function isShown({ level, about }: Entry, { following, showsRoutine }: FeedFilter): boolean {
