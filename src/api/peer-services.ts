@@ -91,7 +91,7 @@ export class PeerServices {
     this.maps.start();
     const table = runner.call((core) => {
       core.admitMessages(
-        this.admission((topic, origin) => this.unclaimed.hasRoomFor(topic, origin)),
+        this.admission((topic) => this.unclaimed.hasRoomFor(topic)),
         "busy",
       );
       return core.topics;
@@ -117,9 +117,9 @@ export class PeerServices {
   }
 
   /** Wraps a test for `PeerCore.admitMessages`, so that a refused part ends its multipart message. */
-  admission(admits: (topic: string, origin: PeerId) => boolean): AdmissionTest {
+  admission(admits: (topic: string) => boolean): AdmissionTest {
     return (topic, sender) => {
-      const isAdmitted = admits(topic, sender.origin);
+      const isAdmitted = admits(topic);
       if (!isAdmitted) this.parts.onRefused(sender);
       return isAdmitted;
     };

@@ -68,20 +68,16 @@ test("a seed logs the time of a registration on a line of its own, and what it d
 });
 
 test.each([
-  [
-    "peer",
-    `${ts}:10.0.0.7:6001:hello`,
-    /expected timestamp:ip:port:GOSSIPn or timestamp:ip:n, with the timestamp in s/,
-  ],
-  ["peer", "2027-01-03 10:30:00:10.0.0.7:1 x", /expected timestamp:ip:port:GOSSIPn .* seconds since 1970$/],
-  ["peer", "Liveness Request:now:10.0.0.7", /expected Liveness Request:timestamp:ip,/],
+  ["peer", `${ts}:10.0.0.7:6001:hello`, /expected timestamp:ip:port:GOSSIPn or timestamp:ip:n /],
+  ["peer", "2027-01-03 10:30:00:10.0.0.7:1 x", /expected timestamp:ip:port:GOSSIPn .* seconds since 1970\)$/],
+  ["peer", "Liveness Request:now:10.0.0.7", /expected Liveness Request:timestamp:ip /],
   ["peer", "New Connect Request From 6001", /expected New Connect Request From:ip:port$/],
-  ["peer", "hello there", /expected New Connect Request From:ip:port, Liveness Request:timestamp:ip, timestamp:ip/],
+  ["peer", "hello there", /expected New Connect Request From:ip:port, Liveness Request:timestamp:ip or timestamp:ip/],
   ["peer", "127.0.0.1:6001", /that is for seeds; expected New Connect/],
-  ["peer", `${ts}:10.0.0.7:`.padEnd(2_000, "x"), /expected at most 1024 bytes of timestamp:ip/],
-  ["seed", "dead node 10.0.0.7", /expected Dead Node:ip:port:timestamp:reporter-ip or Dead Node:ip:timestamp:/],
-  ["seed", "6001", /expected ip:port, Dead Node:/],
-  ["seed", `${ts}:10.0.0.7:1`, /that is for peers; expected ip:port, Dead Node:/],
+  ["peer", `${ts}:10.0.0.7:`.padEnd(2_000, "x"), /expected at most 1024 bytes$/],
+  ["seed", "dead node 10.0.0.7", /expected Dead Node:ip:port:timestamp:ip or Dead Node:ip:timestamp:/],
+  ["seed", "6001", /expected ip:port or Dead Node:/],
+  ["seed", `${ts}:10.0.0.7:1`, /that is for peers; expected ip:port or Dead Node:/],
 ])("a %s that refuses %j names the form that it expected", async (role, text, expected) => {
   const { port, warnings } = role === "seed" ? await startSeed() : await peerWithNeighbor();
   await askOnce(port, text);

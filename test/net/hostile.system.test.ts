@@ -128,7 +128,7 @@ describe.each([
       "New Connect Request From:127.0.0.1:70000",
       "New Connect Request From:127.0.0.1",
       "Liveness Request:now:127.0.0.1",
-      "1731234567:127.0.0.1:Msg1",
+      "1731234567:127.0.0.1:Msg1:more",
       "1731234567:127.0.0.1:70000:GOSSIP1",
       "1731234567:127.0.0.1:6001:Gossip1",
     );

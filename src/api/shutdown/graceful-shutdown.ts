@@ -1,6 +1,5 @@
 /** The steps of `drain` and `close`: what a peer waits for before it leaves. */
 
-import type { PeerId } from "../../core/model/identity.js";
 import type { PeerProcess } from "../../core/session/remote-process.js";
 import { type DataDirectory, processName } from "../data-directory.js";
 import { HearsayError } from "../errors.js";
@@ -80,7 +79,7 @@ export class GracefulShutdown {
       () => begunTasks.size > 0 && drainHooks.tasks.some((task) => begunTasks.has(task)),
     );
     listeners.unsubscribe();
-    this.#admitMessages((topic, origin) => listeners.admits(topic) && !unclaimed.wouldWait(topic, origin));
+    this.#admitMessages((topic) => listeners.admits(topic) && !unclaimed.wouldWait(topic));
     const areCalled = schedule.queue.barrier();
     const hasTasks = (): boolean => drainHooks.tasks.length > 0;
     await this.#finishStep(() => areCalled() && calls() + listeners.pending === 0, hasTasks);
@@ -185,7 +184,7 @@ export class GracefulShutdown {
   }
 
   /** Makes the core acknowledge direct messages only on these topics. The senders of all others get `gone`. */
-  #admitMessages(admits: (topic: string, origin: PeerId) => boolean): void {
+  #admitMessages(admits: (topic: string) => boolean): void {
     const services = this.#services;
     if (!services.schedule.isEnded) this.#runner.call((core) => core.admitMessages(services.admission(admits), "gone"));
   }

@@ -139,7 +139,7 @@ export class Listeners {
       filter,
       buffered: 0,
       dropped: 0,
-      claims: (topic, origin) => origin !== muted && isPassedOn?.(topic) !== false,
+      claims: (topic) => isPassedOn?.(topic) !== false,
       take: (message, publishedBy) => {
         if (publishedBy < since || message.origin === muted) return;
         if (reader.takes !== "all" && !message.isDirect) return;

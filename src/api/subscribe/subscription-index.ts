@@ -1,6 +1,5 @@
 /** Finds the subscriptions and listeners that get the messages of a batch. */
 import type { Batch, Envelope } from "../../core/model/batch.js";
-import type { PeerId } from "../../core/model/identity.js";
 import { copiesOf, messagesOf, type ReceivedMessage } from "../messages/received-message.js";
 import { GlobIndex } from "./glob-index.js";
 import type { TopicFilter } from "./topic-filter.js";
@@ -19,7 +18,7 @@ export interface Reader {
    */
   take(message: ReceivedMessage, arrivedAt: number, hasWaited?: boolean): void;
   /** Whether the application would get a matching message through this reader. Default: it would. */
-  claims?(topic: string, origin: PeerId): boolean;
+  claims?(topic: string): boolean;
   end(): void;
 }
 
@@ -27,8 +26,8 @@ export interface Reader {
 export const adminReaders = new WeakSet<object>();
 
 /** Whether a direct message that matches this reader counts as delivered once the reader has it. */
-export function claims(reader: Reader, topic: string, origin: PeerId): boolean {
-  return !adminReaders.has(reader) && reader.claims?.(topic, origin) !== false;
+export function claims(reader: Reader, topic: string): boolean {
+  return !adminReaders.has(reader) && reader.claims?.(topic) !== false;
 }
 
 type Table = Map<string, Set<Reader>>;
@@ -81,8 +80,8 @@ export class SubscriptionIndex {
   }
 
   /** Whether any reader {@link claims} a direct message. */
-  isClaimed(topic: string, origin: PeerId): boolean {
-    return this.#readersOf(topic).some((reader) => claims(reader, topic, origin));
+  isClaimed(topic: string): boolean {
+    return this.#readersOf(topic).some((reader) => claims(reader, topic));
   }
 
   /** Delivers the messages of a batch. `arrivedAt` estimates when it was published, on this peer's clock. */

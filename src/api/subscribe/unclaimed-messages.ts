@@ -70,23 +70,23 @@ export class UnclaimedMessages {
   }
 
   /** Whether a direct message on this topic would have to wait for a reader. */
-  wouldWait(topic: string, origin: PeerId): boolean {
+  wouldWait(topic: string): boolean {
     const { inOrder, inAnyOrder } = this.#sources;
-    return !inOrder.isClaimed(topic, origin) && !inAnyOrder.isClaimed(topic, origin) && !this.#endedTopics.has(topic);
+    return !inOrder.isClaimed(topic) && !inAnyOrder.isClaimed(topic) && !this.#endedTopics.has(topic);
   }
 
   /** Whether the core may acknowledge a direct message on this topic. */
-  hasRoomFor(topic: string, origin: PeerId): boolean {
+  hasRoomFor(topic: string): boolean {
     const isFull = this.#all.size >= unclaimedLimits.count || this.#bytes >= unclaimedLimits.bytes;
-    return !isFull || !this.wouldWait(topic, origin);
+    return !isFull || !this.wouldWait(topic);
   }
 
   /** Keeps those messages of a direct batch that no reader claims. Safe to call during a core input. */
   keep(batch: Batch): void {
-    if (!batch.topics.some((topic) => this.wouldWait(topic, batch.origin))) return;
+    if (!batch.topics.some((topic) => this.wouldWait(topic))) return;
     for (const message of messagesOf(batch, true)) {
-      const { topic, origin, payload, seq } = message;
-      if (!this.wouldWait(topic, origin)) continue;
+      const { topic, payload, seq } = message;
+      if (!this.wouldWait(topic)) continue;
       const bytes = payload.length + (batch.notes?.[seq - batch.seq]?.length ?? 0);
       const waiting = { message, bytes, number: this.#arrivals++, since: this.#seconds };
       if (!this.#byTopic.has(topic)) this.#byTopic.set(topic, new Queue());
@@ -119,7 +119,7 @@ export class UnclaimedMessages {
     const candidates = [...readersByTopic.keys()].flatMap((topic) => this.#byTopic.get(topic)!.takeAll());
     for (const waiting of candidates.sort((one, other) => one.number - other.number)) {
       const { message } = waiting;
-      const readers = readersByTopic.get(message.topic)!.filter((one) => claims(one, message.topic, message.origin));
+      const readers = readersByTopic.get(message.topic)!.filter((one) => claims(one, message.topic));
       if (readers.length === 0) this.#byTopic.get(message.topic)!.push(waiting);
       else this.#forget(waiting);
       // Payloads are mutable, so each reader gets its own.

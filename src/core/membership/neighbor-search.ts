@@ -15,7 +15,9 @@ const searchesMax = 2;
  * answer, the search *passes* a dial: it leaves it open, and dials other contacts meanwhile. The time is the connection
  * attempt delay of Happy Eyeballs (RFC 8305).
  */
-const passAfterMs = 250;
+const passAfterMinMs = 250;
+/** Over slow links, healthy dials take longer too. So the wait grows to two round trips to a seed, up to this limit. */
+const passAfterMaxMs = 1_000;
 /**
  * Rate limit for passing dials, because no dial of a peer that is cut off is answered. The burst covers the contacts in
  * a seed's reply.
@@ -75,6 +77,7 @@ export class NeighborSearch {
   #successor: Contact | undefined;
   /** The contacts that seeds have named first, and that were not dialed in place of a passed dial yet. */
   #likelyAlive: Contact[] = [];
+  #passAfterMs = passAfterMinMs;
   /** Refusals in the current search. */
   #refusals = 0;
   /** The number of consecutive searches that have failed. */
@@ -128,7 +131,8 @@ export class NeighborSearch {
    * Like {@link meet}, for the reply of a seed. If the seed knows more peers than the passive view holds, it names
    * those first that it has heard from last. They are kept in case the others turn out to be gone.
    */
-  onSeedContacts(now: number, contacts: readonly Contact[]): void {
+  onSeedContacts(now: number, contacts: readonly Contact[], roundTripMs: number): void {
+    this.#passAfterMs = Math.min(passAfterMaxMs, Math.max(passAfterMinMs, 2 * roundTripMs));
     this.#likelyAlive = [...this.#likelyAlive, ...contacts.slice(0, recentContactsMax)].slice(-likelyAliveMax);
     this.meet(now, contacts);
   }
@@ -204,7 +208,7 @@ export class NeighborSearch {
       }
       searches++;
       if (this.#isUrgent && handshakes.unansweredSearches().length > 0)
-        this.#passTimer.setBy(now + io.load.scale(passAfterMs));
+        this.#passTimer.setBy(now + io.load.scale(this.#passAfterMs));
     }
     if (searches > 0 || isPassing) return;
     this.#backOff(now);
@@ -231,7 +235,7 @@ export class NeighborSearch {
     const { handshakes, io } = this.#context;
     let hasPassed = false;
     for (const dial of handshakes.unansweredSearches()) {
-      const dueAt = io.load.deadline(dial.since, passAfterMs);
+      const dueAt = io.load.deadline(dial.since, this.#passAfterMs);
       if (dueAt > now) this.#passTimer.setBy(dueAt);
       else if (this.#passes.take(now, 1)) dial.isPassed = hasPassed = true;
     }

@@ -160,8 +160,8 @@ export class Overlay {
   }
 
   /** See {@link NeighborSearch.onSeedContacts}. */
-  onSeedContacts(now: number, contacts: readonly Contact[]): void {
-    this.#search.onSeedContacts(now, contacts);
+  onSeedContacts(now: number, contacts: readonly Contact[], roundTripMs: number): void {
+    this.#search.onSeedContacts(now, contacts, roundTripMs);
   }
 
   /** See {@link NeighborSearch.fallBackOn}. */

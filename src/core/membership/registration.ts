@@ -45,7 +45,7 @@ const leaseMaxMs = 3_600_000;
 /** Events of the registrations. */
 export type RegistrationEvent =
   /** A seed has registered this peer, or renewed its lease. It names other peers. */
-  | ({ readonly seed: Address } & Pick<Registered, "type" | "contacts" | "classic">)
+  | ({ readonly seed: Address; readonly roundTripMs: number } & Pick<Registered, "type" | "contacts" | "classic">)
   /**
    * A seed has not registered this peer, and is asked again after `retryInMs`. `failure` is the end of a sentence about
    * the seed: "does not answer".
@@ -79,6 +79,7 @@ interface SeedRequest extends Exchange {
   readonly seed: Seed;
   /** Whether the link only tells the seed that this peer leaves. */
   readonly isGoodbye: boolean;
+  readonly dialedAt: number;
 }
 
 /**
@@ -242,7 +243,7 @@ export class Registration extends PendingExchanges<SeedRequest, RegistrationEven
   }
 
   #dial(now: number, seed: Seed, isGoodbye: boolean): void {
-    this.begin(now, this.io.dial(seed.address), { seed, isGoodbye });
+    this.begin(now, this.io.dial(seed.address), { seed, isGoodbye, dialedAt: now });
   }
 
   #onHello(now: number, request: SeedRequest, hello: Hello): void {
@@ -273,7 +274,9 @@ export class Registration extends PendingExchanges<SeedRequest, RegistrationEven
     const { id } = this.self.contact;
     const contacts = message.contacts.filter((contact) => contact.id !== id && !isWildcard(contact.address));
     const classic = message.classic.filter((address) => !isWildcard(address));
-    this.io.emit(now, { type: "registered", seed: seed.address, contacts, classic });
+    // A registration takes three round trips: the dial, the hellos and the request.
+    const roundTripMs = Math.ceil((now - request.dialedAt) / 3);
+    this.io.emit(now, { type: "registered", seed: seed.address, contacts, classic, roundTripMs });
     const replaced = message.contacts.find((contact) => contact.id === id);
     if (replaced !== undefined) this.io.emit(now, { type: "own-id-seen", address: replaced.address });
     this.#askDue(now);

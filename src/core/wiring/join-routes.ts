@@ -38,7 +38,7 @@ export class JoinRoutes {
     joinStatus.onRegistered(contacts);
     suspicion.connectivity.onSeedAnswered(now);
     healthChecker.onSeedAnswered(now);
-    overlay.onSeedContacts(now, contacts);
+    overlay.onSeedContacts(now, contacts, event.roundTripMs);
     directory.onSeedContacts(now, contacts);
     // A slow seed may have been mistaken for a classic one before it answered.
     classic.becameNative(now, seed);

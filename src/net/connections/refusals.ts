@@ -87,9 +87,9 @@ export function causeOf({ why, nativeRefusal, refusal, error }: Refusal): string
 /** For a refused classic text, an addition to its description that names the right form. Otherwise empty. */
 export function expectationOf({ refusal, expects }: Refusal, role: "seed" | "peer"): string {
   if (refusal === undefined || expects === undefined) return "";
-  const limit =
-    refusal.reason === "too-long" && expects === "requests" ? `at most ${maxClassicMessageBytes} bytes of ` : "";
-  return `; expected ${limit}${expectedForm(refusal.preview, expects, role)}`;
+  if (refusal.reason === "too-long" && expects === "requests")
+    return `; expected at most ${maxClassicMessageBytes} bytes`;
+  return `; expected ${expectedForm(refusal.preview, expects, role)}`;
 }
 
 /** Number of refusals by reason. */

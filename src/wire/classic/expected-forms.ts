@@ -1,16 +1,16 @@
 /** Says which form a refused text should have had, for the person who wrote it. */
 import type { ClassicExpectation } from "../classic.js";
 
-const registration = "ip:port";
-const deathReport = "Dead Node:ip:port:timestamp:reporter-ip or Dead Node:ip:timestamp:reporter-ip";
-const gossip = "timestamp:ip:port:GOSSIPn or timestamp:ip:n";
+const deathReport = "Dead Node:ip:port:timestamp:ip";
+const gossip = "timestamp:ip:port:GOSSIPn";
 const connectRequest = "New Connect Request From:ip:port";
 const livenessRequest = "Liveness Request:timestamp:ip";
+const inSeconds = "(timestamp: seconds since 1970)";
 
 /** The forms that a seed accepts, and those that a peer accepts. */
 export const acceptedForms: Readonly<Record<"seed" | "peer", string>> = {
-  seed: `${registration}, ${deathReport}`,
-  peer: `${connectRequest}, ${livenessRequest}, ${gossip}`,
+  seed: `ip:port or ${deathReport}`,
+  peer: `${connectRequest}, ${livenessRequest} or ${gossip}`,
 };
 
 const answerForms: Record<Exclude<ClassicExpectation, "requests">, string> = {
@@ -22,16 +22,15 @@ const answerForms: Record<Exclude<ClassicExpectation, "requests">, string> = {
 
 /** How a text that was meant to have a form may begin, however it is misspelled. */
 const beginnings: readonly (readonly [beginning: RegExp, role: "seed" | "peer", form: string])[] = [
-  [/^dead/i, "seed", deathReport],
+  [/^dead/i, "seed", `${deathReport} or Dead Node:ip:timestamp:ip ${inSeconds}`],
   [/^(?:new|connect)/i, "peer", connectRequest],
-  [/^liveness/i, "peer", livenessRequest],
-  [/^\d{4}|gossip/i, "peer", gossip],
+  [/^liveness/i, "peer", `${livenessRequest} ${inSeconds}`],
+  [/^\d{4}|gossip/i, "peer", `${gossip} or timestamp:ip:n ${inSeconds}`],
 ];
 
 /** The form that a refused text resembles. If it resembles none, all forms that its receiver accepts. */
 export function expectedForm(text: string, expects: ClassicExpectation, role: "seed" | "peer"): string {
   if (expects !== "requests") return answerForms[expects];
   const form = beginnings.find(([beginning, receiver]) => receiver === role && beginning.test(text))?.[2];
-  const forms = form ?? acceptedForms[role];
-  return form?.includes("timestamp") ? `${forms}, with the timestamp in seconds since 1970` : forms;
+  return form ?? acceptedForms[role];
 }

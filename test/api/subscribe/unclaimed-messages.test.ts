@@ -116,11 +116,17 @@ test("readers that pass nothing on to the application leave a message waiting", 
   markAdminReader(receiver.subscribe());
   receiver.listen("a", () => {})();
   await send("a", "watched");
-  heard(receiver, "own", { echo: false });
-  await network.until(receiver.send(receiver.id, "own", "muted"));
   const texts = heard(receiver, "*");
   await network.advance(0);
-  expect(texts).toEqual(["early", "watched", "muted"]);
+  expect(texts).toEqual(["early", "watched"]);
+});
+
+test("a peer's own message is not reported if its listener has declined it with echo: false", async () => {
+  const { network, receiver, reports } = await pair();
+  const texts = heard(receiver, "own", { echo: false });
+  await network.until(receiver.send(receiver.id, "own", "muted"));
+  await network.advance(40_000);
+  expect([texts, reports]).toEqual([[], []]);
 });
 
 test("messages that nobody takes are reported after 30 seconds, unless they have expired by themselves", async () => {

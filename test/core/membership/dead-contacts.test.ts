@@ -59,7 +59,7 @@ test("the only successor of thirty lost peers knows that it is alone before its 
 });
 
 /** Starts a peer that joins through these addresses, and records when it dials. */
-function startWith(world: PeerWorld, address: Address, peers: readonly Address[]) {
+function startWith(world: PeerWorld, address: Address, peers: readonly Address[], seeds: readonly Address[] = []) {
   const dialedAt: number[] = [];
   const self = { contact: { id: randomId(world.random), address }, epoch: world.now, network: "test" };
   const { core, call } = world.launch<PeerCore, PeerEvent>(address, (effects, random) => {
@@ -76,7 +76,7 @@ function startWith(world: PeerWorld, address: Address, peers: readonly Address[]
     };
     return new PeerCore(self, peerConfig(), virtualClassicSide, random, own);
   });
-  call((one, now) => one.start(now, { seeds: [], peers }));
+  call((one, now) => one.start(now, { seeds, peers }));
   return { core, dialedAt };
 }
 
@@ -100,4 +100,15 @@ test("a peer that no contact ever answers returns to a few dials at a time", () 
   const { dialedAt } = startWith(world, world.newAddress(), silentAddresses(world, 60));
   world.run(600_000);
   expect(dialedAt.filter((at) => at > world.now - 100_000).length).toBeLessThan(200);
+});
+
+test("over slow links, a newcomer does not take its healthy dials for lost machines", () => {
+  const world = new PeerWorld(1, { seeds: 1, network: { latencyMs: [200, 200] } });
+  for (let i = 0; i < 8; i++) startWith(world, world.newAddress(), [], world.seedAddresses);
+  world.run(30_000);
+  const { dialedAt } = startWith(world, world.newAddress(), [], world.seedAddresses);
+  world.run(5_000);
+  const contactDials = dialedAt.slice(1);
+  // No dial can be answered within the round trip of 400 ms.
+  expect(contactDials.filter((at) => at < contactDials[0]! + 400)).toHaveLength(2);
 });
