@@ -183,6 +183,12 @@ export class ConnectionPool {
     return this.#usable(id) !== undefined;
   }
 
+  /** The peers with a usable pooled connection. Those that were heard last come first. */
+  pooledPeers(): PeerId[] {
+    const usable = [...this.#byPeer.keys()].flatMap((id) => this.#usable(id) ?? []);
+    return usable.sort((one, other) => other.heardAt - one.heardAt).map(({ hello }) => hello!.self.id);
+  }
+
   /** Whether anything has arrived from a peer since that time, on any pooled connection. */
   wasHeardSince(id: PeerId, since: number): boolean {
     return this.#byPeer.get(id)?.some(({ heardAt }) => heardAt >= since) ?? false;

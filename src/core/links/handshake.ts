@@ -13,7 +13,7 @@ const timeoutMs = 3_000;
 const slowSearchMs = 500;
 /** Limit for incoming links from non-neighbors, to bound the memory that they use. Further links are closed. */
 const acceptedMax = 128;
-/** Simultaneous outgoing handshakes. */
+/** Simultaneous outgoing handshakes. Rescue dials have their own limit. */
 const dialedMax = 16;
 
 /**
@@ -21,12 +21,13 @@ const dialedMax = 16;
  * - `search`: this peer lacks neighbors.
  * - `recall`: redialing a known address, whose peer may be on the other side of a partition.
  * - `call`: the other side must become a neighbor, even if neither side has a free neighbor slot.
+ * - `rescue`: the other side must become a neighbor if all present ones are still silent when it answers.
  * - `near`: the other side becomes a neighbor if both sides can replace a much more distant one.
  * - `shuffle`: two peers exchange contacts.
  * - `identify`: only the hello is wanted, to see whether another process has this peer's id.
  * - `accepted`: the other side has dialed, and will say what it wants.
  */
-export type Purpose = "search" | "recall" | "call" | "near" | "shuffle" | "identify" | "accepted";
+export type Purpose = "search" | "recall" | "call" | "rescue" | "near" | "shuffle" | "identify" | "accepted";
 
 /** A link that may become a neighbor's. */
 export interface Handshake extends Exchange {
@@ -74,6 +75,8 @@ export class Handshakes extends PendingExchanges<Handshake, never, HelloFailure>
   searches(id?: PeerId): Handshake[] {
     return this.all.filter(({ purpose, state, contact }) => {
       const isSearch = purpose !== "accepted" && purpose !== "shuffle" && purpose !== "identify" && state !== "parting";
+      // Most rescue dials lead nowhere, so they must not keep other dials from reaching the same peers.
+      if (purpose === "rescue" && state !== "asked") return false;
       return isSearch && (id === undefined || contact?.id === id);
     });
   }
@@ -102,7 +105,8 @@ export class Handshakes extends PendingExchanges<Handshake, never, HelloFailure>
   /** Starts an outgoing handshake. @returns false if too many are in progress, or a search exceeds its rate limit */
   dial(now: number, purpose: Purpose, to: Contact | Address): boolean {
     const dialed = this.all.filter(
-      (one) => one.purpose !== "accepted" && one.state !== "parting" && !this.#isPassed(one),
+      (one) =>
+        one.purpose !== "accepted" && one.purpose !== "rescue" && one.state !== "parting" && !this.#isPassed(one),
     );
     if (dialed.length >= dialedMax || (purpose === "search" && !this.#searches.take(now, 1))) return false;
     const [address, contact] = typeof to === "string" ? [to, undefined] : [to.address, to];

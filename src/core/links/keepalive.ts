@@ -204,6 +204,12 @@ export class Keepalive {
     return this.#all.get(neighbor)?.heardAt ?? longAgo;
   }
 
+  /** Whether a neighbor has missed a probe, and has sent nothing since. */
+  isSilent(neighbor: Neighbor): boolean {
+    const watched = this.#all.get(neighbor);
+    return watched !== undefined && watched.silences > 0 && watched.heardAt < watched.sentAt;
+  }
+
   /** Whether there are several neighbors and none of them answers. The fault is then most likely local. */
   get isIsolated(): boolean {
     const since = this.#io.timers.ranAt - this.#config.probeIntervalMs - this.#config.probeTimeoutMs / 2;

@@ -60,6 +60,10 @@ export interface OverlaySources extends ReconnectSources {
   isUndialable?(id: PeerId): boolean;
   /** Whether the member list has so many peers that dials to them are rate-limited. Default: false. */
   isLarge?(): boolean;
+  /** Whether a neighbor has missed a probe, and has sent nothing since. Default: false. */
+  isSilent?(neighbor: Neighbor): boolean;
+  /** The members with a usable connection, except observers. Those that were heard last come first. Default: none. */
+  connected?(): readonly Contact[];
   /** How many trees would need a repair without this neighbor. */
   usesOf(now: number, neighbor: Neighbor): number;
 }

@@ -23,6 +23,7 @@ import {
   type UnlinkReason,
 } from "./overlay-context.js";
 import { Reconnect } from "./reconnect.js";
+import { Rescue } from "./rescue.js";
 import { Shuffler } from "./shuffler.js";
 import { Views } from "./views.js";
 
@@ -42,6 +43,7 @@ const evictionsBurst = 3;
  * and {@link InboundDispatcher} handles their frames. This class admits and evicts neighbors:
  * - A peer without a free slot (a *full* peer) refuses a request, unless the requester has hardly any neighbors. In
  *   that case it evicts a neighbor, or refers the requester to other peers. So a new peer needs only one address.
+ * - A peer whose neighbors are all silent takes one that answers, which {@link Rescue} finds.
  * - A full peer replaces a neighbor by a much nearer one, but keeps the farthest. X-BOT (Leitão, Marques, Pereira,
  *   Rodrigues, SRDS 2009) does the same with more messages.
  *
@@ -61,6 +63,7 @@ export class Overlay {
   readonly #discovered: DiscoveredAddresses;
   readonly #shuffler: Shuffler;
   readonly #search: NeighborSearch;
+  readonly #rescue: Rescue;
   readonly #inbound: InboundDispatcher;
   readonly #evictions = new TokenBucket(evictionsPerSecond, evictionsBurst);
   /** The last neighbor, if it has evicted this peer and so left it alone. Cleared when a new neighbor is found. */
@@ -94,6 +97,7 @@ export class Overlay {
       isRunning: () => this.#isRunning,
       onExhausted: (now) => this.checkAlone(now),
     });
+    this.#rescue = new Rescue(this.#context);
     this.#inbound = new InboundDispatcher(self, this.#context, this.#search, this.#shuffler, {
       onCandidate: (now, handshake, contact) => this.#request(now, handshake, contact),
       onRequest: (now, handshake, priority) => this.#onRequest(now, handshake, priority),
@@ -215,6 +219,11 @@ export class Overlay {
     if (this.#isRunning) dialUnlessLinked(now, this.#context, "call", { id, address });
   }
 
+  /** A neighbor has missed a probe or is gone, so none that answers may be left. */
+  checkNeighbors(now: number): void {
+    if (this.#isRunning) this.#rescue.dialIfNeeded(now);
+  }
+
   /** Links to a peer that has just answered again. An earlier dial to it would wait seconds for TCP's next attempt. */
   onPathRestored(now: number, contact: Contact): void {
     for (const dial of this.#handshakes.searches(contact.id))
@@ -326,10 +335,11 @@ export class Overlay {
   #request(now: number, handshake: Handshake, contact: Contact): void {
     const { purpose } = handshake;
     // `onAnswered` checks whether the peer was unknown, so it must run before `remember`.
-    const isUrgent = purpose === "call" || (purpose === "recall" && this.#reconnect.onAnswered(handshake));
+    const isHealing = purpose === "recall" && this.#reconnect.onAnswered(handshake);
+    const isUrgent = isHealing || purpose === "call" || (purpose === "rescue" && this.#rescue.wantsNeighbor);
     this.#views.remember(contact);
     const isAsked = this.#handshakes.searches(contact.id).some(({ state }) => state === "asked");
-    const isWanted = !this.#views.isFull || isUrgent || purpose === "near";
+    const isWanted = isUrgent || purpose === "near" || (!this.#views.isFull && purpose !== "rescue");
     if (!isWanted || isAsked || this.#views.neighbor(contact.id) !== undefined) {
       this.#handshakes.close(handshake);
       this.#views.markTried(contact.id);
@@ -415,9 +425,16 @@ export class Overlay {
     this.#search.onNeighborUp(now);
   }
 
-  /** Drops a neighbor if necessary: one much farther away than the new one, or one that the fewest trees use. */
+  /** Drops a neighbor if necessary: a silent one, one much farther than the new one, or one that the fewest trees use. */
   #makeRoom(now: number, newcomer: Handshake): void {
     if (!this.#views.isFull) return;
+    const silent = this.neighbors.find((neighbor) => this.#sources.isSilent?.(neighbor));
+    if (silent !== undefined) {
+      // The neighbor may be dead or beyond a partition, so it counts as lost. If it is only slow, it gets the goodbye.
+      this.#dismiss(now, silent, "silent", "lost");
+      this.#reconnect.onNeighborLost(now, silent);
+      return;
+    }
     const expendable = this.#views.expendable(ipOf(newcomer));
     const candidates = sample(this.#io.random, expendable, expendable.length);
     const uses = candidates.map((candidate) => this.#sources.usesOf(now, candidate));
@@ -443,10 +460,10 @@ export class Overlay {
   /**
    * Says goodbye and closes the link. Without a goodbye the other side would consider the link broken, and dial again.
    */
-  #dismiss(now: number, neighbor: Neighbor, reason: UnlinkReason): void {
+  #dismiss(now: number, neighbor: Neighbor, reason: UnlinkReason, how: Loss = "parted"): void {
     this.#io.send(neighbor.link, disconnect);
     this.#io.close(neighbor.link);
-    this.#removeNeighbor(now, neighbor, "parted", reason);
+    this.#removeNeighbor(now, neighbor, how, reason);
   }
 
   #removeNeighbor(now: number, neighbor: Neighbor, how: Loss, reason: UnlinkReason = "gone"): void {
@@ -469,6 +486,8 @@ export class Overlay {
   #onHandshakeFailed(now: number, handshake: Handshake, reason: DownReason | HelloFailure): void {
     const { purpose, contact, state, address } = handshake;
     if (state === "parting" || purpose === "accepted" || purpose === "identify") return;
+    // The fault is probably local, so the failure says nothing about the contact.
+    if (purpose === "rescue") return;
     if (reason === "mismatched" || reason === "self" || reason === "seed") {
       this.#reconnect.forget({ address });
       this.#views.forgetAddress(address);

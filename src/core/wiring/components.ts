@@ -293,6 +293,8 @@ export class Components {
         isWaitingForSeeds: () => !this.registration.isSettled,
         listsOthers,
         isDirectoryKnown,
+        isSilent: (neighbor) => keepalive.isSilent(neighbor),
+        connected: () => this.#connected(),
         usesOf: (now, neighbor) => this.plumtree.trees.usesOf(now, neighbor),
         known: () => this.#known(),
         isUndialable: (id) => isUndialable(members.get(id)),
@@ -321,6 +323,13 @@ export class Components {
     const { table } = this.directory;
     for (const record of table.records()) if (table.isPresent(record.id)) yield record;
     if (!this.hasFullDirectory) yield* this.overlay.passive;
+  }
+
+  /** See `OverlaySources.connected`. */
+  #connected(): Contact[] {
+    const { table } = this.directory;
+    const records = this.links.pooledPeers().flatMap((id) => (table.isPresent(id) ? table.get(id)! : []));
+    return records.filter((record) => !isObserver(record)).map(({ id, address }) => ({ id, address }));
   }
 
   /** Whether the member list holds all peers, and not only the neighbors. */

@@ -27,10 +27,11 @@ export class FailureRoutes {
   }
 
   onProbeMissed(now: number, event: EventOf<"probe-missed">): void {
-    const { flapDamping, keepalive, suspicion, healthChecker } = this.#components;
+    const { flapDamping, keepalive, suspicion, healthChecker, overlay } = this.#components;
     flapDamping.onProbeMissed(now, event.neighbor);
     if (keepalive.mayBeIsolated) suspicion.scheduleSeedProbe(now);
     healthChecker.check(now, event.neighbor.contact.id);
+    overlay.checkNeighbors(now);
   }
 
   onAccused(now: number, event: EventOf<"accused">): void {

@@ -78,7 +78,7 @@ export class NeighborRoutes {
   onDown(now: number, { neighbor, how, reason }: EventOf<"neighbor-down">): void {
     const { neighbors, keepalive, directoryBootstrap, plumtree, fanout, repairSender, watermarks } = this.#components;
     const { antiEntropy, catchUp, topics, maps, effects, publisher, directory } = this.#components;
-    const { suspicion, healthChecker, registration } = this.#components;
+    const { suspicion, healthChecker, registration, overlay } = this.#components;
     neighbors.splice(neighbors.indexOf(neighbor), 1);
     const lastState = keepalive.stateOf(neighbor);
     const isSilent = reason === "silent" || keepalive.hasLostTouch(now, neighbor);
@@ -102,6 +102,7 @@ export class NeighborRoutes {
     else if (how !== "parted") healthChecker.check(now, neighbor.contact.id, wasActive);
     if (how !== "parted" && keepalive.mayBeIsolated) suspicion.scheduleSeedProbe(now);
     if (neighbors.length === 0) registration.onLastNeighborLost(now);
+    overlay.checkNeighbors(now);
     this.#nat.connectToRelayIfAlone(now);
     if (record?.epoch === neighbor.epoch) this.checkLastMember(now);
   }
