@@ -98,7 +98,8 @@ function registrationEvent(event: SeedEvent, seed: PeerRef): StreamEvent | undef
     case "kept":
       return { ...about(event.peer), change: "kept", reason: null };
     case "credentials":
-      return { type: "notice", at: now(), observer: seed, code: "credentials", text: event.message };
+    case "duplicate-address":
+      return { type: "notice", at: now(), observer: seed, code: event.type, text: event.message };
     default:
       return undefined;
   }

@@ -47,6 +47,7 @@ export function seedLines(event: SeedEvent): string[] {
     case "mismatched":
     case "refused":
     case "credentials":
+    case "duplicate-address":
       return [];
   }
 }
@@ -119,6 +120,7 @@ export function seedWarnings(event: SeedEvent): string[] {
     return [`turned away ${event.remote}: it belongs to the network "${theirs}", and this seed to "${ours}"`];
   }
   if (event.type === "credentials") return [event.message];
+  if (event.type === "duplicate-address") return [printable(event.message)];
   if (event.type === "kept" && event.reportedAs !== undefined) {
     return [`${event.peer} answers here, but another machine gets no answer at ${event.reportedAs}: ${reachAdvice}`];
   }

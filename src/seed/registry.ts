@@ -80,6 +80,11 @@ export class Registry {
     return this.#all.has(address) && this.#all.get(address)?.id === undefined;
   }
 
+  /** The native peer at this address, if there is one. */
+  idAt(address: Address): PeerId | undefined {
+    return this.#all.get(address)?.id;
+  }
+
   /** Whether this peer is registered, by its id or at this address. If so, registering again needs no capacity. */
   knows({ id, address }: Contact): boolean {
     return this.#byId.has(id) || this.#all.has(address);

@@ -21,6 +21,7 @@ import type { CredentialsEvent } from "../core/peer-events.js";
 import type { Random } from "../core/random.js";
 import { type Outcome, type RegisteredView, Registry } from "./registry.js";
 import { type RemovalEvent, Removals, type Reporter } from "./removals.js";
+import { type SharedAddressEvent, SharedAddresses } from "./shared-addresses.js";
 
 export type { Evidence } from "./checks.js";
 export type { RegisteredView } from "./registry.js";
@@ -64,6 +65,8 @@ const classicMax = 32;
  * already knows others. A peer that renews early or has restarted needs contacts, and gets the full number.
  */
 const renewalMax = 8;
+/** A reply names at most this many other peers at the asker's own address, to leave room for contacts. */
+const rivalsMax = 4;
 
 /** Events of a seed. */
 export type SeedEvent =
@@ -76,6 +79,7 @@ export type SeedEvent =
   /** A native peer has left, and is no longer registered. */
   | { readonly type: "unregistered"; readonly peer: Address }
   | RemovalEvent
+  | SharedAddressEvent
   /** A peer of another network has connected, and was sent this network's name. */
   | { readonly type: "mismatched"; readonly remote: Address; readonly ours: string; readonly theirs: string }
   | CredentialsEvent
@@ -111,6 +115,7 @@ export class SeedCore implements Core<Message | ClassicMessage> {
   readonly #effects: Effects<Message | ClassicMessage, SeedEvent>;
   readonly #registry: Registry;
   readonly #removals: Removals;
+  readonly #sharedAddresses: SharedAddresses;
   readonly #questions = new PageBudget();
   /** The connected peers in order of arrival, which is also the order of their deadlines. */
   readonly #visitors = new Map<LinkId, Visitor>();
@@ -136,6 +141,7 @@ export class SeedCore implements Core<Message | ClassicMessage> {
     this.#random = random;
     this.#effects = effects;
     this.#registry = new Registry(config.leaseMs);
+    this.#sharedAddresses = new SharedAddresses(config.leaseMs, (event) => effects.notify(event));
     const ownIp = splitAddress(self.contact.address).ip;
     this.#removals = new Removals(this.#registry, ownIp, config, effects, canTest);
   }
@@ -245,6 +251,7 @@ export class SeedCore implements Core<Message | ClassicMessage> {
       return;
     }
     const most = this.#registry.isRenewalDue(now, peer.id, epoch) ? renewalMax : contactsMax;
+    const holder = this.#registry.idAt(peer.address);
     const outcome = this.#registry.registerNative(now, peer, epoch, visitor.isDialable);
     if (outcome.type === "stale") {
       lruSet(this.#displaced, peer.id, peer.address, displacedMax);
@@ -258,8 +265,12 @@ export class SeedCore implements Core<Message | ClassicMessage> {
     const address = outcome.type === "moved" ? outcome.from : this.#displaced.get(peer.id);
     this.#displaced.delete(peer.id);
     const replaced = address === undefined ? [] : [{ id: peer.id, address }];
-    const others = this.#registry.sampleNatives(peer.id, most - replaced.length, this.#random, isDoubted);
-    const contacts = [...this.#registry.withRecentFirst(others, peer.id, isDoubted), ...replaced];
+    // Include other live peers at this address too, so that the peer can warn. Older releases only dial themselves.
+    if (holder !== undefined && holder !== peer.id) this.#sharedAddresses.onReplaced(peer.address);
+    const rivals = this.#sharedAddresses.onRegistered(now, peer, epoch, visitor.isDialable ?? true);
+    const conflicts = [...replaced, ...rivals.slice(0, rivalsMax).map((id) => ({ id, address: peer.address }))];
+    const others = this.#registry.sampleNatives(peer.id, most - conflicts.length, this.#random, isDoubted);
+    const contacts = [...this.#registry.withRecentFirst(others, peer.id, isDoubted), ...conflicts];
     const sample = this.#registry.sampleClassics(Math.min(most, classicMax), this.#random);
     const { outerIp } = visitor;
     const classic = outerIp === undefined ? sample : sample.map((other) => fromOutside(other, outerIp));

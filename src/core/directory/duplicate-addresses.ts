@@ -7,6 +7,7 @@
  * because the last record of a dead process may arrive late, as after a partition.
  */
 
+import { lruSet } from "../collections/lru.js";
 import type { Address } from "../model/address.js";
 import type { PeerId } from "../model/identity.js";
 import { smallNetworkMax } from "../model/members.js";
@@ -57,6 +58,7 @@ const deadKeptMs = 60_000;
 /** The shortest time between two reports about one address, because a whole fleet may join with it. */
 const reportGapMs = 60_000;
 const namedMax = 5;
+const strangersMax = 256;
 
 /**
  * Watches the addresses that several members advertise. It has no timer of its own.
@@ -68,6 +70,9 @@ export class DuplicateAddresses {
   readonly #sources: DuplicateAddressSources;
   readonly #report: (event: PeerEventOf<"duplicate-address">) => void;
   readonly #contests = new Map<Address, Contest>();
+  /** The reported peers that only a seed knows of. */
+  readonly #strangers = new Map<PeerId, true>();
+  #strangersReportedAt = longAgo;
   #inspectedAt = longAgo;
   #renewedAt = longAgo;
 
@@ -101,6 +106,17 @@ export class DuplicateAddresses {
     addSign(now, claim);
     // A member that keeps refuting accusations may be alive only for a moment, so don't wait for the next inspection.
     this.#inspectContest(now, address, this.#contests.get(address)!);
+  }
+
+  /** A seed has seen these live peers at this peer's address. Members among them are left to their signs of life. */
+  onSeedReport(now: number, address: Address, rivals: readonly PeerId[]): void {
+    const strangers = rivals.filter((id) => this.#sources.members.get(id) === undefined);
+    if (now - this.#strangersReportedAt < reportGapMs || strangers.every((id) => this.#strangers.has(id))) return;
+    this.#strangersReportedAt = now;
+    for (const id of strangers) lruSet(this.#strangers, id, true, strangersMax);
+    const ids = [this.#ownId, ...strangers].sort();
+    const message = describeDuplicates(address, ids, "they can't find each other", this.#ownId);
+    this.#report({ type: "duplicate-address", address, ids, message });
   }
 
   /** Collects signs of life, and reports the members that have shown enough. Call it whenever the peer wakes. */
@@ -160,18 +176,24 @@ export class DuplicateAddresses {
     contest.reportedAt = now;
     for (const [, claim] of proven) claim.isReported = true;
     const ids = proven.map(([{ id }]) => id).sort();
-    this.#report({ type: "duplicate-address", address, ids, message: this.#describe(address, ids) });
-  }
-
-  #describe(address: Address, ids: readonly PeerId[]): string {
-    const names = ids.slice(0, namedMax).map((id) => (id === this.#ownId ? `${id} (this peer)` : id));
-    const last = ids.length > namedMax ? `${ids.length - namedMax} more` : names.pop();
-    return (
-      `the live peers ${names.join(", ")} and ${last} advertise the same address ${address}, so dials reach the ` +
-      "wrong one, and they may be suspected. Give each its own address with advertise or HEARSAY_ADVERTISE: in a " +
-      "container, the host's IP and the published port"
+    const message = describeDuplicates(
+      address,
+      ids,
+      "dials reach the wrong one, and they may be suspected",
+      this.#ownId,
     );
+    this.#report({ type: "duplicate-address", address, ids, message });
   }
+}
+
+/** The warning about peers with one address. `effect` says what follows from that. */
+export function describeDuplicates(address: Address, ids: readonly PeerId[], effect: string, ownId?: PeerId): string {
+  const names = ids.slice(0, namedMax).map((id) => (id === ownId ? `${id} (this peer)` : id));
+  const last = ids.length > namedMax ? `${ids.length - namedMax} more` : names.pop();
+  return (
+    `the live peers ${names.join(", ")} and ${last} advertise the same address ${address}, so ${effect}. ` +
+    "Give each its own address with advertise or HEARSAY_ADVERTISE: in a container, the host's IP and the published port"
+  );
 }
 
 function signDueAt({ signs, since }: Claim): number {

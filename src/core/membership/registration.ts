@@ -12,7 +12,7 @@ import type { DownReason, LinkId } from "../effects.js";
 import type { HelloSelf } from "../links/hello.js";
 import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
 import { type Address, isWildcard } from "../model/address.js";
-import type { Contact } from "../model/identity.js";
+import type { Contact, PeerId } from "../model/identity.js";
 import { type Hello, type Message, type Registered, seedCapability } from "../model/message.js";
 import { jittered, sample } from "../random.js";
 import { backoffMs } from "../timing/backoff.js";
@@ -55,6 +55,8 @@ export type RegistrationEvent =
   | { readonly type: "mismatched"; readonly address: Address; readonly theirs: string }
   /** Another process has used this peer's id at that address. It may be this peer before a restart. */
   | { readonly type: "own-id-seen"; readonly address: Address }
+  /** The seed has seen these other live peers register this peer's address. */
+  | { readonly type: "own-address-seen"; readonly address: Address; readonly ids: readonly PeerId[] }
   /** The seed speaks only the classic dialect. */
   | { readonly type: "classic-seed"; readonly seed: Address }
   /** A peer answers at a seed's address. `seed-failed` follows. */
@@ -79,6 +81,8 @@ interface SeedRequest extends Exchange {
   readonly seed: Seed;
   /** Whether the link only tells the seed that this peer leaves. */
   readonly isGoodbye: boolean;
+  /** This peer's address when the request began. It may change before the reply. */
+  readonly ownAddress: Address;
 }
 
 /**
@@ -242,7 +246,7 @@ export class Registration extends PendingExchanges<SeedRequest, RegistrationEven
   }
 
   #dial(now: number, seed: Seed, isGoodbye: boolean): void {
-    this.begin(now, this.io.dial(seed.address), { seed, isGoodbye });
+    this.begin(now, this.io.dial(seed.address), { seed, isGoodbye, ownAddress: this.self.contact.address });
   }
 
   #onHello(now: number, request: SeedRequest, hello: Hello): void {
@@ -270,12 +274,17 @@ export class Registration extends PendingExchanges<SeedRequest, RegistrationEven
     seed.leaseEndsAt = now + leaseMs;
     // A seed that was only asked for contacts is not asked again: a majority is enough.
     if (seed.isChosen) seed.askAt = now + this.#renewalPause(leaseMs);
-    const { id } = this.self.contact;
-    const contacts = message.contacts.filter((contact) => contact.id !== id && !isWildcard(contact.address));
+    const { id, address } = this.self.contact;
+    const others = message.contacts.filter((contact) => contact.id !== id && !isWildcard(contact.address));
+    // A seed keeps one id per address, so it lists another peer at the registered address only to report it.
+    const isRival = (contact: Contact) => contact.address === address && address === request.ownAddress;
+    const contacts = others.filter((contact) => !isRival(contact));
     const classic = message.classic.filter((address) => !isWildcard(address));
     this.io.emit(now, { type: "registered", seed: seed.address, contacts, classic });
     const replaced = message.contacts.find((contact) => contact.id === id);
     if (replaced !== undefined) this.io.emit(now, { type: "own-id-seen", address: replaced.address });
+    const ids = others.filter(isRival).map((contact) => contact.id);
+    if (ids.length > 0) this.io.emit(now, { type: "own-address-seen", address, ids });
     this.#askDue(now);
   }
 

@@ -190,6 +190,9 @@ export class EventRouter {
       case "own-id-seen":
         components.overlay.identify(now, event.address);
         break;
+      case "own-address-seen":
+        components.duplicateAddresses.onSeedReport(now, event.address, event.ids);
+        break;
       case "duplicate-identity":
         components.effects.notify(event);
         break;

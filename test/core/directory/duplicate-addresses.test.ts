@@ -3,6 +3,8 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { peerConfig } from "../../../src/core/config.js";
 import { DuplicateAddresses } from "../../../src/core/directory/duplicate-addresses.js";
 import { type Address, joinAddress } from "../../../src/core/model/address.js";
+import { seedWarnings } from "../../../src/observe/log-lines.js";
+import { SeedCore, seedDefaults } from "../../../src/seed/seed-core.js";
 import { virtualClassicSide } from "../../../src/sim/classic-side.js";
 import { VirtualPeer } from "../../../src/sim/virtual-peer.js";
 import { ApiWorld } from "../../support/api/api-world.js";
@@ -14,20 +16,34 @@ const container = joinAddress("172.17.0.2", 7946)!;
 
 class Scene extends ApiWorld {
   readonly reports = [];
+  readonly seedWarnings = [];
+  readonly #seeds = [];
 
   constructor() {
     super({ isSigning: false, bandwidth: "unlimited" });
   }
 
-  /** Starts a process with a new id on the machine with this number. It joins through machine 1. */
-  enter(number: number, address: Address = addressOf(number), tags = {}): VirtualPeer {
-    const contact = { id: idOf(this.members.length + 1), address };
+  /** Starts a seed, which is then the only address that new peers know. */
+  withSeed(): this {
+    const self = { contact: { id: idOf(99), address: addressOf(99) }, epoch: 1, network: "test" };
+    this.network.start(
+      addressOf(99),
+      (effects, random) => new SeedCore(self, seedDefaults, random, effects),
+      (event) => void this.seedWarnings.push(...seedWarnings(event)),
+    );
+    this.#seeds.push(addressOf(99));
+    return this;
+  }
+
+  /** Starts a process on the machine with this number, by default with a new id. It joins through machine 1. */
+  enter(number: number, address: Address = addressOf(number), tags = {}, id = idOf(this.members.length + 1)) {
+    const contact = { id, address };
     const member = new VirtualPeer(this.network, {
       self: { contact, epoch: this.network.now, network: "test", testsAddress: true, tags },
       machine: addressOf(number),
       config: peerConfig(),
       makeClassic: virtualClassicSide,
-      beginning: { seeds: [], peers: number === 1 ? [] : [addressOf(1)] },
+      beginning: { seeds: this.#seeds, peers: number === 1 || this.#seeds.length > 0 ? [] : [addressOf(1)] },
       onActivity: () => {},
       settle: async () => 0,
     });
@@ -109,6 +125,61 @@ test("peers behind different NATs are not reported, even if one stalls before it
   await scene.run(60_000);
   expect(peer.peers({ where: { status: "alive" } }).filter(({ address }) => address === container)).toHaveLength(2);
   expect(scene.reports).toEqual([]);
+});
+
+test("containers that know only a seed never meet, but the seed and each of them name both, once", async () => {
+  const scene = new Scene().withSeed();
+  const ids = [scene.enter(1, container).peer.id];
+  await scene.run(60_000);
+  ids.push(scene.enter(2, container).peer.id);
+  await scene.run(60_000);
+  const text = `the live peers ${ids[0]} and ${ids[1]} advertise the same address 172.17.0.2:7946`;
+  expect(scene.seedWarnings).toEqual([expect.stringContaining(text)]);
+  expect(scene.reports.map((one) => [one.by, one.address, one.ids]).sort()).toEqual(
+    ids.map((by) => [by, container, ids]),
+  );
+  await scene.run(200_000);
+  expect([scene.seedWarnings.length, scene.reports.length]).toEqual([1, 2]);
+});
+
+test.each([
+  ["new ids", undefined],
+  ["two stored ids in turn", [idOf(50), idOf(51)]],
+])("a seed does not report restarts at one address with %s", async (_name, ids) => {
+  const scene = new Scene().withSeed();
+  for (const [round, upMs] of [15_000, 200, 200, 12_000, 12_000, 3_000, 12_000, 40_000, 12_000].entries()) {
+    const member = scene.enter(1, addressOf(1), {}, ids?.[round % 2]);
+    await scene.run(upMs);
+    member.crash();
+  }
+  expect([...scene.seedWarnings, ...scene.reports]).toEqual([]);
+});
+
+test("a seed does not report a paused process whose address another one has used meanwhile", async () => {
+  const scene = new Scene().withSeed();
+  const first = scene.enter(1, container);
+  await scene.run(1_000);
+  first.crash();
+  const { process } = scene.enter(2, container);
+  await scene.run(1_000);
+  process.freeze();
+  const other = scene.enter(3, container);
+  await scene.run(20_000);
+  other.crash();
+  process.thaw();
+  await scene.run(60_000);
+  expect([...scene.seedWarnings, ...scene.reports]).toEqual([]);
+});
+
+test("a seed does not report peers behind different NATs", async () => {
+  const scene = new Scene().withSeed();
+  scene.enter(1);
+  for (const number of [2, 3]) {
+    scene.network.setUndialable(addressOf(number), "drop");
+    scene.enter(number, container);
+  }
+  await scene.run(120_000);
+  expect([...scene.seedWarnings, ...scene.reports]).toEqual([]);
 });
 
 test("a dead process that stays listed is not reported, even if its last records arrive late", () => {
