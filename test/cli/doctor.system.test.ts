@@ -226,7 +226,7 @@ test("doctor reports a service that is alone, a taken port, and an address that 
 });
 
 test.each([
-  ["1.99.0", "problem"],
+  ["3.0.0", "problem"],
   ["0.9.0", "warning"],
   ["0.4.0", "warning"],
 ])("doctor compares a peer's clock with its own, and reports version %s as a %s", async (version, level) => {
