@@ -119,7 +119,7 @@ export class VirtualCluster implements Cluster {
       number,
       slot,
       clockAheadMs,
-      machine: address,
+      ...(advertised !== address && { machine: address }),
       startApp: (peer, own) => this.#startApp(peer, own, plan.slots[slot]!),
       self: {
         contact,
