@@ -14,20 +14,27 @@ function bug(
   incident: Plan["incident"],
   violates: Guarantee,
   foundBy: number,
-  [file, from, to]: readonly [string, string, string],
+  ...changes: (readonly [file: string, from: string, to: string])[]
 ): IncidentBug {
-  const edits = [{ file: `src/core/${file}.ts`, from, to }];
+  const edits = changes.map(([file, from, to]) => ({ file: `src/core/${file}.ts`, from, to }));
   return { violates, foundBy, needs: (plan) => plan.incident === incident, edits };
 }
 
 /** The bugs, by their names for `--plant`. */
 export const incidentBugs: Readonly<Record<string, IncidentBug>> = {
-  // One unreachable peer moves all messages to a tree, which may not reach the connected peers.
-  "tree-for-all": bug("split", "progress", 100_146, [
-    "fanout/route-selector",
-    "const receivers = all.filter(isDirect);",
-    "const receivers = this.needsTree ? [] : all.filter(isDirect);",
-  ]),
+  // One unreachable peer moves all messages to a tree, which may not reach the connected peers. Taking a new neighbor
+  // would repair that tree in time, so that is turned off too.
+  "tree-for-all": bug(
+    "split",
+    "progress",
+    100_146,
+    [
+      "fanout/route-selector",
+      "const receivers = all.filter(isDirect);",
+      "const receivers = this.needsTree ? [] : all.filter(isDirect);",
+    ],
+    ["membership/rescue", "return views.neighbors.length > 0 &&", "return false &&"],
+  ),
   // An accusation that was made without a neighbor never spreads.
   "unheard-accusations": bug("blackout", "failures are noticed", 100_021, [
     "failure/suspicion",
