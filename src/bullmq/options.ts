@@ -8,6 +8,11 @@ export interface BackendOptions extends Pick<QueueOptions, "copies" | "maxJobs" 
    * if it or its peer has a `dataDir`.
    */
   readonly store?: boolean | undefined;
-  /** A directory for one file per queue, which no other process uses. Default: the peer's `dataDir`, or memory only. */
+  /**
+   * A plain folder with one file per queue, which no other process uses.
+   *
+   * @deprecated Pass `dataDir` to `createPeer`, or set `HEARSAY_DATA_DIR`. The queues of a data directory survive more
+   * failures, and the same folder keeps its jobs.
+   */
   readonly dataDir?: string | undefined;
 }

@@ -143,10 +143,13 @@ function jobsCommand(name: "retry" | "remove", summary: string): Command {
 
 function replicaCommand(): Command {
   const dataDirText =
-    "directory for this replica's files, created if needed (default: the data directory in HEARSAY_DATA_DIR, or else memory only)";
+    "deprecated: a plain folder, whose queues survive less than those of a data directory; set HEARSAY_DATA_DIR instead";
   return contactOptions(new Command("replica"), dataDirText)
     .summary("run a dedicated replica, which stores jobs and runs none")
-    .description("Stores the jobs of these queues until you stop it. On SIGTERM or Ctrl-C, it hands them over first.")
+    .description(
+      "Stores the jobs of these queues in the data directory HEARSAY_DATA_DIR, or else in memory, until you stop it. " +
+        "On SIGTERM or Ctrl-C, it hands them over first.",
+    )
     .argument("<queues...>", "names of the queues")
     .addOption(portOption())
     .addOption(serviceOption())
