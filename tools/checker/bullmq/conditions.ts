@@ -1,4 +1,7 @@
-/** When the guarantees of this workload apply. */
+/**
+ * When the guarantees of this workload apply. A run in which both sides of an outage may continue is checked only for
+ * lost jobs, stopped schedulers, errors and the end of its work.
+ */
 import { hadOutage, listedSince } from "../common/checks/conditions.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
 import { replicasOf } from "../queues/conditions.js";

@@ -1,4 +1,19 @@
-/** The times in which a guarantee does not apply. Each begins with a fault, or with an act of the operator. */
+/**
+ * The times in which a guarantee does not apply. Each begins with a fault, or with an act of the operator, at a call of
+ * `Deployment.excuse`. These are the only excuses from the sequential model:
+ *
+ * - A recovery excuses the order of calls, and the loss of the jobs that were added during that operation. After
+ *   `comeback`, those are only the jobs since the last returning voter began to stop. After `refound`, they don't
+ *   include the jobs that the new machines have accepted.
+ * - The order is excused if voters return after a recovery. So it is if a fault strikes while fewer than three machines
+ *   grow to three or more, before three of them have the list with the third voter on disk.
+ * - The order is excused if two new machines can found the queue again, because they are cut off before they know its
+ *   leader, or start while no other runs.
+ * - Reads are excused while one of only two voters is missing under a list that is not binding, and while the first
+ *   machines of release 0.7 are starting.
+ *
+ * A binding list of one or two voters excuses nothing, until a rollback makes it open.
+ */
 import type { Period } from "../queues/model/periods.js";
 
 /** What is excused. */

@@ -38,6 +38,7 @@ export function* globalConcurrency(history: History): Iterable<Violation> {
 /**
  * No window of the rate limit has too many starts. The history does not show where windows begin, because a start that
  * reaches no handler may open one. So this checks that each series of starts spans as many whole windows as it needs.
+ * Each side of a partition has its own limit, so starts during an outage are not checked.
  */
 export function* rateLimitHolds(history: History): Iterable<Violation> {
   const limit = history.plan.features?.settings.rateLimit;

@@ -1,4 +1,8 @@
-/** Which paths an outage affects. It excuses only those, and a declared pause excuses none. */
+/**
+ * Which paths an outage affects, including those that its process may relay. It excuses errors, delays, gaps and false
+ * deaths only on those paths, and until the end of its recovery. A bandwidth limit never excuses a false death. A freeze
+ * within `maxPauseMs` is no outage: it explains only a delay of its own length.
+ */
 import type { History, LineOf, ProcessRecord } from "../history.js";
 import type { Outage, Plan } from "../plan.js";
 import { areAtLeast, detectionMs, gossipMs, hadEnding, hadOutage } from "./conditions.js";

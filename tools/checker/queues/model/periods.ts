@@ -1,4 +1,9 @@
-/** The periods in which a queue must behave like a single server. They follow from the faults alone. */
+/**
+ * The periods in which a queue must behave like a single server. They follow from the faults alone.
+ *
+ * The queue does not promise that if a replica loses its data during another fault, during faults among more than
+ * 2 × `copies` − 1 replicas, or beside release 0.6. Reads are also left out while a replica may answer alone.
+ */
 import { areAtLeast, detectionMs, endedAbruptly } from "../../common/checks/conditions.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../../common/history.js";
 import { isKind } from "../../common/plan.js";
