@@ -2,6 +2,8 @@
  * Which tests run when, and how. A file's suffix is its kind, and the scripts in package.json choose by `--mode`:
  *
  * - `.test.ts`, mode `quick`: virtual time, and quick tests on loopback. This is `npm test`.
+ * - `.long.test.ts`, mode `long`: the same, in files that take more than a second or so. The mode includes the quick
+ *   tests, because one run of both loads and compiles the library only once in each worker.
  * - `.sim.test.ts`, mode `sim`: saved regressions, large simulations and short fixed ranges of random seeds.
  * - `.system.test.ts`, mode `system`: processes, browsers, upgrades and manifests.
  *
@@ -18,21 +20,23 @@ const all = readdirSync("test", { recursive: true, encoding: "utf8" })
   .filter((name) => name.endsWith(".test.ts"))
   .map((name) => `test/${name.replaceAll("\\", "/")}`);
 
-const kindOf = (path: string): string => /\.(sim|system)\.test\.ts$/.exec(path)?.[1] ?? "quick";
+const kindOf = (path: string): string => /\.(long|sim|system)\.test\.ts$/.exec(path)?.[1] ?? "quick";
 const ofKind = (kind: string): string[] =>
   all.filter((path) => kindOf(path) === kind && !path.startsWith("test/search/"));
 const filesByMode: Record<string, string[]> = {
   quick: ofKind("quick"),
+  long: [...ofKind("quick"), ...ofKind("long")],
   sim: ofKind("sim"),
   system: ofKind("system"),
   search: all,
 };
 
 /**
- * How many files run at once, chosen for two cores. Simulations only compute. Quick tests often wait for sockets. System
- * tests wait too, but each starts several processes, whose peers declare each other dead if they get too little CPU.
+ * How many files run at once, chosen for two cores. Simulations only compute. Long tests often wait for sockets. Quick
+ * tests wait less, and every further worker would compile the same code again. System tests wait too, but each starts
+ * several processes, whose peers declare each other dead if they get too little CPU.
  */
-const workersByMode: Record<string, number> = { quick: 5, sim: 2, system: 3 };
+const workersByMode: Record<string, number> = { quick: 3, long: 5, sim: 2, system: 3 };
 
 /** Whether the pattern occurs in a test file, or in a helper that it imports from test/. */
 function uses(path: string, pattern: RegExp): boolean {
@@ -70,7 +74,7 @@ export default defineConfig(({ mode }) => {
   const ofNetwork = ["DATA_DIR", "SEEDS", "PEERS", "LISTEN", "ADVERTISE", "SERVICE", "STABLE_NAME", "SECRET"].map(
     (name) => [`HEARSAY_${name}`, ""],
   );
-  const timeoutMs = mode === "quick" ? 150_000 : 900_000;
+  const timeoutMs = mode === "quick" || mode === "long" ? 150_000 : 900_000;
   const common = {
     // Tests start hundreds of processes. With extra certificates, each would take a tenth of a second to read them.
     env: {
@@ -113,7 +117,7 @@ export default defineConfig(({ mode }) => {
   ];
   return {
     test: {
-      sequence: mode === "quick" ? {} : { sequencer: LongFilesFirst },
+      sequence: { sequencer: LongFilesFirst },
       projects: projects.filter(({ include }) => include.length > 0).map((test) => ({ test })),
     },
   };

@@ -21,16 +21,23 @@ const longFiles = [
   "tools/lab/",
   "classic/bridge.",
   "classic/overlay.",
+  "released/voters.",
+  "bullmq/dormant-copies.",
+  "queue/handover.",
+  "queue/seats.",
 ];
 
 const isLong = ({ moduleId }: TestSpecification) => longFiles.some((path) => moduleId.includes(`/test/${path}`));
 
 /**
  * A long file that starts last leaves the other workers idle. In a fresh clone Vitest knows no times and starts the
- * largest files first, but many long tests are a few lines that call a shared scenario.
+ * largest files first, but many long tests are a few lines that call a shared scenario. Projects stay in
+ * their order, because a worker is only reused by the next file of the same project.
  */
 export class LongFilesFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    return (await super.sort(files)).sort((one, other) => Number(isLong(other)) - Number(isLong(one)));
+    return (await super.sort(files)).sort(
+      (one, other) => one.project.name.localeCompare(other.project.name) || Number(isLong(other)) - Number(isLong(one)),
+    );
   }
 }

@@ -1,5 +1,5 @@
 /**
- * A queue on three data directories, whose voters decide by majority, message by message. `transcripts.test.ts` explains
+ * A queue on three data directories, whose voters decide by majority, message by message. `transcripts.long.test.ts` explains
  * the notation.
  */
 import { expect, test } from "vitest";

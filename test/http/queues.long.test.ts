@@ -212,7 +212,7 @@ test("a job that retries has its error, stack and worker, and is edited and run 
   await act("add", { text, key: "k", backoff: { initialMs: 3_600_000, maxMs: 3_600_000 } });
   const job = async () => jobDetailsSchema.parse(await read("job", { job: "k" }));
   await expect.poll(job).toMatchObject({ state: "delayed", error: "refused", maxAttempts: 20, worker: null });
-  expect((await job()).stack).toContain("queues.test.ts");
+  expect((await job()).stack).toContain("queues.long.test.ts");
   expect(await read("payload", { job: "k" })).toEqual({ status: 200, text, base64: null });
   await act("update", { job: "k", base64: "/w==" });
   expect(await read("payload", { job: "k" })).toMatchObject({ text: null, base64: "/w==" });
