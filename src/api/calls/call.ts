@@ -24,7 +24,7 @@ export interface CallSources extends CallContext {
   readonly providers: Providers;
   /** All calls that are not settled, by number. */
   readonly open: BusyMap<number, OpenCall>;
-  /** Requests that have no responder yet, and are waiting for the topic table to be updated. */
+  /** Requests that wait for the topic table to be updated, oldest first. Each keeps its position until it is sent. */
   readonly parked: Set<{ place(): void }>;
   readonly random: Random;
 }

@@ -176,7 +176,7 @@ export class Caller {
 
   #advance(): void {
     const { parked } = this.#sources;
-    for (const request of [...parked]) if (parked.delete(request)) request.place();
+    for (const request of [...parked]) if (parked.has(request)) request.place();
     for (const { ordinary, isolated } of this.#queues.values()) {
       isolated.advance();
       ordinary.advance();

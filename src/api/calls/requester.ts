@@ -65,17 +65,18 @@ export class Request extends Call<Answer | AnswerStream> {
     const { now } = sources.schedule;
     this.#deadline = now + request.timeoutMs;
     this.begin();
-    this.place(now, true);
+    this.place(now);
   }
 
   /** Sends the request to a responder. If none is known, polls the network for one before failing. */
-  place(now: number = this.sources.schedule.now, isNew = false): void {
+  place(now: number = this.sources.schedule.now): void {
     if (this.isSettled) return;
     const { providers, parked } = this.sources;
     const { topic, payload, note } = this.request;
     const isPrepared = providers.prepare();
-    // Parked requests see a change of the responders only in the next microtask, so a new one would overtake them.
-    if (isNew && parked.size > 0 && providers.isAdvanceDue) {
+    // Any call of the core can run a timer that changes the responders. Parked requests see that change only in the
+    // next microtask, so this one waits with them, or it would overtake those that were made before it.
+    if (parked.size > 0 && providers.isAdvanceDue) {
       parked.add(this);
       return;
     }
@@ -88,6 +89,7 @@ export class Request extends Call<Answer | AnswerStream> {
       return;
     }
     if (provider !== undefined) {
+      parked.delete(this);
       this.#sentAt = this.sources.schedule.clockMs();
       provider.load.onSent(this.#sentAt);
       provider.failures.chosen(topic, now);
@@ -104,7 +106,7 @@ export class Request extends Call<Answer | AnswerStream> {
       this.#check = "running";
       providers.check(() => {
         this.#check = "done";
-        if (parked.delete(this)) this.place();
+        if (parked.has(this)) this.place();
       });
     }
     if (this.#check !== "done" || providers.isAwaiting) parked.add(this);

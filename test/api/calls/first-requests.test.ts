@@ -15,3 +15,27 @@ test("a request does not overtake earlier ones that have waited for the list of 
   await Promise.all(replies);
   expect(started).toEqual(names);
 });
+
+test("waiting requests keep their order if a responder appears while they are being placed", async () => {
+  const [peer, other] = await linkedPeers(2);
+  other.answer("t", () => "");
+  await peer.request("t", "");
+  const started = [];
+  let isAnswering = false;
+  let haveAllBegun = false;
+  // An overdue timer can change the responders between two requests. A filter does that at a known point.
+  const where = (name) => (responder) => {
+    if (name === "b" && haveAllBegun && !isAnswering) {
+      isAnswering = true;
+      peer.answer("t", (request) => void started.push(request.text()));
+    }
+    return responder.isSelf;
+  };
+  const names = ["a", "b", "c", "d"];
+  const replies = names.map((name) => peer.request("t", name, { where: where(name), timeoutMs: 60_000 }));
+  haveAllBegun = true;
+  // This change of the responders makes the waiting requests try again.
+  peer.answer("another", () => "");
+  await Promise.all(replies);
+  expect(started).toEqual(names);
+});
