@@ -28,6 +28,7 @@ import { Plumtree, type PlumtreeEvent } from "../../../src/core/plumtree/plumtre
 import { type Random, seededRandom } from "../../../src/core/random.js";
 import { Timers } from "../../../src/core/timing/timers.js";
 import { createTiming } from "../../../src/core/timing/timing.js";
+import type { Writable } from "../../../src/core/writable.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../../src/wire/native.js";
 
 /** Limits and intervals that differ from the defaults. */
@@ -131,7 +132,7 @@ export class ReconcilePeer {
     this.#gaps.onBacklogKnown(now);
   }
 
-  congested(now: number, neighbor: Neighbor, isCongested: boolean): void {
+  congested(now: number, neighbor: Writable<Neighbor>, isCongested: boolean): void {
     neighbor.isCongested = isCongested;
     if (isCongested) return;
     this.#serve.timeout(now);
