@@ -3,8 +3,6 @@ import { tmpdir } from "node:os";
 import { Command, Option } from "commander";
 import { agingTable } from "./aging/rows.js";
 import { type AgingOptions, agingLayouts, benchAging, periodMinDays } from "./aging.js";
-import { benchCalls, type CallsOptions, callLoads, callsListing, callsTable } from "./calls.js";
-import { benchDashboard, dashboardTable } from "./dashboard.js";
 import { benchDirectory } from "./directory.js";
 import { table } from "./figures.js";
 import { buildFolder, integer, integers, jsonObject, nodeOption, someOf } from "./flags.js";
@@ -13,41 +11,26 @@ import { fleetTable } from "./fleet/rows.js";
 import { scenarioNames } from "./fleet/scenarios.js";
 import { fleetSystems } from "./fleet/systems.js";
 import { benchFleet, type FleetOptions } from "./fleet.js";
-import { benchFloods } from "./floods.js";
 import { fullScript, gossipParts, quickScript } from "./gossip/parts.js";
 import { gossipTable } from "./gossip/rows.js";
 import { gossipSystems } from "./gossip/systems.js";
 import { benchGossip, type GossipOptions } from "./gossip.js";
 import { BenchError } from "./harness/workspace.js";
-import { benchJobs, type JobsBenchOptions } from "./jobs.js";
 import { benchLiveness, type LivenessPart, livenessParts, livenessTable } from "./liveness.js";
 import { benchMaps, mapsTable } from "./maps.js";
-import { askCommand } from "./messaging/ask.js";
-import { broadcastCommand } from "./messaging/broadcast.js";
 import { compareCommand } from "./messaging/compare.js";
 import { everydayCommand } from "./messaging/everyday.js";
-import { requestCommand } from "./messaging/request.js";
-import { benchMove, type MoveBenchOptions, moveTable } from "./move.js";
 import { progress, report } from "./output.js";
-import { benchPlayground, playgroundTable } from "./playground.js";
 import { queueTable } from "./queue/rows.js";
 import { benchQueue, type QueueBenchOptions, queueParts, usualQueueParts } from "./queue.js";
 import { benchRecovery, type RecoveryOptions, recoveryLayouts, recoveryParts, usualRecoveryParts } from "./recovery.js";
 import { benchRedis, redisTable } from "./redis.js";
 import { benchRestart, type RestartOptions, restartParts, restartTable } from "./restart.js";
 import { sceneTable } from "./scene-figures.js";
-import { benchSeed } from "./seed.js";
 import { benchSim, simTable } from "./sim.js";
 import { benchSizing, sizingTable } from "./sizing.js";
 import { benchSocketIo } from "./socket.io.js";
-import { catalog } from "./systems/catalog.js";
 import { ownBuild } from "./systems/setup.js";
-
-interface SeedFlags {
-  readonly json?: boolean;
-  readonly quick?: boolean;
-  readonly profile?: string;
-}
 
 interface FleetFlags extends Omit<FleetOptions, "rates" | "script" | "profileDir" | "progress"> {
   readonly json?: boolean;
@@ -70,18 +53,8 @@ interface GossipFlags extends Omit<GossipOptions, "script" | "progress"> {
   readonly rivals: boolean;
 }
 
-interface CallsFlags extends Omit<CallsOptions, "progress"> {
-  readonly json?: boolean;
-  readonly list?: boolean;
-}
-
 interface QueueFlags extends Omit<QueueBenchOptions, "progress"> {
   readonly json?: boolean;
-}
-
-interface JobsFlags extends Omit<JobsBenchOptions, "dispatchers" | "progress"> {
-  readonly json?: boolean;
-  readonly dispatchers?: number;
 }
 
 interface MapsFlags {
@@ -117,13 +90,6 @@ interface SizingFlags {
   readonly seconds: number;
 }
 
-interface PlaygroundFlags {
-  readonly peers: number[];
-  readonly seconds: number;
-  readonly browser: string;
-  readonly json?: boolean;
-}
-
 interface SimFlags {
   readonly json?: boolean;
   readonly peers: readonly number[];
@@ -131,28 +97,9 @@ interface SimFlags {
   readonly runs: number;
 }
 
-interface DashboardFlags {
-  readonly json?: boolean;
-  readonly peers: readonly number[];
-  readonly links: number;
-  readonly seconds: number;
-}
+const program = new Command("bench").description("Measures what Hearsay claims, side by side with other systems.");
 
-const program = new Command("bench").description("Measures what Hearsay claims, side by side with a naive program.");
-
-program
-  .command("seed")
-  .description("a seed with 10,000 peers: at rest, per registration, and over 100,000 connections (Linux)")
-  .option("--json", "print one JSON object for each figure")
-  .option("--quick", "measure for half a minute only, for a first impression")
-  .option("--profile <dir>", "write a CPU profile of each seed process to this folder")
-  .action(async ({ json, quick = false, profile }: SeedFlags) => {
-    report(await benchSeed({ quick, profileDir: profile, progress }), table, json);
-  });
-
-for (const command of [compareCommand, everydayCommand, broadcastCommand, requestCommand, askCommand]) {
-  program.addCommand(command);
-}
+program.addCommand(compareCommand).addCommand(everydayCommand);
 
 program
   .command("gossip")
@@ -228,31 +175,6 @@ program
   });
 
 program
-  .command("calls")
-  .description("JavaScript calls, writes and wake-ups for one message and one request, beside NATS (Linux)")
-  .option("--loads <list>", "what to count", someOf("Loads", callLoads), ["message", "request"])
-  .option("--systems <list>", "what to measure, as in everyday", someOf("Systems", Object.keys(catalog)), [
-    "hearsay",
-    "jetstream",
-    "nats",
-  ])
-  .option("--count <n>", "messages or requests, at 40 a second", integer(1, 100_000), 200)
-  .option("--list", "also print how often each function is called")
-  .addOption(
-    new Option("--build <dir>", "the built checkout that runs as hearsay")
-      .argParser(buildFolder)
-      .default(ownBuild, "this one"),
-  )
-  .addOption(nodeOption())
-  .option("--no-rivals", "leave out NATS, whose package would be installed first")
-  .option("--json", "print one JSON object for each role and system, with all its functions")
-  .action(async ({ json, list, ...plan }: CallsFlags) => {
-    const rows = await benchCalls({ ...plan, progress });
-    if (list && !json) for (const row of rows) console.log(`${callsListing(row, row.role === "idle" ? 0.01 : 0.1)}\n`);
-    report(rows, callsTable, json);
-  });
-
-program
   .command("redis")
   .description("Redis clients at two peers with a secret, beside the same clients at redis-server")
   .option("--rounds <n>", "turns of each system; the result is the median", integer(1, 1_000), 5)
@@ -260,19 +182,6 @@ program
   .option("--profile <dir>", "write a CPU profile of each peer to this folder")
   .action(async ({ json, rounds, profile }: { json?: boolean; rounds: number; profile?: string }) => {
     report(await benchRedis({ rounds, profileDir: profile, progress }), redisTable, json);
-  });
-
-program
-  .command("jobs")
-  .description("jobs at four workers with a secret, beside BullMQ on Redis with TLS, which also stores its jobs")
-  .option("--dispatchers <n>", "only this number of dispatchers, in place of 1 and 20", integer(1, 40))
-  .option("--seconds <n>", "seconds of each of the three loads", integer(1, 3_600), 15)
-  .option("--warm-up-seconds <n>", "seconds of load before the first", integer(1, 3_600), 5)
-  .option("--no-rivals", "leave out BullMQ, whose package would be installed first")
-  .option("--json", "print one JSON object for each figure")
-  .action(async ({ json, dispatchers, ...plan }: JobsFlags) => {
-    const counts = dispatchers === undefined ? [1, 20] : [dispatchers];
-    report(await benchJobs({ ...plan, dispatchers: counts, progress }), table, json);
   });
 
 program
@@ -307,17 +216,6 @@ program
   .option("--profile <dir>", "write a CPU profile of each process to this folder")
   .action(async ({ json, ...plan }: QueueFlags) => {
     report(await benchQueue({ ...plan, progress }), queueTable, json);
-  });
-
-program
-  .command("move")
-  .description("moves a BullMQ queue between Redis, Hearsay and PostgreSQL; fails if a job is lost or changed")
-  .option("--jobs <n>", "jobs of 200 bytes", integer(1, 1_000_000), 100_000)
-  .option("--postgres <dir>", "the folder of initdb and postgres, if they are not in PATH")
-  .option("--dir <dir>", "where the systems write their files; use a disk, not tmpfs", tmpdir())
-  .option("--json", "print one JSON object for each figure")
-  .action(async ({ json, ...plan }: Omit<MoveBenchOptions, "progress"> & { json?: boolean }) => {
-    report(await benchMove({ ...plan, progress }), moveTable, json);
   });
 
 program
@@ -431,14 +329,6 @@ program
   });
 
 program
-  .command("floods")
-  .description("the time and memory that hostile input costs a peer")
-  .option("--json", "print one JSON object for each figure")
-  .action(async ({ json }: { readonly json?: boolean }) => {
-    report(await benchFloods(progress), sceneTable, json);
-  });
-
-program
   .command("sizing")
   .description("what a peer costs at rest and at ten messages a second: processor, memory, traffic")
   .option("--peers <list>", "sizes of the network", integers(2, 1_000), [6, 50, 500])
@@ -456,28 +346,6 @@ program
   .option("--json", "print one JSON object for each figure")
   .action(async ({ json, ...plan }: SimFlags) => {
     report(await benchSim({ ...plan, progress }), simTable, json);
-  });
-
-program
-  .command("playground")
-  .description("how smoothly the page of the simulator draws, in a browser without a window")
-  .option("--peers <list>", "sizes of the network", integers(10, 5_000), [100, 1_000])
-  .option("--seconds <n>", "real seconds to measure", integer(1, 600), 10)
-  .option("--browser <file>", "path of chromium", "/usr/bin/chromium")
-  .option("--json", "print one JSON object for each figure")
-  .action(async ({ json, ...plan }: PlaygroundFlags) => {
-    report(await benchPlayground({ ...plan, progress }), playgroundTable, json);
-  });
-
-program
-  .command("dashboard")
-  .description("frames a second of the dashboard in chromium without a window or a graphics card")
-  .option("--peers <list>", "sizes of the network", integers(10, 20_000), [100, 1_000, 10_000])
-  .option("--links <n>", "links for each peer", integer(1, 20), 10)
-  .option("--seconds <n>", "seconds of each measurement", integer(1, 60), 6)
-  .option("--json", "print one JSON object for each figure")
-  .action(async ({ json, ...plan }: DashboardFlags) => {
-    report(await benchDashboard({ ...plan, progress }), dashboardTable, json);
   });
 
 try {

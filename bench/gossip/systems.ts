@@ -72,7 +72,7 @@ export async function prepareSystem(
     case "serf":
       return (hosts, place, observer) => startSerf(hosts, place, observer, key);
     case "gossipsub":
-      await installRivals(progress, node);
+      await installRivals(progress);
       return onNode(node, "../rivals/gossipsub-member.mjs", {});
   }
 }

@@ -22,8 +22,6 @@ export interface GroupPlan {
   readonly worker: URL;
   /** The workers' Node.js binary. */
   readonly node: string;
-  /** Whether one worker hosts all members. */
-  readonly isOneProcess?: boolean | undefined;
   readonly profileDir?: string | undefined;
   readonly signal: AbortSignal;
 }
@@ -59,7 +57,7 @@ export class Group {
 
   /** Starts the processes, and waits until all members can reach each other. */
   async start(): Promise<void> {
-    const { setup, topology, network, isOneProcess } = this.plan;
+    const { setup, topology, network } = this.plan;
     const [port, ...ports] = (await freePorts(topology.reads.length + 1)) as [number, ...number[]];
     const deployment: Deployment = {
       ...topology,
@@ -71,13 +69,12 @@ export class Group {
     };
     if (setup.server) this.#brokers.push(this.#spawn(network.broker, setup.server(port), "ignore"));
     for (const broker of this.#brokers) killWithParent(broker);
-    const places = isOneProcess ? [[...ports.keys()]] : ports.map((_port, place) => [place]);
-    for (const index of places.keys()) this.#startWorker(index);
-    const connect = (index: number): Promise<void> =>
-      this.order(index, "connect", { adapter: setup.adapter, deployment, places: places[index] });
+    for (const place of ports.keys()) this.#startWorker(place);
+    const connect = (place: number): Promise<void> =>
+      this.order(place, "connect", { adapter: setup.adapter, deployment, place });
     // The others join through the first one.
     await connect(0);
-    await Promise.all([...places.keys()].slice(1).map(connect));
+    await Promise.all([...ports.keys()].slice(1).map(connect));
     await this.orderAll("ready", ports.length);
   }
 

@@ -7,7 +7,7 @@ import { availableOf } from "../systems/install.js";
 import { prepare } from "../systems/setup.js";
 import { delayedNetwork } from "./delay/namespaces.js";
 import { Group } from "./group.js";
-import { type AssignedRole, atRate, topologyOf, withDeliveriesMax } from "./loads.js";
+import { type AssignedRole, atRate, topologyOf } from "./loads.js";
 import type { Measured } from "./measured.js";
 import { loopback, type Network } from "./network.js";
 import { Player } from "./player.js";
@@ -23,17 +23,12 @@ export interface Load {
   readonly warmUpMs: number;
   /** Multiplies the rates in the warm-up, so that V8 optimizes as in a service that has run for minutes. */
   readonly warmUpSpeed?: number;
-  /** Ends the warm-up early, once a system has sent this many messages. */
-  readonly warmUpMessagesMax?: number;
 }
 
 /** Systems that run at the same time. */
 export interface Comparison {
   readonly systems: Systems;
-  /** The loads run on the same processes, so they must have the same subscribers, responders and payload size. */
-  readonly loads: readonly [Load, ...Load[]];
-  /** Whether all members of a system share a process. */
-  readonly isOneProcess?: boolean;
+  readonly load: Load;
   /** Runs each process in a network namespace, with this one-way delay to all others. */
   readonly delayMs?: number | undefined;
 }
@@ -69,15 +64,12 @@ interface Running {
 interface Entry {
   readonly name: string;
   readonly player: Player;
-  readonly roles: readonly AssignedRole[];
   readonly warmUps: Measured[];
   readonly turns: Measured[];
 }
 
 const worker = new URL("./worker.mjs", import.meta.url);
 const warmUpTurnMs = 1_000;
-/** More deliveries in flight would not speed gossipsub up, but take minutes to finish. */
-const gossipsubDeliveriesMax = 1_024;
 
 /**
  * Runs one comparison after the other.
@@ -94,9 +86,9 @@ export function runHarness(comparisons: readonly Comparison[], options: HarnessO
 }
 
 async function compare(comparison: Comparison, context: Context): Promise<Row[]> {
-  const { loads, delayMs, isOneProcess } = comparison;
-  const { folder, profile, progress } = context;
-  const [{ name: load, roles }] = loads;
+  const { load, delayMs } = comparison;
+  const { folder, node, profile, progress } = context;
+  const { roles } = load;
   const topology = topologyOf(roles);
   const systems = systemsOf(comparison, context);
   const network = delayMs === undefined ? loopback : await delayedNetwork(roles.length, delayMs);
@@ -104,28 +96,24 @@ async function compare(comparison: Comparison, context: Context): Promise<Row[]>
   const players: Player[] = [];
   try {
     for (const [name, system] of Object.entries(systems)) {
-      progress(`${load}, ${roles.length} peers: starting ${name}`);
+      progress(`${load.name}, ${roles.length} peers: starting ${name}`);
       const setup = await prepare(system, folder, progress, network.broker.ip);
-      const node = setup.node ?? context.node;
-      const profileDir = profile && join(profile, `${load}-${roles.length}-${topology.payloadBytes}-${name}`);
-      const group = new Group({ name, setup, topology, network, worker, node, isOneProcess, profileDir, signal });
+      const profileDir = profile && join(profile, `${load.name}-${roles.length}-${topology.payloadBytes}-${name}`);
+      const group = new Group({ name, setup, topology, network, worker, node, profileDir, signal });
       players.push(new Player(group, progress));
       await group.start();
     }
-    const rows: Row[] = [];
-    for (const one of loads)
-      rows.push(...(await play(one, one === loads.at(-1), { systems, players, network }, context)));
-    return rows;
+    return await play(load, { systems, players, network }, context);
   } finally {
     for (const { group } of players) await group.end();
     network.close();
   }
 }
 
-function systemsOf({ systems, loads }: Comparison, { rivals, baseline, progress }: Context): Systems {
-  const capable = select(systems, (_name, system) => !isRequest(loads[0]) || hasRequests(system));
+function systemsOf({ systems, load }: Comparison, { rivals, baseline, progress }: Context): Systems {
+  const capable = select(systems, (_name, system) => !isRequest(load) || hasRequests(system));
   const available = availableOf(capable, rivals, progress);
-  const tuned = loads.some(isAtFullSpeed) ? withoutStackTraces(available) : available;
+  const tuned = isAtFullSpeed(load) ? withoutStackTraces(available) : available;
   return baseline === undefined ? tuned : withBaseline(tuned, baseline);
 }
 
@@ -137,27 +125,17 @@ function isRequest({ roles }: Load): boolean {
   return roles.some(({ calls }) => calls !== undefined);
 }
 
-async function play(
-  load: Load,
-  isLast: boolean,
-  { systems, players, network }: Running,
-  context: Context,
-): Promise<Row[]> {
+async function play(load: Load, { systems, players, network }: Running, context: Context): Promise<Row[]> {
   const { rounds, randomSeed, progress } = context;
-  const entries = players.map((player): Entry => {
-    const { name } = player.group.plan;
-    const isGossipsub = systems[name]!.adapter === "gossipsub";
-    const roles = isGossipsub ? withDeliveriesMax(load.roles, gossipsubDeliveriesMax) : load.roles;
-    return { name, player, roles, warmUps: [], turns: [] };
-  });
+  const entries = players.map((player): Entry => ({ name: player.group.plan.name, player, warmUps: [], turns: [] }));
   await warmUp(entries, load, progress);
 
   // The delay during the warm-up does not count.
   network.takeDelayMs();
   for (let round = 0; round < rounds; round++) {
     progress(`${load.name}: round ${round + 1} of ${rounds}`);
-    for (const { player, roles, turns } of orderOf(entries, round)) {
-      turns.push(await player.turn(roles, load.turnMs, randomSeed + round));
+    for (const { player, turns } of orderOf(entries, round)) {
+      turns.push(await player.turn(load.roles, load.turnMs, randomSeed + round));
     }
   }
   const delayMs = rounded(network.takeDelayMs() ?? Number.NaN);
@@ -165,8 +143,7 @@ async function play(
   const peers = load.roles.length;
   const played = new Map<string, Played>();
   for (const { name, player, warmUps, turns } of entries) {
-    // A forced garbage collection would disturb a later load.
-    const heapKiB = isLast ? rounded(sum(await player.group.orderAll<number>("heapGrowth")) / peers / 1_024) : null;
+    const heapKiB = rounded(sum(await player.group.orderAll<number>("heapGrowth")) / peers / 1_024);
     played.set(name, { node: await player.group.order<string>(0, "version"), heapKiB, warmUps, turns });
   }
   const bytes = topologyOf(load.roles).payloadBytes;
@@ -175,13 +152,11 @@ async function play(
 
 /** The warm-up takes turns too. Otherwise the first system would be idle, and cool down, while the others warm up. */
 async function warmUp(entries: readonly Entry[], load: Load, progress: Context["progress"]): Promise<void> {
-  const { warmUpMs, warmUpSpeed = 1, warmUpMessagesMax = Infinity } = load;
+  const { warmUpMs, warmUpSpeed = 1, roles } = load;
   const rounds = Math.ceil(warmUpMs / warmUpTurnMs);
   for (let round = 0; round < rounds; round++) {
-    const cold = entries.filter(({ player }) => player.sent < warmUpMessagesMax);
-    if (cold.length === 0) return;
     progress(`${load.name}: warm-up ${round + 1} of ${rounds}`);
-    for (const { player, roles, warmUps } of cold) {
+    for (const { player, warmUps } of entries) {
       warmUps.push(await player.turn(atRate(roles, warmUpSpeed), warmUpTurnMs, -1 - round));
     }
   }

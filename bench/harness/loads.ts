@@ -12,11 +12,9 @@ export interface Role {
    * fast as subscribers read.
    */
   readonly pace?: number | "awaited" | "full";
-  /** The kind of request that it makes instead of publishing. */
-  readonly calls?: "request" | "ask";
+  /** Whether it makes requests instead of publishing. */
+  readonly calls?: boolean;
   readonly responds?: boolean;
-  /** At the pace `awaited`: how many calls are open at once. Default: 1. */
-  readonly inFlight?: number;
   readonly bytes?: number;
   /** How long it blocks its event loop, about once a second. */
   readonly blocksMs?: number;
@@ -33,8 +31,7 @@ const loads = {
   pairs: (place, peers) => ({ reads: `t${place}`, writes: `t${(place + 1) % peers}`, pace: 800 / peers }),
   bystander: (place) => [{ writes: "big", pace: 500, bytes: 8_192 }, { reads: "big" }][place] ?? {},
   busy: (place, peers) => (place % 4 === 1 ? { blocksMs: 200 } : { ...both, pace: 80 / peers }),
-  request: (place, peers) =>
-    place % 2 === 1 ? { responds: true } : { calls: "request", pace: 200 / Math.ceil(peers / 2) },
+  request: (place, peers) => (place % 2 === 1 ? { responds: true } : { calls: true, pace: 200 / Math.ceil(peers / 2) }),
   large: (place) => [{ writes: "all", pace: 50, bytes: 262_144 }, reader][place] ?? {},
   awaited: (place) => (place === 0 ? { writes: "all", pace: "awaited" } : reader),
   "full-one": (place) => (place === 0 ? { writes: "all", pace: "full" } : reader),
@@ -52,8 +49,6 @@ export interface Variation {
   readonly bytes?: number;
   /** At full speed: how many messages a publisher may be ahead of its slowest subscriber. */
   readonly window?: number;
-  /** At full speed: the most messages in one turn of the event loop. */
-  readonly burstMax?: number;
 }
 
 /** A role with all that its worker needs. */
@@ -71,25 +66,19 @@ export function rolesOf(load: LoadName, peers: number, variation: Variation = {}
 }
 
 /** Completes roles. All get the same payload size. */
-export function assign(roles: readonly Role[], variation: Variation = {}): AssignedRole[] {
-  const { bytes = roles.find((role) => role.bytes)?.bytes ?? 256, window = 4_096, burstMax = 256 } = variation;
+function assign(roles: readonly Role[], variation: Variation = {}): AssignedRole[] {
+  const { bytes = roles.find((role) => role.bytes)?.bytes ?? 256, window = 4_096 } = variation;
   return roles.map((role, place) => {
     const readers = roles.flatMap(({ reads }, other) =>
       other !== place && reads !== undefined && reads === role.writes ? [other] : [],
     );
-    return { ...role, bytes, window, burstMax, readers };
+    return { ...role, bytes, window, readers };
   });
 }
 
 /** Multiplies the rates of the roles that have one. */
 export function atRate(roles: readonly AssignedRole[], factor: number): AssignedRole[] {
   return roles.map((role) => (typeof role.pace === "number" ? { ...role, pace: role.pace * factor } : role));
-}
-
-/** Narrows the windows to about this many deliveries in flight, but at least one message of each publisher. */
-export function withDeliveriesMax(roles: readonly AssignedRole[], deliveriesMax: number): AssignedRole[] {
-  const windowMax = Math.ceil(deliveriesMax / roles.flatMap(({ readers }) => readers).length);
-  return roles.map((role) => ({ ...role, window: Math.min(role.window, windowMax) }));
 }
 
 /** What an adapter must know about the roles. */

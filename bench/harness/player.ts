@@ -1,6 +1,5 @@
 /** Lets a running system take turns under a load. */
 import { machineMs } from "../clock.js";
-import { sum } from "../statistics.js";
 import type { Group } from "./group.js";
 import type { AssignedRole } from "./loads.js";
 import { expectedDeliveries, lastDeliveryAt, type Measured, measuredOf, type Report } from "./measured.js";
@@ -21,11 +20,6 @@ export class Player {
     this.#sequences = group.plan.topology.reads.map(() => 0);
   }
 
-  /** The number of messages in all turns so far. */
-  get sent(): number {
-    return sum(this.#sequences);
-  }
-
   /** Runs a load, and waits for its deliveries. The same seed gives every system the same calls at the same times. */
   async turn(roles: readonly AssignedRole[], turnMs: number, randomSeed: number): Promise<Measured> {
     const { group } = this;
@@ -42,11 +36,11 @@ export class Player {
     await group.pause(isIdle ? turnMs : turnMs + tailMs);
     const afterTail = group.usage();
 
-    const sent = (await group.orderAll<number[]>("sent")).flat();
+    const sent = await group.orderAll<number>("sent");
     this.#sequences = this.#sequences.map((sequence, place) => sequence + sent[place]!);
     await group.orderAll("drain", expectedDeliveries(roles, sent));
     const afterDrain = group.usage();
-    const reports = (await group.orderAll<Report[]>("report")).flat();
+    const reports = await group.orderAll<Report>("report");
     for (const why of new Set(reports.flatMap(({ rejection }) => rejection ?? []))) {
       this.#progress(`${group.plan.name} rejected a call: ${why}`);
     }

@@ -3,6 +3,9 @@ import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promi
 import { now } from "./clock.mjs";
 import { isTimed, payloadOf } from "./messages.mjs";
 
+/** At full speed: the most messages in one turn of the event loop. */
+const burstMax = 256;
+
 /** Publishes or requests at the pace of a role. */
 export class Sender {
   /** See `SenderReport` in `measured.ts`. */
@@ -18,13 +21,13 @@ export class Sender {
     const { calls, writes, pace } = plan.role;
     const publish = { awaited: client.publishAcknowledged, full: client.publishBatched }[pace] ?? client.publish;
     this.#plan = plan;
-    this.#call = calls ? (client[calls] ?? client.request) : (payload) => publish(writes, payload);
+    this.#call = calls ? client.request : (payload) => publish(writes, payload);
   }
 
   /** Resolves after the last call is made. */
   async run(until) {
-    const { pace, blocksMs, inFlight = 1 } = this.#plan.role;
-    if (pace === "awaited") await Promise.all(Array.from({ length: inFlight }, () => this.#sendAwaited(until)));
+    const { pace, blocksMs } = this.#plan.role;
+    if (pace === "awaited") await this.#sendAwaited(until);
     else if (pace === "full") await this.#sendAtFullSpeed(until);
     else if (pace !== undefined) await this.#sendAtRandom(pace, until);
     else if (blocksMs !== undefined) await this.#blockAtRandom(blocksMs, until);
@@ -82,7 +85,7 @@ export class Sender {
 
   /** Stays at most a window ahead of the slowest subscriber. Otherwise, this would measure how fast queues fill. */
   async #sendAtFullSpeed(until) {
-    const { window, burstMax } = this.#plan.role;
+    const { window } = this.#plan.role;
     let isOver = false;
     const end = () => {
       isOver = true;

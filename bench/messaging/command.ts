@@ -6,27 +6,11 @@ import type { FigureName } from "../harness/measured.js";
 import { harnessTable } from "../harness/table.js";
 import { progress, report } from "../output.js";
 
-/** The flags of {@link harnessCommand}. */
-export interface HarnessFlags extends Omit<HarnessOptions, "progress"> {
+/** The flags of {@link timedCommand}. */
+export interface TimedFlags extends Omit<HarnessOptions, "progress"> {
   readonly json?: boolean;
-}
-
-/** The flags of a benchmark that lets the user choose its durations. */
-export interface TimedFlags extends HarnessFlags {
   readonly seconds: number;
   readonly warmUpSeconds: number;
-}
-
-/** A command with the shared flags, and this default number of rounds. */
-export function harnessCommand(name: string, rounds: number): Command {
-  return new Command(name)
-    .option("--rounds <n>", "turns of each system; the result is the median", integer(1, 1_000), rounds)
-    .option("--baseline <dir>", "a built checkout or package, which takes turns with this one", buildFolder)
-    .addOption(nodeOption())
-    .option("--random-seed <n>", "chooses the times of the calls", integer(0, 2 ** 30), 1)
-    .option("--no-rivals", "leave out the systems whose packages would be installed first")
-    .option("--json", "print one JSON object for each load and system, with all figures, ratios and rounds")
-    .option("--profile <dir>", "write a CPU profile of each process to this folder");
 }
 
 /** A command with the {@link TimedFlags}, and these defaults. */
@@ -34,7 +18,14 @@ export function timedCommand(
   name: string,
   defaults: Pick<TimedFlags, "rounds" | "seconds" | "warmUpSeconds">,
 ): Command {
-  return harnessCommand(name, defaults.rounds)
+  return new Command(name)
+    .option("--rounds <n>", "turns of each system; the result is the median", integer(1, 1_000), defaults.rounds)
+    .option("--baseline <dir>", "a built checkout or package, which takes turns with this one", buildFolder)
+    .addOption(nodeOption())
+    .option("--random-seed <n>", "chooses the times of the calls", integer(0, 2 ** 30), 1)
+    .option("--no-rivals", "leave out the systems whose packages would be installed first")
+    .option("--json", "print one JSON object for each load and system, with all figures, ratios and rounds")
+    .option("--profile <dir>", "write a CPU profile of each process to this folder")
     .option("--seconds <n>", "seconds of each turn", integer(1, 3_600), defaults.seconds)
     .option(
       "--warm-up-seconds <n>",
@@ -52,7 +43,7 @@ export function durationsOf({ seconds, warmUpSeconds }: TimedFlags): { turnMs: n
 /** Runs the comparisons, and prints latency, CPU and any further figures. */
 export async function measure(
   comparisons: readonly Comparison[],
-  flags: HarnessFlags,
+  flags: TimedFlags,
   further: readonly FigureName[] = [],
 ): Promise<void> {
   const rows = await runHarness(comparisons, { ...flags, progress });

@@ -49,7 +49,7 @@ function comparisonOf(name: string, flags: Flags): Comparison {
   const { systems, delayMs, ...load } = presets[name]!;
   return {
     systems: select(catalog, (system) => (flags.systems ?? systems).includes(system)),
-    loads: [{ name, ...load, ...durationsOf(flags) }],
+    load: { name, ...load, ...durationsOf(flags) },
     delayMs,
   };
 }

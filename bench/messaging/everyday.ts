@@ -35,6 +35,6 @@ export const everydayCommand: Command = timedCommand("everyday", { rounds: 12, s
 function comparisonOf(name: LoadName, peers: number, flags: Flags): Comparison {
   return {
     systems: select(catalog, (system) => flags.systems.includes(system)),
-    loads: [{ name, roles: atRate(rolesOf(name, peers, flags), flags.ratePercent / 100), ...durationsOf(flags) }],
+    load: { name, roles: atRate(rolesOf(name, peers, flags), flags.ratePercent / 100), ...durationsOf(flags) },
   };
 }

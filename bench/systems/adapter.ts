@@ -56,8 +56,6 @@ export interface Client {
   /** Replaces `publish` where a load needs no retention, if `publish` retains. */
   readonly publishUnretained?: Publish;
   request?(payload: Buffer): Promise<unknown>;
-  /** Queries all responders. The default is `request`. */
-  ask?(payload: Buffer): Promise<unknown>;
   counters?(): Readonly<Record<string, number>>;
   drain?(callsSettled: Promise<void>): Promise<void>;
 }

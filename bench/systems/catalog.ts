@@ -2,8 +2,8 @@
 
 /** An adapter with its settings. */
 export interface System {
-  readonly adapter: "hearsay" | "jetstream" | "nats" | "redis" | "mesh" | "bare-tree" | "gossipsub";
-  /** Runs without TLS or a secret. */
+  readonly adapter: "hearsay" | "jetstream" | "nats" | "redis" | "mesh";
+  /** Hearsay: runs without a secret. */
   readonly isPlain?: boolean;
   /** Hearsay: the folder of another build. */
   readonly build?: string;
@@ -46,7 +46,7 @@ export function isOwn({ adapter, build, isRelease }: System): boolean {
 
 /** Whether the adapter needs the packages of `bench/rivals`. */
 export function isThirdParty({ adapter }: System): boolean {
-  return !["hearsay", "mesh", "bare-tree"].includes(adapter);
+  return !["hearsay", "mesh"].includes(adapter);
 }
 
 /** Whether the adapter has `request`. */

@@ -35,10 +35,6 @@ async function connect(createPeer, deployment, { place, onMessage, onRequest, on
     publish: (topic, payload) => peer.publish(topic, payload, options.publish),
     publishUnretained: (topic, payload) => peer.publish(topic, payload, unretained),
     request: (payload) => peer.request(service, payload, requestOptions),
-    async ask(payload) {
-      const { answers } = await peer.ask(service, payload);
-      if (answers.length < responders.length) throw new Error("a responder did not answer");
-    },
     counters: () => peer.counters(),
     drain: () => peer.drain(),
   };

@@ -1,7 +1,6 @@
 /** Installs the packages of the rivals, and finds their servers. */
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, statSync } from "node:fs";
-import { createRequire } from "node:module";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { isThirdParty, type System, type Systems, select } from "./catalog.js";
@@ -47,17 +46,12 @@ export function runsRivals(node: string): boolean {
   return major(spawnSync(node, ["--version"], { encoding: "utf8", timeout: 10_000 }).stdout ?? "") >= rivalsNeed;
 }
 
-/**
- * Installs the rivals from their lock file, if necessary. Throws if npm fails, or takes more than five minutes.
- *
- * @param node - the Node.js binary that is meant to run them. If it is too old, a newer one is installed too
- */
-export async function installRivals(progress: (line: string) => void, node: string = process.execPath): Promise<void> {
-  const isNewEnough = runsRivals(node);
-  if (isInstalled(isNewEnough)) return;
-  progress("installing js-libp2p and others into bench/rivals (about 160 MB; --no-rivals does without)");
+/** Installs the rivals from their lock file, if necessary. Throws if npm fails, or takes more than five minutes. */
+export async function installRivals(progress: (line: string) => void): Promise<void> {
+  if (isInstalled()) return;
+  progress("installing js-libp2p and others into bench/rivals (--no-rivals does without)");
   const flags = ["ci", "--prefix", rivalsDir, "--ignore-scripts", "--no-audit", "--no-fund"];
-  const npm = spawn("npm", [...flags, ...(isNewEnough ? ["--omit=optional"] : [])], {
+  const npm = spawn("npm", flags, {
     stdio: ["ignore", "ignore", "pipe"],
     signal: AbortSignal.timeout(installLimitMs),
   });
@@ -70,26 +64,14 @@ export async function installRivals(progress: (line: string) => void, node: stri
       complaint += String(error);
     },
   );
-  if (code === 0 && isInstalled(isNewEnough)) return;
+  if (code === 0 && isInstalled()) return;
   throw new Error(`the rivals can't be installed; --no-rivals measures without them. npm says:\n${complaint.trim()}`);
 }
 
 /** npm copies the lock file when it has finished. */
-function isInstalled(hasRuntime: boolean): boolean {
+function isInstalled(): boolean {
   const done = `${rivalsDir}node_modules/.package-lock.json`;
-  if (!existsSync(done) || statSync(done).mtimeMs < statSync(`${rivalsDir}package-lock.json`).mtimeMs) return false;
-  return hasRuntime || existsSync(rivalsRuntime());
-}
-
-/** This Node.js if it is new enough, otherwise the one that is installed with the rivals. */
-export function rivalsRuntime(): string {
-  if (major(process.version) >= rivalsNeed) return process.execPath;
-  const name = `node-${process.platform}-${process.arch}`;
-  try {
-    return createRequire(`${rivalsDir}package.json`).resolve(`${name}/bin/node`);
-  } catch {
-    return `${rivalsDir}node_modules/${name}/bin/node`;
-  }
+  return existsSync(done) && statSync(done).mtimeMs >= statSync(`${rivalsDir}package-lock.json`).mtimeMs;
 }
 
 function major(version: string): number {

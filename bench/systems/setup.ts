@@ -7,7 +7,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { createSecret } from "../../src/net/security/secret.js";
 import { buildRelease, lastRelease } from "../../tools/build/release.js";
 import { isThirdParty, type System } from "./catalog.js";
-import { installRivals, rivalsRuntime } from "./install.js";
+import { installRivals } from "./install.js";
 
 /** How to run a system. */
 export interface Setup {
@@ -16,8 +16,6 @@ export interface Setup {
   readonly options: object;
   /** The command of its broker. */
   readonly server?: (port: number) => string[];
-  /** The Node.js binary, if the system needs a certain one. */
-  readonly node?: string;
 }
 
 /** The files of a server's TLS identity. */
@@ -36,7 +34,6 @@ export async function prepare(
   progress: (line: string) => void,
   host = "127.0.0.1",
 ): Promise<Setup> {
-  const { isPlain = false } = system;
   const adapter = new URL(`${isThirdParty(system) ? "../rivals" : "."}/${system.adapter}.mjs`, import.meta.url).href;
   const dir = mkdtempSync(join(folder, `${system.adapter}-`));
   if (isThirdParty(system)) await installRivals(progress);
@@ -45,12 +42,9 @@ export async function prepare(
       if (system.isRelease) await buildRelease(lastRelease, dir);
       return buildSetup(system.isRelease ? dir : (system.build ?? ownBuild), system);
     case "mesh":
-    case "bare-tree":
-      return { adapter, options: isPlain ? {} : { key: randomBytes(32).toString("hex") } };
-    case "gossipsub":
-      return { adapter, options: { isPlain }, node: rivalsRuntime() };
+      return { adapter, options: { key: randomBytes(32).toString("hex") } };
     default: {
-      const tls = isPlain ? undefined : createCertificate(dir, host);
+      const tls = createCertificate(dir, host);
       const server = (port: number): string[] =>
         system.adapter === "redis"
           ? [...redisCommand(host, port, tls), "--dir", dir]
@@ -75,8 +69,8 @@ export function createCertificate(dir: string, host: string): Certificate {
   return { cert, key };
 }
 
-function natsCommand(host: string, port: number, tls: Certificate | undefined): string[] {
-  const security = tls ? ["--tls", "--tlscert", tls.cert, "--tlskey", tls.key] : [];
+function natsCommand(host: string, port: number, tls: Certificate): string[] {
+  const security = ["--tls", "--tlscert", tls.cert, "--tlskey", tls.key];
   return ["nats-server", "--addr", host, "--port", `${port}`, ...security];
 }
 

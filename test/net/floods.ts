@@ -1,7 +1,4 @@
-/**
- * Floods of hostile input, each of which checks that its victim keeps working. The tests and bench/floods.ts share
- * them.
- */
+/** Floods of hostile input, each of which checks that its victim keeps working. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "vitest";
 import { NewBatch } from "../../src/core/model/batch.js";

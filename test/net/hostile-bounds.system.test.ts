@@ -1,4 +1,4 @@
-/** What hostile input costs a peer, in counts. `bench floods` measures time and memory. */
+/** What hostile input costs a peer, in counts. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { History } from "../../src/core/history/history.js";

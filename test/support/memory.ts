@@ -6,13 +6,6 @@ setFlagsFromString("--expose-gc");
 /** Runs a full garbage collection. */
 export const collectGarbage = runInNewContext("gc") as () => void;
 
-/** This process's memory use after garbage collection. */
-export function bytesInUse(): number {
-  collectGarbage();
-  const { heapUsed, arrayBuffers } = process.memoryUsage();
-  return heapUsed + arrayBuffers;
-}
-
 /** How many of these objects something still refers to. */
 export async function survivorsOf(references: readonly WeakRef<object>[]): Promise<number> {
   // A `WeakRef` keeps its target until the current task ends.

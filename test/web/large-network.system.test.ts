@@ -2,10 +2,10 @@
 import { fileURLToPath } from "node:url";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { madeNetwork } from "../../bench/dashboard/made-network.js";
 import { type Endpoint, startEndpoint } from "../../src/http/server.js";
 import { palettes } from "../../web/graph/palette.js";
 import { hasBrowser, launchBrowser, type WatchedPage, watchedPage } from "./browser.js";
+import { madeNetwork } from "./made-network.js";
 import { countColors, savedPicture } from "./pixels.js";
 
 const peers = 1_000;
