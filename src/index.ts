@@ -16,6 +16,7 @@ export type { Listener, ListenOptions } from "./api/events/emitter.js";
 export type { DuplicateNameEvent, OwnershipEvent } from "./api/events/membership-events.js";
 export type { OverflowEvent, PeerEventMap, StorageEvent } from "./api/events/peer-events.js";
 export type { QueueTroubleCause, QueueTroubleEvent } from "./api/events/queue-trouble-event.js";
+export type { UnsentEvent } from "./api/events/send-events.js";
 export type { StorageCode } from "./api/events/storage-event.js";
 export type { UnclaimedEvent } from "./api/events/unclaimed-event.js";
 export type { IncomingCall, Interceptor, OutgoingCall } from "./api/interceptors.js";
@@ -26,17 +27,6 @@ export type { NativePeerState, PeersWhere, PeerTraitsWanted } from "./api/member
 export type { MessageHeaders, NoteOptions } from "./api/messages/message-note.js";
 export { type Json, json, text } from "./api/messages/payload.js";
 export { printMessageId, type ReceivedMessage } from "./api/messages/received-message.js";
-export type {
-  DispatchOptions,
-  DrainOptions,
-  EnqueueOptions,
-  FindOptions,
-  RequestOptions,
-  SendOptions,
-  SurveyOptions,
-  TopicsOptions,
-  WorkOptions,
-} from "./api/options/call-options.js";
 export {
   type ClassicPeerConfig,
   classicPeerDefaults,
@@ -47,19 +37,30 @@ export {
   seedDefaults,
 } from "./api/options/defaults.js";
 export type { BackoffOptions } from "./api/options/retry-backoff.js";
+export type {
+  DispatchOptions,
+  DrainOptions,
+  EnqueueOptions,
+  FindOptions,
+  RequestOptions,
+  SendOptions,
+  SurveyOptions,
+  TopicsOptions,
+  WorkOptions,
+} from "./api/outbound/call-options.js";
 export type { Published } from "./api/outbound/publications.js";
-export type { Queued, UnsentEvent } from "./api/outbound/sender.js";
+export type { Queued } from "./api/outbound/sender.js";
 export type { Answer, Answers, MissingAnswer } from "./api/outbound/unicast.js";
 export type { AskOptions, CloseOptions, Peer, PublishOptions, ReadyOptions } from "./api/peer.js";
 export type { PeerCounters, PeerCounterValues } from "./api/peer-counters.js";
-export type { DrainHook, DrainTask, DrainTasks } from "./api/shutdown/drain-hooks.js";
+export type { DrainHook, DrainTask, DrainTasks } from "./api/scheduling/drain-hooks.js";
 export { globMatcher, globPrefix } from "./api/subscribe/glob.js";
 export { GlobIndex } from "./api/subscribe/glob-index.js";
 export type { Delivery, Listening, MessageHandler, MessageListenOptions } from "./api/subscribe/listeners.js";
 export type { Overflow } from "./api/subscribe/message-buffer.js";
 export type { SubscribeOptions, Subscription } from "./api/subscribe/subscription.js";
 export type { TopicMatch } from "./api/subscribe/topic-filter.js";
-export type { PeerTopics, TopicsResult, TopicsSurvey } from "./api/topics/survey.js";
+export type { PeerTopics, TopicsResult, TopicsSurvey } from "./api/topic-survey.js";
 export type { TopicState } from "./api/topics/topic-counts.js";
 export type { Exchange } from "./api/topics/topic-types.js";
 export { type ClassicPeerEvent, PeerError } from "./classic/classic-peer-core.js";

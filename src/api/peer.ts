@@ -7,6 +7,7 @@ import type { PeerId } from "../core/model/identity.js";
 import type { PeerState, Tags } from "../core/model/record.js";
 import type { NeighborState } from "../core/peer-events.js";
 import type { Bivariant } from "./added.js";
+import { beginReading, type ReadingStart } from "./begin-reading.js";
 import { AnswerStream } from "./calls/answer-stream.js";
 import { defaultTimeoutMs, withTimeout } from "./calls/call.js";
 import type { AnswerOptions, QuestionHandler, Worker } from "./calls/inbound-call.js";
@@ -28,44 +29,40 @@ import {
 } from "./membership/peer-filter.js";
 import { type NoteOptions, noteOf, writeNote } from "./messages/message-note.js";
 import { PayloadCopies } from "./messages/payload.js";
+import { checkedCount, limit, timeLimit } from "./options/limits.js";
+import { checkNames, choice } from "./options/option-names.js";
+import { warnOfUnknown } from "./options/unknown-options.js";
 import {
   type AskOptions,
   type CloseOptions,
-  checkedCount,
-  checkedRequest,
   closeLimitOf,
   type DispatchOptions,
   type DrainOptions,
   type EnqueueOptions,
   type FindOptions,
-  filterOf,
-  limit,
   optionsOf,
   type PublishOptions,
   type ReadyOptions,
   type RequestOptions,
   type SendOptions,
   type TopicsOptions,
-  timeLimit,
   type WorkOptions,
-} from "./options/call-options.js";
-import { checkNames, choice } from "./options/option-names.js";
-import { warnOfUnknown } from "./options/unknown-options.js";
+} from "./outbound/call-options.js";
 import type { Published } from "./outbound/publications.js";
 import { inBursts, type Queued } from "./outbound/sender.js";
 import type { Answer, Answers } from "./outbound/unicast.js";
 import type { PeerCounters, PeerCounterValues } from "./peer-counters.js";
 import type { PeerServices } from "./peer-services.js";
 import type { PeerRunner } from "./runner.js";
+import type { DrainHook, DrainTasks } from "./scheduling/drain-hooks.js";
 import { abortable } from "./scheduling/waiting.js";
-import type { DrainHook, DrainTasks } from "./shutdown/drain-hooks.js";
 import { GracefulShutdown } from "./shutdown/graceful-shutdown.js";
 import { watchedPromise } from "./shutdown/watched-promise.js";
-import { beginReading, type ReadingStart } from "./subscribe/begin-reading.js";
 import type { ClaimOptions } from "./subscribe/claim-options.js";
 import type { Listening, MessageHandler, MessageListenOptions } from "./subscribe/listeners.js";
+import { checkedRequest, filterOf, readerOptionsOf } from "./subscribe/subscribe-options.js";
 import type { SubscribeOptions, Subscription, SubscriptionRequest } from "./subscribe/subscription.js";
-import { findPeers, mayAnswer, type TopicsResult, type TopicsSurvey, topicsOf } from "./topics/survey.js";
+import { findPeers, mayAnswer, type TopicsResult, type TopicsSurvey, topicsOf } from "./topic-survey.js";
 import { checkTopic } from "./topics/topic.js";
 import type { TopicState } from "./topics/topic-counts.js";
 import type {
@@ -80,7 +77,7 @@ import type {
   ValueOf,
 } from "./topics/topic-types.js";
 
-export type { AskOptions, CloseOptions, PublishOptions, ReadyOptions } from "./options/call-options.js";
+export type { AskOptions, CloseOptions, PublishOptions, ReadyOptions } from "./outbound/call-options.js";
 
 /** The default of `DrainOptions.timeoutMs`. */
 const drainTimeoutMs = 25_000;
@@ -603,7 +600,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
         "subscribe takes no function: read messages with for await (… of …), or use listen",
       );
     }
-    checkNames(options, optionsOf.subscribe);
+    checkNames(options, readerOptionsOf.subscribe);
     const request = checkedRequest(topic, options);
     const { replay, ...start } = this.#beginReading("subscription", request, options.history ?? "retained");
     return this.#services.subscribe({ ...request, ...start }, replay);
@@ -623,7 +620,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     options?: MessageListenOptions,
   ): Listening;
   listen(topics: string | readonly string[], handler: MessageHandler, options: MessageListenOptions = {}): Listening {
-    checkNames(options, optionsOf.listen);
+    checkNames(options, readerOptionsOf.listen);
     const { echo = true, history = "none", onError, signal } = options;
     const awaitOnDrain = choice("awaitOnDrain", options.awaitOnDrain ?? true, [true, false]);
     const filter = filterOf([topics].flat(), options);

@@ -1,9 +1,9 @@
 /** Jobs as the admin endpoint shows them: with only the start of each large value. */
 import { isUtf8 } from "node:buffer";
 import type { Peer } from "../api/peer.js";
-import { jobSummaryOf } from "../observe/job-summary.js";
 import type { FailedJob, JobInfo } from "../queue/index.js";
 import { errorCharactersMax } from "../queue/internal.js";
+import { jobSummaryOf } from "../queue-admin/job-summary.js";
 import {
   type FailedJobAnswer,
   type JobAnswer,

@@ -3,9 +3,9 @@
  * reports its state, so that a sum over all processes counts each job once.
  */
 import { type Aggregator, Counter, Gauge, type Metric } from "prom-client";
-import { usageOf } from "../observe/queue-survey.js";
-import { missingVoters } from "../observe/queue-voters.js";
 import type { LocalQueue, QueueStatus, QueueTotals, VotingStatus } from "../queue/index.js";
+import { usageOf } from "../queue-admin/survey.js";
+import { missingVoters } from "../queue-admin/voters.js";
 
 const totals: Readonly<Record<keyof QueueTotals, string>> = {
   added: "Jobs accepted while this process led the queue.",

@@ -1,11 +1,11 @@
 /** The routes for durable queues. A queue's name may be any string, such as `..`, so it is never part of a path. */
 import { HearsayError, type HearsayErrorCode } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
-import { retryAllFailed } from "../observe/queue-actions.js";
-import { jobWithOptions, schedulesWithTiming } from "../observe/queue-details.js";
-import { addJob, listRange, logTail } from "../observe/queue-pages.js";
-import { withQueue } from "../observe/queue-survey.js";
 import { deleteQueue, type JobInfo, type Queue } from "../queue/index.js";
+import { retryAllFailed } from "../queue-admin/actions.js";
+import { jobWithOptions, schedulesWithTiming } from "../queue-admin/details.js";
+import { addJob, listRange, logTail } from "../queue-admin/pages.js";
+import { withQueue } from "../queue-admin/survey.js";
 import { failedJobOf, jobAnswerOf, jobPage, payloadAnswerOf, peerRefsOf, shortened } from "./queue-jobs.js";
 import { type FailureStatus, RequestFailure } from "./request-failure.js";
 import { get, post, type Route, type RouteServices } from "./route.js";

@@ -4,7 +4,9 @@ import { HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
 import { lruSet } from "../core/collections/lru.js";
 import { now } from "../net/platform/clock.js";
-import { activityAtLeader } from "../observe/queue-pages.js";
+import type { QueueStatus, QueueTotals } from "../queue/index.js";
+import { type ActivitySample, LastingTroubles, processOf } from "../queue/internal.js";
+import { activityAtLeader } from "../queue-admin/pages.js";
 import {
   confirmationMs,
   knownDurationMs,
@@ -15,9 +17,7 @@ import {
   unopenedQueues,
   usageOf,
   withQueue,
-} from "../observe/queue-survey.js";
-import type { QueueStatus, QueueTotals } from "../queue/index.js";
-import { type ActivitySample, LastingTroubles, processOf } from "../queue/internal.js";
+} from "../queue-admin/survey.js";
 import { freshMs, PollCache, rateMaxMs, roundMaxMs } from "./poll-cache.js";
 import { QueueHistory } from "./queue-history.js";
 import { peerRefsOf } from "./queue-jobs.js";

@@ -3,9 +3,9 @@
  * these interfaces.
  */
 
-import type { TopicsOptions } from "../api/options/call-options.js";
+import type { TopicsOptions } from "../api/outbound/call-options.js";
 import type { Peer } from "../api/peer.js";
-import type { PeerTopics } from "../api/topics/survey.js";
+import type { PeerTopics } from "../api/topic-survey.js";
 import type { TopicState } from "../api/topics/topic-counts.js";
 import type { PeerId } from "../core/model/identity.js";
 import type { PeerCounters } from "../core/peer-events.js";

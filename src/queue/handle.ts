@@ -1,7 +1,7 @@
 /** What `openQueue` returns. */
 
 import { HearsayError } from "../api/errors.js";
-import { checkedCount, limit } from "../api/options/call-options.js";
+import { checkedCount, limit } from "../api/options/limits.js";
 import { checkNames, choice } from "../api/options/option-names.js";
 import type { PayloadOf } from "../api/topics/topic-types.js";
 import type { CommandOptions } from "./client/client.js";

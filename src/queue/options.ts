@@ -3,7 +3,7 @@
 import { HearsayError } from "../api/errors.js";
 import { noteOf } from "../api/messages/message-note.js";
 import { checkPayload, json } from "../api/messages/payload.js";
-import { checkedCount } from "../api/options/call-options.js";
+import { checkedCount } from "../api/options/limits.js";
 import { checkNames, choice } from "../api/options/option-names.js";
 import { checkedBackoff } from "../api/options/retry-backoff.js";
 import type { OptionNames } from "../api/options/unknown-options.js";

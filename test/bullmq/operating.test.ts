@@ -1,8 +1,8 @@
 /** BullMQ's jobs and schedulers, as the tools for operators see and change them. */
 import { expect, test } from "vitest";
-import { jobWithOptions, schedulesWithTiming } from "../../src/observe/queue-details.js";
-import { addJob } from "../../src/observe/queue-pages.js";
 import { openQueue } from "../../src/queue/index.js";
+import { jobWithOptions, schedulesWithTiming } from "../../src/queue-admin/details.js";
+import { addJob } from "../../src/queue-admin/pages.js";
 import { jobsOf, virtualWorld } from "./virtual-world.js";
 
 async function scene() {

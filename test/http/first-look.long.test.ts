@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import { queuesSchema } from "../../src/http/schemas.js";
 import { createTestNetwork } from "../../src/index.js";
-import { confirmationMs, knownDurationMs, surveyedTroubles, surveyQueue } from "../../src/observe/queue-survey.js";
 import { listQueues, openQueue } from "../../src/queue/index.js";
+import { confirmationMs, knownDurationMs, surveyedTroubles, surveyQueue } from "../../src/queue-admin/survey.js";
 import { closedAtEnd } from "../support/cleanup.js";
 import { patienceMs } from "../support/patience.js";
 import { json, peerScene } from "./endpoints.js";

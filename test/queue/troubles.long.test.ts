@@ -1,8 +1,8 @@
 /** What a queue tells its processes when it needs an operator, and when it stays quiet. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Peer, QueueTroubleEvent } from "../../src/index.js";
-import { knownQueues, surveyedTroubles, surveyQueue } from "../../src/observe/queue-survey.js";
 import { openQueue } from "../../src/queue/index.js";
+import { knownQueues, surveyedTroubles, surveyQueue } from "../../src/queue-admin/survey.js";
 import { numbers, queueWorld, TestDisk } from "./world.js";
 
 function troublesOf(peer: Peer) {

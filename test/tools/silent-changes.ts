@@ -28,7 +28,7 @@ export const silentChanges: readonly SilentChange[] = [
   },
   {
     name: "a wrong attempt number",
-    file: "src/api/jobs/dispatched-job.ts",
+    file: "src/api/calls/jobs/dispatched-job.ts",
     from: "attempt: this.#attempts + 1",
     to: "attempt: this.#attempts + 2",
     workload: "peers",

@@ -93,11 +93,15 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     // Both sides need an edit. Each prevents the bug by itself, because the other may run 0.4.
     edits: [
       {
-        file: "src/api/jobs/job-queue.ts",
+        file: "src/api/calls/jobs/job-queue.ts",
         from: 'worker.peer.id, "job", content',
         to: 'worker.peer.id, "none", content',
       },
-      { file: "src/api/jobs/worker-slots.ts", from: "jobs === undefined || mayBeStale", to: "jobs === undefined" },
+      {
+        file: "src/api/calls/jobs/worker-slots.ts",
+        from: "jobs === undefined || mayBeStale",
+        to: "jobs === undefined",
+      },
     ],
   },
   reordering: {

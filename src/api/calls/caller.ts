@@ -15,24 +15,26 @@
  * A job differs in step 1: it waits in a `JobQueue` until the `WorkerSlots` of some peer give a credit. After an error
  * or the death of that worker, its `DispatchedJob` queues it again.
  */
+
 import { BusyMap } from "../../core/collections/busy-map.js";
 import { seededRandom } from "../../core/random.js";
 import { abortError, closedError, HearsayError } from "../errors.js";
-import { DispatchedJob, defaultBackoff, type JobQueues } from "../jobs/dispatched-job.js";
-import { JobQueue } from "../jobs/job-queue.js";
 import { isWanted } from "../membership/peer-filter.js";
 import { noteOf } from "../messages/message-note.js";
 import { PayloadCopies } from "../messages/payload.js";
-import { type DispatchOptions, limit, type RequestOptions, timeLimit } from "../options/call-options.js";
+import { limit, timeLimit } from "../options/limits.js";
 import { choice } from "../options/option-names.js";
 import { checkedBackoff } from "../options/retry-backoff.js";
+import type { DispatchOptions, RequestOptions } from "../outbound/call-options.js";
 import type { Answer } from "../outbound/unicast.js";
-import { checkTopic } from "../topics/topic.js";
+import { checkTopic, controlTopic } from "../topics/topic.js";
 import { AnswerStream } from "./answer-stream.js";
 import { type CallRequest, type CallSources, defaultTimeoutMs } from "./call.js";
 import type { CallContext } from "./context.js";
-import { type Credit, controlTopic } from "./control.js";
+import type { Credit } from "./control.js";
 import type { InboundCall } from "./inbound-call.js";
+import { DispatchedJob, defaultBackoff, type JobQueues } from "./jobs/dispatched-job.js";
+import { JobQueue } from "./jobs/job-queue.js";
 import { type AdvertisedHandlers, Providers } from "./providers.js";
 import { Request } from "./requester.js";
 

@@ -1,9 +1,7 @@
 /** Control requests, with which peers coordinate calls and jobs. They use a reserved topic and a JSON payload. */
 import type { Content } from "../../core/model/batch.js";
 import { json } from "../messages/payload.js";
-
-/** Never routed to the application's responders. */
-export const controlTopic = "hearsay/calls";
+import { type Abilities, controlTopic } from "../topics/topic.js";
 
 /** The topic of a request that carries an answer which the short path could not. */
 export const divertedTopic = "\u0001hearsay/short-path/answer";
@@ -41,16 +39,6 @@ export interface Credit {
   readonly topic: string;
   readonly count: number;
   readonly isIsolated: boolean;
-}
-
-/** Selects peers by the topics that they handle. A peer must meet all of the given conditions. */
-export interface Abilities {
-  /** The peer has a subscription or listener that gets messages on this topic. */
-  readonly subscribes?: string | undefined;
-  /** The peer has a responder for this topic, and is not draining. */
-  readonly answers?: string | undefined;
-  /** The peer has a worker for this topic, and is not draining. */
-  readonly works?: string | undefined;
 }
 
 /** The responders and workers that a peer advertises. */

@@ -1,16 +1,18 @@
 /** Turns what a handler returns or throws into replies. */
+
 import { smallMaxBytes } from "../../core/session/reliable-sender.js";
 import { detailOf, HearsayError } from "../errors.js";
-import { RecentResults, type SentReply } from "../jobs/recent-results.js";
 import { type Note, noteOf, writeNote } from "../messages/message-note.js";
 import { joined, PayloadCopies, text } from "../messages/payload.js";
 import { redactPayload, withoutPasswords } from "../messages/redaction.js";
+import { errorCharactersMax, textOf } from "../messages/thrown.js";
 import { AnswerWait } from "../outbound/unicast.js";
 import { defaultTimeoutMs } from "./call.js";
 import { ChunkWindows } from "./chunk-windows.js";
 import type { CallContext } from "./context.js";
 import { streamEnded } from "./control.js";
 import type { InboundCall, Reply, Returned } from "./inbound-call.js";
+import { RecentResults, type SentReply } from "./jobs/recent-results.js";
 import { type ReturnedStream, streamOf } from "./returned-stream.js";
 import { keyOf, type Run } from "./run.js";
 import { HandlerCost, RunQueue } from "./run-queue.js";
@@ -27,8 +29,6 @@ interface ValidatedReply {
   readonly note: Note | undefined;
 }
 
-/** Maximum length of an error message that is sent to the asking peer, in characters. */
-export const errorCharactersMax = 1_000;
 /** Added to the size of each chunk, so that limits in bytes also limit the number of chunks. */
 const chunkOverheadBytes = 1_024;
 const noBytes = new Uint8Array(0);
@@ -268,14 +268,5 @@ export class ReplySender {
       const wait = new AnswerWait(() => schedule.soon(() => run.handler.settled?.(run.request)));
       unicast.reply(to, kind, payload, note, { wait });
     }
-  }
-}
-
-/** The message of whatever a handler has thrown. */
-export function textOf(error: unknown, thrower = "responder"): string {
-  try {
-    return String(error instanceof Error ? error.message : error);
-  } catch {
-    return `the ${thrower} threw a value that can't be converted to a string`;
   }
 }

@@ -7,24 +7,16 @@ import { epochKey, type TopicRole } from "../../core/model/message.js";
 import { workersMax } from "../../core/topics/own-topics.js";
 import { exact } from "../../core/topics/topic-set.js";
 import { HearsayError } from "../errors.js";
-import { Isolation } from "../jobs/isolation.js";
-import { WorkerSlots } from "../jobs/worker-slots.js";
 import { json } from "../messages/payload.js";
-import { isBroad, isInternal } from "../topics/topic.js";
+import type { Abilities } from "../topics/topic.js";
+import { controlTopic, isBroad, isInternal } from "../topics/topic.js";
 import type { TopicState } from "../topics/topic-counts.js";
 import { pausedDispatcherMs } from "./absent-callers.js";
 import type { CallContext } from "./context.js";
-import {
-  type Abilities,
-  type Control,
-  type Credit,
-  contentOf,
-  controlTopic,
-  divertedTopic,
-  type OfferList,
-  readControl,
-} from "./control.js";
+import { type Control, type Credit, contentOf, divertedTopic, type OfferList, readControl } from "./control.js";
 import { InboundCall, type QuestionHandler, type Worker } from "./inbound-call.js";
+import { Isolation } from "./jobs/isolation.js";
+import { WorkerSlots } from "./jobs/worker-slots.js";
 import { OwnOffers } from "./own-offers.js";
 import type { Handler } from "./run.js";
 import { HandlerCost } from "./run-queue.js";

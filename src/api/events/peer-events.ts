@@ -2,12 +2,11 @@
 
 import { listenedEvents, type PeerEvent } from "../../core/peer-events.js";
 import { HearsayError } from "../errors.js";
-import type { UnsentEvent } from "../outbound/sender.js";
-import type { UnicastEvent } from "../outbound/unicast.js";
 import type { AttemptFailedEvent } from "./attempt-failed-event.js";
 import type { HandlerErrorEvent, NoWorkerEvent } from "./call-events.js";
 import type { DuplicateNameEvent, OwnershipEvent } from "./membership-events.js";
 import type { QueueTroubleEvent } from "./queue-trouble-event.js";
+import type { UnicastEvent, UnsentEvent } from "./send-events.js";
 import type { StorageEvent } from "./storage-event.js";
 import type { UnclaimedEvent } from "./unclaimed-event.js";
 

@@ -11,8 +11,8 @@ import { idOfText } from "../../core/anti-entropy/digest-index.js";
 import { backoffMs } from "../../core/timing/backoff.js";
 import type { Topics } from "../../core/topics/topics.js";
 import { closedError, HearsayError } from "../errors.js";
+import type { DrainTask } from "../scheduling/drain-hooks.js";
 import type { Schedule } from "../scheduling/schedule.js";
-import type { DrainTask } from "../shutdown/drain-hooks.js";
 import { ownerOf } from "./ownership.js";
 import type { NativePeerState } from "./peer-filter.js";
 

@@ -1,12 +1,13 @@
 /** The elections that one peer takes part in through `Peer.elect`. */
+
 import type { Topics } from "../../core/topics/topics.js";
-import { errorCharactersMax, textOf } from "../calls/reply-sender.js";
 import { HearsayError } from "../errors.js";
 import { WarningLimit } from "../events/warning-limit.js";
 import { withoutPasswords } from "../messages/redaction.js";
+import { errorCharactersMax, textOf } from "../messages/thrown.js";
 import { checkNames } from "../options/option-names.js";
+import type { DrainHooks, DrainTask } from "../scheduling/drain-hooks.js";
 import type { Schedule } from "../scheduling/schedule.js";
-import type { DrainHooks, DrainTask } from "../shutdown/drain-hooks.js";
 import { checkTopic } from "../topics/topic.js";
 import type { Candidates } from "./candidates.js";
 import { type ElectedTask, Election, type ElectionSources } from "./election.js";

@@ -17,3 +17,6 @@ export function choice<const Value>(name: string, given: Value, known: readonly 
   if (known.includes(given)) return given;
   throw new HearsayError("bad-option", `${name} must be one of ${known.join(", ")}; not ${JSON.stringify(given)}`);
 }
+
+/** A table of all the option names of a type, so that the compiler reports a name that it lacks. */
+export type Known<Options> = { readonly [Name in keyof Required<Options>]: true };

@@ -15,13 +15,14 @@ import { classicTopic } from "../../core/classic.js";
 import type { Content } from "../../core/model/batch.js";
 import type { PeerId } from "../../core/model/identity.js";
 import { abortError, closedError, HearsayError, rejectionWithCaller } from "../errors.js";
+import type { UnsentEvent } from "../events/send-events.js";
 import { noteOf, writeNote } from "../messages/message-note.js";
 import { checkPayload, PayloadCopies, text } from "../messages/payload.js";
-import type { EnqueueOptions, PublishOptions, SendOptions } from "../options/call-options.js";
 import { choice } from "../options/option-names.js";
 import type { Schedule } from "../scheduling/schedule.js";
 import { abortable, deferred, type Wait } from "../scheduling/waiting.js";
 import { checkTopic } from "../topics/topic.js";
+import type { EnqueueOptions, PublishOptions, SendOptions } from "./call-options.js";
 import { checkMultipartSize, partBytesOf, partsOf } from "./multipart.js";
 import { type BatchOptions, fillsBatch, type Publications, type Published } from "./publications.js";
 import { Burst, Outgoing, SendBuffer, type Transmit } from "./send-buffer.js";
@@ -34,22 +35,6 @@ export interface Queued {
    * is reported as an `unsent` event.
    */
   readonly sent: Promise<void>;
-}
-
-/**
- * Messages of `Peer.enqueue` have failed, and the application has not read their `sent`. One event for each burst and
- * topic.
- */
-export interface UnsentEvent {
-  readonly type: "unsent";
-  readonly topic: string;
-  /** The receiver. Undefined for a published message. */
-  readonly to: string | undefined;
-  readonly count: number;
-  /** The error of the first message that failed. */
-  readonly error: HearsayError;
-  /** A human-readable summary. */
-  readonly message: string;
 }
 
 /** What the sender needs from its peer. */

@@ -10,24 +10,22 @@
  */
 
 import { BusyMap } from "../../core/collections/busy-map.js";
+import type { Address } from "../../core/model/address.js";
 import type { Content } from "../../core/model/batch.js";
 import type { PeerId } from "../../core/model/identity.js";
 import type { Direct, DirectKind } from "../../core/model/message.js";
 import type { PeerState } from "../../core/model/record.js";
-import type { DirectFailure, PeerEvent, UnansweredReason } from "../../core/peer-events.js";
+import type { DirectFailure, UnansweredReason } from "../../core/peer-events.js";
 import type { OrderingKey, ReliableMessages } from "../../core/session/reliable-sender.js";
-import { controlTopic } from "../calls/control.js";
-import type { InboundCall } from "../calls/inbound-call.js";
 import { closedError, type ErrorDetail, HearsayError } from "../errors.js";
+import type { UnicastEvent } from "../events/send-events.js";
 import type { NativePeerState } from "../membership/peer-filter.js";
 import { isExpired, type MessageHeaders, type Note, noHeaders, readNote } from "../messages/message-note.js";
 import { type Bytes, viewOf, WithPayload } from "../messages/payload.js";
 import { makePrintable } from "../messages/printing.js";
 import type { Schedule } from "../scheduling/schedule.js";
 import { abortable, type Wait } from "../scheduling/waiting.js";
-
-/** Events of a core about direct messages that this peer has sent. */
-export type UnicastEvent = Extract<PeerEvent, { readonly type: "answered" | "unanswered" | "sent" | "send-failed" }>;
+import { controlTopic } from "../topics/topic.js";
 
 /** The answer of one peer. `Value`: the type of its JSON. */
 export class Answer<Value = unknown> extends WithPayload<Value> {
@@ -108,6 +106,17 @@ interface PendingRequest {
   readonly isOrdered: boolean;
   /** Number of this request's replies that are waiting in the `HandlerQueue`. */
   queued: number;
+}
+
+/** What a reply needs of the request that it answers. */
+interface Question {
+  readonly origin: PeerId;
+  readonly epoch: number;
+  readonly address: Address;
+  readonly seq: number;
+  readonly topic: string;
+  /** Undefined for an `ask`. */
+  readonly call: number | undefined;
 }
 
 interface AskLimits {
@@ -239,7 +248,7 @@ export class Unicast {
   }
 
   /** Sends a reply. If it can't be delivered, the core reports a failure to the caller. */
-  reply(question: InboundCall, kind: DirectKind, payload: Uint8Array, note?: string, options?: ReplyOptions): void {
+  reply(question: Question, kind: DirectKind, payload: Uint8Array, note?: string, options?: ReplyOptions): void {
     // After shutdown no reply is needed, because the caller learns that this peer has left or died.
     if (this.#schedule.isEnded) return;
     const { origin: to, epoch, address, seq: about, topic } = question;

@@ -3,7 +3,7 @@
 import type { PeerProcess } from "../../core/session/remote-process.js";
 import { type DataDirectory, processName } from "../data-directory.js";
 import { HearsayError } from "../errors.js";
-import type { CloseOptions } from "../options/call-options.js";
+import type { CloseOptions } from "../outbound/call-options.js";
 import type { PeerServices } from "../peer-services.js";
 import type { PeerRunner } from "../runner.js";
 import { describeOpenWork, describeTasks } from "./drain-report.js";

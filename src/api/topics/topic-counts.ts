@@ -1,6 +1,12 @@
 /** What one peer does with each topic, for dashboards and metrics. */
 import type { Added } from "../added.js";
-import type { Reader } from "../subscribe/subscription-index.js";
+
+/** What the counts need of a subscription or listener. */
+interface Reader {
+  readonly filter: { readonly names: readonly string[] };
+  readonly buffered: number;
+  readonly dropped: number;
+}
 
 /** How a peer's own calls of `dispatch` have ended. Always set, and 0 for peers before 0.5. */
 interface JobOutcomes {

@@ -4,6 +4,9 @@ import { HearsayError } from "../errors.js";
 /** Maximum length of a topic, in bytes of UTF-8. */
 export const topicBytesMax = 255;
 
+/** The topic of the requests with which peers coordinate calls. Never routed to the application's responders. */
+export const controlTopic = "hearsay/calls";
+
 const plainTopic = /^[\x20-\x7e]{1,255}$/;
 const halfPair = /\p{Surrogate}/u;
 
@@ -42,4 +45,14 @@ function badTopic(message: string): HearsayError {
 /** Whether a topic or map belongs to Hearsay's own protocols. An application's `*` does not match it. */
 export function isInternal(name: string): boolean {
   return name.startsWith("\u0001hearsay/");
+}
+
+/** Selects peers by the topics that they handle. A peer must meet all of the given conditions. */
+export interface Abilities {
+  /** The peer has a subscription or listener that gets messages on this topic. */
+  readonly subscribes?: string | undefined;
+  /** The peer has a responder for this topic, and is not draining. */
+  readonly answers?: string | undefined;
+  /** The peer has a worker for this topic, and is not draining. */
+  readonly works?: string | undefined;
 }

@@ -1,6 +1,6 @@
 /** `hearsay topics`: joins the network for a moment, and lists what its peers do with each topic. */
 import { Command } from "commander";
-import type { PeerTopics } from "../../api/topics/survey.js";
+import type { PeerTopics } from "../../api/topic-survey.js";
 import { isWantedTopic } from "../../api/topics/topic.js";
 import type { TopicState } from "../../api/topics/topic-counts.js";
 import { printable } from "../../observe/format.js";

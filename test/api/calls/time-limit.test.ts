@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { timeLimit } from "../../../src/api/options/call-options.js";
+import { timeLimit } from "../../../src/api/options/limits.js";
 
 test("a timeout that is given as a numeric string counts as that number", () => {
   expect(timeLimit("5000")).toBe(5_000);

@@ -1,4 +1,4 @@
-import type { PublishOptions } from "../../../src/api/options/call-options.js";
+import type { PublishOptions } from "../../../src/api/outbound/call-options.js";
 import type { Peer } from "../../../src/api/peer.js";
 import type { SubscribeOptions } from "../../../src/api/subscribe/subscription.js";
 import type { PeerTuning } from "../../../src/core/config.js";

@@ -1,6 +1,6 @@
 /** The data directory of the service that `hearsay doctor` examines. */
 import { counted } from "../../../observe/format.js";
-import { servicesText } from "../../../observe/queue-voters.js";
+import { servicesText } from "../../../queue-admin/voters.js";
 import { environment } from "../../../runtime/environment.js";
 import { isDataDirectory } from "../../../storage/data-directory/layout.js";
 import { readProfile } from "../../../storage/data-directory/profile.js";

@@ -1,5 +1,5 @@
 /** Checks the queues' files in a data directory. It only reads them, one at a time, and takes no lock. */
-import { addressesOf } from "../../../observe/queue-voters.js";
+
 import {
   DiskBytes,
   DiskFolder,
@@ -15,6 +15,7 @@ import {
   type VoterList,
   whyForeign,
 } from "../../../queue/internal.js";
+import { addressesOf } from "../../../queue-admin/voters.js";
 import { fileTrouble } from "../../../storage/file-trouble.js";
 import { damagedCopiesOf, siblingsOf, targetOf } from "../../../storage/whole-file.js";
 import type { Findings } from "./findings.js";

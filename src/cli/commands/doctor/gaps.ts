@@ -1,8 +1,8 @@
 /** Finds queues that may lack jobs because their other replicas are out of reach. */
 import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
-import { withQueue } from "../../../observe/queue-survey.js";
 import { type MissingJobs, Transfer } from "../../../queue/internal.js";
+import { withQueue } from "../../../queue-admin/survey.js";
 import { gapRemedy, gapText } from "../queue/gap-text.js";
 import type { Findings } from "./findings.js";
 

@@ -3,9 +3,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
 import { counted } from "../../../observe/format.js";
-import { confirmationMs, knownQueues, surveyedTroubles, surveyQueue } from "../../../observe/queue-survey.js";
-import { addressesOf, missingVoters, servicesText, toleranceText } from "../../../observe/queue-voters.js";
 import type { QueueListing, VotingStatus } from "../../../queue/index.js";
+import { confirmationMs, knownQueues, surveyedTroubles, surveyQueue } from "../../../queue-admin/survey.js";
+import { addressesOf, missingVoters, servicesText, toleranceText } from "../../../queue-admin/voters.js";
 import type { Findings } from "./findings.js";
 import { gapAtLeader, reportGap } from "./gaps.js";
 

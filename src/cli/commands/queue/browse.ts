@@ -1,7 +1,7 @@
 /** `hearsay queue jobs`, `show` and `schedules`. */
 import { printable } from "../../../observe/format.js";
-import { jobWithOptions, schedulesWithTiming } from "../../../observe/queue-details.js";
 import type { JobListState, ScheduleInfo } from "../../../queue/index.js";
+import { jobWithOptions, schedulesWithTiming } from "../../../queue-admin/details.js";
 import { exitFine } from "../../exit-codes.js";
 import type { ObserverOptions } from "../../observer.js";
 import { tableLines } from "../../terminal/table.js";

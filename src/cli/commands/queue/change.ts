@@ -2,9 +2,9 @@
 
 import type { Peer } from "../../../api/peer.js";
 import { counted, printable } from "../../../observe/format.js";
-import { isBullmqQueue } from "../../../observe/queue-details.js";
-import { addJob } from "../../../observe/queue-pages.js";
 import type { Queue } from "../../../queue/index.js";
+import { isBullmqQueue } from "../../../queue-admin/details.js";
+import { addJob } from "../../../queue-admin/pages.js";
 import { exitFailed, exitFine } from "../../exit-codes.js";
 import { usageFailure } from "../../failure.js";
 import type { ObserverOptions } from "../../observer.js";

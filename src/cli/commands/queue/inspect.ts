@@ -1,9 +1,6 @@
 /** `hearsay queue list`, `status` and `failed`. */
 
 import { counted, printable } from "../../../observe/format.js";
-import { settingsAtLeader } from "../../../observe/queue-pages.js";
-import { knownQueues, surveyQueue, usageOf } from "../../../observe/queue-survey.js";
-import { lostMajorityText, missingVoterOf, servicesText, toleranceText } from "../../../observe/queue-voters.js";
 import type {
   QueueSettings,
   QueueStatus,
@@ -13,6 +10,9 @@ import type {
   VotingStatus,
 } from "../../../queue/index.js";
 import { damageOf } from "../../../queue/internal.js";
+import { settingsAtLeader } from "../../../queue-admin/pages.js";
+import { knownQueues, surveyQueue, usageOf } from "../../../queue-admin/survey.js";
+import { lostMajorityText, missingVoterOf, servicesText, toleranceText } from "../../../queue-admin/voters.js";
 import { exitFine, exitTimeout } from "../../exit-codes.js";
 import type { ObserverOptions } from "../../observer.js";
 import { payloadFields } from "../../terminal/message-print.js";

@@ -2,8 +2,8 @@
 import type { WithPayload } from "../../../api/messages/payload.js";
 import type { Peer } from "../../../api/peer.js";
 import { counted, printable, textOf } from "../../../observe/format.js";
-import { jobSummaryOf } from "../../../observe/job-summary.js";
 import type { JobInfo } from "../../../queue/index.js";
+import { jobSummaryOf } from "../../../queue-admin/job-summary.js";
 import { payloadFields } from "../../terminal/message-print.js";
 
 /** Longest part of a value that is printed without `--json`, in characters. */

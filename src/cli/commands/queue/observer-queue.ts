@@ -2,9 +2,9 @@
 
 import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
-import { knownQueues, withQueue } from "../../../observe/queue-survey.js";
 import { openQueue, type Queue, type QueueListing } from "../../../queue/index.js";
 import { checkName, DirectoryStorage, type Endpoint, registryOf } from "../../../queue/internal.js";
+import { knownQueues, withQueue } from "../../../queue-admin/survey.js";
 import { exitAlone, exitFailed } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import type { ObserverOptions } from "../../observer.js";

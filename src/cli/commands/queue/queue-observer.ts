@@ -2,8 +2,8 @@
 
 import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
-import { knownQueues } from "../../../observe/queue-survey.js";
 import { DiskFolder, isLocked, storeDirectory } from "../../../queue/internal.js";
+import { knownQueues } from "../../../queue-admin/survey.js";
 import { directoryError, isDataDirectory, mustOwn } from "../../../storage/data-directory/layout.js";
 import { type ObserverOptions, observe } from "../../observer.js";
 import { hasAddresses, readSomeContacts } from "../../options/contacts.js";

@@ -1,8 +1,8 @@
 /** `hearsay queue purge`: deletes jobs page by page, so that it can report how far it came before an error. */
 import type { Peer } from "../../../api/peer.js";
 import { counted } from "../../../observe/format.js";
-import { purgeInPages } from "../../../observe/queue-pages.js";
 import type { JobListState, Queue } from "../../../queue/index.js";
+import { purgeInPages } from "../../../queue-admin/pages.js";
 import { exitFine } from "../../exit-codes.js";
 import type { ObserverOptions } from "../../observer.js";
 import type { Output } from "../../terminal/output.js";

@@ -1,11 +1,11 @@
 /** The checker itself: its plans, and for each guarantee a bug that it must report. */
 
 import { afterEach, expect, test, vi } from "vitest";
+import { DispatchedJob } from "../../../../src/api/calls/jobs/dispatched-job.js";
+import { Isolation } from "../../../../src/api/calls/jobs/isolation.js";
+import { WorkerSlots } from "../../../../src/api/calls/jobs/worker-slots.js";
 import { Request } from "../../../../src/api/calls/requester.js";
 import { CoreEventSink } from "../../../../src/api/core-event-sink.js";
-import { DispatchedJob } from "../../../../src/api/jobs/dispatched-job.js";
-import { Isolation } from "../../../../src/api/jobs/isolation.js";
-import { WorkerSlots } from "../../../../src/api/jobs/worker-slots.js";
 import { Presence } from "../../../../src/api/maps/views.js";
 import { Peer } from "../../../../src/api/peer.js";
 import { Absence } from "../../../../src/core/history/absence.js";

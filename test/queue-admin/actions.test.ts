@@ -1,6 +1,6 @@
 /** Retrying all failed jobs of a queue. */
 import { expect, test } from "vitest";
-import { retryAllFailed } from "../../src/observe/queue-actions.js";
+import { retryAllFailed } from "../../src/queue-admin/actions.js";
 import { DirectoryWorld } from "../queue/directory-world.js";
 import { numbers } from "../queue/world.js";
 

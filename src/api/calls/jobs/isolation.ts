@@ -3,8 +3,8 @@
  * this state.
  */
 
-import type { InboundCall } from "../calls/inbound-call.js";
-import type { Schedule } from "../scheduling/schedule.js";
+import type { Schedule } from "../../scheduling/schedule.js";
+import type { InboundCall } from "../inbound-call.js";
 
 /**
  * How long new jobs are held back before an isolated job, and again while it runs. Jobs may run for hours, so without

@@ -1,16 +1,18 @@
 /** Finds out how peers use topics: from the topic table, or by asking them where the table is not precise enough. */
 
-import { topicRoles } from "../../core/model/message.js";
-import { approximate, type TopicSet } from "../../core/topics/topic-set.js";
-import type { Added } from "../added.js";
-import { type Abilities, contentOf, readControl } from "../calls/control.js";
-import { closedError, HearsayError } from "../errors.js";
-import type { NativePeerState } from "../membership/peer-filter.js";
-import { checkedCount, type FindOptions, type TopicsOptions, timeLimit } from "../options/call-options.js";
-import type { MissingAnswer, Unicast } from "../outbound/unicast.js";
-import type { PeerServices } from "../peer-services.js";
-import { checkTopic } from "./topic.js";
-import { noCounts, type TopicState } from "./topic-counts.js";
+import { topicRoles } from "../core/model/message.js";
+import { approximate, type TopicSet } from "../core/topics/topic-set.js";
+import type { Added } from "./added.js";
+import { contentOf, readControl } from "./calls/control.js";
+import { closedError, HearsayError } from "./errors.js";
+import type { NativePeerState } from "./membership/peer-filter.js";
+import { checkedCount, timeLimit } from "./options/limits.js";
+import type { FindOptions, TopicsOptions } from "./outbound/call-options.js";
+import type { MissingAnswer, Unicast } from "./outbound/unicast.js";
+import type { PeerServices } from "./peer-services.js";
+import type { Abilities } from "./topics/topic.js";
+import { checkTopic } from "./topics/topic.js";
+import { noCounts, type TopicState } from "./topics/topic-counts.js";
 
 /** What one peer does with topics. */
 export interface PeerTopics {

@@ -1,6 +1,6 @@
 /** The jobs that wait in one queue, and which workers may get them. A retry prefers workers that it has not tried. */
-import { Heap } from "../../core/collections/heap.js";
-import type { Provider } from "../calls/providers.js";
+import { Heap } from "../../../core/collections/heap.js";
+import type { Provider } from "../providers.js";
 import { RetryBreaker } from "./retry-breaker.js";
 
 /** What the queue needs of a job. Only `place` changes while the job waits. */

@@ -3,10 +3,10 @@
  * become free. So a job travels once, and does not wait behind a long one while another worker is free.
  */
 
-import type { InboundCall, Worker } from "../calls/inbound-call.js";
-import type { Handler } from "../calls/run.js";
-import { HandlerCost } from "../calls/run-queue.js";
-import type { Schedule } from "../scheduling/schedule.js";
+import type { Schedule } from "../../scheduling/schedule.js";
+import type { InboundCall, Worker } from "../inbound-call.js";
+import type { Handler } from "../run.js";
+import { HandlerCost } from "../run-queue.js";
 import type { Isolation } from "./isolation.js";
 
 /**

@@ -1,7 +1,7 @@
 /** The pages of jobs that the dashboard shows. */
 import { expect, test } from "vitest";
-import { listRange } from "../../src/observe/queue-pages.js";
 import { openQueue } from "../../src/queue/index.js";
+import { listRange } from "../../src/queue-admin/pages.js";
 import { virtualWorld } from "../bullmq/virtual-world.js";
 import { alone } from "../bullmq/world.js";
 import { numbers, queueWorld } from "../queue/world.js";

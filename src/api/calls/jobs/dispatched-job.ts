@@ -1,15 +1,15 @@
 /** A job at its dispatcher: it waits in a queue, runs at a worker, or pauses after an error. */
 
-import type { PeerId } from "../../core/model/identity.js";
-import { backoffMs } from "../../core/timing/backoff.js";
-import { Call, type CallRequest, type CallSources, errorOf } from "../calls/call.js";
-import { contentOf } from "../calls/control.js";
-import type { Provider } from "../calls/providers.js";
-import { HearsayError } from "../errors.js";
-import { type Note, writeNote } from "../messages/message-note.js";
-import type { Bytes } from "../messages/payload.js";
-import { type Backoff, retryDelayMs } from "../options/retry-backoff.js";
-import { Answer, type NoReplyReason } from "../outbound/unicast.js";
+import type { PeerId } from "../../../core/model/identity.js";
+import { backoffMs } from "../../../core/timing/backoff.js";
+import { HearsayError } from "../../errors.js";
+import { type Note, writeNote } from "../../messages/message-note.js";
+import type { Bytes } from "../../messages/payload.js";
+import { type Backoff, retryDelayMs } from "../../options/retry-backoff.js";
+import { Answer, type NoReplyReason } from "../../outbound/unicast.js";
+import { Call, type CallRequest, type CallSources, errorOf } from "../call.js";
+import { contentOf } from "../control.js";
+import type { Provider } from "../providers.js";
 import type { JobQueue } from "./job-queue.js";
 import type { WaitingJob } from "./waiting-jobs.js";
 

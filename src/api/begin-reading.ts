@@ -1,13 +1,13 @@
 /** Registers the topics of a subscription or listener with the core. See docs/internals/protocol/topics.md. */
 
-import type { Batch } from "../../core/model/batch.js";
-import { abortError, HearsayError } from "../errors.js";
-import { warnOfUnknown } from "../options/unknown-options.js";
-import { reassembled } from "../outbound/multipart.js";
-import type { PeerServices } from "../peer-services.js";
-import type { PeerRunner } from "../runner.js";
-import { deferred } from "../scheduling/waiting.js";
-import type { ReaderInterest, SubscriptionRequest } from "./subscription.js";
+import type { Batch } from "../core/model/batch.js";
+import { abortError, HearsayError } from "./errors.js";
+import { warnOfUnknown } from "./options/unknown-options.js";
+import { reassembled } from "./outbound/multipart.js";
+import type { PeerServices } from "./peer-services.js";
+import type { PeerRunner } from "./runner.js";
+import { deferred } from "./scheduling/waiting.js";
+import type { ReaderInterest, SubscriptionRequest } from "./subscribe/subscription.js";
 
 /** What a new reader needs from its peer. */
 export interface ReadingSources {

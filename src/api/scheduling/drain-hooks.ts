@@ -1,7 +1,7 @@
 /** Work outside of Hearsay's handlers that `Peer.drain` waits for. */
 import type { Added } from "../added.js";
 import { closedError, HearsayError } from "../errors.js";
-import type { Schedule } from "../scheduling/schedule.js";
+import type { Schedule } from "./schedule.js";
 
 /** See `Peer.onDrain`. The signal fires when the peer has closed, so that nothing waits for the hook any more. */
 export type DrainHook = (signal: AbortSignal) => unknown;

@@ -21,7 +21,7 @@ import {
   visitQueue,
   withVisitor,
 } from "../queue/internal.js";
-import { missingVoterOf } from "./queue-voters.js";
+import { missingVoterOf } from "./voters.js";
 
 export { usageOf } from "../queue/internal.js";
 

@@ -1,7 +1,8 @@
 /** Formats a queue's voters for the command line and the admin endpoint. */
+
+import { counted } from "../observe/format.js";
 import type { QueueStatus, VoterStatus, VotingStatus } from "../queue/index.js";
 import { describeShortage, type Trouble, voterShortageOf } from "../queue/internal.js";
-import { counted } from "./format.js";
 
 /** The voters that are absent, or can't store the queue. */
 export function missingVoters({ voters }: VotingStatus): VoterStatus[] {

@@ -1,14 +1,11 @@
-/** The options of a peer's methods, with their defaults and checks. */
-import { peerDefaults } from "../../core/config.js";
-import type { Abilities } from "../calls/control.js";
+/** The options of the methods that send, query or close. */
+
 import { HearsayError } from "../errors.js";
 import type { PeersWhere } from "../membership/peer-filter.js";
 import type { NoteOptions } from "../messages/message-note.js";
-import type { MessageListenOptions } from "../subscribe/listeners.js";
-import type { SubscribeOptions, SubscriptionRequest } from "../subscribe/subscription.js";
-import { TopicFilter, topicMatches } from "../subscribe/topic-filter.js";
-import { checkNames, choice } from "./option-names.js";
-import type { BackoffOptions } from "./retry-backoff.js";
+import { checkNames, type Known } from "../options/option-names.js";
+import type { BackoffOptions } from "../options/retry-backoff.js";
+import type { Abilities } from "../topics/topic.js";
 
 /** Options of `Peer.send`. */
 export interface SendOptions extends NoteOptions {
@@ -157,75 +154,7 @@ export const optionsOf = {
   ask: { to: true, where: true, ...waitOptions, ...noteOptions } satisfies Known<AskOptions>,
   topics: { limit: true, ...waitOptions } satisfies Known<TopicsOptions>,
   findPeers: { subscribes: true, answers: true, works: true, where: true, ...waitOptions } satisfies Known<FindOptions>,
-  listen: {
-    match: true,
-    echo: true,
-    history: true,
-    onError: true,
-    signal: true,
-    awaitOnDrain: true,
-  } satisfies Known<MessageListenOptions>,
-  subscribe: {
-    order: true,
-    history: true,
-    bufferMax: true,
-    bufferMaxBytes: true,
-    overflow: true,
-    signal: true,
-    match: true,
-  } satisfies Known<SubscribeOptions>,
 } as const;
-type Known<Options> = { readonly [Name in keyof Required<Options>]: true };
-
-/**
- * When a missing message arrives or is reported lost, up to `reorderMax` later messages are released at once. A
- * subscription's buffer holds twice as many, so that such a burst does not overflow it.
- */
-const bufferMaxDefault = 2 * peerDefaults.history.reorderMax;
-/** Twice `reorderMaxBytes`, so that a burst from the reorder buffer does not overflow the subscription's buffer. */
-const bufferMaxBytesDefault = 2 * peerDefaults.history.reorderMaxBytes;
-
-/** Fills in the defaults of a subscription. @throws HearsayError `bad-option` */
-export function checkedRequest(
-  topic: string | undefined,
-  options: SubscribeOptions,
-): Omit<SubscriptionRequest, "interest" | "since"> {
-  return {
-    topic,
-    filter: topic === undefined ? new TopicFilter(["*"]) : filterOf([topic], options),
-    order: choice("order", options.order ?? "origin", ["origin", "any"]),
-    signal: options.signal,
-    bufferMax: limit("bufferMax", options.bufferMax ?? bufferMaxDefault),
-    bufferMaxBytes: limit("bufferMaxBytes", options.bufferMaxBytes ?? bufferMaxBytesDefault),
-    overflow: choice("overflow", options.overflow ?? "error", ["error", "drop-oldest", "drop-newest"]),
-  };
-}
-
-/** @throws HearsayError `bad-topic`, `bad-option` */
-export function filterOf(
-  topics: readonly string[],
-  { match = "prefix" }: Pick<SubscribeOptions, "match">,
-): TopicFilter {
-  return new TopicFilter(topics, choice("match", match, topicMatches));
-}
-
-/** Returns a `timeoutMs`. @throws HearsayError `bad-option` unless it is above 0 */
-export function timeLimit(timeoutMs: number): number {
-  // Programs without types may pass a string, which `now + timeoutMs` would concatenate.
-  if (timeoutMs > 0) return Number(timeoutMs);
-  throw new HearsayError("bad-option", `timeoutMs must be a number above 0, not ${timeoutMs}`);
-}
-
-/** Returns a count. @throws HearsayError `bad-option` unless it is an integer from 1 */
-export function checkedCount(name: string, value: number): number {
-  if (Number.isInteger(value) && value >= 1) return value;
-  throw new HearsayError("bad-option", `${name} must be an integer of at least 1, not ${value}`);
-}
-
-/** Like {@link checkedCount}, but it also accepts `Infinity`. */
-export function limit(name: string, value: number): number {
-  return value === Number.POSITIVE_INFINITY ? value : checkedCount(name, value);
-}
 
 /** The timeout of `close` or `drain`, in milliseconds; undefined if none is given. @throws HearsayError `bad-option` */
 export function closeLimitOf(options: CloseOptions): number | undefined {

@@ -13,7 +13,7 @@ import {
   settingsOf,
   viewsOf,
 } from "../queue/internal.js";
-import { senderOf } from "./queue-pages.js";
+import { senderOf } from "./pages.js";
 
 /** Like `queue.get`, with the job's options under the names of the API that has added it. */
 export async function jobWithOptions(

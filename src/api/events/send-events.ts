@@ -1,0 +1,22 @@
+/** Events about messages that this peer has sent. */
+import type { PeerEvent } from "../../core/peer-events.js";
+import type { HearsayError } from "../errors.js";
+
+/** Events of a core about direct messages that this peer has sent. */
+export type UnicastEvent = Extract<PeerEvent, { readonly type: "answered" | "unanswered" | "sent" | "send-failed" }>;
+
+/**
+ * Messages of `Peer.enqueue` have failed, and the application has not read their `sent`. One event for each burst and
+ * topic.
+ */
+export interface UnsentEvent {
+  readonly type: "unsent";
+  readonly topic: string;
+  /** The receiver. Undefined for a published message. */
+  readonly to: string | undefined;
+  readonly count: number;
+  /** The error of the first message that failed. */
+  readonly error: HearsayError;
+  /** A human-readable summary. */
+  readonly message: string;
+}
