@@ -51,7 +51,8 @@ export {
 } from "./health/troubles.js";
 export { DirectoryStorage } from "./host/directory-storage.js";
 export { storeForFactory } from "./host/factory-storage.js";
-export { type StoragePolicy, StoredQueues } from "./host/stored-queues.js";
+export type { StoragePolicy } from "./host/storage-policy.js";
+export { StoredQueues } from "./host/stored-queues.js";
 export { localQueues, noteWorker, registryOf } from "./local-queues.js";
 export { type Activity, type ActivitySample, activitySteps, activityStepsMs, thinned } from "./model/activity.js";
 export { type AttributeName, type AttributeValues, attributeRecords, logFloor, logPrefix } from "./model/attributes.js";

@@ -16,7 +16,7 @@ import type { QueueOptions } from "./types.js";
 const listName = "\u0001hearsay/storage";
 const processKey = "process";
 const factoryKeyPrefix = "factory/";
-const endingsKeyPrefix = "endings/";
+const tombstonesKeyPrefix = "endings/";
 const queueKeyPrefix = "queue/";
 /** The symbol is global, because a process may load several copies of this module. */
 const requestsKey = Symbol.for("hearsay.queues.requests");
@@ -82,8 +82,8 @@ export interface FactoryTraits {
   readonly isLeaving: boolean;
 }
 
-/** What a folder says about its list of endings, unless that is empty. */
-export interface PublishedEndings {
+/** What a folder says about its list of tombstones, unless that is empty. */
+export interface PublishedTombstones {
   /** Tells the folders of one peer apart. */
   readonly number: number;
   readonly digest: number;
@@ -120,8 +120,8 @@ export class Requests {
   readonly #factories = new Map<string, PublishedFactory>();
   readonly #ownFactories = new Map<string, FactoryTraits>();
   /** By process and key, including this peer's. */
-  readonly #endings = new Map<string, Published<PublishedEndings>>();
-  readonly #ownEndings = new Map<string, PublishedEndings>();
+  readonly #tombstones = new Map<string, Published<PublishedTombstones>>();
+  readonly #ownTombstones = new Map<string, PublishedTombstones>();
   #folders = 0;
   readonly #byQueue = new Map<string, readonly Published<QueueRequest>[]>();
   /** By queue, including this peer's. */
@@ -200,21 +200,21 @@ export class Requests {
     this.#refreshSoon();
   }
 
-  get endings(): Published<PublishedEndings>[] {
-    return [...this.#endings.values()];
+  get tombstones(): Published<PublishedTombstones>[] {
+    return [...this.#tombstones.values()];
   }
 
-  /** A number for {@link setEndings} that no other folder of this peer has. */
+  /** A number for {@link setTombstones} that no other folder of this peer has. */
   takeFolderNumber(): number {
     return ++this.#folders;
   }
 
-  /** Publishes the digest of a folder's endings. Undefined withdraws it. */
-  setEndings(number: number, digest: number | undefined): void {
-    const key = endingsKeyPrefix + number;
-    if (this.#ownEndings.get(key)?.digest === digest) return;
-    if (digest === undefined) this.#ownEndings.delete(key);
-    else this.#ownEndings.set(key, { number, digest });
+  /** Publishes the digest of a folder's tombstones. Undefined withdraws it. */
+  setTombstones(number: number, digest: number | undefined): void {
+    const key = tombstonesKeyPrefix + number;
+    if (this.#ownTombstones.get(key)?.digest === digest) return;
+    if (digest === undefined) this.#ownTombstones.delete(key);
+    else this.#ownTombstones.set(key, { number, digest });
     this.#unpublished.add(key);
     this.#refreshSoon();
   }
@@ -281,7 +281,7 @@ export class Requests {
       else all.set(name, { ...value, ...publisher } as Published<Value>);
     };
     if (key.startsWith(factoryKeyPrefix)) put(this.#factories);
-    if (key.startsWith(endingsKeyPrefix)) put(this.#endings);
+    if (key.startsWith(tombstonesKeyPrefix)) put(this.#tombstones);
     if (!key.startsWith(queueKeyPrefix)) return;
     const queue = key.slice(queueKeyPrefix.length);
     const requests = replace(this.#byQueue.get(queue) ?? []);
@@ -313,7 +313,7 @@ export class Requests {
   #ownValue(key: string): object | undefined {
     if (key === processKey) return this.#traits;
     if (key.startsWith(factoryKeyPrefix)) return this.#ownFactories.get(key);
-    if (key.startsWith(endingsKeyPrefix)) return this.#ownEndings.get(key);
+    if (key.startsWith(tombstonesKeyPrefix)) return this.#ownTombstones.get(key);
     const queue = key.slice(queueKeyPrefix.length);
     return this.#own.has(queue) && (this.#hasDirectories || isBullmqName(queue)) ? this.own(queue) : undefined;
   }

@@ -84,8 +84,8 @@ test.each([
   expect([await world.until(listed(await returned.open(), "waiting")), warnings]).toEqual([added, []]);
 });
 
-test("folders that merge their endings keep the same latest 1,000, and skip what they can't read", () => {
-  const [one, other] = [new Obliterations().endings, new Obliterations().endings];
+test("folders that merge their tombstones keep the same latest 1,000, and skip what they can't read", () => {
+  const [one, other] = [new Obliterations().tombstones, new Obliterations().tombstones];
   const deletion = { lineage: "l", term: 1, position: 1 };
   for (let index = 0; index < 600; index++) {
     one.addDeleted(2 * index, `one${index}`, deletion);

@@ -7,7 +7,7 @@ import type { NameList } from "./queue-folder.js";
 
 /** The list at a path. A missing or unreadable file is an empty list. @param report - gets the errors of writing */
 export function nameListAt(path: string, report: (path: string, message: string) => void): NameList {
-  // Processes that share a folder get a new ending at the same moment, so each needs a temporary file of its own.
+  // Processes that share a folder get a new tombstone at the same moment, so each needs a temporary file of its own.
   const draft = draftOf(path);
   let latest: readonly string[] = [];
   const fail = (error: unknown): void => report(path, `cannot write ${path}: ${fileTrouble(error as Error)}`);
@@ -37,7 +37,7 @@ export function nameListAt(path: string, report: (path: string, message: string)
     },
     write(names) {
       latest = names;
-      // A factory creates its folder with the first file, and may get the endings of others before it stores a queue.
+      // A factory creates its folder with the first file, and may get the tombstones of others before that.
       if (names.length === 0 || existsSync(dirname(path))) save();
       else createFolder(dirname(path)).then(save, fail);
     },

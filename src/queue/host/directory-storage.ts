@@ -20,7 +20,8 @@ import {
 import { DirectoryCopies } from "./directory-copies.js";
 import { Holder } from "./holder.js";
 import { awaitSeat } from "./seat-wait.js";
-import { type Interest, needsReplicas, type QueueFacts, type StoragePolicy, StoredQueues } from "./stored-queues.js";
+import { type Interest, needsReplicas, type QueueFacts, type StoragePolicy } from "./storage-policy.js";
+import { StoredQueues } from "./stored-queues.js";
 
 /** A process that has run for this long is assumed to be a service, and not a short-lived script. */
 const settledMs = 5_000;

@@ -6,7 +6,7 @@
  * their completion records have expired, and would restore those of an obliterated queue. So before such a file is
  * opened, its history is compared with those of the other factories, and it is deleted or replaced if it is outdated.
  *
- * A copy without jobs says only that those of earlier copies are finished. That becomes an ending, so the file need not
+ * A copy without jobs says only that those of earlier copies are finished. That becomes a tombstone, so the file need not
  * outlast its folder, and holds up no client.
  *
  * Specification: docs/internals/protocol/data-directory.md, "Dormant copies".
@@ -22,8 +22,9 @@ import { isBullmqName, type PublishedFactory } from "../storage-requests.js";
 import { answerFactories, askFactory, type CopyReply, type CopyRequest, copyStepMs } from "./copy-messages.js";
 import { IncomingFile, type Offer, sendFile } from "./copy-transfer.js";
 import { StaleCopies } from "./stale-copies.js";
+import type { ClosedFiles } from "./storage-policy.js";
 import type { StorageContext, StoredQueue } from "./stored-queue.js";
-import type { ClosedFiles, StoredQueues } from "./stored-queues.js";
+import type { StoredQueues } from "./stored-queues.js";
 
 /** How long a closed file waits for the requests of others, or for their opinion. A merge makes up for a late answer. */
 const checkMs = 2_000;
@@ -48,13 +49,13 @@ export class DormantCopies implements ClosedFiles {
   readonly #changes: Condition;
   readonly #dormant = new Set<string>();
   readonly #stale: StaleCopies;
-  /** The queues that run here, and get an ending as soon as they have no jobs. */
+  /** The queues that run here, and get a tombstone as soon as they have no jobs. */
   readonly #watched = new Set<string>();
   /** The dormant copies that have been read, or wait for that. */
   readonly #examined = new Set<string>();
   /** Files are examined one at a time, because a folder may have thousands. */
   #examining: Promise<void> = Promise.resolve();
-  /** By queue, the processes that were asked to check a copy that may be older than an ending. */
+  /** By queue, the processes that were asked to check a copy that may be older than a tombstone. */
   readonly #notified = new Map<string, readonly string[]>();
   /** By queue, the last of the operations on its closed file, which run one after the other. */
   readonly #operations = new Map<string, Promise<unknown>>();
@@ -152,7 +153,7 @@ export class DormantCopies implements ClosedFiles {
     );
   }
 
-  ended(queue: string): void {
+  gotTombstone(queue: string): void {
     this.#notified.delete(queue);
     this.#notifyHolders(queue);
   }
@@ -214,12 +215,12 @@ export class DormantCopies implements ClosedFiles {
     });
     this.#watched.delete(queue);
     const { schedule } = this.#context.hooks;
-    if (!this.#changes.isEnded) this.#queues().endings.addFinished(schedule.clockMs(), queue, history);
+    if (!this.#changes.isEnded) this.#queues().tombstones.addFinished(schedule.clockMs(), queue, history);
   }
 
   /** A copy is left only when a replica ends, so no earlier one can be from the last term. */
   #addFinished(queue: string, history: History): void {
-    this.#queues().endings.addFinished(this.#context.hooks.schedule.clockMs(), queue, history.slice(0, -1));
+    this.#queues().tombstones.addFinished(this.#context.hooks.schedule.clockMs(), queue, history.slice(0, -1));
   }
 
   /** Reads a dormant file to learn whether it has jobs. One that can't be read is taken to have some. */
@@ -303,7 +304,7 @@ export class DormantCopies implements ClosedFiles {
     const holders = this.#holdersOf(queue);
     const before = this.#notified.get(queue) ?? [];
     this.#notified.delete(queue);
-    if (holders.length === 0 || !this.#queues().endings.hasFinished(queue)) return;
+    if (holders.length === 0 || !this.#queues().tombstones.hasFinished(queue)) return;
     this.#notified.set(
       queue,
       holders.map(({ process }) => process),
@@ -331,7 +332,7 @@ export class DormantCopies implements ClosedFiles {
     checkName(queue);
     if (!isBullmqName(queue)) return refused("stores only the queues of BullMQ");
     if (this.#context.peer.isDraining) return { outcome: "leaving" };
-    if (this.#queues().endings.isFinished(queue, offer.history)) return obsolete;
+    if (this.#queues().tombstones.isFinished(queue, offer.history)) return obsolete;
     const stored = this.#queues().get(queue);
     if (stored?.replica?.copy.isOnDisk && containsAll(stored.replica.store.history, offer.history))
       return this.#makesObsolete(stored, offer) ? obsolete : kept;

@@ -30,8 +30,9 @@ import { completionsMaxAgeMs } from "../model/store.js";
 import { isBullmqName, type ReplicaOptions, Requests } from "../storage-requests.js";
 import { DormantCopies } from "./dormant-copies.js";
 import { type Kinship, kinshipOf, type Named } from "./kinship.js";
+import { type Interest, needsReplicas, type QueueFacts, type StoragePolicy } from "./storage-policy.js";
 import type { StorageContext } from "./stored-queue.js";
-import { type Interest, needsReplicas, type QueueFacts, type StoragePolicy, StoredQueues } from "./stored-queues.js";
+import { StoredQueues } from "./stored-queues.js";
 import { Successors } from "./successors.js";
 
 /**

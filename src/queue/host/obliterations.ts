@@ -6,18 +6,18 @@
  * - A new holder, which may still see an old request for the queue, and creates an empty file for it.
  */
 import type { NameList } from "../file/queue-folder.js";
-import { Endings } from "./endings.js";
+import { Tombstones } from "./tombstones.js";
 
 /** The limit for the remembered names. Forgetting one leaves at most a file without jobs behind. */
 const namesMax = 1_000;
 
-/** Endings share the list with the names. Release 0.8 takes them for the names of unknown queues, and keeps them. */
-const endingMark = "\u0001ending ";
-const isEnding = (entry: string): boolean => entry.startsWith(endingMark);
+/** Tombstones share the list with the names. Release 0.8 takes them for the names of unknown queues, and keeps them. */
+const tombstoneMark = "\u0001ending ";
+const isTombstone = (entry: string): boolean => entry.startsWith(tombstoneMark);
 
-function endingIn(entry: string): unknown {
+function tombstoneIn(entry: string): unknown {
   try {
-    return JSON.parse(entry.slice(endingMark.length));
+    return JSON.parse(entry.slice(tombstoneMark.length));
   } catch {
     return undefined;
   }
@@ -26,21 +26,21 @@ function endingIn(entry: string): unknown {
 /** The names of the latest such queues, oldest first. */
 export class Obliterations {
   /** Unlike the names, these stay when a name is used again. */
-  readonly endings: Endings;
+  readonly tombstones: Tombstones;
   readonly #list: NameList | undefined;
   readonly #names: Set<string>;
 
   /**
    * @param list - without it, the names end with this process
-   * @param onEndings - gets the queues that have new endings
+   * @param onTombstones - gets the queues that have new tombstones
    */
-  constructor(list?: NameList, onEndings?: (queues: ReadonlySet<string>) => void) {
+  constructor(list?: NameList, onTombstones?: (queues: ReadonlySet<string>) => void) {
     const entries = list?.read() ?? [];
     this.#list = list;
-    this.#names = new Set(entries.filter((entry) => !isEnding(entry)));
-    this.endings = new Endings(entries.filter(isEnding).map(endingIn), (queues) => {
+    this.#names = new Set(entries.filter((entry) => !isTombstone(entry)));
+    this.tombstones = new Tombstones(entries.filter(isTombstone).map(tombstoneIn), (queues) => {
       this.#write();
-      onEndings?.(queues);
+      onTombstones?.(queues);
     });
   }
 
@@ -62,6 +62,9 @@ export class Obliterations {
 
   /** The names come last, because release 0.8 keeps only the last 1,000 entries. */
   #write(): void {
-    this.#list?.write([...this.endings.all.map((ending) => endingMark + JSON.stringify(ending)), ...this.#names]);
+    this.#list?.write([
+      ...this.tombstones.all.map((tombstone) => tombstoneMark + JSON.stringify(tombstone)),
+      ...this.#names,
+    ]);
   }
 }

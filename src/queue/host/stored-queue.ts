@@ -105,7 +105,7 @@ export class StoredQueue {
 
   /** Whether the folder has learned of a deletion that the replica does not announce yet. */
   get lacksDeletions(): boolean {
-    const known = this.#obliterations().endings.deletionsOf(this.name);
+    const known = this.#obliterations().tombstones.deletionsOf(this.name);
     return JSON.stringify(known) !== JSON.stringify(this.replica?.settings.deletions ?? []);
   }
 
@@ -119,6 +119,11 @@ export class StoredQueue {
   get otherReplicas(): number {
     const group = this.#running?.endpoint.group;
     return group?.replicas.filter(({ name }) => name !== group.self).length ?? 0;
+  }
+
+  /** The other replicas of the queue, including those that are down. */
+  get otherCopies(): number {
+    return Math.max(this.otherReplicas, (this.replica?.store.replicaCount ?? 0) - 1);
   }
 
   /** Whether a replica that has left may have kept a file. Nothing is known of those in earlier terms. */
@@ -265,7 +270,7 @@ export class StoredQueue {
       isDedicated,
       standing: this.standing,
       followsDeletion: this.#obliterations().has(this.name),
-      deletions: this.#obliterations().endings.deletionsOf(this.name),
+      deletions: this.#obliterations().tombstones.deletionsOf(this.name),
       needsHandover,
       isAwaited,
       directory,

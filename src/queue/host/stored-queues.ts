@@ -1,76 +1,16 @@
 /** Keeps the replicas of a data directory, or of a factory of BullMQ, in line with what the network asks for. */
 
 import { lruSet } from "../../core/collections/lru.js";
-import { isBinding } from "../consensus/voter-list.js";
 import type { Standing } from "../group/members.js";
-import { deletionOf } from "../model/deletion.js";
-import type { History } from "../model/history.js";
 import type { HostedReplica } from "../replica-slot.js";
-import type { Published, QueueRequest, ReplicaOptions } from "../storage-requests.js";
-import { EndingExchange } from "./ending-exchange.js";
-import type { Endings } from "./endings.js";
-import { Obliterations } from "./obliterations.js";
+import type { ReplicaOptions } from "../storage-requests.js";
+import { handOver, passOn, settle, settleMs } from "./departure.js";
+import { FileDeletions } from "./file-deletions.js";
+import type { Interest, QueueFacts, StoragePolicy } from "./storage-policy.js";
 import { type StorageContext, StoredQueue } from "./stored-queue.js";
+import type { Tombstones } from "./tombstones.js";
 
-/** Within this time, the other replicas get the last changes, and see what this process has published. */
-const settleMs = 1_000;
-/** The same as the default timeout of a drain. */
-const handoverTimeoutMs = 25_000;
 const formerlyOpenedMax = 1_000;
-
-/** What a policy knows of one queue. */
-export interface QueueFacts {
-  readonly name: string;
-  readonly requests: readonly Published<QueueRequest>[];
-  readonly standing: Standing;
-  /** The options that its replica has now, or had last. */
-  readonly options: ReplicaOptions;
-}
-
-/**
- * - `wanted`: the queue is stored.
- * - `none`: it is stored only if it already is, or has a file.
- * - `declined`: it is left to other replicas, if it has enough of them.
- * - `suspended`: it must not be served now. Its file stays for later.
- */
-export type Interest = "wanted" | "none" | "declined" | "suspended";
-
-/** Works on a folder's files while no replica has them open. */
-export interface ClosedFiles {
-  /** Called for a file that stays closed, because its queue is suspended. */
-  suspended(queue: string): void;
-  /** Whether a replica may start now. If not, this is asked again later. */
-  mayOpen(queue: string): boolean;
-  /** What must be done before the application opens a queue. Undefined if there is nothing. Never rejects. */
-  prepare(queue: string): Promise<void> | undefined;
-  /** Called after each attempt to start or configure a replica. */
-  started(queue: StoredQueue): void;
-  /** Called before the file of an obliterated queue is deleted. */
-  obliterated(queue: string, history: History): void;
-  /** Called when the folder has a new ending of a queue. */
-  ended(queue: string): void;
-}
-
-/** Decides which queues are stored, and how. */
-export interface StoragePolicy {
-  readonly closedFiles?: ClosedFiles | undefined;
-  interestIn(queue: QueueFacts): Interest;
-  optionsOf(queue: QueueFacts): ReplicaOptions;
-  /** The standing of a file that is there at the start. Undefined if it is opened only when a process asks for it. */
-  standingOfFile(queue: string): Standing | undefined;
-  /** Called when the application of this process first opens a queue. */
-  opened?(queue: string): void;
-  /** Whether another process of the same application has the queue open. */
-  isOpenedBySibling?(requests: QueueFacts["requests"]): boolean;
-}
-
-/**
- * Whether a request needs replicas. The replicas of an obliterated queue must not keep each other running, so their
- * requests don't count.
- */
-export function needsReplicas({ use, stored }: QueueRequest): boolean {
-  return use !== undefined || stored === "serving";
-}
 
 /**
  * Starts and stops replicas as its policy says. It runs from {@link start} to {@link stop}, and may then be started
@@ -90,15 +30,14 @@ export class StoredQueues {
   readonly #standings = new Map<string, Standing>();
   /** The obliterated queues that a factory's application had opened. It is still their owner if a client returns. */
   readonly #formerlyOpened = new Map<string, Standing>();
-  readonly #exchange: EndingExchange;
-  #obliterations = new Obliterations();
+  readonly #deletions: FileDeletions;
   #isRunning = false;
   #cancelReview: (() => void) | undefined;
 
   constructor(context: StorageContext, policy: StoragePolicy) {
     this.#context = context;
     this.#policy = policy;
-    this.#exchange = new EndingExchange(context);
+    this.#deletions = new FileDeletions(context, (queues) => this.#gotTombstones(queues));
     let isFirst = true;
     context.requests.onChange((queues) => {
       // The files may have been listed before the requests were known.
@@ -118,8 +57,8 @@ export class StoredQueues {
     return [...this.#queues.values()].flatMap(({ replica }) => replica ?? []);
   }
 
-  get endings(): Endings {
-    return this.#obliterations.endings;
+  get tombstones(): Tombstones {
+    return this.#deletions.obliterations.tombstones;
   }
 
   get(name: string): StoredQueue | undefined {
@@ -140,8 +79,7 @@ export class StoredQueues {
   /** Opens all files, and the queues that are asked for. */
   start(): void {
     this.#isRunning = true;
-    this.#obliterations = new Obliterations(this.#context.folder?.obliterated, (queues) => this.#ended(queues));
-    this.#exchange.share(this.endings);
+    this.#deletions.start();
     for (const name of this.#context.folder?.queues() ?? []) {
       const standing = this.#policy.standingOfFile(name);
       if (standing === undefined) continue;
@@ -201,15 +139,15 @@ export class StoredQueues {
 
   /** Waits until other directories have the jobs, as far as they need to. */
   async handOver(): Promise<void> {
-    await Promise.all([...this.#queues.values()].map((queue) => this.#handOver(queue)));
+    await Promise.all([...this.#queues.values()].map((queue) => handOver(queue, this.#context)));
   }
 
   /** Ends all replicas without a handover, and closes their files. */
   async stop(): Promise<void> {
     this.#isRunning = false;
-    this.#exchange.share(undefined);
+    this.#deletions.stop();
     this.#kept.clear();
-    for (const name of this.#names()) this.#context.requests.set(name, this, undefined);
+    for (const name of this.#names()) this.#deletions.withdraw(name);
     await Promise.all([...this.#queues.values()].map((queue) => queue.stop()));
   }
 
@@ -219,10 +157,9 @@ export class StoredQueues {
     await Promise.all([...this.#queues.values()].map((queue) => queue.whenClosed()));
   }
 
-  #ended(queues: ReadonlySet<string>): void {
+  #gotTombstones(queues: ReadonlySet<string>): void {
     if (!this.#isRunning) return;
-    this.#exchange.share(this.endings);
-    for (const name of queues) this.#policy.closedFiles?.ended(name);
+    for (const name of queues) this.#policy.closedFiles?.gotTombstone(name);
     this.changed([...queues].filter((name) => this.#queues.has(name)));
   }
 
@@ -240,7 +177,7 @@ export class StoredQueues {
 
   #queueOf(name: string): StoredQueue {
     if (!this.#queues.has(name))
-      this.#queues.set(name, new StoredQueue(name, this.#context, () => this.#obliterations));
+      this.#queues.set(name, new StoredQueue(name, this.#context, () => this.#deletions.obliterations));
     return this.#queues.get(name)!;
   }
 
@@ -268,7 +205,7 @@ export class StoredQueues {
       }
       const facts = this.#factsOf(name);
       const interest = this.#policy.interestIn(facts);
-      this.#reviewObliteration(facts, interest);
+      this.#deletions.review(facts, known, this.#kept.has(name) || interest === "wanted");
       if (
         known?.replica === undefined &&
         interest === "suspended" &&
@@ -295,21 +232,6 @@ export class StoredQueues {
       lruSet(this.#formerlyOpened, name, standing, formerlyOpenedMax);
   }
 
-  /**
-   * Publishes that this process has deleted an obliterated queue, if another replica is still waiting to hear that. The
-   * obliteration is forgotten once the queue's name is in use again.
-   */
-  #reviewObliteration({ name, requests }: QueueFacts, interest: Interest): void {
-    const queue = this.#queues.get(name);
-    const isAbsent = queue?.replica === undefined && !this.#kept.has(name) && interest !== "wanted";
-    const isReused = isAbsent
-      ? requests.some(({ stored }) => stored === "serving")
-      : queue?.replica !== undefined && !queue.isErased && !queue.isPristine;
-    if (isReused) this.#obliterations.delete(name);
-    const isDeleted = isAbsent && this.#obliterations.has(name) && requests.some(({ stored }) => stored === "erased");
-    this.#context.requests.set(name, this, isDeleted ? { isDeleted } : undefined);
-  }
-
   #reviewRunning(queue: StoredQueue, facts: QueueFacts, interest: Interest): void {
     const asked = facts.requests;
     const { settings, copy } = queue.replica!;
@@ -326,45 +248,19 @@ export class StoredQueues {
       void this.#start(queue, options);
   }
 
-  /**
-   * Deletes the file of an obliterated queue. The file records that the jobs are gone, and a replica that has missed
-   * that would bring them back. So the files stay until all replicas have published that they know.
-   */
+  /** Ends the replica of an obliterated queue and deletes its file, unless the queue is used again meanwhile. */
   async #dropErased(queue: StoredQueue, asked: QueueFacts["requests"]): Promise<void> {
-    const others = Math.max(queue.otherReplicas, queue.replica!.copy.store.replicaCount - 1);
-    if (others > 0 && asked.filter(({ stored, isDeleted }) => stored === "erased" || isDeleted).length <= others)
-      return;
-    // The request of another process would start the replica again at once.
-    if (asked.some((one) => needsReplicas(one) && one.id !== this.#context.peer.id)) return;
+    const others = queue.otherCopies;
+    if (!this.#deletions.mayDelete(others, asked)) return;
     this.#leaving.add(queue.name);
-    if (others > 0) await this.#pause();
+    if (others > 0) await settle(this.#context);
     const isUnused = (): boolean => queue.isErased && !queue.isOpen;
     if (this.#isRunning && isUnused()) {
-      // A factory that has always been the only replica need not remember the deletion: no other replica will ask about
-      // it, and no successor sees its requests.
-      if (others > 0 || queue.mayHaveOtherFiles || !this.#context.isBullmq) this.#remember(queue);
+      this.#deletions.record(queue, others > 0);
       this.#policy.closedFiles?.obliterated(queue.name, queue.replica?.store.history ?? []);
-      this.#announceDeletion(queue.name);
       await this.#drop(queue, isUnused);
     }
     this.#leaving.delete(queue.name);
-  }
-
-  #remember({ name, replica }: StoredQueue): void {
-    const deletion = replica && deletionOf(replica.store);
-    this.#obliterations.add(name);
-    if (deletion !== undefined) this.endings.addDeleted(this.#context.hooks.schedule.clockMs(), name, deletion);
-  }
-
-  /**
-   * A lone replica ends before its `erased` is published, so factories would remember its queue forever. The deletion
-   * is therefore announced separately.
-   */
-  #announceDeletion(name: string): void {
-    const { requests, hooks } = this.#context;
-    const owner = {};
-    requests.set(name, owner, { isDeleted: true });
-    hooks.schedule.after(settleMs, () => requests.set(name, owner, undefined));
   }
 
   /**
@@ -379,19 +275,9 @@ export class StoredQueues {
 
   /** @param returns - whether a file that still has jobs is opened again once the policy allows it */
   async #leave(queue: StoredQueue, returns = false): Promise<void> {
-    const { settings, copy } = queue.replica!;
-    const { store } = copy;
+    const { store } = queue.replica!;
     this.#leaving.add(queue.name);
-    // A voter that vanished without a handover would be reported as missing, even if the queue has never had a job.
-    const isSeated = store.voters.voters.some(({ id }) => id === store.vote.copyId);
-    // A file that leaves for good is emptied, which would leave the only copy with a disk that may not last.
-    const isForGood = !returns || settings.copies > 1;
-    if (!store.isBlank || isSeated || isBinding(store.voters)) await this.#handOver(queue, isForGood);
-    // The others may have gone meanwhile, and jobs in memory would end with this replica.
-    while (this.#isRunning && queue.replica?.copy.isOnDisk === false && store.size > 0 && queue.otherReplicas === 0) {
-      await this.#pause();
-      await this.#handOver(queue, true);
-    }
+    await passOn(queue, this.#context, returns, () => this.#isRunning);
     // A file that still has jobs stays. It is merged at the next start, like that of any replica that returns.
     const hasOthers = queue.otherReplicas > 0;
     if (this.#isRunning) await this.#drop(queue, () => store.isBlank && (hasOthers || returns));
@@ -404,20 +290,6 @@ export class StoredQueues {
     if (!queue.isAskedFor) this.#standings.delete(queue.name);
     await queue.stop(deletesFile);
     this.#reviewLater();
-  }
-
-  #pause(): Promise<void> {
-    return new Promise((resolve) => this.#context.hooks.schedule.after(settleMs, resolve));
-  }
-
-  #handOver({ replica }: StoredQueue, isForced = false): Promise<void> {
-    const { schedule } = this.#context.hooks;
-    return new Promise((resolve) => {
-      const cancel = schedule.after(handoverTimeoutMs, resolve);
-      void Promise.resolve(replica?.handOver(schedule.now + handoverTimeoutMs, isForced))
-        .then(cancel)
-        .then(resolve);
-    });
   }
 }
 

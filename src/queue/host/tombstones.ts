@@ -1,11 +1,11 @@
 /**
  * The points in their logs at which queues have ended. A file that has left a queue earlier still has jobs, and may return
- * long after the files that knew better are gone. An *ending* takes their place:
+ * long after the files that knew better are gone. A *tombstone* takes their place:
  *
  * - `deleted`: an obliterated queue's file was deleted here. See `model/deletion.ts`.
  * - `finished`: no job is left of those that a term had up to this position. See `dormant-copies.ts`.
  *
- * An ending is true for every folder, so folders merge their lists: see `ending-exchange.ts`.
+ * A tombstone is true for every folder, so folders merge their lists: see `tombstone-exchange.ts`.
  */
 import { crc32 } from "../file/format.js";
 import type { Deletion } from "../model/deletion.js";
@@ -13,12 +13,12 @@ import { containsAll, type History } from "../model/history.js";
 
 const kinds = ["deleted", "finished"] as const;
 /** The limit for each kind. */
-const endingsMax = 1_000;
+const tombstonesMax = 1_000;
 /** A replica announces this many deletions of its queue. */
 const deletionsMax = 4;
 
 /** `at` only orders the list. `log` is the lineage of a deletion, and the leader of a finished term. */
-export type Ending = readonly [
+export type Tombstone = readonly [
   at: number,
   kind: (typeof kinds)[number],
   queue: string,
@@ -29,27 +29,27 @@ export type Ending = readonly [
 
 const fieldTypes = ["number", "string", "string", "string", "number", "number"];
 
-function isEnding(value: unknown): value is Ending {
+function isTombstone(value: unknown): value is Tombstone {
   return Array.isArray(value) && fieldTypes.every((type, at) => typeof value[at] === type) && kinds.includes(value[1]);
 }
 
-const keyOf = (ending: Ending): string => JSON.stringify(ending.slice(1));
+const keyOf = (tombstone: Tombstone): string => JSON.stringify(tombstone.slice(1));
 
-/** The latest endings that a folder knows. The same endings make the same list, in whichever order they arrive. */
-export class Endings {
+/** The latest tombstones that a folder knows. The same tombstones make the same list, in whichever order they arrive. */
+export class Tombstones {
   /** By their fields without the time, oldest first. */
-  #all = new Map<string, Ending>();
-  #byQueue = new Map<string, Ending[]>();
+  #all = new Map<string, Tombstone>();
+  #byQueue = new Map<string, Tombstone[]>();
   readonly #onChange: (queues: ReadonlySet<string>) => void;
 
-  /** @param onChange - gets the queues of the new endings */
+  /** @param onChange - gets the queues of the new tombstones */
   constructor(stored: readonly unknown[], onChange: (queues: ReadonlySet<string>) => void) {
     this.#take(stored);
     this.#onChange = onChange;
   }
 
   /** Oldest first. */
-  get all(): Ending[] {
+  get all(): Tombstone[] {
     return [...this.#all.values()];
   }
 
@@ -58,7 +58,7 @@ export class Endings {
     return this.#all.size === 0 ? undefined : crc32(Buffer.from(JSON.stringify(this.all)));
   }
 
-  /** Adds the endings of another folder, and skips any other values. */
+  /** Adds the tombstones of another folder, and skips any other values. */
   merge(values: readonly unknown[]): void {
     const queues = this.#take(values);
     if (queues.size > 0) this.#onChange(queues);
@@ -90,35 +90,35 @@ export class Endings {
     );
   }
 
-  #of(queue: string, kind: Ending[1]): Ending[] {
-    return this.#byQueue.get(queue)?.filter((ending) => ending[1] === kind) ?? [];
+  #of(queue: string, kind: Tombstone[1]): Tombstone[] {
+    return this.#byQueue.get(queue)?.filter((tombstone) => tombstone[1] === kind) ?? [];
   }
 
-  /** A new ending must be the last to be forgotten, even if this machine's clock is behind. */
+  /** A new tombstone must be the last to be forgotten, even if this machine's clock is behind. */
   #after(now: number): number {
     return Math.max(Math.floor(now), (this.all.at(-1)?.[0] ?? 0) + 1);
   }
 
-  #add(endings: readonly Ending[]): void {
-    this.merge(endings.filter((ending) => !this.#all.has(keyOf(ending))));
+  #add(tombstones: readonly Tombstone[]): void {
+    this.merge(tombstones.filter((tombstone) => !this.#all.has(keyOf(tombstone))));
   }
 
-  /** @returns the queues whose endings are new, or have a later time */
+  /** @returns the queues whose tombstones are new, or have a later time */
   #take(values: readonly unknown[]): Set<string> {
-    const isLater = (ending: Ending): boolean => ending[0] > (this.#all.get(keyOf(ending))?.[0] ?? -1);
-    const news = values.filter(isEnding).filter(isLater);
+    const isLater = (tombstone: Tombstone): boolean => tombstone[0] > (this.#all.get(keyOf(tombstone))?.[0] ?? -1);
+    const news = values.filter(isTombstone).filter(isLater);
     if (news.length === 0) return new Set();
-    for (const ending of news) this.#all.set(keyOf(ending), ending);
+    for (const tombstone of news) this.#all.set(keyOf(tombstone), tombstone);
     const sorted = [...this.#all].sort(
       ([key, [at]], [otherKey, [otherAt]]) => at - otherAt || (key < otherKey ? -1 : 1),
     );
     this.#all = new Map(sorted);
     for (const kind of kinds)
-      for (const [key] of sorted.filter(([, ending]) => ending[1] === kind).slice(0, -endingsMax))
+      for (const [key] of sorted.filter(([, tombstone]) => tombstone[1] === kind).slice(0, -tombstonesMax))
         this.#all.delete(key);
     this.#byQueue = new Map();
-    for (const ending of this.#all.values())
-      this.#byQueue.set(ending[2], [...(this.#byQueue.get(ending[2]) ?? []), ending]);
+    for (const tombstone of this.#all.values())
+      this.#byQueue.set(tombstone[2], [...(this.#byQueue.get(tombstone[2]) ?? []), tombstone]);
     return new Set(news.map(([, , queue]) => queue));
   }
 }

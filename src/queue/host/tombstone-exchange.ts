@@ -1,23 +1,23 @@
 /**
- * Keeps the endings of all folders equal, because a deployment may replace every folder that has seen one. Each folder
+ * Keeps the tombstones of all folders equal, because a deployment may replace every folder that has seen one. Each folder
  * publishes the digest of its list, and fetches the list behind each digest that is new to it.
  *
- * Specification: docs/internals/protocol/data-directory.md, "Endings".
+ * Specification: docs/internals/protocol/data-directory.md, "Tombstones".
  */
 import { json, readJson } from "../../api/messages/payload.js";
 import { reservedBytes } from "../group/members.js";
-import type { Published, PublishedEndings } from "../storage-requests.js";
+import type { Published, PublishedTombstones } from "../storage-requests.js";
 import { copyStepMs } from "./copy-messages.js";
-import type { Endings } from "./endings.js";
 import type { StorageContext } from "./stored-queue.js";
+import type { Tombstones } from "./tombstones.js";
 
 const topicOf = (number: number): string => `\u0001hearsay/endings/${number}`;
 
 /** One folder's side of the exchange. */
-export class EndingExchange {
+export class TombstoneExchange {
   readonly #context: StorageContext;
   readonly #number: number;
-  #endings: Endings | undefined;
+  #tombstones: Tombstones | undefined;
   #digest: number | undefined;
   /** The published digests whose lists have been merged. */
   readonly #merged = new Set<number>();
@@ -32,13 +32,13 @@ export class EndingExchange {
     context.requests.onChange(() => void this.#fetch());
   }
 
-  /** Publishes a folder's endings, and keeps them up to date. Undefined ends that. Call it again after each change. */
-  share(endings: Endings | undefined): void {
+  /** Publishes a folder's tombstones, and keeps them up to date. Undefined ends that. Call it again after each change. */
+  share(tombstones: Tombstones | undefined): void {
     const { hooks, requests } = this.#context;
-    if (endings !== this.#endings) this.#merged.clear();
-    this.#endings = endings;
-    this.#digest = endings?.digest;
-    requests.setEndings(this.#number, this.#digest);
+    if (tombstones !== this.#tombstones) this.#merged.clear();
+    this.#tombstones = tombstones;
+    this.#digest = tombstones?.digest;
+    requests.setTombstones(this.#number, this.#digest);
     if (this.#digest !== undefined && !this.#isAnswering) {
       this.#isAnswering = true;
       hooks.answer(topicOf(this.#number), () => this.#reply());
@@ -46,10 +46,10 @@ export class EndingExchange {
     void this.#fetch();
   }
 
-  /** The latest endings that fit into a message, or null if this process no longer has the folder. */
+  /** The latest tombstones that fit into a message, or null if this process no longer has the folder. */
   #reply(): Uint8Array {
     const maxBytes = this.#context.hooks.maxPayloadBytes - reservedBytes;
-    for (let all = this.#endings?.all; ; all = all!.slice(Math.ceil(all!.length / 4))) {
+    for (let all = this.#tombstones?.all; ; all = all!.slice(Math.ceil(all!.length / 4))) {
       const reply = json(all ?? null);
       if (reply.length <= maxBytes || !all?.length) return reply;
     }
@@ -58,9 +58,9 @@ export class EndingExchange {
   /** Fetches one list at a time, because the first usually makes the others unnecessary. */
   async #fetch(): Promise<void> {
     const { hooks, requests, peer } = this.#context;
-    const endings = this.#endings;
-    if (endings === undefined || this.#isFetching || hooks.schedule.isEnded) return;
-    const others = requests.endings.filter(({ id }) => id !== peer.id);
+    const tombstones = this.#tombstones;
+    if (tombstones === undefined || this.#isFetching || hooks.schedule.isEnded) return;
+    const others = requests.tombstones.filter(({ id }) => id !== peer.id);
     for (const digest of this.#merged) if (!others.some((one) => one.digest === digest)) this.#merged.delete(digest);
     const source = others.find(
       ({ digest, process }) => digest !== this.#digest && !this.#merged.has(digest) && !this.#silent.has(process),
@@ -70,14 +70,14 @@ export class EndingExchange {
     const list = await this.#listOf(source);
     this.#isFetching = false;
     if (list === undefined) this.#askLater(source.process);
-    else if (endings === this.#endings) {
+    else if (tombstones === this.#tombstones) {
       this.#merged.add(source.digest);
-      endings.merge(list);
+      tombstones.merge(list);
     }
     void this.#fetch();
   }
 
-  async #listOf({ id, number }: Published<PublishedEndings>): Promise<unknown[] | undefined> {
+  async #listOf({ id, number }: Published<PublishedTombstones>): Promise<unknown[] | undefined> {
     const answer = await this.#context.hooks.ask(id, topicOf(number), new Uint8Array(0), copyStepMs);
     try {
       const list = answer && readJson(answer);

@@ -1,0 +1,53 @@
+/** The waits of a stored replica that is about to end while its process continues, or drains. */
+import { isBinding } from "../consensus/voter-list.js";
+import type { StorageContext, StoredQueue } from "./stored-queue.js";
+
+/** Within this time, the other replicas get the last changes, and see what this process has published. */
+export const settleMs = 1_000;
+/** The same as the default timeout of a drain. */
+const handoverTimeoutMs = 25_000;
+
+/** Waits for {@link settleMs}. */
+export function settle({ hooks }: StorageContext): Promise<void> {
+  return new Promise((resolve) => hooks.schedule.after(settleMs, resolve));
+}
+
+/**
+ * Waits until other replicas have the jobs, or the handover has timed out.
+ *
+ * @param isForced - whether the file goes out of use
+ */
+export function handOver({ replica }: StoredQueue, { hooks }: StorageContext, isForced = false): Promise<void> {
+  const { schedule } = hooks;
+  return new Promise((resolve) => {
+    const cancel = schedule.after(handoverTimeoutMs, resolve);
+    void Promise.resolve(replica?.handOver(schedule.now + handoverTimeoutMs, isForced))
+      .then(cancel)
+      .then(resolve);
+  });
+}
+
+/**
+ * Passes on the seat and the jobs of a running replica whose folder stops storing the queue.
+ *
+ * @param returns - whether the file is opened again later
+ * @param isRunning - whether the folder still stores any queue
+ */
+export async function passOn(
+  queue: StoredQueue,
+  context: StorageContext,
+  returns: boolean,
+  isRunning: () => boolean,
+): Promise<void> {
+  const { settings, store } = queue.replica!;
+  // A voter that vanished without a handover would be reported as missing, even if the queue has never had a job.
+  const isSeated = store.voters.voters.some(({ id }) => id === store.vote.copyId);
+  // A file that leaves for good is emptied, which would leave the only copy with a disk that may not last.
+  const isForGood = !returns || settings.copies > 1;
+  if (!store.isBlank || isSeated || isBinding(store.voters)) await handOver(queue, context, isForGood);
+  // The others may have gone meanwhile, and jobs in memory would end with this replica.
+  while (isRunning() && queue.replica?.copy.isOnDisk === false && store.size > 0 && queue.otherReplicas === 0) {
+    await settle(context);
+    await handOver(queue, context, true);
+  }
+}

@@ -1,0 +1,96 @@
+/**
+ * Decides when a folder may delete the file of an obliterated queue, and tells the other folders that it has.
+ *
+ * Specification: docs/internals/protocol/queues.md, "Deleting a queue".
+ */
+import { deletionOf } from "../model/deletion.js";
+import { settleMs } from "./departure.js";
+import { Obliterations } from "./obliterations.js";
+import { needsReplicas, type QueueFacts } from "./storage-policy.js";
+import type { StorageContext, StoredQueue } from "./stored-queue.js";
+import { TombstoneExchange } from "./tombstone-exchange.js";
+
+/** The deletions of one folder. It runs from {@link start} to {@link stop}, and may then be started again. */
+export class FileDeletions {
+  readonly #context: StorageContext;
+  readonly #exchange: TombstoneExchange;
+  readonly #onTombstones: (queues: ReadonlySet<string>) => void;
+  #obliterations = new Obliterations();
+  #isRunning = false;
+
+  /** @param onTombstones - gets the queues that have new tombstones */
+  constructor(context: StorageContext, onTombstones: (queues: ReadonlySet<string>) => void) {
+    this.#context = context;
+    this.#exchange = new TombstoneExchange(context);
+    this.#onTombstones = onTombstones;
+  }
+
+  get obliterations(): Obliterations {
+    return this.#obliterations;
+  }
+
+  /** Reads what the folder remembers, and shares its tombstones. */
+  start(): void {
+    this.#isRunning = true;
+    this.#obliterations = new Obliterations(this.#context.folder?.obliterated, (queues) => {
+      if (this.#isRunning) this.#exchange.share(this.#obliterations.tombstones);
+      this.#onTombstones(queues);
+    });
+    this.#exchange.share(this.#obliterations.tombstones);
+  }
+
+  stop(): void {
+    this.#isRunning = false;
+    this.#exchange.share(undefined);
+  }
+
+  /**
+   * Publishes that this folder has deleted an obliterated queue, if another replica is still waiting to hear that. The
+   * queue's name is forgotten once it is in use again.
+   *
+   * @param isStored - whether the folder has a file of the queue, or is about to create one
+   */
+  review({ name, requests }: QueueFacts, queue: StoredQueue | undefined, isStored: boolean): void {
+    const isAbsent = queue?.replica === undefined && !isStored;
+    const isReused = isAbsent
+      ? requests.some(({ stored }) => stored === "serving")
+      : queue?.replica !== undefined && !queue.isErased && !queue.isPristine;
+    if (isReused) this.#obliterations.delete(name);
+    const isDeleted = isAbsent && this.#obliterations.has(name) && requests.some(({ stored }) => stored === "erased");
+    this.#context.requests.set(name, this, isDeleted ? { isDeleted } : undefined);
+  }
+
+  /** Withdraws what {@link review} has published. */
+  withdraw(name: string): void {
+    this.#context.requests.set(name, this, undefined);
+  }
+
+  /**
+   * Whether the file of an obliterated queue may go. It records that the jobs are gone, and a replica that has missed
+   * that would bring them back. So the files stay until all replicas have published that they know.
+   *
+   * @param others - the number of the queue's other replicas
+   */
+  mayDelete(others: number, requests: QueueFacts["requests"]): boolean {
+    const informed = requests.filter(({ stored, isDeleted }) => stored === "erased" || isDeleted);
+    if (others > 0 && informed.length <= others) return false;
+    // The request of another process would start the replica again at once.
+    return !requests.some((one) => needsReplicas(one) && one.id !== this.#context.peer.id);
+  }
+
+  /** Notes and announces that a queue's file is about to be deleted. */
+  record({ name, replica, mayHaveOtherFiles }: StoredQueue, hasOtherReplicas: boolean): void {
+    const { requests, hooks, isBullmq } = this.#context;
+    // A factory that has always been the only replica need not remember the deletion: no other replica will ask about
+    // it, and no successor sees its requests.
+    if (hasOtherReplicas || mayHaveOtherFiles || !isBullmq) {
+      const deletion = replica && deletionOf(replica.store);
+      this.#obliterations.add(name);
+      if (deletion !== undefined) this.#obliterations.tombstones.addDeleted(hooks.schedule.clockMs(), name, deletion);
+    }
+    // A lone replica ends before its `erased` is published, so factories would remember its queue forever.
+    const owner = {};
+    requests.set(name, owner, { isDeleted: true });
+    hooks.schedule.after(settleMs, () => requests.set(name, owner, undefined));
+  }
+}
