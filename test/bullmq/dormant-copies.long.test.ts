@@ -106,6 +106,27 @@ test("a volunteer serves the file of another that has drained before it could be
   expect(await until((await start()).queue("ann").count())).toBe(3);
 });
 
+test("a volunteer keeps serving a queue after it has merged the copy of a draining factory", async () => {
+  const { owner, stranger, start, until, network, count } = await world();
+  const old = await owner();
+  const holder = await stranger("holder");
+  await old.drain();
+  // While the holder is cut off, a volunteer creates the queue again for a client.
+  network.partition([holder.peer]);
+  await network.advance(60_000);
+  const volunteer = await stranger("volunteer");
+  const client = await start();
+  await until(client.queue("ann").add("job", 0));
+  await until(client.peer.drain());
+  network.heal();
+  await network.advance(120_000);
+
+  await holder.drain();
+  await network.advance(3_000);
+  expect(volunteer.stores("ann")).toBe(true);
+  expect(await count(await stranger("next"), "ann")).toBe(4);
+});
+
 test("the drained factory keeps its own file", async () => {
   const { owner, stranger, count, network } = await world();
   const old = await owner();

@@ -76,9 +76,12 @@ export class StoredQueue {
     return this.#isAskedFor;
   }
 
-  /** Whether a process whose application uses the queue has taken the file. */
+  /**
+   * Whether a process whose application uses the queue has taken the file. Only the lock shows that, because a replica is
+   * also `displaced` while it merges another factory's copy.
+   */
   get hasYielded(): boolean {
-    return this.#context.isBullmq && !this.#isAskedFor && this.replica?.state === "displaced";
+    return this.#context.isBullmq && !this.#isAskedFor && this.replica?.copy.isDisplaced === true;
   }
 
   get isBusy(): boolean {
