@@ -164,9 +164,14 @@ export class LeaderClaims {
     // a resend succeeds if its attempt is the last one that has ended. If a later attempt has ended, this one was
     // fenced.
     if (isResent && claim?.version === endedVersion && !isStalled) return {};
-    // The worker was taken for dead, but nobody else has started the job since.
-    if (claim !== undefined && claim.version > endedVersion && stateOf(job) === "waiting")
+    // A worker that was taken for dead gets its job back while that waits. An earlier leader may have applied a resent
+    // success, which a merge keeps unless a later attempt has ended. So that also takes the job from its next worker.
+    const rival = isResent && destination.to === "completed" ? workerOf(job) : undefined;
+    const isOpen = stateOf(job) === "waiting" || (rival !== undefined && whyFenced(job, token, member) !== undefined);
+    if (claim !== undefined && claim.version > endedVersion && isOpen) {
+      this.#scheduler.links.get(rival ?? "")?.revoke(job.record);
       this.#writer.change(adopted(job, member, claim));
+    }
     const refusal = whyFenced(job, token, member);
     if (refusal !== undefined) return { refusal };
     this.#scheduler.links.get(workerOf(job)!)?.revoke(job.record);
