@@ -4,6 +4,9 @@ import { seededRandom } from "../../src/core/random.js";
 import { seededRuns } from "../support/seeded.js";
 import { serviceWorld } from "./services.js";
 
+/** Enough for an announcement and a merge. */
+const mergeMs = 100;
+
 seededRuns("graceful deployments neither lose a job nor restore a removed one", 8, async (randomSeed) => {
   const random = seededRandom(randomSeed);
   const { service, until, network } = await serviceWorld(randomSeed);
@@ -18,11 +21,15 @@ seededRuns("graceful deployments neither lose a job nor restore a removed one", 
   });
   const running = [];
   for (let count = copies + random.below(2); count > 0; count--) running.push(await boot());
-  const tenants = [0, 1, 2].map((index) => ({ name: `tenant${index}`, ids: [] }));
+  const tenants = [0, 1, 2].map((index) => ({ name: `tenant${index}`, ids: [], createdAt: undefined }));
 
   async function visit(tenant) {
     const process = running[random.below(running.length)];
     await process.open(tenant.name);
+    // Two processes can create a queue before either has heard of the other. With `copies: 1`, each is then a quorum, and
+    // has only its own jobs until they have merged: see `test/tools/checker/known-failures.long.test.ts`.
+    if (copies === 1 && network.now < tenant.createdAt + mergeMs) await network.advance(mergeMs);
+    tenant.createdAt ??= network.now;
     const queue = process.queue(tenant.name);
     expect((await until(queue.getRanges(["waiting"], 0, -1, true))).sort()).toEqual(tenant.ids.toSorted());
     if (tenant.ids.length > 0 && random.below(2) === 0) await until(queue.remove(tenant.ids.shift()));

@@ -79,11 +79,13 @@ export function printExcused(tally: CallTally): void {
   );
 }
 
-/** Prints the first violation of each guarantee. */
+/** Prints the first violation of each guarantee. One with a known cause is printed only if there is no other. */
 export function printViolations(randomSeed: number, violations: Outcome["violations"]): void {
   for (const guarantee of new Set(violations.map(({ promise }) => promise))) {
-    const { message, lines } = violations.find(({ promise }) => promise === guarantee)!;
-    console.log(`random seed ${randomSeed} violates "${guarantee}": ${message}`);
+    const all = violations.filter(({ promise }) => promise === guarantee);
+    const { message, lines, knownCause } = all.find((one) => one.knownCause === undefined) ?? all[0]!;
+    const note = knownCause === undefined ? "" : ` (known: ${knownCause})`;
+    console.log(`random seed ${randomSeed} violates "${guarantee}": ${message}${note}`);
     for (const line of lines) console.log(`    ${JSON.stringify(line)}`);
   }
 }

@@ -33,6 +33,8 @@ export interface Failure {
   readonly replay: string;
 }
 
+const isNews = ({ knownCause }: Outcome["violations"][number]): boolean => knownCause === undefined;
+
 /** Owns one thread for each kind of run, and uses one at a time. */
 export class Explorer {
   readonly #settings: ExplorerSettings;
@@ -42,12 +44,17 @@ export class Explorer {
     this.#settings = settings;
   }
 
-  /** @returns undefined if the run has kept all guarantees */
+  /** @returns undefined if the run has kept all guarantees, or all its violations have a known cause */
   async explore(workload: string, randomSeed: number): Promise<Failure | undefined> {
     const target = targets[workload]!;
     const drawn = target.draw(randomSeed);
-    const [first] = await this.#run(workload, drawn);
-    if (first === undefined) return undefined;
+    const violations = await this.#run(workload, drawn);
+    const first = violations.find(isNews);
+    if (first === undefined) {
+      for (const cause of new Set(violations.map(({ knownCause }) => knownCause)))
+        this.#settings.progress(`${workload} ${randomSeed} has a known failure: ${cause}`);
+      return undefined;
+    }
     const run = { workload, randomSeed, drawnSteps: drawn.steps.length };
     // Each smaller plan is saved at once, so an interruption loses nothing.
     let failure = this.#save(run, drawn, first);
@@ -55,7 +62,7 @@ export class Explorer {
     const endAt = performance.now() + this.#settings.shrinkMs;
     await target.shrink(drawn, async (smaller) => {
       if (performance.now() >= endAt) return false;
-      const same = (await this.#run(workload, smaller)).find(({ promise }) => promise === first.promise);
+      const same = (await this.#run(workload, smaller)).find((one) => isNews(one) && one.promise === first.promise);
       if (same !== undefined) failure = this.#save(run, smaller, same);
       return same !== undefined;
     });

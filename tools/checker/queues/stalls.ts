@@ -13,6 +13,8 @@ import { withoutOutages } from "./outages.js";
 
 /** How long a due job may wait next to an idle worker: half of the time for which a new leader waits for a member. */
 const stallMaxMs = detectionMs / 2;
+/** How long a new leader waits for the report of a worker. Not imported, so that a longer wait would be news. */
+const takeoverMs = 10_000;
 const never = Number.POSITIVE_INFINITY;
 
 /**
@@ -39,6 +41,7 @@ function stallOf(history: History, job: JobRecord, pauses: readonly LineOf<"outa
   const end = runs[0]?.began ?? history.phases.shutdown ?? history.last;
   if (callsOf(history, "pause").some(({ called }) => isBefore(called, end))) return undefined;
   const boundMs = stallMaxMs + transitMs(history);
+  let known: Violation | undefined;
   for (let fromMs = dueMs; fromMs + boundMs < end.at; fromMs += 1_000) {
     const toMs = fromMs + boundMs + computedMs(history.processes, fromMs, fromMs + boundMs);
     const isUp = ({ ready, closed, exited }: ProcessRecord): boolean =>
@@ -54,15 +57,30 @@ function stallOf(history: History, job: JobRecord, pauses: readonly LineOf<"outa
       ({ holder, from, until }) => replicas.includes(holder) && from.at <= fromMs && (until?.at ?? never) > toMs,
     );
     const heldSlots = history.processes.filter(isPaused).reduce((sum, { slot }) => sum + slot.concurrency, 0);
-    if (isHeld && !wasDisturbed(history, fromMs, toMs) && !mayBeLimited(history, fromMs, toMs, heldSlots))
-      return violation(
-        "no idle worker",
-        `${name} waits from ${fromMs} ms while peer ${worker.number} is idle`,
-        adds[0]?.settled ?? end,
-        end,
-      );
+    if (!isHeld || wasDisturbed(history, fromMs, toMs) || mayBeLimited(history, fromMs, toMs, heldSlots)) continue;
+    const message = `${name} waits from ${fromMs} ms while peer ${worker.number} is idle`;
+    const found = violation("no idle worker", message, adds[0]?.settled ?? end, end);
+    if (!awaitsFrozenWorker(history, pauses, fromMs, toMs)) return found;
+    known ??= { ...found, knownCause: "a new leader waits for a frozen worker" };
   }
-  return undefined;
+  return known;
+}
+
+/** Whether all of this time lies in the wait of a new leader for a worker that was frozen when it took over. */
+function awaitsFrozenWorker(
+  history: History,
+  pauses: readonly LineOf<"outage">[],
+  fromMs: number,
+  toMs: number,
+): boolean {
+  const marginMs = transitMs(history);
+  const freezes = pauses.filter(({ outage }) => history.plan.slots[outage.slot]!.concurrency > 0);
+  return replicasOf(history)
+    .flatMap(({ ready, ending, closed }) => [ready, ending, closed].flatMap((line) => line?.at ?? []))
+    .filter((takeoverAt) => takeoverAt - marginMs <= fromMs && toMs <= takeoverAt + takeoverMs + marginMs)
+    .some((takeoverAt) =>
+      freezes.some(({ at, outage }) => at <= takeoverAt + marginMs && toMs <= at + outage.forMs + marginMs),
+    );
 }
 
 /**

@@ -66,6 +66,11 @@ export interface Violation {
   readonly promise: Guarantee;
   readonly message: string;
   readonly lines: readonly [LineOf, LineOf];
+  /**
+   * Set if the history shows the cause of a failure that is listed in `docs/internals/search.md`. It is still a
+   * violation, but the search does not report it as news.
+   */
+  readonly knownCause?: string;
 }
 
 /** Lists the violations in a history. */

@@ -1,0 +1,106 @@
+/**
+ * The failures that `docs/internals/search.md` lists, each in a scenario that needs no lucky seed. A test here expects
+ * the failure. If it fails because the product has improved, make it a regression test, and shorten that list.
+ */
+import { expect, test } from "vitest";
+import { createBackendFactory } from "../../../src/bullmq/index.js";
+import { createTestNetwork } from "../../../src/index.js";
+import { localQueues, openQueue } from "../../../src/queue/index.js";
+import { simulateQueue } from "../../../tools/checker/queues/simulate.js";
+import { play } from "../../../tools/checker/stories/play.js";
+import { serviceWorld } from "../../bullmq/services.js";
+import { tempFolder } from "../../support/cleanup.js";
+
+/** The only replica restarts while one of two workers is frozen within its `maxPauseMs`, and then gets two jobs. */
+const restartBesideFrozenWorker = {
+  randomSeed: 1,
+  latencyMaxMs: 1,
+  seeds: 1,
+  contacts: 0,
+  queue: { copies: 1 },
+  slots: [{ concurrency: 0, store: "file", syncMs: 1 }, { concurrency: 1, maxPauseMs: 120_000 }, { concurrency: 1 }],
+  steps: [
+    { atMs: 14_000, slot: 1, do: "freeze", forMs: 45_000 },
+    { atMs: 15_000, slot: 0, do: "drain", downMs: 300 },
+    { atMs: 18_000, slot: 0, do: "calls", stages: [[{ kind: "add" }, { kind: "add" }]] },
+  ],
+};
+
+// The worker may run jobs whose start no replica has recorded, and starting them again would repeat them.
+test("a new leader starts no job for 10 s while a worker is frozen", async () => {
+  const { violations } = await simulateQueue(restartBesideFrozenWorker);
+  expect(violations).toMatchObject([
+    { promise: "no idle worker", knownCause: "a new leader waits for a frozen worker" },
+  ]);
+});
+
+// With `copies: 1`, each replica is a quorum. To rule that out, every new queue would have to wait for all peers.
+test("two factories with copies: 1 that create a queue at the same moment read only their own jobs at first", async () => {
+  const { service, until, network } = await serviceWorld();
+  const [one, other] = [await service("one", "own", { copies: 1 }), await service("other", "own", { copies: 1 })];
+  await one.open("new");
+  await until(one.queue("new").add("job", 0));
+  await other.open("new");
+  const queue = other.queue("new");
+  expect(await until(queue.count())).toBe(0);
+  await network.advance(100);
+  expect(await until(queue.count())).toBe(1);
+});
+
+const directories = { storage: "directory", hasLastingDisks: true, processesPerMachine: 1, isLazy: false };
+const start = (process: string) => ({ do: "start", process, service: process.split("-")[0], machine: process });
+const stop = (process: string) => ({ do: "stop", processes: [process] });
+const wait = (forMs: number) => ({ do: "wait", forMs });
+const check = (process: string) => ({ do: "check", process, queue: "mail" });
+
+/** Plays a story that works until its last chapter, which only checks the queue in that process. */
+async function faultAtEnd(services, actions, process: string) {
+  const chapters = [
+    { title: "the operations", actions },
+    { title: "the check", actions: [check(process)] },
+  ];
+  const library = { createTestNetwork, openQueue, localQueues, createBackendFactory };
+  const { fault } = await play({ randomSeed: 1, isOneMachine: false, services, chapters }, library, tempFolder());
+  expect(fault).toMatchObject({ chapter: 1, kind: "rejection" });
+  return fault!.message;
+}
+
+// Release 0.8 gave the free seat to the other service, whose disks may be thrown away.
+test("a named service that loses one of three machines and evicts another waits, despite another service", async () => {
+  const named = { ...directories, isNamed: true, api: "native", shutdown: "drain" };
+  const services = [
+    { ...named, name: "shop", queues: ["mail"] },
+    { ...named, name: "web", queues: ["thumbnails"] },
+  ];
+  const actions = [
+    ...["shop-1", "shop-2", "shop-3", "web-1"].map(start),
+    wait(20_000),
+    { do: "kill", processes: ["shop-1"] },
+    wait(20_000),
+    check("shop-2"),
+    stop("shop-2"),
+    start("shop-4"),
+    wait(20_000),
+  ];
+  expect(await faultAtEnd(services, actions, "shop-3")).toContain("waits for a majority of its 3 voters");
+});
+
+// Passing the votes on keeps a deployment that has shrunk to two machines running. Release 0.8 did not do that.
+test("machines that close their workers more than ten minutes apart need the one that stopped last", async () => {
+  const services = [
+    { ...directories, name: "shop", isNamed: false, api: "bullmq", shutdown: "exit", queues: ["mail"] },
+  ];
+  const actions = [
+    ...["shop-1", "shop-2", "shop-3"].map(start),
+    wait(20_000),
+    check("shop-1"),
+    stop("shop-1"),
+    wait(660_000),
+    stop("shop-2"),
+    wait(300),
+    stop("shop-3"),
+    ...["shop-1", "shop-2"].map(start),
+    wait(20_000),
+  ];
+  expect(await faultAtEnd(services, actions, "shop-1")).toContain("which stopped last");
+});
