@@ -7,7 +7,7 @@ import packageJson from "./package.json" with { type: "json" };
 import { asciiOnly } from "./tools/build/ascii-only.js";
 import { declarations } from "./tools/build/declarations.js";
 import { embedDashboard } from "./tools/build/embed-dashboard.js";
-import { isPackage, licenses, withoutUnusedParts } from "./tools/build/packages.js";
+import { isPackage, licenses, privateZod, withoutUnusedParts } from "./tools/build/packages.js";
 import { skipQueueEntry } from "./tools/build/skip-queue-entry.js";
 
 /** The paths of a module and of its transitive static imports, except type-only ones. */
@@ -84,6 +84,7 @@ export default [
       embedDashboard(),
       skipQueueEntry(),
       withoutUnusedParts(),
+      privateZod(),
       asciiOnly(library),
       licenses(),
     ],
@@ -125,7 +126,14 @@ export default [
     ...common,
     external: [/^node:/, ...installed],
     input: entries,
-    plugins: [embedDashboard(), skipQueueEntry(), withoutUnusedParts(), asciiOnly(library), declarations("dist")],
+    plugins: [
+      embedDashboard(),
+      skipQueueEntry(),
+      withoutUnusedParts(),
+      privateZod(),
+      asciiOnly(library),
+      declarations("dist"),
+    ],
     output: {
       ...commonJs,
       // Without a group, the bundler's helpers land in the chunk of the admin endpoint, and every entry loads it.

@@ -30,6 +30,24 @@ export function withoutUnusedParts(): Plugin {
   };
 }
 
+/**
+ * Gives the bundled Zod its own schema registry and settings. All copies of Zod 4 share them through `globalThis`, so
+ * our schemas would appear in the application's OpenAPI document, and our locale would replace its own.
+ */
+export function privateZod(): Plugin {
+  const globals = "\0zod-globals";
+  return {
+    name: "private-zod",
+    resolveId: { filter: { id: /^\0zod-globals$/ }, handler: () => globals },
+    load: { filter: { id: /^\0zod-globals$/ }, handler: () => "export const zodGlobals = {};" },
+    transform: {
+      filter: { id: /[/\\]node_modules[/\\]zod[/\\]/, code: "__zod_" },
+      handler: (code) =>
+        `import { zodGlobals } from ${JSON.stringify(globals)};\n${code.replace(/\bglobalThis\b/g, "zodGlobals")}`,
+    },
+  };
+}
+
 /** Writes the full license text of each bundled package to one file. */
 export function licenses(): Plugin {
   return {
