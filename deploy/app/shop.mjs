@@ -35,8 +35,8 @@ const server = createServer(async (request, response) => {
 
 if (roles.includes("worker")) mail.work((job) => console.log(`sent mail to ${job.text()}`));
 if (roles.includes("api")) await once(server.listen(3000), "listening");
-// Last, so that the probes pass only when everything above works.
-if (process.env.ADMIN_PORT) await serveAdmin(peer, { host: "0.0.0.0", port: Number(process.env.ADMIN_PORT) });
+// Last, so that the probes pass only when everything above works. "::" accepts IPv6 and IPv4.
+if (process.env.ADMIN_PORT) await serveAdmin(peer, { host: "::", port: Number(process.env.ADMIN_PORT) });
 console.log(`running as ${roles.join(" and ")}`);
 
 await stopped;

@@ -37,7 +37,7 @@ spec:
           args:
             - peer
             - --subscribe=news
-            - --http=0.0.0.0:8080
+            - --http=[::]:8080
           env:
             # One name for each deployment, the same in all manifests. Namespaces share the cluster's IPs.
             - name: NAMESPACE

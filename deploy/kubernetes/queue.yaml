@@ -67,7 +67,7 @@ spec:
             - mail
             - --copies=2
             - --drain-timeout=60s
-            - --http=0.0.0.0:8080
+            - --http=[::]:8080
           env:
             # One name for each deployment, the same in all manifests. Namespaces share the cluster's IPs.
             - name: NAMESPACE

@@ -51,7 +51,7 @@ spec:
           args:
             - seed
             - --port=5001
-            - --http=0.0.0.0:8080
+            - --http=[::]:8080
           env:
             # One name for each deployment, the same in all manifests. Namespaces share the cluster's IPs.
             - name: NAMESPACE

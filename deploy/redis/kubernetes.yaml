@@ -35,7 +35,7 @@ spec:
             - peer
             - --redis=6379
             # The containers of a pod share their ports, and the program may want 8080.
-            - --http=0.0.0.0:7947
+            - --http=[::]:7947
           env:
             - name: NAMESPACE
               valueFrom:

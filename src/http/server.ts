@@ -1,6 +1,6 @@
 /** The admin endpoint of a peer, a seed or a network in one process: a separate HTTP server. */
 
-import { createServer } from "node:http";
+import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { isLoopback } from "../core/model/address.js";
 import { listen } from "../net/addresses/listen.js";
@@ -10,7 +10,7 @@ import type { Subject } from "./subject.js";
 
 /** Options of {@link startEndpoint}. */
 export interface EndpointOptions extends ApplicationOptions, Tokens {
-  /** IP or name to listen on. Default: loopback. Any other host needs one of the tokens. */
+  /** IP or name to listen on. Default: loopback. Any other host needs one of the tokens. `::` is every interface. */
   readonly host?: string | undefined;
   /** 0 takes any free port. */
   readonly port: number;
@@ -62,7 +62,7 @@ export async function startEndpoint(subject: Subject, options: EndpointOptions):
     await closed;
   };
   try {
-    await listen(server, { host, port });
+    await listenAt(server, host, port);
   } catch (error) {
     await close();
     throw error;
@@ -74,7 +74,19 @@ export async function startEndpoint(subject: Subject, options: EndpointOptions):
   return { url: urlOf(host, ownPort), port: ownPort, close };
 }
 
+/** `::` accepts IPv6 and IPv4. A kernel without IPv6 refuses it, and one manifest must work on both kinds of host. */
+async function listenAt(server: Server, host: string, port: number): Promise<void> {
+  try {
+    await listen(server, { host, port });
+  } catch (error) {
+    const { code = "" } = Object((error as Error).cause) as NodeJS.ErrnoException;
+    if (host !== "::" || !["EAFNOSUPPORT", "EADDRNOTAVAIL"].includes(code)) throw error;
+    await listen(server, { host: "0.0.0.0", port });
+  }
+}
+
 function urlOf(host: string, port: number): string {
-  const name = host === "0.0.0.0" ? loopback : host === "::" ? "::1" : host;
+  // Not `::1`, which a host lacks if IPv6 is turned off for its interfaces.
+  const name = host === "0.0.0.0" || host === "::" ? loopback : host;
   return `http://${name.includes(":") ? `[${name}]` : name}:${port}/`;
 }

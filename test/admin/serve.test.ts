@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
+import { Server } from "node:net";
 import { Counter, Registry } from "prom-client";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { registerMetrics, serveAdmin } from "../../src/admin/index.js";
 import { countersSchema } from "../../src/http/schemas.js";
 import { SeatReadiness } from "../../src/http/seat-readiness.js";
@@ -37,6 +38,23 @@ describe("serveAdmin", () => {
     expect((await get(url, "readyz")).status).toBe(200);
     expect(await (await get(url, "metrics")).text()).toMatch(/^process_resident_memory_bytes \d+$/m);
   });
+
+  test.each(["EAFNOSUPPORT", "EADDRNOTAVAIL"])(
+    '"::" accepts IPv4 on a host that refuses IPv6 with %s',
+    async (code) => {
+      const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });
+      const { listen } = Server.prototype;
+      const spy = vi.spyOn(Server.prototype, "listen").mockImplementation(function (this: Server, options) {
+        if (!options.host.includes(":")) return listen.call(this, options);
+        process.nextTick(() => this.emit("error", Object.assign(new Error(code), { code })));
+        return this;
+      });
+      onTestFinished(() => spy.mockRestore());
+      const { url } = await serveAdmin(peer, { host: "::", token });
+      expect((await get(url, "healthz")).status).toBe(200);
+      await expect(serveAdmin(peer, { host: "::1" })).rejects.toBeInstanceOf(ListenError);
+    },
+  );
 
   test("a data directory that finds its network later is ready at the first scrape", async () => {
     const [unused] = await freePorts(1);
