@@ -6,25 +6,32 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { version } from "./version.js";
+
+/** Asked before a file is read. Deno may prompt at a terminal for `existsSync`. */
+type Exists = (path: string) => boolean;
+
+/** The name that this package was published under. Undefined if this code runs outside of its package. */
+export function packageName(exists: Exists = existsSync): string | undefined {
+  try {
+    const file = fileURLToPath(new URL("../../package.json", import.meta.url));
+    if (!exists(file)) return undefined;
+    const { name, exports } = JSON.parse(readFileSync(file, "utf8")) as { name?: string; exports?: object };
+    // A publisher chooses the name and the version, so an entry point tells our manifest from an application's.
+    return "./bullmq/register" in Object(exports) ? name : undefined;
+  } catch {
+    // A bundle may have no manifest above it, and one in CommonJS has no `import.meta.url`.
+    return undefined;
+  }
+}
 
 /**
  * The path of a file or folder of this package. Undefined if it does not exist, or if this code runs outside of its
  * package.
  *
  * @param path - relative to this module, which is two folders deep: in `src/observe`, `dist/observe`, or a folder of `lib`
- * @param exists - asked before a file is read. Deno may prompt at a terminal for the default
  */
-export function packageFile(path: string, exists: (path: string) => boolean = existsSync): string | undefined {
-  try {
-    const manifestFile = fileURLToPath(new URL("../../package.json", import.meta.url));
-    if (!exists(manifestFile)) return undefined;
-    const manifest = JSON.parse(readFileSync(manifestFile, "utf8")) as Record<string, unknown>;
-    if (manifest.name !== "hearsay" || manifest.version !== version) return undefined;
-    const file = fileURLToPath(new URL(path, import.meta.url));
-    return exists(file) ? file : undefined;
-  } catch {
-    // A bundle may have no manifest above it, and one in CommonJS has no `import.meta.url`.
-    return undefined;
-  }
+export function packageFile(path: string, exists: Exists = existsSync): string | undefined {
+  if (packageName(exists) === undefined) return undefined;
+  const file = fileURLToPath(new URL(path, import.meta.url));
+  return exists(file) ? file : undefined;
 }

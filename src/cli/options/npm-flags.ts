@@ -6,6 +6,7 @@
  */
 import type { Command } from "commander";
 import { isVisibleVariable } from "../../net/platform/read-variable.js";
+import { packageName } from "../../observe/package-files.js";
 
 function npmVariable(name: string): string | undefined {
   return isVisibleVariable(`npm_${name}`) ? process.env[`npm_${name}`] : undefined;
@@ -13,8 +14,10 @@ function npmVariable(name: string): string | undefined {
 
 /** The value of a flag that npm has kept. The flags of another package's script are that package's, so they don't count. */
 function keptValue(script: string, flag: string): string | undefined {
-  if (npmVariable("package_name") !== "hearsay" || npmVariable("lifecycle_event") !== script) return undefined;
-  return npmVariable(`config_${flag.slice("--".length).replaceAll("-", "_")}`);
+  const value = npmVariable(`config_${flag.slice("--".length).replaceAll("-", "_")}`);
+  if (value === undefined || npmVariable("lifecycle_event") !== script) return undefined;
+  const owner = npmVariable("package_name");
+  return owner !== undefined && owner === packageName() ? value : undefined;
 }
 
 /** The port of `npm run seed --port=5001`. */
