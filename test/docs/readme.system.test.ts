@@ -1,4 +1,4 @@
-/** Installs the package in a new project as the README says, and runs the introductory programs there. */
+/** Installs the package in a new project as the quick start says, and runs the introductory programs there. */
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
@@ -37,7 +37,7 @@ const [listen, tell] = blocksOf(readFileSync("docs/operate/network.md", "utf8"),
 const [, service] = blocksOf(redisGuide, "js");
 const [calls] = blocksOf(readFileSync("docs/guarantees.md", "utf8"), "js");
 
-describe("in the project that the README's commands create", () => {
+describe("in the project that the quick start's commands create", () => {
   let folder: string;
   let cwd: string;
 
@@ -48,7 +48,7 @@ describe("in the project that the README's commands create", () => {
     const clone = join(folder, "clone");
     cpSync("lib", join(clone, "lib"), { recursive: true });
     writeFileSync(join(clone, "package.json"), JSON.stringify(manifest));
-    const lines = blocksOf(readme, "sh")
+    const lines = blocksOf(gettingStarted, "sh")
       .find((block) => block.includes("npm pack"))!
       .replace(/^npm ci && /, "");
     const env = { ...process.env, npm_config_prefer_offline: "true", npm_config_audit: "false" };

@@ -17,7 +17,7 @@ const entries = Object.keys(manifest.exports)
   .filter((name) => name !== "./package.json")
   .map((name) => posix.join("hearsay", name));
 /** The libraries that the adapters are for. Some of them can't be bundled, regardless of Hearsay. */
-const external = Object.keys(manifest.peerDependencies);
+const external = Object.keys(manifest.peerDependenciesMeta);
 
 const body = `
   const all = { ${entries.map((name, at) => `"${name}": entry${at}`).join(", ")} };

@@ -14,17 +14,20 @@ export interface Packed {
 }
 
 /**
- * Runs `npm pack` with these flags, in a copy without scripts. Before version 11, npm runs `prepare` despite
- * `--ignore-scripts`, and that build would delete the files that other tests are using.
+ * Runs `npm pack` with these flags, in a copy and without scripts. A build would delete the files that other tests are
+ * using.
  */
 export async function pack(...flags: string[]): Promise<Packed> {
   const copy = await mkdtemp(join(tmpdir(), "hearsay-pack-"));
   try {
     const paths = ["README.md", "LICENSE", ...manifest.files.filter((path) => !path.startsWith("!"))];
     for (const path of paths) await cp(path, join(copy, path), { recursive: true });
-    await writeFile(join(copy, "package.json"), JSON.stringify({ ...manifest, scripts: undefined }));
-    const { stdout } = await promisify(execFile)("npm", ["pack", "--json", ...flags], { cwd: copy });
-    return JSON.parse(stdout)[0];
+    await writeFile(join(copy, "package.json"), JSON.stringify(manifest));
+    const { stdout } = await promisify(execFile)("npm", ["pack", "--json", "--ignore-scripts", ...flags], {
+      cwd: copy,
+    });
+    // npm 12 prints an object by the package's name, and earlier versions an array.
+    return Object.values<Packed>(JSON.parse(stdout))[0]!;
   } finally {
     await rm(copy, { recursive: true });
   }

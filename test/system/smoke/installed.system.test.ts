@@ -1,5 +1,6 @@
 /** What the package contains, and that it runs once installed. `environments/package` has the slower checks. */
 import { readdirSync, readFileSync } from "node:fs";
+import { isBuiltin } from "node:module";
 import { join } from "node:path";
 import { minVersion, satisfies } from "semver";
 import { describe, expect, test } from "vitest";
@@ -67,13 +68,20 @@ describe("the package", () => {
   });
 
   // Yarn takes the newest version in a range, also for indirect dependencies, and fails if that asks for a newer Node.js.
-  test("makes a package manager install nothing else, so no later release of a library can break it", () => {
-    expect(Object.keys(manifest).filter((field) => /dependencies$/i.test(field))).toEqual([
-      "peerDependencies",
-      "devDependencies",
-    ]);
-    const peers = Object.keys(manifest.peerDependencies);
-    expect(peers.filter((name) => !manifest.peerDependenciesMeta[name]?.optional)).toEqual([]);
+  // npm resolves even an optional entry of `peerDependencies`, whose own peers may conflict with the application's.
+  test("makes a package manager resolve nothing else, so no later release of a library can break it", () => {
+    expect(Object.keys(manifest).filter((field) => /dependencies$/i.test(field))).toEqual(["devDependencies"]);
+  });
+
+  // pnpm and Yarn let a package import only what it declares.
+  test("declares exactly the libraries that its code and its types import, as optional peers", () => {
+    const imports = /^(?:(?:import|export|\}) .*?from |import |(?:let|const|var) .* = .*?require\()"([^."][^"]*)"/gm;
+    const imported = paths
+      .filter((path) => /^lib\/(?!playground\/).+\.c?[jt]s$/.test(path))
+      .flatMap((path) => Array.from(shipped(path).matchAll(imports), ([, name]) => name!))
+      .filter((name) => !isBuiltin(name))
+      .map((name) => [/^(?:@[^/]+\/)?[^/]+/.exec(name)![0], { optional: true }]);
+    expect(manifest.peerDependenciesMeta).toEqual(Object.fromEntries(imported));
   });
 
   test("bundles only packages that support its oldest Node.js", () => {
@@ -84,7 +92,7 @@ describe("the package", () => {
   });
 });
 
-describe("npm install hearsay", () => {
+describe("installing the tarball", () => {
   test("adds one package", () => {
     const { packages } = JSON.parse(readFileSync(join(folder, "node_modules/.package-lock.json"), "utf8"));
     expect(Object.keys(packages)).toEqual(["node_modules/hearsay"]);
