@@ -13,7 +13,7 @@ jobs:
     with: { full: true }
 
   search:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 350
     steps:
       - uses: actions/checkout@v5

@@ -14,7 +14,7 @@ jobs:
 
   publish:
     needs: test
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     permissions:
       contents: write
       id-token: write
@@ -26,10 +26,11 @@ jobs:
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
       - run: npm ci
       - name: Publish
-        # npm compares the repository in the package with the one that this runs in.
         run: |
-          npm pkg set "repository=github:$GITHUB_REPOSITORY"
+          npx --no tsx tools/build/for-npm.ts "$NPM_PACKAGE_NAME" "$GITHUB_REPOSITORY"
           npm publish --provenance
+        env:
+          NPM_PACKAGE_NAME: ${{ vars.NPM_PACKAGE_NAME }}
       - name: Write the release's page
         run: gh release create "$GITHUB_REF_NAME" --title "$GITHUB_REF_NAME" --notes "[What has changed](https://github.com/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md)"
         env:
