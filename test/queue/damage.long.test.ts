@@ -122,6 +122,16 @@ test("a file with a destroyed start and a torn last write keeps the jobs in betw
   expect((await readContent(file.subarray(0, -3))).payloads.length).toBeGreaterThan(80);
 });
 
+test.each([
+  ["inserted into", [1, 0, 0]],
+  ["removed from", [1, 1]],
+  ["inserted after", [10, 0, 0]],
+])("a file with a byte %s its preamble is damaged, and keeps its jobs", async (_how, edit) => {
+  const bytes = [...fileOf("shop", blockOf(jobsOf(2), marker))];
+  bytes.splice(...edit);
+  expect(await readContent(Buffer.from(bytes))).toMatchObject({ condition: "damaged", payloads: ["<0>", "<1>"] });
+});
+
 test.each([1, 2, 3])("a file of format %i is recognized without its preamble and first marker", async (format) => {
   const file = readFileSync(new URL(`format-${format}.queue`, import.meta.url));
   const { records } = await readContent(file);

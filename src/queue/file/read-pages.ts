@@ -32,7 +32,8 @@ export async function readPages(
     let done = 0;
     for (let body = bodyAt(piece, 0); body !== undefined; body = bodyAt(piece, done)) {
       if (body.length === 0) hasSnapshot = true;
-      else if (start + done > preambleBytes) for (const page of pagesIn(body, tag)) onPage(page);
+      else if (start + done > preambleBytes && !(isDamaged && isText(body)))
+        for (const page of pagesIn(body, tag)) onPage(page);
       done += at.body + body.length;
     }
     if (done > 0) start += done;
@@ -53,6 +54,14 @@ export async function readPages(
     }
   }
   return isDamaged || !hasSnapshot ? "damaged" : "intact";
+}
+
+/**
+ * The block with the queue's name has no records, and is known by its place. Damage that inserts or removes bytes before
+ * it moves it, but it still begins with a printable character, which is the code of no record.
+ */
+function isText(body: Buffer): boolean {
+  return body[0]! >= 0x20;
 }
 
 async function verifiedBody(file: FileBytes, start: number, length: number): Promise<Buffer> {
