@@ -149,6 +149,27 @@ describe("announcements", () => {
       expect(message).toEqual({ type: "ihave", entries: [entry(9, 2, { count: 1_000 })] });
   });
 
+  test("the announcement of a batch covers its last message", () => {
+    const { gossip, runTo } = leaf();
+    gossip(30_000, 0, 9, 2, batch(9, 2, 5));
+    const expected = { type: "ihave", entries: [entry(9, 2, { count: 5 })] };
+    expect(runTo(40_000).map(({ message }) => message)).toEqual([expected, expected]);
+  });
+
+  test("of a range that peers may have missed, each retained part is announced up to its last message", () => {
+    const { broadcast, gossip, runTo } = leaf();
+    for (const one of [batch(9, 2, 3), batch(9, 7), batch(9, 9, 4)]) gossip(30_000, 0, 9, 2, one);
+    runTo(40_000);
+    broadcast.announce(40_000, { origin: idOf(9), epoch: 1, seq: 3, count: 8 });
+    const entries = [
+      entry(9, 3, { count: 2, tree: noTree }),
+      entry(9, 7, { count: 1, tree: noTree }),
+      entry(9, 9, { count: 2, tree: noTree }),
+    ];
+    const frames = runTo(50_000).sort((one, other) => one.slot - other.slot);
+    expect(frames).toEqual([0, 1, 2].map((slot) => ({ slot, message: { type: "ihave", entries } })));
+  });
+
   test("announcing a batch that has filled slowly is not mistaken for a stall", () => {
     const { gossip, load, timers, take } = leaf();
     gossip(30_000, 0, 9, 2, batch(9, 2));
