@@ -24,7 +24,8 @@ step() {
 
 # A step that runs an npm script of Vitest, and keeps its report for the summary. Further arguments go to Vitest.
 test_step() {
-  step "$1" npm run "$1" -- "${@:2}" --reporter=default --reporter=json --outputFile.json="$results/$1.json"
+  step "$1" npm run "$1" -- "${@:2}" --reporter=./test/support/brief-reporter.ts \
+    --reporter=json --outputFile.json="$results/$1.json"
 }
 
 # Tests in network namespaces and in a browser are skipped where their programs are missing. Here they must run.
