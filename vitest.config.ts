@@ -85,7 +85,7 @@ export default defineConfig(({ mode }) => {
       "test/support/own-network.ts",
       "test/support/unknown-options.ts",
       "test/support/equal-bytes.ts",
-      "test/support/property-seed.ts",
+      "test/support/property-settings.ts",
     ],
     // This timeout only ends hangs. The waits in test/support/patience.ts expire earlier, and report what they waited
     // for.
@@ -117,6 +117,7 @@ export default defineConfig(({ mode }) => {
   ];
   return {
     test: {
+      ...(mode in filesByMode && { reporters: ["./test/support/brief-reporter.ts"] }),
       sequence: { sequencer: LongFilesFirst },
       projects: projects.filter(({ include }) => include.length > 0).map((test) => ({ test })),
     },

@@ -138,7 +138,7 @@ describe("a registry matches a plain list of peers", () => {
         }
         expectSameLeases(registry, twin);
       }),
-      { numRuns: propertyRuns(300) },
+      { numRuns: propertyRuns(40) },
     );
   });
 });

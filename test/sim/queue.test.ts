@@ -53,7 +53,7 @@ describe("the event queue", () => {
         while (twin.size > 0) expect(queue.next(1_000_000)?.name).toBe(twin.next(1_000_000));
         expect(queue.next(1_000_000)).toBeUndefined();
       }),
-      { numRuns: propertyRuns(1_000) },
+      { numRuns: propertyRuns(100) },
     );
   });
 

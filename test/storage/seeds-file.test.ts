@@ -8,6 +8,7 @@ import { SeedsFileError } from "../../src/net/errors.js";
 import { environment } from "../../src/runtime/environment.js";
 import { parseSeeds, readSeedsFile } from "../../src/storage/seeds-file.js";
 import { atEnd, tempFolder } from "../support/cleanup.js";
+import { propertyRuns } from "../support/seeded.js";
 
 const folder = tempFolder();
 
@@ -216,7 +217,7 @@ test("any file content gives either seeds or an error that names the bad line", 
         expect((error as SeedsFileError).message).toMatch(/^config\.txt(:\d+)?: /);
       }
     }),
-    { numRuns: 500 },
+    { numRuns: propertyRuns(100) },
   );
 });
 

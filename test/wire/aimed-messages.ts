@@ -44,6 +44,21 @@ export function aimed(message: Message, choice: number, { victim, friend }: Name
       const head = { ...lifeOf({ origin, epoch }), seq, publishedAt, address: deadAddress(address.length) };
       return { ...message, batch: new NewBatch(head, messages), round: farthest ?? message.round };
     }
+    case "direct":
+    case "straight": {
+      const { origin, epoch, seq, publishedAt, address, messages } = message.batch;
+      const head = { origin, epoch, seq, publishedAt, address: deadAddress(address.length) };
+      return { ...message, batch: new NewBatch(head, messages) };
+    }
+    case "dial-request":
+    case "dial-report":
+      return { ...message, address: deadAddress(message.address.length) };
+    case "call":
+      return { ...message, from: contactOf(message.from) };
+    case "goodbye":
+      return { ...message, record: { ...message.record, ...contactOf(message.record) } };
+    case "directory-page":
+      return { ...message, entries: message.entries.map((one, index) => ({ ...one, address: deadAddress(index) })) };
     case "ihave":
       return { ...message, entries: message.entries.map(lifeOf) };
     case "beacons":

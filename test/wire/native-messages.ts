@@ -42,7 +42,13 @@ const number = fc.oneof(fc.maxSafeNat(), fc.constantFrom(...edges), u8);
 /** Hop counts and ages, which the decoder clamps to `growingMax`. */
 const growing = number.map((value) => Math.min(value, growingMax));
 const seq = number.map((value) => Math.max(1, value));
-const text = fc.string({ unit: "binary", maxLength: 255 }).filter((string) => Buffer.byteLength(string) <= 255);
+/** Up to 255 bytes. Most are short, because generating the characters would otherwise take most of a test's time. */
+const text = fc
+  .oneof(
+    { weight: 7, arbitrary: fc.string({ unit: "binary", maxLength: 10 }) },
+    { weight: 1, arbitrary: fc.string({ unit: "binary", maxLength: 255 }) },
+  )
+  .map((string) => string.slice(0, new TextEncoder().encodeInto(string, new Uint8Array(255)).read));
 const announcement: fc.Arbitrary<Announcement> = fc
   .record({ origin: peerId, epoch: fc.oneof(number, fc.constant(7)), seq, count: seq, tree: peerId })
   .chain((entry) => fc.constantFrom(entry, { ...entry, tree: entry.origin }));
@@ -84,10 +90,9 @@ export const batch: fc.Arbitrary<Batch> = fc
 const u32 = fc.nat({ max: 0xffff_ffff });
 const set = fc.constantFrom(...setNames);
 const prefix = fc.tuple(peerId, fc.nat({ max: 8 })).map(([id, length]) => id.slice(0, length));
-/** Ranges with gaps between them. */
-const bounds = fc
-  .array(fc.tuple(fc.integer({ min: 2, max: 100_000 }), fc.nat({ max: 100_000 })), { maxLength: 256 })
-  .map((steps) => {
+/** Up to this many ranges, with gaps between them. */
+const boundsOf = (maxLength: number) =>
+  fc.array(fc.tuple(fc.integer({ min: 2, max: 100_000 }), fc.nat({ max: 100_000 })), { maxLength }).map((steps) => {
     let last = -1;
     return steps.flatMap(([gap, length]) => {
       const first = last + gap;
@@ -95,7 +100,9 @@ const bounds = fc
       return [first, last];
     });
   });
-const epochInventory = fc.record({ origin: peerId, epoch: number, seen: bounds, kept: bounds });
+const bounds = boundsOf(256);
+const epochsOf = (maxLength: number, ranges: fc.Arbitrary<number[]>) =>
+  fc.array(fc.record({ origin: peerId, epoch: number, seen: ranges, kept: ranges }), { maxLength });
 
 const tags = fc
   .uniqueArray(
@@ -305,7 +312,8 @@ const byType: { readonly [Type in Message["type"]]: fc.Arbitrary<Extract<Message
   inventory: fc.record({
     type: fc.constant("inventory" as const),
     isAll: fc.boolean(),
-    epochs: fc.array(epochInventory, { maxLength: 100 }),
+    // A frame has room for many epochs or for many ranges, but not for both.
+    epochs: fc.oneof(epochsOf(100, boundsOf(4)), epochsOf(8, bounds)),
   }),
   want: fc.record({ type: fc.constant("want" as const), origin: peerId, epoch: number, seqs: bounds }),
   repair: fc.record({ type: fc.constant("repair" as const), ageMs: growing, round: growing, batch }),
@@ -364,6 +372,9 @@ export const gossip: fc.Arbitrary<NativeGossip> = byType.gossip;
 
 /** Any message. */
 export const message: fc.Arbitrary<Message> = fc.oneof(...Object.values<fc.Arbitrary<Message>>(byType));
+
+/** One message of each type. */
+export const messageOfEachType = fc.tuple(...Object.values<fc.Arbitrary<Message>>(byType));
 
 /** Offsets at which to split a stream. */
 export const cuts: fc.Arbitrary<number[]> = fc.array(fc.nat({ max: 10_000 }), { maxLength: 12 });

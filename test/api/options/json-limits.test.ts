@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { type JsonLimits, jsonExcess } from "../../../src/api/options/json-limits.js";
+import { propertyRuns } from "../../support/seeded.js";
 
 /** The lowest limits that admit a parsed value. */
 function limitsOf(value: unknown): JsonLimits {
@@ -22,7 +23,7 @@ test("a text is measured exactly as its parsed value, whatever its strings and s
     for (const [name, word] of Object.entries({ depthMax: "deep", valuesMax: "values", fieldsMax: "fields" }))
       expect(jsonExcess(text, { ...limits, [name]: limits[name] - 1 })).toContain(word);
   });
-  fc.assert(property, { seed: 1, numRuns: 1_000 });
+  fc.assert(property, { numRuns: propertyRuns(1_000) });
 });
 
 test("a text that is cut off is measured as far as it goes", () => {

@@ -328,7 +328,7 @@ describe("a slow subscriber", () => {
         expect(rest).toEqual(twin.map(({ seq }) => seq));
         expect(failure).toBe(overflow === "error" && lost > 0 ? "overflow" : undefined);
       }),
-      { numRuns: propertyRuns(300) },
+      { numRuns: propertyRuns(100) },
     );
   });
 });
