@@ -2,8 +2,8 @@
  * Which tests run when, and how. A file's suffix is its kind, and the scripts in package.json choose by `--mode`:
  *
  * - `.test.ts`, mode `quick`: virtual time, and quick tests on loopback. This is `npm test`.
- * - `.long.test.ts`, mode `long`: the same, in files that take more than a second or so. The mode includes the quick
- *   tests, because one run of both loads and compiles the library only once in each worker.
+ * - `.long.test.ts`, mode `long`: the same, in files that need more than about half a second of CPU, or wait for long.
+ *   The mode includes the quick tests, so that each worker loads and compiles the library only once for both.
  * - `.sim.test.ts`, mode `sim`: saved regressions, large simulations and short fixed ranges of random seeds.
  * - `.system.test.ts`, mode `system`: processes, browsers, upgrades and manifests.
  *
