@@ -71,6 +71,21 @@ export class ExtensionHooks {
     return this.#services.drainHooks.deadline;
   }
 
+  /** The number of responders, workers of `Peer.work` and listener calls that are running, and that a drain awaits. */
+  get runningHandlers(): number {
+    return this.#services.server.runs.calls + this.#services.listeners.pending;
+  }
+
+  /**
+   * Names the work behind a drain hook in the messages of a slow or failed drain.
+   *
+   * @param describe - returns undefined while nothing is unfinished
+   * @returns a function that removes it
+   */
+  explainDrain(describe: () => string | undefined): () => void {
+    return this.#services.drainHooks.addExplanation(describe);
+  }
+
   /** Looks up a peer in the member list. */
   peer(id: string): PeerState | undefined {
     return this.schedule.runner.call((core) => core.peer(id as PeerId));

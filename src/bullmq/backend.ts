@@ -3,6 +3,7 @@
 import { EventEmitter } from "node:events";
 import type { IQueueBackend, QueueEventsOptions, StreamReadRaw, WorkerOptions } from "bullmq";
 import { HearsayError } from "../api/errors.js";
+import type { Endpoint } from "../queue/internal.js";
 import { changing } from "./changing.js";
 import { Connection } from "./connection.js";
 import { EventStream, emitEvent } from "./events.js";
@@ -162,13 +163,29 @@ function assemble(
 /**
  * Closes a worker during a drain. `worker.close()` does not wait for jobs that were fetched with `getNextJob`, and once
  * it has begun, it can't be forced when the drain times out. So the worker is paused first, and closed only after its
- * claims have ended.
+ * claims have ended. It also stays open for the running jobs of other queues, which may await one of its own.
  */
 async function closeGracefully(worker: BullWorker, connection: Connection, { hooks }: Queues): Promise<void> {
+  const wasWorking = worker.isRunning() && !worker.isPaused();
   await worker.pause(true);
-  await connection.queue?.endpoint.worker.finished();
+  const endpoint = connection.queue?.endpoint;
+  const isOver = (): boolean => worker.closing !== undefined || !endpoint?.awaitedWork.areOthersRunning;
+  if (wasWorking) await endpoint?.awaitedWork.serve(() => resume(worker, connection, endpoint), isOver);
+  await endpoint?.worker.finished();
   const { schedule, drainDeadline } = hooks;
   await worker.close(schedule.isEnded || schedule.now >= drainDeadline);
+}
+
+/** Lets a worker take jobs during a drain. @returns a function that pauses it again */
+function resume(worker: BullWorker, connection: Connection, { worker: { claims } }: Endpoint): () => void {
+  connection.isResumed = true;
+  claims.resume();
+  worker.resume();
+  return () => {
+    connection.isResumed = false;
+    claims.stop();
+    void worker.pause(true);
+  };
 }
 
 /** Closes a worker gracefully when the peer drains, and by force when the peer closes. */

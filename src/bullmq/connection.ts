@@ -42,6 +42,8 @@ export class Connection {
     this.use(({ endpoint }) =>
       endpoint.client.command(this, name, args, { records, waitMs: forever, signal: this.#background.signal }),
     );
+  /** Set while a drain lets the worker take jobs again: see `AwaitedWork`. */
+  isResumed = false;
   readonly #background = new AbortController();
   readonly #failFast: FailFast;
   readonly #reads = new Outage(needs.read);

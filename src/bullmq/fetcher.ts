@@ -11,6 +11,7 @@ export interface BullWorker extends WatchedWorker {
   readonly closing: Promise<void> | undefined;
   isPaused(): boolean;
   pause(isImmediate: boolean): Promise<void>;
+  resume(): unknown;
   close(isForced?: boolean): Promise<void>;
 }
 
@@ -148,7 +149,7 @@ export class Fetcher {
    */
   readonly #wantsJobs = (): boolean => {
     const worker = this.#worker;
-    if (this.#connection.isEnding) return false;
+    if (this.#connection.isEnding && !this.#connection.isResumed) return false;
     return worker === undefined ? !this.#isInterrupted : !worker.closing && !worker.isPaused();
   };
 

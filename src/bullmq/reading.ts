@@ -102,12 +102,16 @@ export function reading(connection: Connection): Pick<IQueueBackend, Methods> & 
     },
 
     async isFinished(jobId, withValue = false) {
+      // Only `waitUntilFinished` asks for the value.
+      const awaitedWork = withValue ? connection.queue?.endpoint.awaitedWork : undefined;
+      awaitedWork?.beginWait(String(jobId));
       const found = await readOrError(jobId);
       let answer: [number, string] = [0, ""];
       if (found instanceof Error) answer = [-1, found.message];
       else if (found === undefined) answer = [-1, `Missing key for job ${name}:${jobId}. isFinished`];
       else if (found.state === "completed") answer = [1, found.job.returnvalue];
       else if (found.state === "failed") answer = [2, found.job.failedReason];
+      if (answer[0] !== 0) awaitedWork?.endWait(String(jobId));
       return withValue ? answer : answer[0];
     },
 

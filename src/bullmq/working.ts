@@ -118,6 +118,7 @@ export function working(
     const { claims } = endpoint.worker;
     const attributes = failure === undefined ? { result } : failureAttributes(failure, endpoint.group.jobMaxBytes);
     const retried = failure !== undefined && destination.to === "waiting" ? claims.jobOf(jobId, token) : undefined;
+    if (destination.to !== "waiting") endpoint.awaitedWork.endWait(jobId);
     // The result and the next claim travel in one request.
     const [finished, claimed] = await Promise.allSettled([
       claims.finish(jobId, token === anyToken ? undefined : String(token), destination, attributes),

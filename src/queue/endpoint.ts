@@ -14,11 +14,13 @@ import { TroubleWatch } from "./health/trouble-watch.js";
 import { noteWorker, registryOf } from "./local-queues.js";
 import { reportLostMajority } from "./lost-majority.js";
 import { idOf } from "./model/records.js";
+import { describeOpenWork } from "./open-work.js";
 import { type Reply, type Request, refusal } from "./protocol/messages.js";
 import { type HostedReplica, ReplicaSlot } from "./replica-slot.js";
 import type { Totals } from "./replication/term.js";
 import { isBullmqName, Requests } from "./storage-requests.js";
 import type { JobHandler, LocalQueue } from "./types.js";
+import { AwaitedWork } from "./worker/awaited-work.js";
 import { JobStarter, type LocalReplica } from "./worker/job-starter.js";
 import { Worker } from "./worker/worker.js";
 
@@ -30,6 +32,8 @@ interface WorkCall {
   readonly owner: object;
   readonly start: () => () => void;
   stop: () => void;
+  /** For how many reasons a shutdown has started it again. */
+  resumes: number;
 }
 
 /** Routes requests to the roles of one peer in one queue. It ends with its last handle, or with the peer. */
@@ -39,6 +43,7 @@ export class Endpoint implements GroupListener {
   readonly worker: Worker;
   readonly listeners: Listeners;
   readonly waits: JobWaits;
+  readonly awaitedWork: AwaitedWork;
   readonly openAdds: OpenAdds;
   readonly slot: ReplicaSlot;
   readonly #peer: Peer;
@@ -67,7 +72,7 @@ export class Endpoint implements GroupListener {
   }
 
   private constructor(peer: Peer, hooks: ExtensionHooks, queue: string) {
-    const registry = registryOf(peer);
+    const registry = registryOf<Endpoint>(peer);
     const { epoch, isObserver } = hooks.peer(peer.id)!;
     const sender = takeSender(
       peer,
@@ -86,7 +91,14 @@ export class Endpoint implements GroupListener {
     this.listeners = new Listeners(this.group);
     this.waits = new JobWaits(this.group, this.client, sender.jobNumbers);
     this.openAdds = new OpenAdds(sender.name, () => hooks.schedule.now);
-    this.worker = new Worker(this.group, this.client, Endpoint.#starterOf(peer, hooks));
+    this.worker = new Worker(this.group, this.client, Endpoint.#starterOf(peer, hooks), () => this.#expectsReplica());
+    this.awaitedWork = new AwaitedWork({
+      peer,
+      group: this.group,
+      waits: this.waits,
+      worker: this.worker,
+      others: () => [...registry.byName.values()].flatMap((one) => (one === this ? [] : one.worker)),
+    });
     this.#troubles = new TroubleWatch(peer, this.group, {
       status: () => this.#replica?.leader?.status(),
       isOpening: () => this.#replica?.copy.journal?.isOpening === true,
@@ -100,6 +112,10 @@ export class Endpoint implements GroupListener {
       },
       () => Requests.of(peer, hooks).set(queue, this, undefined),
       peer.onDrain(() => this.#drain()),
+      hooks.explainDrain(() => {
+        const work = describeOpenWork(this);
+        return work === "" ? undefined : `the queue ${JSON.stringify(queue)} (${work})`;
+      }),
       hooks.onClose(() => this.#close()),
       hooks.schedule.whenEnded(() => void this.#end()),
     ];
@@ -118,7 +134,7 @@ export class Endpoint implements GroupListener {
     if (this.#isObserver) throw new HearsayError("bad-option", "an observer can't run a worker");
     if (this.#peer.isDraining) return () => {};
     const start = (): (() => void) => this.worker.start(handler, slots);
-    const call: WorkCall = { owner, start, stop: start() };
+    const call: WorkCall = { owner, start, stop: start(), resumes: 0 };
     this.#workCall = call;
     return () => {
       if (this.#workCall === call) this.#workCall = undefined;
@@ -242,19 +258,39 @@ export class Endpoint implements GroupListener {
     const mayResume = (): boolean => isNeeded() && !this.worker.isActive;
     while (call !== undefined && (await changes.until(() => isOver || mayResume())) && !isOver) {
       if (!mayResume()) continue;
-      call.stop = call.start();
+      const stop = this.#resume(call);
       await changes.until(() => !isNeeded());
-      call.stop();
+      stop();
       await this.worker.finished();
     }
     await handover;
+  }
+
+  /** Starts a worker that a shutdown has stopped, unless the application has too. @returns a function that undoes it */
+  #resume(call: WorkCall): () => void {
+    if (call === this.#workCall && !this.worker.isActive) call.stop = call.start();
+    call.resumes++;
+    return () => {
+      if (--call.resumes === 0) call.stop();
+    };
+  }
+
+  /** A file that can't be read stays so until an operator repairs it, so no replica is expected after an error. */
+  #expectsReplica(): boolean {
+    const { queue, hooks } = this.group;
+    const requests = Requests.of(this.#peer, hooks);
+    if (requests.byQueue.get(queue)?.some(({ error }) => error !== undefined)) return false;
+    return requests.isOpening(queue) || registryOf(this.#peer).hasHeldFile?.(queue) === true;
   }
 
   async #drain(): Promise<void> {
     const { group } = this;
     const replica = this.#replica;
     this.worker.claims.stop();
-    await this.finish({ replica, works: true, deadline: group.hooks.drainDeadline });
+    const call = this.#workCall;
+    const finishing = this.finish({ replica, works: true, deadline: group.hooks.drainDeadline });
+    if (call !== undefined) void this.awaitedWork.serve(() => this.#resume(call));
+    await finishing;
     if (replica !== undefined) reportLostMajority(replica, group, Requests.of(this.#peer, group.hooks), this.#peer.id);
   }
 

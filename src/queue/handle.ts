@@ -15,6 +15,7 @@ import { attributeRecords } from "./model/attributes.js";
 import { durationMaxMs, type EntryRecord, type JobRecord, type StateRecord } from "./model/records.js";
 import type { ScheduleEntry } from "./model/schedule-entry.js";
 import { viewsOf } from "./model/views.js";
+import { describeOpenWork } from "./open-work.js";
 import {
   badOption,
   checkedPriority,
@@ -339,6 +340,7 @@ export class QueueHandle<Value, Result = unknown> implements Queue<Value, Result
       changes.notify();
     });
     const isLate = !(await changes.until(() => isFinished, waitMs)) && !changes.isEnded;
+    const openWork = isLate ? describeOpenWork(endpoint) : "";
     this.#isClosed = true;
     this.#declared.end();
     this.#stopWorker?.();
@@ -357,7 +359,7 @@ export class QueueHandle<Value, Result = unknown> implements Queue<Value, Result
     if (isLate)
       throw new HearsayError(
         "timeout",
-        `the queue ${JSON.stringify(this.name)} was closed after ${waitMs} ms, with work unfinished`,
+        `the queue ${JSON.stringify(this.name)} was closed after ${waitMs} ms, with work unfinished${openWork && ` (${openWork})`}`,
       );
   }
 

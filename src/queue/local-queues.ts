@@ -15,6 +15,8 @@ export interface Registry<Entry> {
   onFirstWorker?: () => void;
   /** Set if the peer stores the queues of a data directory: see `DirectoryStorage.awaitSeats`. */
   awaitSeats?: () => Promise<void> | undefined;
+  /** Set in the same case: whether the directory has a queue's file, and a holder that will read it. */
+  hasHeldFile?: (queue: string) => boolean;
 }
 
 /** The open queues of a peer. The first call creates the registry. */

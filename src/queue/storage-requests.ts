@@ -242,6 +242,16 @@ export class Requests {
     };
   }
 
+  /**
+   * Whether a process will store a queue once it has read its file: a factory that says so, or a process with a data
+   * directory that has the queue open.
+   */
+  isOpening(queue: string): boolean {
+    const hasDirectory = (name: string): boolean => this.processes.some(({ process }) => process === name);
+    const requests = this.#byQueue.get(queue) ?? [];
+    return requests.some(({ isOpening, use, process }) => isOpening || (use === "wanted" && hasDirectory(process)));
+  }
+
   /** Whether this peer has any queue open. */
   get hasOpenQueues(): boolean {
     for (const parts of this.#own.values()) for (const { use } of parts.values()) if (use !== undefined) return true;

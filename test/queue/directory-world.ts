@@ -100,6 +100,11 @@ export class DirectoryWorld {
     return await promise;
   }
 
+  /** Changes how long the reads and syncs of a disk take that begin from now on. */
+  setDiskMs(syncMs: number, directory = 0): void {
+    Object.assign(this.#cluster.volumes[directory]!, { syncMs });
+  }
+
   /** The numbers of the processes that have held a directory, in order. */
   holders(directory = 0): number[] {
     return tenuresOf(this.#cluster.history, directory).map(({ holder }) => holder.number);

@@ -51,6 +51,7 @@ export class DrainHooks {
   readonly #running = new Set<Entry>();
   readonly #counting = new Set<{ readonly count: () => number }>();
   readonly #sources = new Set<{ readonly source: DrainTasks }>();
+  readonly #explanations = new Set<() => string | undefined>();
   readonly #closeHooks = new Set<() => Promise<void>>();
   readonly #errors: unknown[] = [];
   #state: DrainState = { phase: "idle" };
@@ -96,6 +97,17 @@ export class DrainHooks {
   /** The unfinished tasks of all sources. */
   get tasks(): DrainTask[] {
     return this.#askAll(this.#sources, ({ source }) => [...source.tasks()]).flat();
+  }
+
+  /** What the hooks of extensions are waiting for. */
+  get explanations(): string[] {
+    return [...this.#explanations].flatMap((describe) => describe() ?? []);
+  }
+
+  /** See `ExtensionHooks.explainDrain`. */
+  addExplanation(describe: () => string | undefined): () => void {
+    this.#explanations.add(describe);
+    return () => void this.#explanations.delete(describe);
   }
 
   /** @returns a function that removes the source */

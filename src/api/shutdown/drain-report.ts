@@ -10,7 +10,10 @@ const namesMax = 5;
 export function describeTasks(tasks: readonly DrainTask[]): string {
   const counts = new Map<string, number>();
   for (const { name } of tasks) counts.set(name, (counts.get(name) ?? 0) + 1);
-  const names = Array.from(counts, ([name, count]) => (count === 1 ? name : `${name} (${count})`));
+  return listOf(Array.from(counts, ([name, count]) => (count === 1 ? name : `${name} (${count})`)));
+}
+
+function listOf(names: readonly string[]): string {
   const rest = names.length > namesMax ? ` and ${names.length - namesMax} more` : "";
   return names.slice(0, namesMax).join(", ") + rest;
 }
@@ -25,7 +28,8 @@ export function describeOpenWork({ server, caller, listeners, drainHooks, direct
     "backlog items": drainHooks.backlog + directBacklog,
   };
   const parts = Object.entries(counts).flatMap(([what, count]) => (count > 0 ? `${what} (${count})` : []));
-  const { tasks } = drainHooks;
+  const { tasks, explanations } = drainHooks;
+  if (explanations.length > 0) parts.push(listOf(explanations));
   if (tasks.length > 0) parts.push(describeTasks(tasks));
   return parts.join(", ") || "acknowledgements from other peers";
 }

@@ -99,12 +99,16 @@ export class GracefulShutdown {
         this.#services.warn(`drain has given up after ${limitMs} ms on ${describeTasks(drainHooks.tasks)}`);
       }
     }
+    const openWork = unfinished > 0 ? `. It was waiting for ${describeOpenWork(this.#services)}` : "";
     drainHooks.finish();
     await peer.close({ timeoutMs: Math.max(this.#remainingMs!, stepTimeoutMs) });
     unfinished += unicast.lostAnswers;
     if (drainHooks.errors.length > 0) throw drainHooks.errors[0];
     if (unfinished === 0) return;
-    throw new HearsayError("timeout", `the peer was closed after ${limitMs} ms, with ${unfinished} calls unfinished`);
+    throw new HearsayError(
+      "timeout",
+      `the peer was closed after ${limitMs} ms, with ${unfinished} calls unfinished${openWork}`,
+    );
   }
 
   /** @param refuseCalls - is called when responders and listeners no longer need the peer */

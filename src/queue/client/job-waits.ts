@@ -31,6 +31,8 @@ const keepRemedy = "add it with keepResultMs, or configure keepCompleted";
 interface Call {
   readonly owner: object;
   readonly wait: Wait<unknown>;
+  /** By `schedule.clockMs`. */
+  readonly begunAt: number;
   /** Whether it has its own timeout, and so outlasts an outage of any length. */
   readonly hasWaitMs: boolean;
   /** Once a key has been resolved, this is the ID, so that the call never moves on to a later job with that key. */
@@ -71,17 +73,20 @@ export class JobWaits {
     const { producer, seq } = keyOf(job.job);
     const wasSeen = job.by !== "key" && producer === this.#group.self && this.#numbers.wasGiven(seq);
     return abortable<unknown>(options.signal, (wait) => {
-      const call: Call = { owner, wait, hasWaitMs, job: { ...job, wasSeen }, unmerged: 0, leave: () => {} };
+      const begunAt = this.#group.schedule.clockMs();
+      const call: Call = { owner, wait, begunAt, hasWaitMs, job: { ...job, wasSeen }, unmerged: 0, leave: () => {} };
       const cancelTimeout = hasWaitMs
         ? afterElapsed(this.#group.schedule, waitMs, () => this.#timeOut(call, waitMs))
         : undefined;
       this.#calls.add(call);
       this.#ask(call);
+      this.#callsChanged();
       return () => {
         cancelTimeout?.();
         call.leave();
         this.#calls.delete(call);
         if (this.#calls.size === 0) this.#rest();
+        this.#callsChanged();
       };
     });
   }
@@ -115,6 +120,16 @@ export class JobWaits {
     return [...this.#calls].some((call) => owner === undefined || call.owner === owner);
   }
 
+  /** When the latest open call has begun, by `schedule.clockMs`. Negative infinity if there is none. */
+  get lastBegunAt(): number {
+    return [...this.#calls].at(-1)?.begunAt ?? Number.NEGATIVE_INFINITY;
+  }
+
+  /** The IDs or keys of the awaited jobs. */
+  get jobNames(): string[] {
+    return [...new Set(Array.from(this.#calls, ({ job }) => job.job))];
+  }
+
   /**
    * Settles the calls whose jobs have ended by now. A shutdown does not wait for the other jobs,
    * because their worker may be the one that it has just stopped.
@@ -128,6 +143,11 @@ export class JobWaits {
   abort(owner?: object): void {
     for (const call of this.#calls)
       if (owner === undefined || call.owner === owner) call.wait.reject(queueClosedError(this.#group.queue));
+  }
+
+  /** A drain resumes and stops the queue's worker as calls come and go: see `AwaitedWork`. */
+  #callsChanged(): void {
+    if (this.#group.hooks.hasDrainBegun) this.#group.changes.notify();
   }
 
   #ask(call: Call): void {

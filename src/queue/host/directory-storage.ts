@@ -116,6 +116,7 @@ export class DirectoryStorage implements StoragePolicy {
     publish();
     registryOf(peer).onFirstWorker = publish;
     registryOf(peer).awaitSeats = () => this.awaitSeats();
+    registryOf(peer).hasHeldFile = (queue) => this.#holder.isTaken && this.hasFile(queue);
     peer.onDrain(publish);
     requests.onChange((queues) => this.#passErrorsOn(queues));
     requests.onChange(() => this.#checkReplacedHolders());

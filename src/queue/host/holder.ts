@@ -105,6 +105,18 @@ export class Holder {
     }
   }
 
+  /** Whether a listed process has the lock. It may be this one. */
+  get isTaken(): boolean {
+    const { directory } = this.#parts;
+    try {
+      const { holder } = directory.readLock();
+      return holder !== undefined && directory.maxPauseMsOf(holder) !== undefined;
+    } catch {
+      // Nobody can take a lock that can't be read.
+      return false;
+    }
+  }
+
   async #run(): Promise<void> {
     const { directory, hooks } = this.#parts;
     let before: string | undefined;

@@ -176,9 +176,8 @@ export class Scheduler implements Work {
     const { writer, retainer, capacity, limits, isWindingDown } = this.#parts;
     writer.promote(now);
     if (isReplicated && store.index.overdue.size > 0) this.#offerOverdue(now);
-    // A job that started now could finish when no replica is left to take its result.
     if (isWindingDown()) this.#detachJobs();
-    else if (this.#mayStart(now)) this.#startJobs(now);
+    if (this.#mayStart(now)) this.#startJobs(now);
     // A confirmation of the lead is valid only for this run, so the next one must ask again.
     if (this.#leads?.()) this.#leads = undefined;
     const limitedMs = store.index.waiting > 0 ? limits.waitMs(now) : 0;
@@ -223,7 +222,7 @@ export class Scheduler implements Work {
   /** The job that a worker may claim now. */
   nextFor(link: WorkerLink, now: number): StoredJob | undefined {
     const { index } = this.#term.copy.store;
-    if (!this.#mayStart(now) || this.#parts.isWindingDown() || link.member.name === this.#parts.reserve.reserved)
+    if (!this.#mayStart(now) || !this.#mayGetJobs(link) || link.member.name === this.#parts.reserve.reserved)
       return undefined;
     while (this.#isWithinLimits(now)) {
       const job = index.next(true);
@@ -285,6 +284,15 @@ export class Scheduler implements Work {
     );
   }
 
+  /**
+   * While the replicas wind down, a job could finish when none is left to take its result. That can't happen to a worker
+   * which the leader's own drain has resumed, because the drain waits for its jobs.
+   */
+  #mayGetJobs({ isLocal, member }: WorkerLink): boolean {
+    if (!this.#parts.isWindingDown()) return true;
+    return isLocal && member.worker === "active" && this.#term.group.hooks.hasDrainBegun;
+  }
+
   /** The handler of a removed job may still be running, so `concurrency` also counts the workers' attempts. */
   #isWithinLimits(now: number): boolean {
     const { limits } = this.#parts;
@@ -303,7 +311,7 @@ export class Scheduler implements Work {
   #startJobs(now: number): void {
     const { index } = this.#term.copy.store;
     const { writer, limits } = this.#parts;
-    const { workers } = this;
+    const workers = this.workers.filter((link) => this.#mayGetJobs(link));
     const hasMore = (): boolean => index.waiting > 0 && this.#isWithinLimits(now);
     for (let starts = 0, skipped = 0; starts < startsMax && skipped < workers.length && hasMore(); ) {
       this.#turn = (this.#turn + 1) % workers.length;

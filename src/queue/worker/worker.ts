@@ -8,6 +8,7 @@ import type { Client } from "../client/client.js";
 import type { Group } from "../group/group.js";
 import { warnOfUnheardAttempt } from "../group/unheard-failures.js";
 import { failureEventOf } from "../model/failure-event.js";
+import { jobNamesText } from "../model/job-names.js";
 import { takePage } from "../model/pages.js";
 import {
   contentBytes,
@@ -33,12 +34,10 @@ import { type JobActions, RunningJob } from "./jobs.js";
 import { warnOfLossyResult } from "./lossy-result.js";
 import { messageOf, stackOf } from "./thrown.js";
 
-/** How long a draining worker with unreported results waits for a replica, if there is none. */
+/** How long a draining worker with unreported results waits for a replica that it has no reason to expect. */
 const leaderlessMs = 5_000;
 /** How long a worker that closes waits for the leader to take its last results. */
 const lastReportMs = 1_000;
-/** The limit for the job IDs in a message about unsaved results. */
-const namedJobsMax = 5;
 
 interface Attempt {
   readonly job: RunningJob;
@@ -48,6 +47,8 @@ interface Attempt {
   readonly session: string;
   /** When the attempt started, on the queue's clock. */
   readonly startedAt: number;
+  /** The same, by `schedule.clockMs`. */
+  readonly takenAt: number;
   cancelTimeout: (() => void) | undefined;
   /** Set if the handler has asked to run again after this delay. */
   postponeMs: number | undefined;
@@ -69,6 +70,7 @@ export class Worker {
   readonly #actions: JobActions;
   readonly #group: Group;
   readonly #starter: JobStarter;
+  readonly #expectsReplica: () => boolean;
   readonly #attempts = new Map<string, Attempt>();
   /** Results that the leader has not confirmed as replicated, by job id. */
   readonly #results = new Map<string, ResultRecord>();
@@ -84,7 +86,9 @@ export class Worker {
   /** The last producer whose address was looked up. */
   #source: { name: string; origin: PeerId; epoch: number; address: Address } | undefined;
 
-  constructor(group: Group, client: Client, starter: JobStarter) {
+  /** @param expectsReplica - whether a process is about to serve the queue, once it has read its file */
+  constructor(group: Group, client: Client, starter: JobStarter, expectsReplica: () => boolean) {
+    this.#expectsReplica = expectsReplica;
     this.#starter = starter;
     this.#group = group;
     this.#actions = jobActions(group, client, (job, delayMs) => {
@@ -108,6 +112,25 @@ export class Worker {
 
   get running(): number {
     return this.#attempts.size + this.claims.size;
+  }
+
+  /** The IDs of the running jobs. */
+  get runningNames(): string[] {
+    return [...this.#attempts.keys(), ...this.claims.runningNames];
+  }
+
+  /** When the oldest running job has started, by `schedule.clockMs`. Infinity if none runs. */
+  get busySince(): number {
+    const [oldest] = this.#attempts.values();
+    return Math.min(oldest?.takenAt ?? Number.POSITIVE_INFINITY, this.claims.busySince);
+  }
+
+  /** The IDs of the finished jobs whose results have reached no leader. */
+  get unsavedIds(): string[] {
+    return [...this.#unreported]
+      .filter(({ outcome }) => outcome === "completed" || outcome === "error" || outcome === "fatal")
+      .map(idOf)
+      .concat(this.claims.unsavedIds);
   }
 
   /** Begins to take jobs. @returns a function that stops taking them */
@@ -136,12 +159,11 @@ export class Worker {
   async finished(): Promise<void> {
     const group = this.#group;
     const isOver = (): boolean => this.#isDismissed || this.isActive;
-    do await group.changes.until(() => isOver() || (this.running === 0 && group.leader === undefined));
-    while (
-      !isOver() &&
-      this.#unreported.size > 0 &&
-      (await group.changes.until(() => group.leader !== undefined, leaderlessMs))
-    );
+    while (await group.changes.until(() => isOver() || (this.running === 0 && group.leader === undefined))) {
+      if (isOver() || this.#unreported.size === 0) return;
+      const hasLeader = await group.changes.until(() => group.leader !== undefined, leaderlessMs);
+      if (!hasLeader && (group.changes.isEnded || !this.#expectsReplica())) return;
+    }
   }
 
   leaderChanged(): void {
@@ -184,12 +206,9 @@ export class Worker {
   /** Called when the queue ends. @throws HearsayError `storage` if finished attempts have reached no leader */
   reportUnsaved(): void {
     const { queue, hooks, schedule } = this.#group;
-    const jobIds = [...this.#unreported]
-      .filter(({ outcome }) => outcome === "completed" || outcome === "error" || outcome === "fatal")
-      .map(idOf)
-      .concat(this.claims.unsavedIds);
+    const jobIds = this.unsavedIds;
     if (jobIds.length === 0 || schedule.isEnded) return;
-    const names = jobIds.slice(0, namedJobsMax).join(", ") + (jobIds.length > namedJobsMax ? " and others" : "");
+    const names = jobNamesText(jobIds);
     const what = jobIds.length === 1 ? "the result of 1 job" : `the results of ${jobIds.length} jobs`;
     const message = `${what} of the queue ${JSON.stringify(queue)} could not be saved, because no replica answered, so ${names} may run again. Stop workers before the last replica`;
     hooks.emit({ type: "storage", code: "results-unsaved", path: "", message, unsaved: { queue, jobIds } });
@@ -277,6 +296,7 @@ export class Worker {
       state,
       session,
       startedAt,
+      takenAt: this.#group.schedule.clockMs(),
       cancelTimeout: undefined,
       postponeMs: undefined,
     };

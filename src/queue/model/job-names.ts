@@ -1,0 +1,7 @@
+/** Thousands of jobs may be affected, so a message names only this many. */
+const namesMax = 5;
+
+/** Lists the IDs or keys of jobs in a message. */
+export function jobNamesText(names: readonly string[]): string {
+  return names.slice(0, namesMax).join(", ") + (names.length > namesMax ? " and others" : "");
+}

@@ -1,0 +1,43 @@
+/** Drains of a process whose jobs call `waitUntilFinished` for jobs that the same process must run. */
+import { expect, test } from "vitest";
+import { deferred } from "../../src/api/scheduling/waiting.js";
+import { createBackendFactory } from "../../src/bullmq/index.js";
+import { createPeer } from "../../src/index.js";
+import { closedAtEnd, tempFolder } from "../support/cleanup.js";
+import { bullOn } from "./world.js";
+
+/** The job "order" is running, and awaits three parcels in turn once the drain has paused their worker. */
+async function shop() {
+  const peer = closedAtEnd(await createPeer({ dataDir: tempFolder() }));
+  const app = bullOn(createBackendFactory(peer));
+  const [parcels, events] = [app.queue("parcels"), app.events("parcels")];
+  await events.waitUntilReady();
+  const done: string[] = [];
+  const [started, paused] = [deferred(), deferred()];
+  const packer = app.worker(async ({ name }) => void done.push(name), {}, "parcels");
+  packer.on("paused", paused.resolve);
+  const ship = async ({ name }) => {
+    started.resolve();
+    await paused.promise;
+    for (const parcel of ["a", "b", "c"])
+      await (await parcels.add(parcel, {}, { jobId: `parcel-${parcel}` })).waitUntilFinished(events);
+    done.push(name);
+  };
+  app.worker(ship, {}, "orders");
+  await app.queue("orders").add("order", {}, { jobId: "order-7" });
+  await Promise.all([started.promise, packer.waitUntilReady()]);
+  return { ...app, peer, packer, done };
+}
+
+test("a drain finishes a job that awaits the jobs of another worker of its process", async () => {
+  const { peer, done, errors } = await shop();
+  await peer.drain();
+  expect([done, errors]).toEqual([["a", "b", "c", "order"], []]);
+});
+
+test("a worker that the application has paused stays so, and the timeout names the running job", async () => {
+  const { peer, packer, done } = await shop();
+  await packer.pause();
+  await expect(peer.drain({ timeoutMs: 500 })).rejects.toThrow('the queue "bull:orders" (running job order-7)');
+  expect(done).toEqual([]);
+});
