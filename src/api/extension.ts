@@ -141,9 +141,9 @@ export class ExtensionHooks {
     return this.#services.events.has(type);
   }
 
-  /** Writes to the peer's logger, or else emits a process warning. */
-  warn(message: string): void {
-    this.#services.warn(message);
+  /** Writes to the peer's logger, or else emits a process warning. @param frames - the stack of an error that it is about */
+  warn(message: string, frames?: readonly string[]): void {
+    this.#services.warn(message, frames);
   }
 
   /**

@@ -72,8 +72,8 @@ export class PeerServices {
   caller!: Caller;
   internalCalls!: InternalCalls;
   membership!: Membership;
-  /** Prints a warning. The runtime replaces this default. */
-  warn: (message: string) => void = () => {};
+  /** Prints a warning, with the frames of a stack if it is about an error. The runtime replaces this default. */
+  warn: (message: string, frames?: readonly string[]) => void = () => {};
   /** Logs what a slow operation, such as a drain, is waiting for. Unlike `warn`, it is silent without a logger. */
   reportStall: (message: string) => void = () => {};
 

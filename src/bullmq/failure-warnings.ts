@@ -1,6 +1,7 @@
 /** Warns about a worker's failed and stalled jobs. BullMQ only emits events for them, which may have no listener. */
 import { redactPayload, withoutPasswords } from "../api/messages/redaction.js";
 import {
+  framesOf,
   type Group,
   hasQueueListener,
   type JobView,
@@ -17,6 +18,13 @@ export interface WatchedWorker {
   listenerCount(event: string): number;
 }
 
+/** What BullMQ stores of a failed attempt. */
+export interface Failure {
+  readonly failedReason?: unknown;
+  /** The stacks of the job's attempts, as a JSON array. */
+  readonly stacktrace?: string;
+}
+
 /** The warnings of one `Worker`. */
 export class FailureWarnings {
   readonly #connection: Connection;
@@ -28,23 +36,25 @@ export class FailureWarnings {
   }
 
   /** Called when an attempt has failed, and another will follow. Only a job's first attempt warns. */
-  retrying({ record, state }: JobView, reason: unknown): void {
+  retrying({ record, state }: JobView, failure: Failure): void {
     const group = state?.attempts === 1 ? this.#groupIfUnheard("failed") : undefined;
     if (group === undefined) return;
-    warnOfUnheard(group, "retry", () => {
-      const text = redactPayload(messageOf(reason, withoutPasswords), record.payload);
+    const describe = (): string => {
+      const text = redactPayload(messageOf(failure.failedReason, withoutPasswords), record.payload);
       return `${this.#title(nameOf(record))} has failed and will be retried: ${text}. To see every failure, listen with worker.on("failed")`;
-    });
+    };
+    warnOfUnheard(group, "retry", describe, () => lastFramesOf(failure));
   }
 
   /** Called when a job has used up its attempts. */
-  failed(id: string, data: unknown, reason: unknown): void {
+  failed(id: string, data: unknown, failure: Failure): void {
     const group = this.#groupIfUnheard("failed");
     if (group === undefined) return;
-    warnOfUnheard(group, "failure", () => {
-      const text = withoutData(messageOf(reason, withoutPasswords), data);
+    const describe = (): string => {
+      const text = withoutData(messageOf(failure.failedReason, withoutPasswords), data);
       return `${this.#title(id)} has failed and will not be retried: ${text}. To see every failure, listen with worker.on("failed")`;
-    });
+    };
+    warnOfUnheard(group, "failure", describe, () => lastFramesOf(failure));
   }
 
   /** Called before a job runs. @returns whether it has warned */
@@ -76,6 +86,10 @@ export class FailureWarnings {
   #title(id: string): string {
     return `the job ${JSON.stringify(id)} in the queue ${JSON.stringify(this.#connection.name)}`;
   }
+}
+
+function lastFramesOf({ failedReason, stacktrace = "[]" }: Failure): string[] {
+  return framesOf({ message: failedReason, stack: JSON.parse(stacktrace)?.at(-1) });
 }
 
 function withoutData(message: string, data: unknown): string {

@@ -14,7 +14,7 @@ import {
 } from "../queue/internal.js";
 import type { Connection } from "./connection.js";
 import { connectionClosedError, mustSucceed } from "./errors.js";
-import { FailureWarnings } from "./failure-warnings.js";
+import { type Failure, FailureWarnings } from "./failure-warnings.js";
 import { anyToken, type BullWorker, Fetcher, type NextJob, nextJobOf } from "./fetcher.js";
 import { clampedInteger, durationOf } from "./translate.js";
 
@@ -39,7 +39,7 @@ interface Move {
   readonly operation: string;
   readonly destination: Destination;
   readonly result?: string | undefined;
-  readonly failure?: { failedReason?: unknown; stacktrace?: string } | undefined;
+  readonly failure?: Failure | undefined;
   readonly fetchesNext?: boolean | undefined;
 }
 
@@ -67,10 +67,7 @@ function keepOf(removal: Removal): Finished["keep"] {
 }
 
 /** A failure must always be stored, so a huge message is cut, and the oldest stack traces are dropped. */
-function failureAttributes(
-  { failedReason, stacktrace }: NonNullable<Move["failure"]>,
-  jobMaxBytes: number,
-): AttributeValues {
+function failureAttributes({ failedReason, stacktrace }: Failure, jobMaxBytes: number): AttributeValues {
   // Both together stay below the limit even with three bytes per character.
   const charactersMax = Math.floor(jobMaxBytes / 8);
   let trace = stacktrace;
@@ -137,7 +134,7 @@ export function working(
       reportDroppedResult(endpoint.group, jobId, finished.reason);
       return [];
     }
-    if (retried !== undefined) warnings.retrying(retried, failure?.failedReason);
+    if (retried !== undefined) warnings.retrying(retried, failure!);
     return grant?.job === undefined && !grant?.limitedMs ? [] : nextJobOf(grant);
   }
 
@@ -195,7 +192,7 @@ export function working(
         failure: { ...fields, failedReason },
         fetchesNext,
       });
-      warnings.failed(id!, data, failedReason);
+      warnings.failed(id!, data, { ...fields, failedReason });
       return { result, finishedOn: destination.at };
     },
 

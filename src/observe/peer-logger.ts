@@ -41,7 +41,12 @@ export function checkLogger(logger: Logger | undefined): void {
 }
 
 /** Logs the events of a peer from now on. Returns a function that logs other warnings. */
-export function logTo(logger: Logger, peer: Peer, watch: PeerWatch, dataDir?: string): (warning: string) => void {
+export function logTo(
+  logger: Logger,
+  peer: Peer,
+  watch: PeerWatch,
+  dataDir?: string,
+): (warning: string, frames?: readonly string[]) => void {
   const { id: self, address, network } = peer;
   const log = (level: Level, event: string, line: string, fields: object = {}) =>
     write(logger, level, printable(line), { event, self, ...fields });
@@ -77,8 +82,10 @@ export function logTo(logger: Logger, peer: Peer, watch: PeerWatch, dataDir?: st
     network,
     ...(dataDir && { dataDir }),
   });
-  return (warning) => {
-    if (limitOf("warn", "warning").admit()) log("warn", "warning", warning);
+  return (warning, frames = []) => {
+    // A line is all that loggers such as the console get, so the frames are no field.
+    const line = frames.length === 0 ? warning : `${warning}. Thrown ${frames.join(", ")}`;
+    if (limitOf("warn", "warning").admit()) log("warn", "warning", line);
   };
 }
 

@@ -120,4 +120,4 @@ export { listQueuesWithin, visitQueue, withVisitor } from "./visit-queue.js";
 export type { Claims, Grant } from "./worker/claims.js";
 export { JobSnapshot } from "./worker/jobs.js";
 export { warnOfLossyResult } from "./worker/lossy-result.js";
-export { messageOf } from "./worker/thrown.js";
+export { framesOf, messageOf } from "./worker/thrown.js";

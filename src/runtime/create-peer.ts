@@ -127,7 +127,8 @@ export async function startPeer(
   const epoch = options.identity === undefined ? now() : await nextEpoch(options.identity, witnesses);
   const services = new PeerServices();
   const brokenInvariant = bugWarning((message) => services.warn(message));
-  services.warn = (message) => process.emitWarning(printable(message), "HearsayWarning");
+  services.warn = (message, frames = []) =>
+    process.emitWarning([message, ...frames].map(printable).join("\n    "), "HearsayWarning");
   const refusals = new Refusals();
   const reporter = new PeerReporter();
   const { maxPauseMs = 0 } = options;

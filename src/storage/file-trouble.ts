@@ -1,7 +1,7 @@
 /** Readable messages for file system errors. */
 
 /** What is wrong with a file, in plain words. */
-export function fileTrouble(error: Error & { readonly code?: string }): string {
+export function fileTrouble(error: Error & { readonly code?: string | undefined }): string {
   return fileTroubles[error.code ?? ""] ?? error.message;
 }
 

@@ -33,6 +33,35 @@ test("a job's first and last attempts warn, without its payload, and once a minu
   expect(warnings.slice(2)).toEqual([expect.stringContaining("(2 more since")]);
 });
 
+test.each([1, 2])(
+  "the first warning of a job with %i attempts has the handler's frames, and no payload",
+  async (attempts) => {
+    const { network, peer, open } = await world();
+    const queue = await open();
+    queue.work(function renderLetter(job) {
+      throw new Error(`can't render ${job.text()}`);
+    });
+    await network.until(queue.add("Meet me\n    at the harbor", { attempts }));
+    await network.advance(100);
+    const [[message, frames]] = vi.mocked(hooksOf(peer).warn).mock.calls;
+    expect(frames[0]).toMatch(/^at .*renderLetter .*unheard-failures\.test\.ts:\d+/);
+    expect(message + frames.join()).not.toContain("harbor");
+  },
+);
+
+test.each([
+  ["a string", "bug"],
+  ["an error without a stack", Object.assign(new Error("bug"), { stack: undefined })],
+  ["an error whose stack throws", Object.defineProperty(new Error("bug"), "stack", { get: () => JSON.parse("") })],
+])("a handler that throws %s warns without frames", async (_name, thrown) => {
+  const { network, peer, open } = await world();
+  const queue = await open();
+  queue.work(() => Promise.reject(thrown));
+  await network.until(queue.add("ann"));
+  await network.advance(100);
+  expect(vi.mocked(hooksOf(peer).warn).mock.calls).toEqual([[expect.stringContaining("bug"), []]]);
+});
+
 test("a broken handler warns at once, and not again until its last attempt", async () => {
   const { network, warnings, open } = await world();
   const queue = await open();

@@ -21,13 +21,19 @@ export function hasQueueListener({ members }: Group): boolean {
  * Prints a warning, unless the rate limit is exhausted.
  *
  * @param describe - called only if the warning is printed
+ * @param frames - likewise: the stack of the handler's error
  * @returns whether it was printed
  */
-export function warnOfUnheard({ hooks, queue, schedule }: Group, kind: Kind, describe: () => string): boolean {
+export function warnOfUnheard(
+  { hooks, queue, schedule }: Group,
+  kind: Kind,
+  describe: () => string,
+  frames?: () => string[],
+): boolean {
   if (!limits.has(hooks)) limits.set(hooks, { retries: new WarningLimit(), others: new WarningLimit() });
   const limit = limits.get(hooks)![kind === "retry" ? "retries" : "others"];
   const text = limit.admit(`${kind} ${queue}`, schedule.now, describe);
-  if (text !== undefined) hooks.warn(text);
+  if (text !== undefined) hooks.warn(text, frames?.());
   return text !== undefined;
 }
 
@@ -35,8 +41,8 @@ export function warnOfUnheard({ hooks, queue, schedule }: Group, kind: Kind, des
  * Like {@link warnOfUnheard}, for what the event `attempt-failed` reports. A logger listens for that event too. A
  * listener of the queue gets only the last error, so it does not count for a retry.
  */
-export function warnOfUnheardAttempt(group: Group, kind: Kind, message: string): void {
+export function warnOfUnheardAttempt(group: Group, kind: Kind, message: string, frames?: () => string[]): void {
   if (group.hooks.hasListener("attempt-failed") || (kind !== "retry" && hasQueueListener(group))) return;
   const remedy = 'To see every failure, give createPeer a logger, or listen with peer.on("attempt-failed")';
-  warnOfUnheard(group, kind, () => `${message}. ${remedy}`);
+  warnOfUnheard(group, kind, () => `${message}. ${remedy}`, frames);
 }

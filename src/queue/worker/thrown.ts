@@ -6,6 +6,9 @@ import { truncate } from "../model/truncate.js";
 const stackCharactersMax = 2_000;
 /** A stack begins with the message, and a long one would leave no space for the frames. */
 const headCharactersMax = 200;
+/** The limits for the frames in a warning. The first is the default of `Error.stackTraceLimit`. */
+const framesMax = 10;
+const frameCharactersMax = 300;
 
 /** The message, up to the limit for a stored error. `redact` gets it before it is cut. */
 export function messageOf(error: unknown, redact = (message: string): string => message): string {
@@ -16,6 +19,26 @@ export function messageOf(error: unknown, redact = (message: string): string => 
     return truncate(redact(text === "[object Object]" ? JSON.stringify(error) : text), errorCharactersMax);
   } catch {
     return "the handler threw a value that can't be converted to a string";
+  }
+}
+
+/**
+ * The frames of an error's stack, for a warning. A stack begins with the message, which may quote the payload, even in
+ * lines that look like frames. So only what follows the message counts.
+ */
+export function framesOf(error: unknown): string[] {
+  try {
+    const { stack, message } = Object(error) as Partial<Error>;
+    if (typeof stack !== "string") return [];
+    const at = typeof message === "string" ? stack.indexOf(message) : -1;
+    const lines = (at < 0 ? stack : stack.slice(at + message!.length)).split("\n").slice(1);
+    return lines
+      .filter((line) => /^\s+at .*[\d)]$/.test(line))
+      .slice(0, framesMax)
+      .map((line) => truncate(line.trim(), frameCharactersMax));
+  } catch {
+    // A getter has thrown.
+    return [];
   }
 }
 

@@ -32,7 +32,7 @@ import { jobActions, jsonOf } from "./job-actions.js";
 import type { JobStarter } from "./job-starter.js";
 import { type JobActions, RunningJob } from "./jobs.js";
 import { warnOfLossyResult } from "./lossy-result.js";
-import { messageOf, stackOf } from "./thrown.js";
+import { framesOf, messageOf, stackOf } from "./thrown.js";
 
 /** How long a draining worker with unreported results waits for a replica that it has no reason to expect. */
 const leaderlessMs = 5_000;
@@ -376,7 +376,9 @@ export class Worker {
     // By default, the last attempt comes twelve minutes after the first. An attempt that has crashed left no error.
     const isFirst = attempt.state.attempts - attempt.state.crashes <= 1;
     if ((isFirst || isLast) && (kind === "fatal" || !hooks.hasListener("handler-error")))
-      warnOfUnheardAttempt(this.#group, isLast ? "failure" : "retry", event.message);
+      warnOfUnheardAttempt(this.#group, isLast ? "failure" : "retry", event.message, () =>
+        stack === undefined ? [] : framesOf(error),
+      );
     if (kind === "fatal") return;
     const message = `the worker for the queue ${JSON.stringify(topic)} has failed: ${reason}`;
     hooks.emit({ type: "handler-error", kind: "work", topic, origin, jobId: job.id, error, message });

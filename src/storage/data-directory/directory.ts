@@ -14,7 +14,7 @@ import { fileTrouble } from "../file-trouble.js";
 import type { ProcessEntry } from "./entries.js";
 import { createOnce, directoryError, layoutOf, prepareDirectory } from "./layout.js";
 import { Listing } from "./listing.js";
-import { passLock, readLock } from "./lock.js";
+import { isHolderName, passLock, readLock } from "./lock.js";
 import { Newcomers } from "./newcomers.js";
 import type { ProcessList } from "./processes.js";
 import type { ProfileKeeper } from "./profile.js";
@@ -83,16 +83,16 @@ export class DiskDirectory implements DataDirectory {
   /** Creates the socket of this process. @throws HearsayError `storage` as a rejection */
   async listen(): Promise<void> {
     try {
-      const owner = { isHolder: () => this.#isHolder(), onAsk: () => this.#onAsk?.(), takePipe: this.#takePipe };
+      const owner = {
+        isHolder: () => this.#isHolder(),
+        mayAsk: (name: string) => this.#mayHold(name),
+        onAsk: () => this.#onAsk?.(),
+        takePipe: this.#takePipe,
+      };
       this.#listing = new Listing(this.#list, this.self, owner, this.#user.report);
       await this.#listing.listen();
     } catch (error) {
-      const { code } = error as NodeJS.ErrnoException;
-      const isUnsupported = code === "ENOTSUP" || code === "EOPNOTSUPP" || code === "EINVAL";
-      throw directoryError(
-        this.path,
-        isUnsupported ? new Error("its file system has no Unix sockets: use a local disk or a volume") : error,
-      );
+      throw directoryError(this.path, error);
     }
   }
 
@@ -212,6 +212,12 @@ export class DiskDirectory implements DataDirectory {
       // The other process reads the lock again at its next check.
       return true;
     }
+  }
+
+  /** Whether a name is that of another listed process. A tool never asks for the lock, and might not notice that it has it. */
+  #mayHold(name: string): boolean {
+    const entry = isHolderName(name) && name !== this.self ? this.#list.entryOf(name) : undefined;
+    return entry !== undefined && !entry.isObserver;
   }
 
   #others(): string[] {

@@ -1,6 +1,7 @@
 /** Creates a data directory, and decides whether this process may use it. */
 
-import { existsSync, statSync, unlinkSync } from "node:fs";
+import { randomUUID } from "node:crypto";
+import { existsSync, statSync, unlinkSync, writeFileSync } from "node:fs";
 import { link } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { HearsayError } from "../../api/errors.js";
@@ -8,6 +9,7 @@ import { readTextFile } from "../../net/platform/text-file.js";
 import { fileTrouble } from "../file-trouble.js";
 import { createFolder, writeWhole } from "../whole-file.js";
 import { gitIgnore } from "./git-ignore.js";
+import { UnfitFolderError } from "./unfit-folder.js";
 
 const format = 1;
 
@@ -84,7 +86,26 @@ export async function createOnce(path: string, content: string): Promise<void> {
   try {
     await writeWhole(path, content, (draft) => link(draft, path));
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
+    const { code, syscall } = error as NodeJS.ErrnoException;
+    if (code === "EEXIST") return;
+    // File systems without sockets, such as FAT, often have no links either, and so fail here first.
+    throw syscall === "link" ? explainRefusal(dirname(path), "hard links", error as Error) : error;
+  }
+}
+
+/**
+ * The error to throw when a folder has refused a socket or a link. If it refuses a plain file too, as on a full disk, the
+ * original error names the cause.
+ */
+export function explainRefusal(folder: string, refused: "Unix sockets" | "hard links", error: Error): Error {
+  const trial = join(folder, `${randomUUID()}.draft`);
+  try {
+    writeFileSync(trial, "\n", { mode: 0o600 });
+    return new UnfitFolderError(refused, error);
+  } catch {
+    return error;
+  } finally {
+    removeIfPossible(trial);
   }
 }
 

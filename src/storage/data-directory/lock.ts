@@ -14,11 +14,18 @@ import { removeFile } from "../remove-file.js";
 import { removeIfPossible } from "./layout.js";
 
 const free = "free";
-const lockName = /^([0-9a-f]{16})\.(free|[0-9a-f]{32}-[0-9a-z]+)$/;
+const lockName = /^([0-9a-f]{16})\.(.*)$/s;
+const holderName = /^[0-9a-f]{32}-[0-9a-z]+$/;
 
 const folderOf = (directory: string): string => join(directory, "holder");
 const nameOf = ({ generation, holder = free }: DirectoryLock): string => `${generation}.${holder}`;
+const holderIn = (name: string): string => lockName.exec(name)![2]!;
 const codeOf = (error: unknown): string | undefined => (error as NodeJS.ErrnoException).code;
+
+/** Whether a text has the form of `processName`, and so can be a part of the lock's file name. */
+export function isHolderName(text: string): boolean {
+  return holderName.test(text);
+}
 
 /** Reads the lock, and creates it if the directory has none. @throws the errors of Node.js */
 export function readLock(directory: string): DirectoryLock {
@@ -45,6 +52,9 @@ export function passLock(directory: string, lock: DirectoryLock, holder: string 
 /**
  * A backup that is restored over the directory adds a second lock. All processes then use the first by name, and
  * remove the others. A listing during a rename may show both names, so only other generations are removed.
+ *
+ * A holder of release 0.9 passes the lock to any text that reaches its socket. Such a name counts if there is no proper
+ * one. No process answers to it, so the lock is then taken like that of a holder that has ended.
  */
 function findLock(directory: string): DirectoryLock | undefined {
   const folder = folderOf(directory);
@@ -55,7 +65,8 @@ function findLock(directory: string): DirectoryLock | undefined {
     if (codeOf(error) === "ENOENT") return undefined;
     throw error;
   }
-  const [first, ...others] = names.sort();
+  const proper = names.filter((name) => holderIn(name) === free || isHolderName(holderIn(name)));
+  const [first, ...others] = (proper.length > 0 ? proper : names).sort();
   if (first === undefined) return undefined;
   const [, generation, holder] = lockName.exec(first)!;
   for (const other of others) if (!other.startsWith(generation!)) removeFile(join(folder, other));

@@ -11,7 +11,7 @@ import { connect, createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
 import type { PipeTaker } from "../../api/data-directory.js";
 import type { Bytes } from "../../api/messages/payload.js";
-import { removeIfPossible } from "./layout.js";
+import { explainRefusal, removeIfPossible } from "./layout.js";
 import { pipeOver } from "./socket-pipe.js";
 
 /** The path of a socket has at most 103 bytes on macOS, and a longer one is cut off without an error. */
@@ -44,6 +44,8 @@ function pathOf(folder: string, name: string): { readonly path: string; release(
 /** What a socket needs of its process. */
 export interface SocketOwner {
   isHolder(): boolean;
+  /** Whether the lock may pass to the process of this name. Default: to none. */
+  mayAsk?(name: string): boolean;
   onAsk(): void;
   onConnection?(): void;
   readonly takePipe?: PipeTaker | undefined;
@@ -53,14 +55,14 @@ export interface SocketOwner {
 export class ProcessSocket {
   readonly #owner: SocketOwner;
   readonly #servers: Server[] = [];
-  /** The text received on each connection: the name of a process that asks for the lock, and a line break. */
-  readonly #connections = new Map<Socket, string>();
+  /** For each connection, the process that asks for the lock on it. */
+  readonly #connections = new Map<Socket, string | undefined>();
 
   constructor(owner: SocketOwner) {
     this.#owner = owner;
   }
 
-  /** @param folders - see `ProcessList.socketFolders`. @throws the errors of Node.js as a rejection */
+  /** @param folders - see `ProcessList.socketFolders`. @throws UnfitFolderError or the errors of Node.js, as a rejection */
   async listen(folders: readonly string[], name: string): Promise<void> {
     for (const folder of folders) {
       const server = createServer((socket) => this.#accept(socket));
@@ -69,25 +71,40 @@ export class ProcessSocket {
       // after this process has ended.
       await new Promise<void>((resolve, reject) =>
         server.on("error", reject).listen({ path, exclusive: true }, resolve),
-      ).finally(release);
+      )
+        .catch((error) => Promise.reject(isWindows ? error : explainRefusal(folder, "Unix sockets", error)))
+        .finally(release);
       server.unref();
       this.#servers.push(server);
     }
   }
 
+  /**
+   * Any program of the directory's user can connect, such as a health check. So a connection is ended unless it becomes
+   * a pipe, or sends nothing but one line with the name of a process that may ask for the lock.
+   */
   #accept(socket: Socket): void {
-    this.#connections.set(socket, "");
+    let text = "";
+    this.#connections.set(socket, undefined);
     socket.on("error", () => {}).on("close", () => this.#connections.delete(socket));
     socket.on("data", (bytes: Bytes) => {
       const { takePipe } = this.#owner;
       // No name begins with a zero byte.
-      if (bytes[0] === 0 && this.#connections.get(socket) === "" && takePipe !== undefined) {
+      if (bytes[0] === 0 && text === "" && takePipe !== undefined) {
         this.#connections.delete(socket);
         if (socket.writable) pipeOver(socket, takePipe).onBytes(bytes);
         return;
       }
-      this.#connections.set(socket, `${this.#connections.get(socket)}${bytes}`.slice(0, nameMax));
-      this.#owner.onAsk();
+      text += bytes;
+      if (text.length < nameMax && !text.includes("\n")) return;
+      const name = text.slice(0, -1);
+      if (text.length <= nameMax && text.endsWith("\n") && this.#owner.mayAsk?.(name)) {
+        this.#connections.set(socket, name);
+        this.#owner.onAsk();
+      } else {
+        this.#connections.delete(socket);
+        socket.destroy();
+      }
     });
     socket.unref().write("\n");
     if (!this.#owner.isHolder()) socket.end();
@@ -96,7 +113,7 @@ export class ProcessSocket {
 
   /** The processes that ask for the lock. */
   get askers(): string[] {
-    return [...this.#connections.values()].flatMap((text) => (text.endsWith("\n") ? text.trim() : []));
+    return [...this.#connections.values()].flatMap((name) => name ?? []);
   }
 
   disconnectAll(): void {

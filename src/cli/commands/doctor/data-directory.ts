@@ -10,6 +10,7 @@ import { directoryContacts } from "../../options/directory-contacts.js";
 import { checkFiles } from "./files.js";
 import type { Findings } from "./findings.js";
 import type { DoctorOptions } from "./service.js";
+import { checkSockets } from "./sockets.js";
 import { checkVolume } from "./volume.js";
 
 /**
@@ -26,6 +27,7 @@ export async function checkDirectory(options: DoctorOptions, findings: Findings)
     // first.
     const isShared = isDataDirectory(path);
     checkVolume(path, findings);
+    await checkSockets(path, findings);
     if (!isShared) await checkFiles(path, { isRunning: false, isAlone: false }, findings);
     const { peer, ...access } = await directoryContacts(path, options);
     findings.ok("settings", `the data directory ${path} has ${counted(peer.length, "running peer")}`);

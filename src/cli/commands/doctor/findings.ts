@@ -24,6 +24,7 @@ export type Cause =
   | "misread-line"
   | "no-contacts"
   | "temporary-directory"
+  | "no-sockets"
   | "no-such-interface"
   | "no-secret"
   | "bad-credentials"
