@@ -85,9 +85,7 @@ export function reading(connection: Connection): Pick<IQueueBackend, Methods> & 
 
     async getFollower(id) {
       const { value } = await send("dedupeHolder", { dedupeKey: id, isParked: true });
-      // A leader of release 0.8 names the holder instead.
-      const isParked = value !== undefined && value !== (await send("dedupeHolder", { dedupeKey: id })).value;
-      return isParked ? (await read(value))?.job : undefined;
+      return value === undefined ? undefined : (await read(value))?.job;
     },
 
     async hasGeneratedId(jobId) {

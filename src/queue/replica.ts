@@ -8,7 +8,7 @@ import { EventExpiry } from "./event-expiry.js";
 import type { StoredFile } from "./file/queue-folder.js";
 import type { Group } from "./group/group.js";
 import type { ReplicaMember, ReplicaTraits } from "./group/members.js";
-import { isRetired } from "./group/retired-members.js";
+import { isOutdated } from "./group/outdated-members.js";
 import { voterShortageOf } from "./group/voter-shortage.js";
 import { Leader } from "./leader/leader.js";
 import { precedes } from "./model/deletion.js";
@@ -486,7 +486,7 @@ export class Replica implements OwnReplica, Tenant {
    */
   #soleJobs(): StoredJob[] {
     const { replicas, self, leader } = this.#group;
-    const hasOthers = replicas.some((one) => one.name !== self && !isRetired(one));
+    const hasOthers = replicas.some((one) => one.name !== self && !isOutdated(one));
     const release = this.#release?.added === this.#totals.added ? this.#release : undefined;
     const isHandedOver = release !== undefined && (hasOthers || release.isOnDisk);
     return isHandedOver || (hasOthers && this.#halfTimeAt === undefined) ? [] : this.copy.holdings.unsaved(leader);

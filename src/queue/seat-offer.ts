@@ -3,7 +3,6 @@
  * on, so a deployment that stops all old machines together would take the majority with them.
  */
 import type { Group } from "./group/group.js";
-import { followsOlderRules } from "./group/members.js";
 import type { Store } from "./model/store.js";
 
 /** How long the caller waits for the next change of the voters. A supervisor may allow only 10 s for a shutdown. */
@@ -73,7 +72,7 @@ export class SeatOffer {
     const group = this.#group;
     for (let failures = 0; this.isOpen && !isOver(); failures++) {
       const { leader } = group;
-      if (leader === undefined || followsOlderRules(leader)) return;
+      if (leader === undefined) return;
       if ((await group.call(leader, { op: "offer", member: group.self }))?.ok) return;
       await group.backOff(leader, failures);
     }

@@ -123,7 +123,21 @@ describe.runIf(process.env.CI || hasRelease(releases["0.7"]))("without a recover
   });
 });
 
-for (const earlier of releasesSince("0.8")) {
+test.runIf(process.env.CI || hasRelease(releases["0.8"]))(
+  "three machines of release 0.8 keep their voters and jobs if all are stopped for the upgrade",
+  async () => {
+    const release = await buildRelease(releases["0.8"], tempFolder());
+    const fleet = await Fleet.create();
+    await fleet.start("abc", { release });
+    await fleet.settles(3);
+    await fleet.end("abc");
+    await fleet.start("abc");
+    await fleet.settles(3);
+    await fleet.expectNoLoss("b");
+  },
+);
+
+for (const earlier of releasesSince("0.9")) {
   describe.runIf(process.env.CI || hasRelease(earlier))(`release ${earlier.version}`, () => {
     test("keeps three voters through an upgrade and a rollback, and a mixed majority continues", async () => {
       const release = await buildRelease(earlier, tempFolder());

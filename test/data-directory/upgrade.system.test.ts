@@ -27,27 +27,42 @@ describe.runIf(process.env.CI || earlier.every(hasRelease)).each(earlier)("with 
     writeFileSync(programs.old, code.replace('"hearsay"', '"./index.js"').replace('"hearsay/queue"', '"./queue.js"'));
   });
 
-  test.each(orders)("the %s API shares its queue with the %s worker, and each takes over", async (first, second) => {
-    const app = new Application();
-    const api = app.start({ program: programs[first], adds: true });
-    await api.goesOn("added");
-    const worker = app.start({ program: programs[second], works: true });
-    await worker.goesOn("ran");
-    expect(app.holder()).toBe(await api.started());
-    // Release 0.7 would report a lasting hidden entry as a process that does not answer.
-    const files = () => readdirSync(join(app.dataDir, "processes"));
-    if (release.version === "0.7")
-      await until(() => !files().some((file) => /^\..*\.json$/.test(file)), "only plain entries");
-    await api.kill();
-    const workerId = await worker.started();
-    await until(() => app.holder() === workerId, "the takeover");
-    const next = app.start({ program: programs[first], adds: true, works: true });
-    await next.goesOn("added");
-    await worker.kill();
-    await next.goesOn("ran");
-    await app.expectAllRun();
-    expect(app.troubles().filter((line) => !line.includes("ends with an incomplete write"))).toEqual([]);
-  });
+  const sharesQueues = releasesSince("0.9").includes(release);
+
+  test.skipIf(sharesQueues)(
+    "a new worker names the upgrade path, and runs the jobs once the old API has gone",
+    async () => {
+      const app = new Application();
+      const api = app.start({ program: programs.old, adds: true });
+      await api.goesOn("added");
+      const worker = app.start({ works: true });
+      await until(() => app.troubles().some((line) => line.includes("runs a release before 0.9")), "the refusal");
+      await api.kill();
+      await worker.goesOn("ran");
+      await app.expectAllRun();
+    },
+  );
+
+  test.runIf(sharesQueues).each(orders)(
+    "the %s API shares its queue with the %s worker, and each takes over",
+    async (first, second) => {
+      const app = new Application();
+      const api = app.start({ program: programs[first], adds: true });
+      await api.goesOn("added");
+      const worker = app.start({ program: programs[second], works: true });
+      await worker.goesOn("ran");
+      expect(app.holder()).toBe(await api.started());
+      await api.kill();
+      const workerId = await worker.started();
+      await until(() => app.holder() === workerId, "the takeover");
+      const next = app.start({ program: programs[first], adds: true, works: true });
+      await next.goesOn("added");
+      await worker.kill();
+      await next.goesOn("ran");
+      await app.expectAllRun();
+      expect(app.troubles().filter((line) => !line.includes("ends with an incomplete write"))).toEqual([]);
+    },
+  );
 
   test.each(orders)(
     "the %s service is found by the %s script at its start, also after an hour",

@@ -1,4 +1,4 @@
-/** The volumes of release 0.8's dedicated replicas, which were plain folders, under today's manifest. */
+/** The plain folders of dedicated replicas that ran with `--data-dir`, under today's manifest. */
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { StatefulSet } from "kubernetes-types/apps/v1.js";
@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { createSecret } from "../../src/net/security/secret.js";
 import { openQueue } from "../../src/queue/index.js";
 import { isDataDirectory } from "../../src/storage/data-directory/layout.js";
-import { buildRelease, hasRelease, releases } from "../../tools/build/release.js";
+import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.js";
 import { until, Workshop } from "../cli/running.js";
 import { startTestPeer } from "../support/api/loopback.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
@@ -15,10 +15,10 @@ import { objectsIn } from "./shipped.js";
 const set = objectsIn<StatefulSet>("deploy/kubernetes/queue.yaml").find(({ kind }) => kind === "StatefulSet")!;
 const args = set.spec!.template.spec!.containers[0]!.args!.map((word) => word.replace(/^--http=.*/, "--http=0"));
 
-test.runIf(process.env.CI === "true" || hasRelease(releases["0.8"]))(
+test.runIf(process.env.CI === "true" || hasRelease(lastRelease))(
   "a rolling restart gives them the majority guarantee, and a rollback keeps their jobs",
   async () => {
-    const library = await buildRelease(releases["0.8"], tempFolder());
+    const library = await buildRelease(lastRelease, tempFolder());
     const [old, oldQueues] = await Promise.all(
       [library, join(dirname(library), "queue.js")].map((path) => import(pathToFileURL(path).href)),
     );
@@ -29,7 +29,7 @@ test.runIf(process.env.CI === "true" || hasRelease(releases["0.8"]))(
     const mail = await openQueue(application, "mail");
     const volumes = ["a", "b", "c"].map((name) => join(workshop.folder, name));
 
-    /** Does what `queue replica mail --data-dir` does in release 0.8. */
+    /** Does what `queue replica mail --data-dir` does in the last release. */
     async function startOld(volume: string) {
       const dataDir = isDataDirectory(volume) ? volume : undefined;
       const peer = closedAtEnd(

@@ -12,7 +12,7 @@ import { runToEnd } from "../support/exit-codes.js";
 import { until } from "../support/patience.js";
 
 const listen = { host: "127.0.0.1" };
-const upgradePath = expect.stringContaining("upgrade through 0.6");
+const upgradePath = expect.stringContaining("stop all processes, and start the new release");
 
 /** A logger, and the warnings that it has received. */
 function warnings() {
@@ -98,7 +98,7 @@ for (const release of retiredReleases) {
       const { address } = closedAtEnd(await old.createPeer({ listen }));
       const { code, stdout } = await runToEnd(process.execPath, ["lib/cli/main.js", "doctor", "--peer", address]);
       expect(code).toBe(1);
-      expect(stdout.replace(/\s+/g, " ")).toMatch(/runs Hearsay 0\.2 or 0\.3.*upgrade through 0\.6/);
+      expect(stdout.replace(/\s+/g, " ")).toMatch(/runs Hearsay 0\.2 or 0\.3.*stop all processes/);
     });
   });
 }

@@ -56,7 +56,7 @@ export function parseOptions(): Options {
     )
     .addOption(
       new Option("--upgrade-from <version>", "for machines: start with this release, and return to it")
-        .choices(releasesSince("0.8").map(({ version }) => version))
+        .choices(releasesSince("0.9").map(({ version }) => version))
         .conflicts("release"),
     )
     .option("--shrink", "print a smaller plan for each run that fails")

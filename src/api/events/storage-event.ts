@@ -33,7 +33,7 @@ export type StorageCode =
   | "majority-lost"
   /** A data directory that shares its queues with other machines was started without seeds or peers. */
   | "peers-missing"
-  /** A replica of the queue runs a release before 0.8, or another of its processes one before 0.7. */
+  /** A process of the queue runs a release before 0.9. */
   | "release-too-old"
   /** A job, schedule or setting exceeds the `maxPayloadBytes` of a replica. */
   | "record-too-large"

@@ -23,7 +23,7 @@ export const toolAddress: Address = joinAddress("0.0.0.0", 1)!;
 export const dialTestCapabilities: number = straightCapability | relayCapability;
 
 /** What to do about a peer of a retired release. */
-export const upgradePath = "upgrade through 0.6 (see docs/internals/older-releases.md#from-03-and-earlier)";
+export const upgradePath = "stop all processes, and start the new release on the same files";
 
 /**
  * What the answer to a retired peer needs from a core. Both fields are optional, because a seed has no members and a
@@ -49,5 +49,5 @@ export function isRetiredPeer({ capabilities, self }: Hello): boolean {
  */
 export function answerToRetired(self: HelloSelf, isMember: boolean): Hello {
   if (isMember) return helloOf(self);
-  return helloOf({ ...self, network: `Hearsay 0.7 or later, which refuses releases 0.2 and 0.3: ${upgradePath}` });
+  return helloOf({ ...self, network: `a later Hearsay, which refuses releases 0.2 and 0.3: ${upgradePath}` });
 }

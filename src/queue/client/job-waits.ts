@@ -10,7 +10,6 @@ import { type ErrorDetail, HearsayError } from "../../api/errors.js";
 import { abortable, type Wait } from "../../api/scheduling/waiting.js";
 import { repeatDelayMs } from "../group/condition.js";
 import type { Group } from "../group/group.js";
-import { followsOlderRules } from "../group/members.js";
 import type { EndingRecord } from "../model/job-ending.js";
 import { idOf, keyOf } from "../model/records.js";
 import { waitMsOf } from "../options.js";
@@ -249,7 +248,6 @@ export class JobWaits {
   }
 
   #errorOf(call: Call, result: ResultOf<"watch">): HearsayError {
-    const { leader, queue } = this.#group;
     const subject = this.#describe(call);
     // A job that is not kept gives the same code before and after it has finished.
     if (result.refusal === "wrong-state")
@@ -259,9 +257,7 @@ export class JobWaits {
         "gone",
         `${subject} is unknown, was removed, or is no longer kept. To wait for a job, ${keepRemedy}`,
       );
-    if (leader === undefined || !followsOlderRules(leader)) return errorOf(queue, result)!;
-    const reason = `the queue's leader at ${leader.address} runs release 0.8 or older. Upgrade all replicas`;
-    return new HearsayError("failed", `can't wait for ${subject}, which may still run: ${reason}`);
+    return errorOf(this.#group.queue, result)!;
   }
 
   #timeOut(call: Call, afterMs: number): void {

@@ -13,8 +13,8 @@ export { queuePrefix } from "../../api/outbound/queue-name-hints.js";
 export const reservedBytes = 8_192;
 
 /**
- * The version of the rules for voters and stalls that this release follows. Some rules work only if all members follow
- * them. Release 0.8 announces no version.
+ * The version of the rules for voters and stalls that this release follows. Releases before 0.9 announce none, and are
+ * refused.
  */
 export const rulesVersion = 1;
 
@@ -48,7 +48,7 @@ export interface ReplicaTraits {
   readonly wantedCopies?: number | undefined;
   /** Whether the replica's own application has set `copies`, as opposed to a default or another process. */
   readonly asksForCopies?: boolean | undefined;
-  /** Undefined before release 0.8. Such a replica is refused. */
+  /** Undefined only for an outdated member. */
   readonly kind?: CopyKind | undefined;
   /** When the replica's data directory was created, in milliseconds since 1970. Only for the kind `directory`. */
   readonly createdAt?: number | undefined;
@@ -149,11 +149,6 @@ function validated(replica: ReplicaTraits): ReplicaTraits {
 function namesIn(value: unknown): string[] | undefined {
   const names = Array.isArray(value) ? value.slice(0, servicesMax).filter(isServiceName) : [];
   return names.length > 0 ? names : undefined;
-}
-
-/** Whether a member runs release 0.8 or an earlier one. */
-export function followsOlderRules({ rules = 0 }: Member): boolean {
-  return rules < rulesVersion;
 }
 
 /** Whether a record fits a member's payload limit. The record may have been written before that member joined. */

@@ -9,8 +9,7 @@
  * All of this follows from the presence list. So a process that joins later agrees with the others, and the stalled one
  * learns of the reports when it resumes.
  */
-import { followsOlderRules, type Member, type ReplicaMember, replicasOf } from "./members.js";
-import { isRetired } from "./retired-members.js";
+import { type Member, type ReplicaMember, replicasOf } from "./members.js";
 
 /** Whether a replica has been reported as stalled, and has not taken a new rank since. */
 export function isReportedStalled(
@@ -27,15 +26,14 @@ export function isReportedStalled(
  *   list, any number may be left out while `copies` voters remain, because those are a majority.
  * - At least `copies` other replicas must remain, because fewer could confirm no change. Draining replicas don't count,
  *   because they would act as if they were the last ones.
- * - Every member must know the rule, or it would refuse the requests of the next leader.
  */
 export function canContinueWithout(absent: readonly ReplicaMember[], members: readonly Member[]): boolean {
   const replicas = replicasOf(members);
   const staying = replicas.filter((one) => !one.replica.isDraining && !absent.includes(one));
-  const voters = members.some(followsOlderRules) ? [] : staying.filter(({ replica }) => replica.isVoter);
+  const voters = staying.filter(({ replica }) => replica.isVoter);
   const isEnough = (copies: number): boolean =>
     (absent.length < copies || voters.length >= copies) && staying.length >= copies;
-  return replicas.every(({ replica }) => isEnough(replica.copies)) && !members.some(isRetired);
+  return replicas.every(({ replica }) => isEnough(replica.copies));
 }
 
 /** The replicas that are left out. If too many are reported, those that are first in line have precedence. */

@@ -6,14 +6,14 @@
  * copies, but the queue's own files must never depend on it.
  */
 import type { ReplicaMember, Standing } from "./members.js";
-import { isRetired } from "./retired-members.js";
+import { isOutdated } from "./outdated-members.js";
 
 /**
- * Why a replica stores the queue. A retired release does not say, so its file counts as the queue's own. Undefined for a
- * replica in memory that is not a volunteer.
+ * Why a replica stores the queue. An outdated member may not say, so its file counts as the queue's own. Undefined for
+ * a replica in memory that is not a volunteer.
  */
 export function standingOf(member: ReplicaMember): Standing | undefined {
-  return member.replica.hasFile && isRetired(member) ? "opened" : member.replica.standing;
+  return member.replica.hasFile && isOutdated(member) ? "opened" : member.replica.standing;
 }
 
 /** Whether the copy at `other` can replace the file of `leaver`, so that this file may be emptied. */

@@ -9,7 +9,6 @@ import { json } from "../../api/messages/payload.js";
 import { queuePrefix } from "../../api/outbound/queue-name-hints.js";
 import type { Peer } from "../../api/peer.js";
 import type { Group } from "../group/group.js";
-import { isRetired, upgradePath } from "../group/retired-members.js";
 import type { QueueStatus } from "../types.js";
 import { LastingTroubles } from "./lasting-troubles.js";
 import { disagreementOf, shortageOf, type Trouble, troublesOf } from "./troubles.js";
@@ -29,7 +28,7 @@ const openingKey = "opening";
  */
 type Cause = QueueTroubleCause | "differing-copies";
 
-/** With `isNotice`, the trouble is meant only for older releases. This release emits `storage` instead. */
+/** A leader of 0.9 sets `isNotice` on a trouble that is meant only for the releases that it refuses. */
 type PublishedTrouble = Trouble & { readonly isNotice?: boolean };
 
 const resolutions: Readonly<Record<Cause, string>> = {
@@ -96,8 +95,7 @@ export class TroubleWatch {
     const status = this.#own.status();
     const found = status && troublesOf(status, () => hooks.hasTopicWorker(queue));
     const isOpening = this.#own.isOpening();
-    const published = found && [...found, ...this.#noticeToRetired()];
-    this.#publish(presenceKey, published?.length ? published : undefined);
+    this.#publish(presenceKey, found?.length ? found : undefined);
     this.#publish(openingKey, isOpening || undefined);
     const disagreement = disagreementOf([...this.#group.replicas, ...this.#group.stalled]);
     const all = [...(found ?? this.#heard()), ...(disagreement ? [disagreement] : [])];
@@ -112,17 +110,6 @@ export class TroubleWatch {
       hooks.emit({ type: "queue-trouble", queue, ...kind, isResolved, message });
     }
     if (this.#lasting.isUndecided || isOpening || troubles.length < all.length) this.changed();
-  }
-
-  /**
-   * A trouble that tells processes of release 0.6 why they are refused. An idle worker or replica makes no calls, so it
-   * would never see an error. But it logs the troubles that its leader publishes, if it knows their cause.
-   */
-  #noticeToRetired(): PublishedTrouble[] {
-    const retired = this.#group.members.find(isRetired);
-    if (retired === undefined) return [];
-    const text = `has a leader that refuses the release of the process at ${retired.address}`;
-    return [{ cause: retired.replica ? "missing-copies" : "no-worker", text, remedy: upgradePath, isNotice: true }];
   }
 
   /**

@@ -38,7 +38,7 @@ export async function awaitSeat(
   try {
     for (let round = 0; directory.stores(queue) && !peer.isDraining; round++) {
       const status = await statusOf(endpoint);
-      if (status !== undefined && !mayGetSeat(status, directory, endpoint)) return;
+      if (status !== undefined && !mayGetSeat(status, directory)) return;
       const isUnderWay =
         status?.replicas.some(({ id }) => directory.hasPeer(id)) || endpoint.slot.replica?.state === "opening";
       if (status?.missingCopies === 0 && isUnderWay) workedAt = schedule.now;
@@ -65,12 +65,8 @@ function statusOf({ client }: Endpoint): Promise<QueueStatus | undefined> {
 }
 
 /** A directory that the leader does not list yet may still be chosen. */
-function mayGetSeat({ voting, replicas }: QueueStatus, directory: SeatedDirectory, { group, slot }: Endpoint): boolean {
+function mayGetSeat({ voting, replicas }: QueueStatus, directory: SeatedDirectory): boolean {
   if (voting === undefined || (voting.needsMajority && !voting.hasMajority)) return false;
   const own = replicas.filter(({ id }) => directory.hasPeer(id));
-  if (own.length === 0 || own.some(({ awaitsSeat }) => awaitsSeat)) return true;
-  // A leader of release 0.8 announces no age, and does not say who awaits a seat. Being filled is the nearest sign.
-  const mayBeOlder = group.leader?.replica.createdAt === undefined;
-  const canStore = slot.replica !== undefined && slot.replica.copy.journal?.error === undefined;
-  return mayBeOlder && canStore && own.some(({ role, isSynced }) => role === "follower" && !isSynced);
+  return own.length === 0 || own.some(({ awaitsSeat }) => awaitsSeat);
 }

@@ -2,14 +2,13 @@
 
 import { Queue } from "../../core/collections/queue.js";
 import type { Writable } from "../../core/writable.js";
-import { followsOlderRules, type Member } from "../group/members.js";
+import type { Member } from "../group/members.js";
 import { isSuspect, type StoredJob } from "../model/job-index.js";
 import { takePage } from "../model/pages.js";
 import {
   idOf,
   type JobKey,
   type JobRecord,
-  keepResultMsOf,
   type QueueRecord,
   type ResultRecord,
   resultOf,
@@ -214,7 +213,12 @@ export class WorkerLink extends Link {
     // A failure can be recorded only for a job that the leader has.
     await this.until(() => replication.isReconciled);
     let reply = await this.call("attach", {}, this.#take);
-    while (reply.hasMore) reply = await this.call("run", { keepsResults: this.#keepsResults || undefined }, this.#take);
+    while (reply.hasMore)
+      reply = await this.call(
+        "run",
+        { keepsResults: this.term.copy.store.entries.settings.keepCompleted !== undefined || undefined },
+        this.#take,
+      );
     this.markReconciled();
     const isFinished = (): boolean => !this.takesJobs && this.attempts.size === 0 && !this.#isDismissed;
     const maySettle = (): boolean => this.#settlement === "due" && this.#unsettled.first?.isReplicated() === true;
@@ -229,17 +233,6 @@ export class WorkerLink extends Link {
         this.#isDismissed = true;
       }
     }
-  }
-
-  /** A worker of release 0.8 ignores `keepResultMs`, so it must report all results while it runs such a job. */
-  get #keepsResults(): boolean {
-    const { store } = this.term.copy;
-    if (store.entries.settings.keepCompleted !== undefined) return true;
-    if (!followsOlderRules(this.member)) return false;
-    return [...this.attempts.values()].some((attempt) => {
-      const job = store.get(attempt);
-      return job !== undefined && keepResultMsOf(job.record) !== undefined;
-    });
   }
 
   readonly #take = ({ slots, claims = false, records }: Answer<WorkerOp>): void => {
@@ -281,7 +274,11 @@ export class WorkerLink extends Link {
     if (hasJobs) this.#wakeUp = "none";
     await this.call(
       "run",
-      { records: this.#withoutDeleted(page), hasJobs, keepsResults: this.#keepsResults || undefined },
+      {
+        records: this.#withoutDeleted(page),
+        hasJobs,
+        keepsResults: this.term.copy.store.entries.settings.keepCompleted !== undefined || undefined,
+      },
       this.#take,
     );
   }

@@ -1,6 +1,5 @@
 /** Describes the reachable replicas as candidates for the voter list, and decides which directories belong to the queue. */
 import { isBinding, markOf, type Voter, type VoterList } from "../consensus/voter-list.js";
-import { followsOlderRules } from "../group/members.js";
 import { standingOf } from "../group/standing.js";
 import type { ReachableReplica } from "../replication/replication.js";
 
@@ -35,8 +34,6 @@ export interface Seating {
   readonly copies: number;
   /** Those that may vote, with distinct IDs: the replicas in order of preference, and then the absent voters. */
   readonly nominees: readonly Nominee[];
-  /** Whether a replica runs release 0.8, which takes a marked list as open, and announces no age and no service. */
-  readonly hasOlderReplicas: boolean;
 }
 
 /** Whether a nominee is a data directory. */
@@ -98,7 +95,6 @@ export function seatingOf(
   list: VoterList,
   copies: number,
 ): Seating {
-  const hasOlderReplicas = reachable.some(({ member }) => followsOlderRules(member));
   const hasDirectories = isBinding(list) || reachable.some(({ member }) => member.replica.kind === "directory");
   const present = voted.map((replica): Nominee => {
     const { member, progress } = replica;
@@ -121,7 +117,7 @@ export function seatingOf(
       isLeader: progress === reachable[0]!.progress,
       isOwn: hasOpened || isOwnIn(list, voter),
       isDedicated,
-      createdAt: hasOlderReplicas ? undefined : member.replica.createdAt,
+      createdAt: member.replica.createdAt,
     };
   });
   const absent = seatedIn(list)
@@ -131,8 +127,7 @@ export function seatingOf(
   return {
     list,
     copies,
-    hasOlderReplicas,
-    nominees: hasOlderReplicas || copies === 1 ? all : withoutOtherServices(all, list),
+    nominees: copies === 1 ? all : withoutOtherServices(all, list),
   };
 }
 

@@ -43,7 +43,7 @@ export function hasShrunk(list: VoterList, now: number): boolean {
 
 /** The wanted voters, or only those that stay, if the others would take the majority of a shrunk list with them. */
 export function withLastVotesPassed(seating: Seating, wanted: readonly Voter[], now: number): readonly Voter[] {
-  if (seating.hasOlderReplicas || !hasShrunk(seating.list, now)) return wanted;
+  if (!hasShrunk(seating.list, now)) return wanted;
   const staying = wanted.filter((voter) => stays(nomineeOf(seating, voter)!));
   const isLeaving = wanted.some((voter) => nomineeOf(seating, voter)!.isLeaving);
   return isLeaving && staying.length > 0 && staying.length < majorityOf({ voters: wanted }) ? staying : wanted;
@@ -55,7 +55,7 @@ export function withLastVotesPassed(seating: Seating, wanted: readonly Voter[], 
  * @returns undefined while a replica is being filled
  */
 export function nextMembership(seating: Seating, wanted: readonly Voter[], now: number): Membership | undefined {
-  const { list, copies, hasOlderReplicas } = seating;
+  const { list, copies } = seating;
   const { services, since } = list;
   const current = list.voters.map((voter) => {
     const nominee = nomineeOf(seating, voter);
@@ -68,8 +68,7 @@ export function nextMembership(seating: Seating, wanted: readonly Voter[], now: 
   const step = nextStep(seating, current, wanted);
   if (step === undefined) return undefined;
   const { voters, replaced } = step;
-  const mayMark = copies > 1 && (!hasOlderReplicas || markOf(list) !== undefined);
-  if (!mayMark || (hasThreeDirectories(voters) && replaced === undefined)) return { voters, copies, services };
+  if (copies <= 1 || (hasThreeDirectories(voters) && replaced === undefined)) return { voters, copies, services };
   const shortSince = voters.length < 3 ? shortSinceOf(list, now) : undefined;
   return { voters, copies, services, mark: { since, shortSince, replaced } };
 }
@@ -93,7 +92,7 @@ function nextStep(seating: Seating, current: readonly Voter[], wanted: readonly 
   const lacking = wanted.filter((voter) => !has(current, voter));
   if (lacking.length === 0) return { voters: current };
   const filled = lacking.find(isFilled);
-  if (filled && idle && !seating.hasOlderReplicas) return { voters: without(idle), replaced: idle };
+  if (filled && idle) return { voters: without(idle), replaced: idle };
   // An absent voter is wanted again if its replacement has vanished between the two changes. It may still come back.
   const added = filled ?? (lacking.every(isAbsent) ? lacking[0] : undefined);
   return added && { voters: [...current, added] };
@@ -106,7 +105,7 @@ function nextStep(seating: Seating, current: readonly Voter[], wanted: readonly 
  * @param voters - the wanted voters among the replicas that are filled
  */
 export function firstBinding(seating: Seating, voters: readonly Voter[]): Membership | undefined {
-  const { list, copies, nominees, hasOlderReplicas } = seating;
+  const { list, copies, nominees } = seating;
   const membership = {
     voters: voters.map((one) => ({ ...one, isExcused: undefined })),
     copies,
@@ -118,6 +117,6 @@ export function firstBinding(seating: Seating, voters: readonly Voter[]): Member
     const { isAvailable, isFilled, isDedicated } = nomineeOf(seating, voter)!;
     return isAvailable && isFilled && (isDedicated || voter.kind === "directory");
   };
-  if (hasOlderReplicas || directories.length < 3 || !directories.some(({ isOwn }) => isOwn)) return undefined;
+  if (directories.length < 3 || !directories.some(({ isOwn }) => isOwn)) return undefined;
   return voters.length >= 3 && voters.every(isLasting) ? { ...membership, mark: { since: list.since } } : undefined;
 }

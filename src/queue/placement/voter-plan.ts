@@ -1,6 +1,6 @@
 /** Chooses the voters that a queue should have. `voter-changes.ts` finds the way there. */
 import { type Address, splitAddress } from "../../core/model/address.js";
-import { isBinding, markOf, type Voter } from "../consensus/voter-list.js";
+import { isBinding, type Voter } from "../consensus/voter-list.js";
 import { has, isDirectory, type Nominee, type Seating, seatedIn, stays } from "./nominees.js";
 
 /** Negative if the first nominee is the better voter, and 0 if the rule does not tell them apart. */
@@ -19,11 +19,11 @@ function preferOlder({ createdAt: a, voter }: Nominee, { createdAt: b, voter: { 
 }
 
 /** The rules for the next seat. The first one that tells two nominees apart decides. */
-function rulesFor({ list, nominees, hasOlderReplicas }: Seating, chosen: readonly Voter[]): Rule[] {
+function rulesFor({ list, nominees }: Seating, chosen: readonly Voter[]): Rule[] {
   const needsDirectories = isBinding(list) || nominees.some((one) => one.isAvailable && one.isOwn && isDirectory(one));
   return [
     // Dedicated replicas have been given disks for this queue, whereas an application's directory may end with its pod.
-    prefer((one) => one.isAvailable && one.isDedicated && !hasOlderReplicas),
+    prefer((one) => one.isAvailable && one.isDedicated),
     // Directories make the list binding. But a queue that has none of its own must not come to depend on others.
     prefer((one) => stays(one) && isDirectory(one) && needsDirectories),
     // A directory that offers its seat may yet keep running, unlike one that drains.
@@ -47,11 +47,11 @@ function rulesFor({ list, nominees, hasOlderReplicas }: Seating, chosen: readonl
 
 /**
  * Whether a replica can take a seat. In a binding list, its disk must be meant to last: a short-lived replica in memory
- * would make the list open, and so would a file, unless the list can be marked.
+ * would make the list open.
  */
-function canTakeSeat(one: Nominee, { list, hasOlderReplicas }: Seating): boolean {
+function canTakeSeat(one: Nominee, { list }: Seating): boolean {
   if (!one.isAvailable || !isBinding(list)) return one.isAvailable;
-  return isDirectory(one) || (one.isDedicated && (!hasOlderReplicas || markOf(list) !== undefined));
+  return isDirectory(one) || one.isDedicated;
 }
 
 /**

@@ -71,7 +71,7 @@ export type Destination =
       readonly delayMs: number;
       readonly isFirst: boolean;
       readonly usesAttempt: boolean;
-      /** Even without a delay, the job counts as delayed until a worker asks for a job. Release 0.8 ignores it. */
+      /** Even without a delay, the job counts as delayed until a worker asks for a job. */
       readonly staysDelayed?: boolean;
     }
   | {
@@ -262,7 +262,7 @@ interface Signatures {
       from: "completed" | "failed";
       /** The job goes first, unless it has a priority by now. */
       isLifo?: boolean;
-      /** The same for release 0.8, judged by the priority that the caller knows. */
+      /** The same, judged by the priority that the caller knows. It counts only without `isLifo`. */
       isFirst: boolean;
       resetsAttempts: boolean;
       resetsClaims: boolean;

@@ -4,7 +4,6 @@ import { GrantedLeases } from "../consensus/leases.js";
 import { highestTermOf, judge } from "../consensus/votes.js";
 import type { Group } from "../group/group.js";
 import { fits, isSentTo, whyTooLarge } from "../group/members.js";
-import { isRetired } from "../group/retired-members.js";
 import type { Allowance } from "../model/heap-share.js";
 import type { StoredJob } from "../model/job-index.js";
 import { type RecordSource, sourceOf, takeBulkPage } from "../model/pages.js";
@@ -142,9 +141,7 @@ export class Follower {
   async #vote({ term, session }: Request<"vote">): Promise<Reply<"vote">> {
     const copy = this.#copy;
     const { store } = copy;
-    const candidate = this.#group.leader!;
-    if (isRetired(candidate)) return this.#group.retired.report(candidate);
-    const leader = candidate.name;
+    const leader = this.#group.leader!.name;
     const verdict = judge(store, { term, leader });
     if (verdict === "refused") return { ok: false, votedTerm: highestTermOf(store) };
     const copyId = copy.ensureId();

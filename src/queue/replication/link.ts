@@ -3,7 +3,7 @@
 import type { Writable } from "../../core/writable.js";
 import { repeatDelayMs } from "../group/condition.js";
 import type { Member } from "../group/members.js";
-import { hasRetiredFormat } from "../group/retired-members.js";
+import { isOutdated } from "../group/outdated-members.js";
 import type { Answer, Body, InSession, LeaderOp, Op, Refusal, Request } from "../protocol/messages.js";
 import type { Term } from "./term.js";
 
@@ -115,7 +115,7 @@ export abstract class Link<Remote extends Member = Member> {
 
   /** Called before the first session. @returns whether the member's release is too old to run any */
   protected refuses(): boolean {
-    return hasRetiredFormat(this.member);
+    return isOutdated(this.member);
   }
 
   async #run(): Promise<void> {

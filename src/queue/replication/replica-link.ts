@@ -5,7 +5,7 @@ import type { Consensus } from "../consensus/consensus.js";
 import type { Input } from "../consensus/messages.js";
 import type { LinkState, Progress } from "../consensus/progress.js";
 import { fits, isSentTo, type ReplicaMember, whyTooLarge } from "../group/members.js";
-import { isRetired } from "../group/retired-members.js";
+import { whyOutdated } from "../group/outdated-members.js";
 import { Backlog, type Change, recordsIn } from "../model/backlog.js";
 import { isForStandbys } from "../model/entries.js";
 import type { Allowance } from "../model/heap-share.js";
@@ -162,9 +162,9 @@ export class ReplicaLink extends Link<ReplicaMember> {
   }
 
   protected override refuses(): boolean {
-    if (!isRetired(this.member)) return false;
+    if (!super.refuses()) return false;
     this.#enter("unfit");
-    this.#writable.unfitError = this.term.group.retired.report(this.member).reason;
+    this.#writable.unfitError = whyOutdated(this.member.address);
     return true;
   }
 

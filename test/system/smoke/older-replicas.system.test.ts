@@ -3,14 +3,12 @@ import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, describe, expect, test } from "vitest";
 import { AnswerError } from "../../../src/index.js";
-import { buildRelease, hasRelease, releases, releasesSince } from "../../../tools/build/release.js";
+import { buildRelease, hasRelease, releasesSince } from "../../../tools/build/release.js";
 import { expectPlainCalls, start } from "../../queue/two-releases.js";
 import { tempFolder } from "../../support/cleanup.js";
 
-for (const release of releasesSince("0.7")) {
+for (const release of releasesSince("0.9")) {
   describe.runIf(process.env.CI || hasRelease(release))(`with a process of release ${release.version}`, () => {
-    // Replicas of 0.7 are refused. Its callers, workers and files are not.
-    const withReplicasOfBoth = test.runIf(release !== releases["0.7"]);
     let library: string;
     beforeAll(async () => {
       library = await buildRelease(release, tempFolder());
@@ -42,37 +40,19 @@ for (const release of releasesSince("0.7")) {
     const kept = { keepResultMs: 600_000 };
     const answer = (job) => (job.text() === "good" ? "sent" : Promise.reject(new AnswerError("no", "refused", [1])));
 
-    const hasWaitFor = releasesSince("0.9").includes(release);
-
-    test.runIf(hasWaitFor).each(["leads", "calls"])(
-      "waitFor has results and errors if the older one %s",
-      async (role) => {
-        const { open, openOld } = await start(library);
-        const [openLeader, openCaller] = role === "leads" ? [openOld, open] : [open, openOld];
-        const leader = await openLeader({ store: true, copies: 1 });
-        const queue = await openCaller({});
-        // The handler throws the AnswerError of today's release, so that release runs the jobs.
-        (role === "leads" ? queue : leader).work(answer);
-        const [good, bad] = await Promise.all([queue.add("good", kept), queue.add("bad", { ...kept, attempts: 1 })]);
-        expect(await queue.waitFor(good)).toBe("sent");
-        await expect(queue.waitFor(bad)).rejects.toMatchObject({ detail: { code: "no", data: [1] } });
-      },
-    );
-
-    test.skipIf(hasWaitFor)("waitFor rejects with the reason while it leads, and the jobs still run", async () => {
+    test.each(["leads", "calls"])("waitFor has results and errors if the older one %s", async (role) => {
       const { open, openOld } = await start(library);
-      await openOld({ store: true, copies: 1 });
-      const queue = await open({});
-      const [good, bad] = await Promise.all([queue.add("good", kept), queue.add("bad", kept)]);
-      await expect(queue.waitFor(good)).rejects.toThrow(/runs release 0.8 or older. Upgrade all replicas/);
-      queue.work(answer);
-      await expect
-        .poll(() => queue.get(bad))
-        .toMatchObject({ error: "refused", stack: expect.stringMatching(/^Answer/) });
-      expect(await queue.get(good)).toBeUndefined();
+      const [openLeader, openCaller] = role === "leads" ? [openOld, open] : [open, openOld];
+      const leader = await openLeader({ store: true, copies: 1 });
+      const queue = await openCaller({});
+      // The handler throws the AnswerError of today's release, so that release runs the jobs.
+      (role === "leads" ? queue : leader).work(answer);
+      const [good, bad] = await Promise.all([queue.add("good", kept), queue.add("bad", { ...kept, attempts: 1 })]);
+      expect(await queue.waitFor(good)).toBe("sent");
+      await expect(queue.waitFor(bad)).rejects.toMatchObject({ detail: { code: "no", data: [1] } });
     });
 
-    withReplicasOfBoth("waitFor works while it follows and runs the jobs", async () => {
+    test("waitFor works while it follows and runs the jobs", async () => {
       const { open, openOld } = await start(library);
       const queue = await open({ file: join(tempFolder(), "mail.queue") });
       await queue.status();
@@ -118,43 +98,38 @@ for (const release of releasesSince("0.7")) {
       await expect.poll(() => old.count("failed")).toBe(2);
       const caller = await open({});
       expect((await caller.get("kept")).durationMs).toBeGreaterThanOrEqual(0);
-      // Release 0.7 measures no durations. Later ones replace that of the first attempt, which ended at once.
       const { durationMs } = await caller.get("retried");
-      if (release === releases["0.7"]) expect(durationMs).toBeUndefined();
-      else expect(durationMs).toBeGreaterThan(150);
+      expect(durationMs).toBeGreaterThan(150);
     });
 
-    withReplicasOfBoth.each(["an upgrade", "a rollback"])(
-      "%s keeps keys, delays, settings and schedules",
-      async (way) => {
-        const { open, openOld, warnings } = await start(library);
-        const [openBefore, openAfter] = way === "an upgrade" ? [openOld, open] : [open, openOld];
-        const options = { file: join(tempFolder(), "mail.queue"), copies: 1 };
-        const before = await openBefore(options);
-        await before.add("first", { key: "k", delayMs: 3_600_000 });
-        const newFile = join(tempFolder(), "mail.queue");
-        const after = await openAfter({ file: newFile, copies: 1 });
-        await expect.poll(async () => (await after.status()).replicas.length).toBe(2);
-        expect((await (way === "an upgrade" ? after : before).status()).format).toBe(3);
-        await after.update("k", { payload: "changed" });
-        await after.configure({ concurrency: 1 });
-        await after.schedule("s", "", { everyMs: 3_600_000 });
-        const expectWhole = async (queue) =>
-          expect([
-            (await queue.get("k")).text(),
-            (await queue.get("k")).state,
-            await queue.settings(),
-            await queue.schedules(),
-          ]).toMatchObject(["changed", "delayed", { concurrency: 1 }, [{ name: "s", everyMs: 3_600_000 }]]);
-        await before.close();
-        await expectWhole(after);
-        await after.close();
-        const elsewhere = await start(library);
-        await expectWhole(
-          await (way === "an upgrade" ? elsewhere.open : elsewhere.openOld)({ file: newFile, copies: 1 }),
-        );
-        expect([...warnings, ...elsewhere.warnings]).toEqual([]);
-      },
-    );
+    test.each(["an upgrade", "a rollback"])("%s keeps keys, delays, settings and schedules", async (way) => {
+      const { open, openOld, warnings } = await start(library);
+      const [openBefore, openAfter] = way === "an upgrade" ? [openOld, open] : [open, openOld];
+      const options = { file: join(tempFolder(), "mail.queue"), copies: 1 };
+      const before = await openBefore(options);
+      await before.add("first", { key: "k", delayMs: 3_600_000 });
+      const newFile = join(tempFolder(), "mail.queue");
+      const after = await openAfter({ file: newFile, copies: 1 });
+      await expect.poll(async () => (await after.status()).replicas.length).toBe(2);
+      expect((await (way === "an upgrade" ? after : before).status()).format).toBe(3);
+      await after.update("k", { payload: "changed" });
+      await after.configure({ concurrency: 1 });
+      await after.schedule("s", "", { everyMs: 3_600_000 });
+      const expectWhole = async (queue) =>
+        expect([
+          (await queue.get("k")).text(),
+          (await queue.get("k")).state,
+          await queue.settings(),
+          await queue.schedules(),
+        ]).toMatchObject(["changed", "delayed", { concurrency: 1 }, [{ name: "s", everyMs: 3_600_000 }]]);
+      await before.close();
+      await expectWhole(after);
+      await after.close();
+      const elsewhere = await start(library);
+      await expectWhole(
+        await (way === "an upgrade" ? elsewhere.open : elsewhere.openOld)({ file: newFile, copies: 1 }),
+      );
+      expect([...warnings, ...elsewhere.warnings]).toEqual([]);
+    });
   });
 }

@@ -2,7 +2,6 @@
 import { callsSettle } from "../common/checks/calls.js";
 import { recordedFailures } from "../common/checks/processes.js";
 import type { Call } from "../common/plan.js";
-import { isAtLeast } from "../common/release.js";
 import type { CheckReport } from "../common/run.js";
 import { errorsHaveCauses } from "../directories/job-checks.js";
 import { transitMs } from "../queues/conditions.js";
@@ -121,11 +120,8 @@ async function upgrade(deployment: Deployment, plan: MachinePlan): Promise<void>
 
 /** A rolling return to an earlier release. */
 async function rollBack(deployment: Deployment, library: MachineLibrary): Promise<void> {
-  const { dice, machines, hasShrunk } = deployment;
+  const { dice } = deployment;
   deployment.note("the rollback begins");
-  // Release 0.8 takes a list of fewer than three voters as open, and later releases keep it binding.
-  const mayBeShort = hasShrunk || machines.some(({ kind }) => kind === "dedicated");
-  if (mayBeShort && !isAtLeast("0.9", library.release)) deployment.healthy.isBinding = false;
   await deploy(deployment, library, { role: dice.pick(["leader", "follower"]), gapMs: dice.pick([0, 1_000, 8_000]) });
 }
 

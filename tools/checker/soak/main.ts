@@ -50,7 +50,7 @@ const options = new Command("npm run soak --")
   .addOption(
     new Option(
       "--release <version...>",
-      "every second process runs one of these releases, but one before 0.8 is only a bystander of queues",
+      "every second process runs one of these releases, but one before 0.9 is only a bystander of queues",
     ).choices(versions),
   )
   .option("--plan <file>", "repeat this plan instead of random ones")

@@ -37,7 +37,7 @@ export interface Programs {
 
 /** Whether an earlier release can share a queue with today's. */
 export function sharesQueues(version: string): boolean {
-  return isAtLeast("0.8", version);
+  return isAtLeast("0.9", version);
 }
 
 /** Runs a plan in real processes, with a secret. Without a queue, a machine that is cut off is frozen instead. */
@@ -199,14 +199,14 @@ class RealCluster implements Cluster {
     const { isBystander, store } = plan.slots[slot]!;
     // Earlier releases refuse a file that the current code has opened. So a file is never downgraded, and a shared file
     // never changes its release.
-    if (plan.slots.some((one) => one.volume === volume)) return plan.randomSeed % 2 === 0 ? since("0.8") : [];
+    if (plan.slots.some((one) => one.volume === volume)) return plan.randomSeed % 2 === 0 ? since("0.9") : [];
     if (isBystander) return releases;
     const isUpgraded = processes.some(
       ({ slot, spawned }) => slot.store === "file" && spawned.volume === volume && spawned.release === undefined,
     );
     if ((number + plan.randomSeed) % 2 !== 0 || (store === "file" && isUpgraded)) return [];
     // Today's queues refuse the replicas of earlier releases.
-    return since("0.8");
+    return since("0.9");
   }
 
   #diskOf(volume: number): RealDisk {
