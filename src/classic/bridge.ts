@@ -3,7 +3,7 @@
  * makes liveness tests, and reports deaths to the seeds. It translates messages in both directions.
  *
  * The Hearsay peers are connected by their own overlay. Every classic peer needs a link to them, though each Hearsay
- * peer knows only some of the others, and nothing coordinates them. `candidates` and `rungs` decide which peer makes
+ * peer knows only some of the others, and nothing coordinates them. `candidates` and `ladderPeers` decide which peer makes
  * that link.
  */
 
@@ -157,7 +157,7 @@ class ClassicBridge extends ClassicMember implements ClassicSide {
    * connect that classic peer too, the Hearsay peer with the lowest address keeps a link to a classic peer below it.
    * Other Hearsay peers need no such link.
    */
-  override rungs(): Address[] {
+  override ladderPeers(): Address[] {
     const own = this.own!;
     const natives = this.#natives();
     for (const native of natives) if (native < own) return [];

@@ -113,7 +113,7 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
     return [...this.registrations.union()].filter((address) => !this.isOwn(address));
   }
 
-  rungs(): Address[] {
+  ladderPeers(): Address[] {
     return this.candidates();
   }
 

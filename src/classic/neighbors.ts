@@ -43,7 +43,7 @@ const refusalMemoryMs = 30_000;
  */
 const absenceMemoryMs = 8_000;
 /** Maximum number of connect requests to a peer that may have a half-open link, until it gives a clear answer. */
-const questionsMax = 9;
+const retriesMax = 9;
 /** Limit for the refused peers that are remembered. A forgotten peer has to ask once more. */
 const refusedMax = 1_000;
 
@@ -91,7 +91,7 @@ export interface Acquaintances {
   /** Other peers that this one could link to. May include neighbors. */
   candidates(): Address[];
   /** The peers of which one must be a neighbor to satisfy the ladder rule. */
-  rungs(): Address[];
+  ladderPeers(): Address[];
 }
 
 /** Changes among the neighbors. */
@@ -125,7 +125,7 @@ interface Mark {
    * Number of connect requests that are still to be sent, even if no neighbor is missing. The peer may believe in a
    * link that this side does not have: a request got no answer in time, or the peer seemed dead and was only cut off.
    */
-  readonly questions: number;
+  readonly retriesLeft: number;
 }
 
 /** The neighbors of one peer. */
@@ -211,7 +211,7 @@ export class Neighbors {
   /** Ends a link on this side. The classic protocol has no message for that: the other side finds out by its tests. */
   drop(now: number, peer: Address, reason: "dead" | "disowned"): void {
     if (!this.#all.delete(peer)) return;
-    if (reason === "dead") this.#leaveAlone(now, peer, questionsMax);
+    if (reason === "dead") this.#leaveAlone(now, peer, retriesMax);
     this.#emit(now, { type: "unlinked", peer, reason });
     this.seek(now);
   }
@@ -220,19 +220,19 @@ export class Neighbors {
   seek(now: number, isNews = true): void {
     if (!isNews && this.#retryAt !== Number.POSITIVE_INFINITY) return;
     this.#retryAt = Number.POSITIVE_INFINITY;
-    for (const [address, { until, questions }] of this.#marks) {
+    for (const [address, { until, retriesLeft }] of this.#marks) {
       if (until > now) continue;
       this.#marks.delete(address);
-      if (questions > 0) this.#ask(now, address, questions - 1);
+      if (retriesLeft > 0) this.#ask(now, address, retriesLeft - 1);
     }
-    const rungs = this.#missingRungs();
-    if (!rungs.some((address) => this.#asking.has(address))) this.#askRung(now, rungs);
+    const ladderPeers = this.#missingLadderPeers();
+    if (!ladderPeers.some((address) => this.#asking.has(address))) this.#askLadderPeer(now, ladderPeers);
     const candidates = this.#known.candidates();
-    const company = candidates.filter((address) => this.#isReachable(address) || this.#asking.has(address)).length;
-    const missing = neighborsWanted - company;
+    const linkedCount = candidates.filter((address) => this.#isReachable(address) || this.#asking.has(address)).length;
+    const missing = neighborsWanted - linkedCount;
     for (const address of sample(this.#random, this.#untried(candidates), missing)) this.#ask(now, address);
     if (this.#asking.size > 0) return;
-    if (rungs.length > 0 || (missing > 0 && candidates.some((address) => !this.#all.has(address)))) {
+    if (ladderPeers.length > 0 || (missing > 0 && candidates.some((address) => !this.#all.has(address)))) {
       this.#retryLater(now);
     } else this.#fruitless = 0;
   }
@@ -244,17 +244,17 @@ export class Neighbors {
    * Other machines know a peer with a loopback address by another IP, so the two sides would disagree about who is
    * lower. Such peers therefore form a ladder of their own, whose lowest also links to the lowest of all other peers.
    */
-  #missingRungs(): Address[] {
+  #missingLadderPeers(): Address[] {
     const { own } = this.#known;
     const isOnLoopback = own !== undefined && isLoopbackAddress(own);
     const isComparable = (address: Address) => !isOnLoopback || isLoopbackAddress(address);
     const isLower = (address: Address) => own !== undefined && address < own && isComparable(address);
     if (this.all.some(({ address, silences }) => silences === 0 && isLower(address))) return [];
-    const rungs = this.#known.rungs();
-    const lower = rungs.filter(isLower);
+    const ladderPeers = this.#known.ladderPeers();
+    const lower = ladderPeers.filter(isLower);
     if (lower.length > 0) return lower;
-    rungs.sort();
-    const lowest = [rungs.find(isComparable), rungs.find((address) => !isComparable(address))];
+    ladderPeers.sort();
+    const lowest = [ladderPeers.find(isComparable), ladderPeers.find((address) => !isComparable(address))];
     return lowest.filter((address) => address !== undefined).filter((address) => !this.#isReachable(address));
   }
 
@@ -262,9 +262,11 @@ export class Neighbors {
    * Sends a connect request to one of these peers. If all have refused, one is asked again, because a second request is
    * accepted up to a higher limit (rule 3).
    */
-  #askRung(now: number, rungs: readonly Address[]): void {
-    const untried = this.#untried(rungs);
-    const refused = rungs.filter((address) => !this.#all.has(address) && this.#marks.get(address)?.refusals === 1);
+  #askLadderPeer(now: number, ladderPeers: readonly Address[]): void {
+    const untried = this.#untried(ladderPeers);
+    const refused = ladderPeers.filter(
+      (address) => !this.#all.has(address) && this.#marks.get(address)?.refusals === 1,
+    );
     const [chosen] = sample(this.#random, untried.length > 0 ? untried : refused, 1);
     if (chosen !== undefined) this.#ask(now, chosen);
   }
@@ -273,7 +275,7 @@ export class Neighbors {
     return peers.filter((peer) => !this.#all.has(peer) && !this.#asking.has(peer) && !this.#marks.has(peer));
   }
 
-  #ask(now: number, to: Address, questions = questionsMax): void {
+  #ask(now: number, to: Address, retriesLeft = retriesMax): void {
     const { own } = this.#known;
     // A peer learns its address from the first seed that answers. Before that, it accepts links, but can't ask for any.
     if (own === undefined || this.#asking.has(to)) return;
@@ -285,7 +287,7 @@ export class Neighbors {
         this.#asking.delete(to);
         if (type === "answered") this.#accepted(at, to);
         else if (type === "closed") this.#refusedBy(at, to, now);
-        else this.#leaveAlone(at, to, type === "silent" ? questions : 0);
+        else this.#leaveAlone(at, to, type === "silent" ? retriesLeft : 0);
         this.seek(at);
       },
     });
@@ -304,7 +306,7 @@ export class Neighbors {
 
   #refusedBy(now: number, by: Address, askedAt: number): void {
     const refusals = (this.#marks.get(by)?.refusals ?? 0) + 1;
-    this.#marks.set(by, { until: now + refusalMemoryMs, refusals, questions: 0 });
+    this.#marks.set(by, { until: now + refusalMemoryMs, refusals, retriesLeft: 0 });
     const neighbor = this.#all.get(by);
     if (neighbor === undefined || neighbor.acceptedAt >= askedAt) return;
     neighbor.disownedAt = now;
@@ -388,8 +390,8 @@ export class Neighbors {
     this.drop(now, peer, "dead");
   }
 
-  #leaveAlone(now: number, peer: Address, questions: number): void {
-    this.#marks.set(peer, { until: now + absenceMemoryMs, refusals: 0, questions });
+  #leaveAlone(now: number, peer: Address, retriesLeft: number): void {
+    this.#marks.set(peer, { until: now + absenceMemoryMs, refusals: 0, retriesLeft });
   }
 
   #retryLater(now: number): void {

@@ -172,11 +172,11 @@ describe("the links", () => {
     const [lowest] = natives.toSorted() as [Address];
     const isCalled = (address: Address) => calledFor(lowest, natives, [address], 2).length > 0;
     const some = (net: number) => Array.from({ length: 99 }, (_, i) => parseAddress(`10.${net}.0.${i}:7000`)!);
-    const rung = some(0).find((address) => !isCalled(address))!;
-    for (const address of [rung, ...some(9).filter(isCalled).slice(0, 3)]) world.startListed(address);
+    const ladderPeer = some(0).find((address) => !isCalled(address))!;
+    for (const address of [ladderPeer, ...some(9).filter(isCalled).slice(0, 3)]) world.startListed(address);
     world.run(20 * secondMs);
     const { side } = world.natives.find(({ address }) => address === lowest)!.core;
-    expect(side.neighbors().map(({ address }) => address)).toContain(rung);
+    expect(side.neighbors().map(({ address }) => address)).toContain(ladderPeer);
     const from = parseAddress("10.9.9.9:7000")!;
     const newcomer = world.startSpeaker(from).core;
     newcomer.say(lowest, { type: "connect-request", from });

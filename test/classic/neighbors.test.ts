@@ -12,7 +12,7 @@ const [own, other] = [addressOf(1), addressOf(2)];
 function linked() {
   const open = new Map();
   const exchanges = { ask: (_now, { message, onOutcome }) => open.set(message.type, onOutcome) };
-  const known = { own, ownIp: "10.0.0.1", isOwn: (one) => one === own, candidates: () => [], rungs: () => [] };
+  const known = { own, ownIp: "10.0.0.1", isOwn: (one) => one === own, candidates: () => [], ladderPeers: () => [] };
   const neighbors = new Neighbors(
     exchanges as unknown as Exchanges,
     classicPeerDefaults,

@@ -62,7 +62,7 @@ describe("the overlay of classic peers", () => {
       world.run(30_000);
       for (const peer of world.alive) degrees.push(peer.core.neighbors().length);
     }
-    // A peer accepts 8. Its own requests, for rungs and for two neighbors, may be answered after that.
+    // A peer accepts 8. Its own requests, for the ladder rule and for two neighbors, may be answered after that.
     expect(degrees.filter((degree) => degree > 9).length / degrees.length).toBeLessThan(0.01);
     expect(Math.max(...degrees)).toBeLessThanOrEqual(16);
     expect(degrees.filter((degree) => degree > 4).length / degrees.length).toBeLessThan(0.2);

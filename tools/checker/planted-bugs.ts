@@ -156,7 +156,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     foundBy: 3,
     edits: [
       {
-        file: "src/core/failure/suspicion.ts",
+        file: "src/core/failure/accuser-quorum.ts",
         from: "accusations.length > 0 && !this",
         to: "most === goneAccusersMin && accusations.length > 0 && !this",
       },

@@ -1,6 +1,6 @@
 /** The serving side of a peer: registers responders and workers, and routes inbound requests to them. */
 
-import { saysGone } from "../../core/failure/suspicion.js";
+import { saysGone } from "../../core/failure/accuser-quorum.js";
 import type { Batch } from "../../core/model/batch.js";
 import type { PeerId } from "../../core/model/identity.js";
 import { epochKey, type TopicRole } from "../../core/model/message.js";

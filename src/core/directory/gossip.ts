@@ -5,7 +5,7 @@
  */
 
 import type { ComponentContext } from "../component.js";
-import { isSurplus, saysGone } from "../failure/suspicion.js";
+import { isSurplus, saysGone } from "../failure/accuser-quorum.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
 import { type Ended, listMax, type News } from "../model/message.js";
 import { type Accusation, isNewer, type PeerRecord, proofBytes, recordBytes } from "../model/record.js";

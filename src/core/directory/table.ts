@@ -32,7 +32,7 @@ interface StatusEntry {
   /** Whether the entry counts in the digest, and is sent to neighbors. */
   isReplicated: boolean;
   /** Whether the peer was already dead when this peer first heard of it, so that the verdict came from other peers. */
-  readonly isHearsay?: boolean;
+  readonly isSecondHand?: boolean;
 }
 
 /** After {@link DirectoryTable.invalidate}, a peer that no neighbor mentions for this long is dead. */
@@ -206,7 +206,13 @@ export class DirectoryTable implements Members {
   putDead(now: number, record: PeerRecord, accusations: readonly Accusation[], agoMs: number): void {
     if (this.#records.has(record.id) || this.#isFull()) return;
     this.#records.set(record.id, record);
-    this.#note(now, record, { status: "dead", since: now - agoMs, accusations, isReplicated: true, isHearsay: true });
+    this.#note(now, record, {
+      status: "dead",
+      since: now - agoMs,
+      accusations,
+      isReplicated: true,
+      isSecondHand: true,
+    });
     this.#tally(record, 1);
   }
 
@@ -216,7 +222,7 @@ export class DirectoryTable implements Members {
   forgetHearsay({ id, epoch, incarnation }: PeerRecord): void {
     const record = this.#records.get(id);
     if (record?.epoch !== epoch || record.incarnation !== incarnation) return;
-    if (this.#notes.get(id)?.isHearsay) this.remove(id);
+    if (this.#notes.get(id)?.isSecondHand) this.remove(id);
   }
 
   /**

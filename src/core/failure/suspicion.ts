@@ -13,11 +13,12 @@ import type { DirectoryConfig } from "../config.js";
 import type { ConnectionPool } from "../links/connection-pool.js";
 import type { Keepalive } from "../links/keepalive.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
-import { type Members, smallNetworkMax } from "../model/members.js";
+import type { Members } from "../model/members.js";
 import type { Accusation, Evidence, PeerRecord } from "../model/record.js";
-import { isUndialable, maxPauseMsOf, relaysOf } from "../model/reserved-tags.js";
+import { isUndialable, maxPauseMsOf } from "../model/reserved-tags.js";
 import { never, type Timer } from "../timing/timers.js";
 import { AccusationDamping } from "./accusation-damping.js";
+import { AccuserQuorum, saysGone, silentAccusersMin } from "./accuser-quorum.js";
 import { Connectivity } from "./connectivity.js";
 import type { UntestedPeers } from "./untested-peers.js";
 
@@ -81,10 +82,6 @@ interface Case {
   progressAt: number;
 }
 
-/** Accusers needed if they say that the process is gone. In a network of two, one is enough. */
-const goneAccusersMin = 2;
-/** Accusers needed if they only say that the peer is silent. */
-const silentAccusersMin = 3;
 /**
  * A suspect that has not refuted after this time is declared dead, even without a quorum of accusers. The time is up to
  * four times as long while this peer is overloaded, or receives nothing from any peer or seed.
@@ -125,16 +122,6 @@ export const accusersMax = 8;
 const casesMax = 100_000;
 
 /**
- * The number of accusers that decide a case.
- *
- * @param most - the number needed in a large network
- * @param others - peers that could accuse: all but the accused
- */
-export function accusersNeeded(most: number, others: number): number {
-  return Math.max(1, Math.min(most, others));
-}
-
-/**
  * Collects accusations, and declares suspects dead.
  *
  * Each suspect has one case, for one incarnation. A case moves forward through up to three states:
@@ -155,6 +142,7 @@ export class Suspicion {
   readonly damping = new AccusationDamping();
   readonly connectivity: Connectivity;
   readonly #cases = new Map<PeerId, Case>();
+  readonly #quorum: AccuserQuorum;
 
   constructor(
     self: ComponentSelf,
@@ -166,6 +154,7 @@ export class Suspicion {
     this.#config = config;
     this.#sources = sources;
     this.#io = io;
+    this.#quorum = new AccuserQuorum(self, config, sources, this.#cases);
     this.connectivity = new Connectivity(sources.keepalive);
     this.#timer = io.timers.add("judge-suspects", (now) => this.timeout(now));
   }
@@ -184,7 +173,7 @@ export class Suspicion {
   /** Whether enough peers accuse a peer. */
   hasEnoughAccusers(now: number, id: PeerId): boolean {
     const one = this.#cases.get(id);
-    return one !== undefined && this.#isAgreed(now, decisive(one));
+    return one !== undefined && this.#quorum.isAgreed(now, decisive(one));
   }
 
   /**
@@ -247,7 +236,7 @@ export class Suspicion {
     // If this completes a quorum with an accusation that only this peer knows, the others need that one too.
     const one = this.#cases.get(record.id);
     const own = accusations.find(({ accuser }) => accuser === this.#self.contact.id);
-    if (from !== undefined && one !== undefined && own !== undefined && this.#isAgreed(now, decisive(one)))
+    if (from !== undefined && one !== undefined && own !== undefined && this.#quorum.isAgreed(now, decisive(one)))
       this.#accuseAgain(now, record, one, own, now);
     return true;
   }
@@ -275,7 +264,7 @@ export class Suspicion {
     const wasWrong = one.accusations.some(({ accuser, evidence }) => accuser === id && evidence !== "refused");
     if (wasWrong) this.damping.onOwnAccusationRefuted(now);
     if (hasRestarted || one.agreedAt === undefined) return;
-    this.damping.onRefuted(now, record.id, this.#isGone(now, one.accusations));
+    this.damping.onRefuted(now, record.id, this.#quorum.isGone(now, one.accusations));
   }
 
   clear(): void {
@@ -302,7 +291,7 @@ export class Suspicion {
         if (one.checkAt <= now) {
           one.checkAt = this.#nextCheckAt(now);
           // Recheck the quorum: the peer whose accusation was awaited may have died or left.
-          if (one.agreedAt === undefined && this.#isAgreed(now, one.accusations)) this.#schedule(now, one);
+          if (one.agreedAt === undefined && this.#quorum.isAgreed(now, one.accusations)) this.#schedule(now, one);
           if (this.#mustCheck(now, one)) this.#io.emit(now, { type: "check-needed", record });
           else if (this.#hasLostAccusers(one)) this.onCheckPassed(now, record);
           else this.#repeat(now, record, one);
@@ -377,10 +366,10 @@ export class Suspicion {
 
   /** Starts the suspect's grace period if there are enough accusers. */
   #schedule(now: number, one: Case): void {
-    if (this.#isAgreed(now, one.accusations)) {
+    if (this.#quorum.isAgreed(now, one.accusations)) {
       one.agreedAt = now;
       one.firstAgreedAt = Math.min(one.firstAgreedAt, now);
-      if (one.goneAt === never && this.#isGone(now, one.accusations)) {
+      if (one.goneAt === never && this.#quorum.isGone(now, one.accusations)) {
         one.goneAt = now;
         one.goneGraceMs = this.#io.delays.pathTimeoutMs(this.#config.refusedGraceMs, refutationTrips);
         this.#verifyRefusal(now, one);
@@ -395,17 +384,17 @@ export class Suspicion {
    */
   #verifyRefusal(now: number, { accusations }: Case): void {
     const record = this.#sources.members.get(accusations[0]!.subject)!;
-    const isHearsay = accusations.every(
+    const isSecondHand = accusations.every(
       ({ accuser, evidence }) => evidence === "refused" && accuser !== this.#self.contact.id,
     );
-    if (isHearsay && !isUndialable(record)) this.#io.emit(now, { type: "check-needed", record });
+    if (isSecondHand && !isUndialable(record)) this.#io.emit(now, { type: "check-needed", record });
   }
 
   /** When a suspect is dead unless it refutes. */
   #deadlineOf(now: number, one: Case): number {
     const { since, agreedAt, firstAgreedAt, goneAt, progressAt, maxPauseMs, accusations } = one;
     const { delays, load } = this.#io;
-    const pauseEndsAt = this.#isAgreed(now, decisive(one)) ? since : load.after(since, maxPauseMs);
+    const pauseEndsAt = this.#quorum.isAgreed(now, decisive(one)) ? since : load.after(since, maxPauseMs);
     if (agreedAt === undefined) {
       // Checks cannot succeed while this peer is overloaded or cut off, so both extend the deadline.
       const after = (start: number, timeoutMs: number): number =>
@@ -452,7 +441,7 @@ export class Suspicion {
     // accused.
     const isStale = agreedAt === undefined && now - since >= this.#unconfirmedMs(one) / 2;
     if (isStale && hearingSince < now) return true;
-    if (this.#isGone(now, accusations) && this.damping.factor(now, true, possibleAccusers) > 1) return true;
+    if (this.#quorum.isGone(now, accusations) && this.damping.factor(now, true, possibleAccusers) > 1) return true;
     return possibleAccusers <= accusersMax || this.#io.random.below(possibleAccusers) < accusersMax;
   }
 
@@ -478,70 +467,6 @@ export class Suspicion {
     const spreadMs = Math.min(15_000, Math.max(2_000, this.#sources.members.possibleAccusers * checkSpacingMs));
     return now + checkAfterMs + this.#io.random.below(spreadMs);
   }
-
-  /** Whether these are enough accusers. */
-  #isAgreed(now: number, accusations: readonly Accusation[]): boolean {
-    if (accusations.length >= silentAccusersMin || this.#isGone(now, accusations)) return true;
-    // Small networks need fewer accusers. But a joining peer does not know the size of its network yet.
-    if (!this.#sources.isDirectoryKnown()) return false;
-    return this.#hasQuorum(now, accusations, silentAccusersMin) && !this.#hasLostRelays(accusations[0]!.subject);
-  }
-
-  /** Whether a peer behind NAT has no relay left. That explains its silence, and a relay may be restarting. */
-  #hasLostRelays(subject: PeerId): boolean {
-    // A member list that holds only this peer's neighbors may not list the relays.
-    if (this.#config.directory !== "full") return false;
-    const { members } = this.#sources;
-    const relays = relaysOf(members.get(subject));
-    const isLiveRelay = ({ id, address }: PeerRecord): boolean =>
-      relays.includes(address) && members.statusOf(id) === "alive";
-    return relays.length > 0 && ![...members.records()].some(isLiveRelay);
-  }
-
-  /** Whether enough accusers say that the process is gone. */
-  #isGone(now: number, accusations: readonly Accusation[]): boolean {
-    return this.#hasQuorum(now, accusations.filter(saysGone), goneAccusersMin);
-  }
-
-  /** @param most - the number of accusers needed in a large network */
-  #hasQuorum(now: number, accusations: readonly Accusation[], most: number): boolean {
-    if (accusations.length >= accusersNeeded(most, this.#sources.members.possibleAccusers)) return true;
-    return accusations.length > 0 && !this.#hasOtherWitness(now, accusations);
-  }
-
-  /**
-   * Whether it is worth waiting for another accuser. In a small network, these peers don't count:
-   * - The suspect's successor at the same address, which would dial itself.
-   * - A peer that this one has found gone.
-   * - New peers, while another new peer is suspect. In a crash loop, they die before their checks end.
-   *
-   * In a large network the answer is always yes: if all its peers seem to fail, a firewall is more likely.
-   */
-  #hasOtherWitness(now: number, accusations: readonly Accusation[]): boolean {
-    const { members, untested } = this.#sources;
-    if (members.possibleAccusers - this.#cases.size > smallNetworkMax) return true;
-    const { subject } = accusations[0]!;
-    const ownId = this.#self.contact.id;
-    const address = members.get(subject)?.address;
-    const isOwnFinding = (one: Accusation): boolean => one.accuser === ownId && saysGone(one);
-    // Count addresses, so that the many ids of a crash loop don't make the network look large.
-    const places = new Set<string>();
-    let hasNewcomer = false;
-    for (const record of members.records()) {
-      const { id } = record;
-      if (id === subject || !members.isPresent(id)) continue;
-      const place = isUndialable(record) ? id : record.address;
-      if (places.add(place).size > smallNetworkMax) return true;
-      if (place === address || accusations.some(({ accuser }) => accuser === id)) continue;
-      const its = this.#cases.get(id);
-      if (its?.isUntested || its?.accusations.some(isOwnFinding)) continue;
-      // Wait for the accusation of an established peer. If this peer has just started, all other peers look new to it,
-      // so each of them counts as established.
-      if (now >= untested.until(id) || now < untested.until(ownId)) return true;
-      hasNewcomer = true;
-    }
-    return hasNewcomer && ![...this.#cases.values()].some(({ isUntested }) => isUntested);
-  }
 }
 
 /**
@@ -555,16 +480,6 @@ export class Suspicion {
 function decisive({ accusations, maxPauseMs, mayHideNat }: Case): readonly Accusation[] {
   if (mayHideNat && accusations.some(({ evidence }) => evidence === "silent")) return accusations.filter(saysGone);
   return maxPauseMs === 0 ? accusations : accusations.filter(({ evidence }) => evidence !== "silent");
-}
-
-/** Whether the accuser has found the process gone. Load and latency cannot produce this evidence. */
-export function saysGone({ evidence }: Accusation): boolean {
-  return evidence === "refused" || evidence === "replaced";
-}
-
-/** Whether the other accusations in `all` are enough to say that the process is gone. */
-export function isSurplus(accusation: Accusation, all: readonly Accusation[]): boolean {
-  return all.filter((other) => other !== accusation && saysGone(other)).length >= goneAccusersMin;
 }
 
 const weights: Readonly<Record<Evidence, number>> = { refused: 2, replaced: 2, unresponsive: 1, silent: 0 };

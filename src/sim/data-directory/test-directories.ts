@@ -11,7 +11,7 @@ import type { AnyMessage, VirtualPeer } from "../virtual-peer.js";
 import { VirtualDirectory, type VirtualDirectoryUser } from "./virtual-directory.js";
 import { type ListedProcess, VirtualVolume } from "./virtual-volume.js";
 
-/** How often bytes that a partition holds up look whether it has ended. */
+/** During a partition, blocked data is sent again at this interval, as TCP would retransmit it. */
 const retransmitMs = 200;
 
 /** @throws HearsayError `bad-option` */

@@ -1,7 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { peerDefaults } from "../../../src/core/config.js";
 import { AccusationDamping } from "../../../src/core/failure/accusation-damping.js";
-import { accusersNeeded, Suspicion, type SuspicionEvent, suspicionMaxMs } from "../../../src/core/failure/suspicion.js";
+import { accusersNeeded } from "../../../src/core/failure/accuser-quorum.js";
+import { Suspicion, type SuspicionEvent, suspicionMaxMs } from "../../../src/core/failure/suspicion.js";
 import { UntestedPeers } from "../../../src/core/failure/untested-peers.js";
 import type { PeerId } from "../../../src/core/model/identity.js";
 import type { Members } from "../../../src/core/model/members.js";
