@@ -17,7 +17,7 @@ export {
   sweep,
 } from "./client/paging.js";
 export { Transfer } from "./client/transfer.js";
-export { isBinding, type VoterList } from "./consensus/voter-list.js";
+export { bindsForGood, type VoterList } from "./consensus/voter-list.js";
 export { checkDeletable } from "./delete-queue.js";
 export type { Endpoint } from "./endpoint.js";
 export { DiskBytes } from "./file/disk-bytes.js";

@@ -1,4 +1,5 @@
 /** Reports a drain that stops a queue for the processes that keep running. They would only see their calls time out. */
+import { isProvisional } from "./consensus/voter-list.js";
 import type { Group } from "./group/group.js";
 import { shellWord } from "./model/shell-word.js";
 import type { HostedReplica } from "./replica-slot.js";
@@ -8,6 +9,8 @@ import type { Requests } from "./storage-requests.js";
 export function reportLostMajority(replica: HostedReplica, group: Group, requests: Requests, peerId: string): void {
   const { queue, hooks } = group;
   const { storage, needsHandover } = replica.settings;
+  // A small service's queue stops with its machines, as it would in a network of their own, and a new one continues it.
+  if (isProvisional(replica.store.voters)) return;
   // Another process of the directory continues as this voter.
   if (!replica.isEndingMajority || needsHandover?.() === false) return;
   const isLeaving = (id: string): boolean =>

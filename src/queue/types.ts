@@ -339,7 +339,10 @@ export interface VoterStatus {
 /** Who votes in a queue, and how safe that makes it. */
 export interface VotingStatus {
   readonly voters: readonly VoterStatus[];
-  /** Whether the queue waits without a majority. That is so once three data directories have stored it. */
+  /**
+   * Whether the queue waits without a majority. That is so once three data directories have voted in it, not counting
+   * those of other named services. Before that, it is true only while the queue does wait for its voters.
+   */
   readonly needsMajority: boolean;
   readonly hasMajority: boolean;
   /** How many more replicas can fail at once without stopping the queue. */

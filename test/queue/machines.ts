@@ -39,6 +39,11 @@ export async function machines(names: string, options: QueueOptions = {}, latenc
       for (const name of some) await open(name, network.addPeer({ dataDir: undefined }), { file: name });
       await network.advance(2_000);
     },
+    /** Starts a process that has the queue open, and stores nothing. */
+    async startClient(name: string, service?: string) {
+      await open(name, network.addPeer({ dataDir: undefined, service }), {});
+      await network.advance(2_000);
+    },
     /** Starts machines of a service that opens another queue, or none. */
     async startOthers(some: string, service?: string) {
       for (const name of some) {

@@ -234,7 +234,7 @@ describe("with named services", () => {
     expect(await count("a")).toBe(1);
   });
 
-  test("a service takes back the seats that another one got while the queue's own had no name", async () => {
+  test("a service that gets its name no longer needs the directories that have voted for it", async () => {
     const { start, startOthers, drain, voters, add, count } = await machines("");
     await startOthers("xyz", "web");
     await start("ab");
@@ -242,8 +242,9 @@ describe("with named services", () => {
     expect(await voters("a")).toBe("abx");
     await drain("a");
     await start("a", {}, "mail");
-    expect(await voters("a")).toBe("ab");
+    expect(await voters("a")).toBe("abx");
     await drain("xyz");
+    expect(await voters("a")).toBe("ab");
     await add("a");
     expect(await count("a")).toBe(2);
   });

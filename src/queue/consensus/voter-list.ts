@@ -18,10 +18,11 @@ export interface Voter {
    * gets a new ID.
    */
   readonly id: string;
-  readonly kind: CopyKind;
+  /** `lent` for a directory of another service, which does not count toward three directories. */
+  readonly kind: CopyKind | "lent";
   /** Where the copy was last seen. */
   readonly address: string;
-  /** Set if its absence needs no warning, because it has drained or has been reported. Never set in a binding list. */
+  /** Set if its absence needs no warning, because it has drained or has been reported. Never set in a list that binds for good. */
   readonly isExcused?: boolean | undefined;
   /** When a leader first missed it, by the queue's clock. Only in a binding list. */
   readonly absentSince?: number | undefined;
@@ -37,7 +38,11 @@ export interface BindingMark {
    * The `since` of the marked list. Release 0.8 takes such a list as open, and copies the mark into its own lists. Those
    * have a later `since`, as has the list from a recovery, so the mark does not apply to them.
    */
-  readonly since: number;
+  readonly since?: number | undefined;
+  /** Replaces `since` in a provisional list, so that release 0.9 takes that list as open. */
+  readonly provisionalSince?: number | undefined;
+  /** In a provisional list: the ID of the last own voter that has lost its seat. */
+  readonly unseated?: string | undefined;
   /** In a list of fewer than three voters: since when a third is missing, by the queue's clock. */
   readonly shortSince?: number | undefined;
   /** The voter that the last change has removed to make way for a replacement. */
@@ -79,7 +84,7 @@ export const noVoters: VoterList = { lineage: "", since: 0, term: 0, index: 0, v
 
 /** The mark of a list, if it has one that applies. */
 export function markOf({ mark, since }: Pick<VoterList, "mark" | "since">): BindingMark | undefined {
-  return mark?.since === since ? mark : undefined;
+  return (mark?.since ?? mark?.provisionalSince) === since ? mark : undefined;
 }
 
 /** Whether these voters make a list binding without a mark. */
@@ -90,6 +95,16 @@ export function hasThreeDirectories(voters: readonly Voter[]): boolean {
 /** Whether nothing may continue without a majority of these voters. */
 export function isBinding(list: Pick<VoterList, "voters" | "mark" | "since">): boolean {
   return hasThreeDirectories(list.voters) || markOf(list) !== undefined;
+}
+
+/** Whether a binding list ends by itself once its service has replaced its directories: see `small-services.ts`. */
+export function isProvisional(list: Pick<VoterList, "mark" | "since">): boolean {
+  return list.mark?.provisionalSince === list.since;
+}
+
+/** Whether a list is binding, and only an operator can overrule it. */
+export function bindsForGood(list: Pick<VoterList, "voters" | "mark" | "since">): boolean {
+  return isBinding(list) && !isProvisional(list);
 }
 
 /** The size of a majority of the voters. */
@@ -141,10 +156,10 @@ export function supersedes(one: KnownList, other: KnownList): boolean {
   const isLater = (a.since - b.since || a.term - b.term || a.index - b.index) > 0;
   const [earlier, later] = isLater ? [other, one] : [one, other];
   if (a.lineage === b.lineage) return isLater;
-  const original = isBinding(later.list) && !isBinding(earlier.list) ? later : earlier;
+  const original = bindsForGood(later.list) && !bindsForGood(earlier.list) ? later : earlier;
   const rival = original === one ? other : one;
   const isAttested = original.isFromVoter === true || original.hasSeen(rival.list.term);
-  const isProtected = isBinding(original.list) && (isAttested || !isBinding(rival.list));
+  const isProtected = bindsForGood(original.list) && (isAttested || !bindsForGood(rival.list));
   return isProtected && !rival.hasSeen(original.list.term) ? original === one : isLater;
 }
 

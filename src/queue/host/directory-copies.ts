@@ -4,7 +4,7 @@
  */
 import type { ExtensionHooks } from "../../api/extension.js";
 import { fileTrouble } from "../../storage/file-trouble.js";
-import { isBinding, type VoterList } from "../consensus/voter-list.js";
+import { bindsForGood, type VoterList } from "../consensus/voter-list.js";
 import type { QueueFolder } from "../file/queue-folder.js";
 import type { ReplicaDirectory } from "../options.js";
 
@@ -38,10 +38,10 @@ export class DirectoryCopies implements ReplicaDirectory {
   }
 
   votersChanged(queue: string, list: VoterList): void {
-    const hasNoBinding = (): boolean => !this.#view.lists().some(isBinding);
+    const hasNoBinding = (): boolean => !this.#view.lists().some(bindsForGood);
     // Release 0.7 has had the directory since, and may have shrunk it to one machine without a recovery.
     const isFromOlder = list.voters.length === 0 && list.since > 0 && !this.#hooks.hasContacts;
-    if (isBinding(list)) {
+    if (bindsForGood(list)) {
       this.#remember(2);
       this.#warnIfCutOff(queue, list);
     } else if (list.chosenBy === "operator" && list.copies === 1) {

@@ -1,5 +1,5 @@
 /** Describes the reachable replicas as candidates for the voter list, and decides which directories belong to the queue. */
-import { isBinding, markOf, type Voter, type VoterList } from "../consensus/voter-list.js";
+import { isBinding, isProvisional, markOf, type Voter, type VoterList } from "../consensus/voter-list.js";
 import { standingOf } from "../group/standing.js";
 import type { ReachableReplica } from "../replication/replication.js";
 
@@ -34,16 +34,30 @@ export interface Seating {
   readonly copies: number;
   /** Those that may vote, with distinct IDs: the replicas in order of preference, and then the absent voters. */
   readonly nominees: readonly Nominee[];
+  /** The directories of other services, which keep copies, and vote only to break a tie. */
+  readonly lenders: readonly Nominee[];
 }
 
 /** Whether a nominee is a data directory. */
 export const isDirectory = ({ voter }: Nominee): boolean => voter.kind === "directory";
+
+const isLent = (one: Nominee): boolean => isDirectory(one) && !one.isOwn;
 
 /** Whether a nominee is available, and shows no sign of leaving. */
 export const stays = ({ isAvailable, isLeaving }: Nominee): boolean => isAvailable && !isLeaving;
 
 /** Whether a voter is in a list. */
 export const has = (voters: readonly Voter[], { id }: Voter): boolean => voters.some((voter) => voter.id === id);
+
+/** The nominee or lender that has a voter's ID. */
+export function nomineeOf({ nominees, lenders }: Seating, { id }: Voter): Nominee | undefined {
+  return [...nominees, ...lenders].find(({ voter }) => voter.id === id);
+}
+
+/** Whether a binding list is provisional, or becomes so because the service's name takes the seats from all others. */
+export function needsProvisionalList({ list, nominees, lenders }: Seating): boolean {
+  return isProvisional(list) || (lenders.some(({ voter }) => has(list.voters, voter)) && !nominees.some(isLent));
+}
 
 /** The voters of a list, and the one whose replacement has not been added yet. */
 export function seatedIn(list: VoterList): readonly Voter[] {
@@ -124,10 +138,13 @@ export function seatingOf(
     .filter(({ id }) => !present.some(({ voter }) => voter.id === id))
     .map((voter) => absentNominee(voter, list));
   const all = [...present, ...absent];
+  const others = copies === 1 ? [] : ofOtherServices(all, list);
+  const isLender = (one: Nominee): boolean => others.includes(one) || one.voter.kind === "lent";
   return {
     list,
     copies,
-    nominees: copies === 1 ? all : withoutOtherServices(all, list),
+    nominees: all.filter((one) => !isLender(one)),
+    lenders: all.filter(isLender).map((one) => ({ ...one, voter: { ...one.voter, kind: "lent" } })),
   };
 }
 
@@ -145,17 +162,17 @@ function isOwnIn(list: VoterList, voter: Voter): boolean {
 }
 
 /**
- * Leaves out the directories whose service does not use the queue, because that service may be stopped, or deployed onto
- * empty disks, while the queue is down. This needs a voter or an available replica whose service is known to use it.
+ * The directories whose service does not use the queue. It must not depend on them, because that service may be stopped,
+ * or deployed onto empty disks, while the queue is down. This needs a voter or an available replica whose service is known to use it.
  */
-function withoutOtherServices(nominees: readonly Nominee[], list: VoterList): readonly Nominee[] {
-  const isLent = (one: Nominee): boolean => isDirectory(one) && !one.isOwn;
+function ofOtherServices(nominees: readonly Nominee[], list: VoterList): readonly Nominee[] {
+  if (isProvisional(list)) return nominees.filter(isLent);
   const seated = nominees.filter(({ voter }) => has(list.voters, voter));
   const lent = seated.filter(isLent);
   // While lent directories have seats, the queue may depend on them until one of its own is there to take over.
   const owners = [...nominees.filter(({ isAvailable }) => isAvailable), ...(lent.length === 0 ? seated : [])];
-  if (!owners.some(({ voter }) => voter.kind !== "temporary" && isNamedIn(list, voter))) return nominees;
+  if (!owners.some(({ voter }) => voter.kind !== "temporary" && isNamedIn(list, voter))) return [];
   // A voter without a name may belong to a service that is being given one, so it stays, and can be replaced as before.
   const hasUnnamed = lent.some(({ voter }) => voter.services === undefined);
-  return nominees.filter((one) => !isLent(one) || (hasUnnamed && one.voter.services === undefined));
+  return nominees.filter((one) => isLent(one) && !(hasUnnamed && one.voter.services === undefined));
 }

@@ -10,7 +10,7 @@ import {
   type Voter,
   type VoterList,
 } from "../consensus/voter-list.js";
-import { has, type Nominee, type Seating, seatedIn, stays } from "./nominees.js";
+import { has, isDirectory, needsProvisionalList, nomineeOf, type Seating, seatedIn, stays } from "./nominees.js";
 
 /**
  * How long a voter must be missing before the next one that leaves passes its vote to those that stay.
@@ -25,10 +25,6 @@ const shrunkAfterMs = 600_000;
 interface Step {
   readonly voters: readonly Voter[];
   readonly replaced?: Voter;
-}
-
-function nomineeOf({ nominees }: Seating, { id }: Voter): Nominee | undefined {
-  return nominees.find(({ voter }) => voter.id === id);
 }
 
 /** Since when a list has lacked a voter. `now` if it lacks none. */
@@ -69,6 +65,7 @@ export function nextMembership(seating: Seating, wanted: readonly Voter[], now: 
   if (step === undefined) return undefined;
   const { voters, replaced } = step;
   if (copies <= 1 || (hasThreeDirectories(voters) && replaced === undefined)) return { voters, copies, services };
+  if (needsProvisionalList(seating) && !suffice(seating, voters)) return provisional(seating, voters, replaced);
   const shortSince = voters.length < 3 ? shortSinceOf(list, now) : undefined;
   return { voters, copies, services, mark: { since, shortSince, replaced } };
 }
@@ -99,24 +96,52 @@ function nextStep(seating: Seating, current: readonly Voter[], wanted: readonly 
 }
 
 /**
- * The membership that makes an open list binding, if three directories store the queue. Dedicated replicas may have
- * their seats, and must not cost the queue its guarantee.
+ * The membership that makes an open list binding, if three directories store the queue. It is provisional if that
+ * number is reached only with those of other services.
  *
  * @param voters - the wanted voters among the replicas that are filled
  */
 export function firstBinding(seating: Seating, voters: readonly Voter[]): Membership | undefined {
-  const { list, copies, nominees } = seating;
+  const { list, copies, nominees, lenders } = seating;
   const membership = {
     voters: voters.map((one) => ({ ...one, isExcused: undefined })),
     copies,
     services: list.services,
   };
   if (hasThreeDirectories(voters)) return membership;
-  const directories = nominees.filter(({ voter, isAvailable }) => isAvailable && voter.kind === "directory");
-  const isLasting = (voter: Voter): boolean => {
-    const { isAvailable, isFilled, isDedicated } = nomineeOf(seating, voter)!;
-    return isAvailable && isFilled && (isDedicated || voter.kind === "directory");
+  if (suffice(seating, voters)) return { ...membership, mark: { since: list.since } };
+  const directories = nominees.filter((one) => one.isAvailable && isDirectory(one));
+  const lent = lenders.filter(({ isAvailable }) => isAvailable);
+  const lasting = membership.voters.filter((voter) => isLasting(seating, voter));
+  const isShared = lent.length > 0 && directories.length > 0 && directories.length + lent.length >= 3;
+  const areOwn = lasting.length > 0 && directories.every(({ isOwn }) => isOwn);
+  return isShared && areOwn ? provisional(seating, lasting, undefined) : undefined;
+}
+
+function isLasting(seating: Seating, voter: Voter): boolean {
+  const { isAvailable, isFilled, isDedicated } = nomineeOf(seating, voter)!;
+  return isAvailable && isFilled && voter.kind !== "lent" && (isDedicated || voter.kind === "directory");
+}
+
+/**
+ * Whether these voters make a list bind for good. Dedicated replicas may have the seats of three directories, and must
+ * not cost the queue its guarantee.
+ */
+function suffice(seating: Seating, voters: readonly Voter[]): boolean {
+  if (hasThreeDirectories(voters)) return true;
+  const directories = seating.nominees.filter((one) => one.isAvailable && isDirectory(one));
+  if (directories.length < 3 || !directories.some(({ isOwn }) => isOwn)) return false;
+  return voters.length >= 3 && voters.every((voter) => isLasting(seating, voter));
+}
+
+/** A provisional list. It excuses the voters that leave, so that their replacement causes no warning. */
+function provisional(seating: Seating, voters: readonly Voter[], replaced: Voter | undefined): Membership {
+  const { list, copies } = seating;
+  const removed = list.voters.find((voter) => !has(voters, voter) && nomineeOf(seating, voter)?.voter.kind !== "lent");
+  return {
+    voters: voters.map((voter) => (nomineeOf(seating, voter)?.isLeaving ? { ...voter, isExcused: true } : voter)),
+    copies,
+    services: list.services,
+    mark: { provisionalSince: list.since, unseated: removed?.id ?? markOf(list)?.unseated, replaced },
   };
-  if (directories.length < 3 || !directories.some(({ isOwn }) => isOwn)) return undefined;
-  return voters.length >= 3 && voters.every(isLasting) ? { ...membership, mark: { since: list.since } } : undefined;
 }

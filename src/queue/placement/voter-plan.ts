@@ -45,6 +45,13 @@ function rulesFor({ list, nominees }: Seating, chosen: readonly Voter[]): Rule[]
   ];
 }
 
+/** The nominee that gets the next seat, after those that are chosen. */
+export function bestOf(pool: readonly Nominee[], seating: Seating, chosen: readonly Voter[]): Nominee {
+  const rules = rulesFor(seating, chosen);
+  const compare: Rule = (one, other) => rules.reduce((order, rule) => order || rule(one, other), 0);
+  return pool.reduce((one, other) => (compare(other, one) < 0 ? other : one));
+}
+
 /**
  * Whether a replica can take a seat. In a binding list, its disk must be meant to last: a short-lived replica in memory
  * would make the list open.
@@ -72,9 +79,7 @@ export function wantedVoters(seating: Seating): Voter[] {
   const size = Math.min(2 * copies - 1, pool.length, Math.max(growsTo, current.length - Number(isHalfDone)));
   const wanted: Voter[] = [];
   while (wanted.length < size) {
-    const rules = rulesFor(seating, wanted);
-    const compare: Rule = (one, other) => rules.reduce((order, rule) => order || rule(one, other), 0);
-    const best = pool.reduce((one, other) => (compare(other, one) < 0 ? other : one));
+    const best = bestOf(pool, seating, wanted);
     pool.splice(pool.indexOf(best), 1);
     wanted.push(best.voter);
   }

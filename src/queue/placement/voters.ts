@@ -1,10 +1,11 @@
 /** The leader's upkeep of the voters and of `copies`, so that users configure neither. */
-import { type Membership, majorityOf, type Voter, type VoterList } from "../consensus/voter-list.js";
+import { isProvisional, type Membership, majorityOf, type Voter, type VoterList } from "../consensus/voter-list.js";
 import type { ReachableReplica, Replication } from "../replication/replication.js";
 import type { Term } from "../replication/term.js";
 import type { VoterStatus, VotingStatus } from "../types.js";
 import { agreedCopies, chooserOf, copiesInForce, type Wish } from "./copies.js";
-import { has, type Seating, seatingOf, servicesOf, voterOf } from "./nominees.js";
+import { has, needsProvisionalList, type Seating, seatingOf, servicesOf, voterOf } from "./nominees.js";
+import { mayRecover, provisionalVoters } from "./small-services.js";
 import { firstBinding, nextMembership, withLastVotesPassed } from "./voter-changes.js";
 import { wantedVoters } from "./voter-plan.js";
 
@@ -75,7 +76,9 @@ export class Voters {
       : voters.filter(({ isPresent }) => isPresent).length >= majorityOf(list);
     // With fewer voters than wanted, `add` needs more replicas than a majority does.
     const failuresTolerated = Math.max(0, Math.min(-missingFollowers, reachable.length - consensus.copies));
-    return { voters, needsMajority, hasMajority, failuresTolerated };
+    // Alerts take a binding list of fewer than three voters for a fault, whereas a provisional one is as it should be.
+    const isAsPlanned = isProvisional(list) && hasMajority;
+    return { voters, needsMajority: needsMajority && !isAsPlanned, hasMajority, failuresTolerated };
   }
 
   /** Decides `copies`, and makes the next change that is due. Call it after the replicas or their sessions have changed. */
@@ -90,6 +93,7 @@ export class Voters {
     // leftover copy has nothing to lose, so it recovers automatically.
     const isLeftOver = copy.store.isErased && group.replicas.some(({ replica }) => replica.followsDeletion);
     if (consensus.needsMajority && replication.lacksReplicas && isLeftOver) this.recover(undefined);
+    if (consensus.needsMajority && replication.lacksReplicas) this.#recoverIfReplaced();
     if (consensus.needsMajority) this.#reviewBinding();
     else this.#reviewOpen();
   }
@@ -152,9 +156,17 @@ export class Voters {
     return seatingOf(distinct, reachable, list, copies);
   }
 
-  #want(voters: readonly Voter[], { nominees }: Seating): void {
+  /** Makes a provisional list open. Its own voters stay in it, so that the missing ones are reported. */
+  #recoverIfReplaced(): void {
+    const { voters, copies } = this.#replication.consensus.list;
+    if (!mayRecover(this.#seating(voters, copies))) return;
+    const to = { voters: voters.filter(({ kind }) => kind !== "lent"), mark: undefined };
+    this.#replication.step({ type: "recover", to });
+  }
+
+  #want(voters: readonly Voter[], { nominees, lenders }: Seating): void {
     const lasting = nominees.filter(({ voter, isDedicated }) => isDedicated || voter.kind === "directory");
-    this.#wanted = lasting.map(({ voter }) => voter).filter((voter) => has(voters, voter));
+    this.#wanted = [...lasting, ...lenders].map(({ voter }) => voter).filter((voter) => has(voters, voter));
   }
 
   /**
@@ -179,7 +191,9 @@ export class Voters {
     if (phase !== "elected") return;
     const { now } = this.#term.copy;
     const seating = this.#seating(list.voters, this.#copiesToStore);
-    const wanted = withLastVotesPassed(seating, wantedVoters(seating), now);
+    const wanted = needsProvisionalList(seating)
+      ? provisionalVoters(seating)
+      : withLastVotesPassed(seating, wantedVoters(seating), now);
     this.#want(wanted, seating);
     const to = isSettled ? nextMembership(seating, wanted, now) : undefined;
     if (to === undefined) return;

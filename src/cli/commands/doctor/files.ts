@@ -1,11 +1,11 @@
 /** Checks the queues' files in a data directory. It only reads them, one at a time, and takes no lock. */
 
 import {
+  bindsForGood,
   DiskBytes,
   DiskFolder,
   damageAt,
   type FileBytes,
-  isBinding,
   type MissingJobs,
   missingJobsOf,
   readHead,
@@ -48,7 +48,7 @@ export async function checkFiles(directory: string, use: DirectoryUse, findings:
       const file = await DiskBytes.open(path);
       const { isDamaged, gap, list } = await examine(file, queue, !use.isRunning).finally(() => file.close());
       if (isDamaged) report(`has a damaged file (${path})`, remedy);
-      if (list !== undefined && isBinding(list))
+      if (list !== undefined && bindsForGood(list))
         voterTexts.add(`${list.voters.length} voters (last seen at ${addressesOf(list.voters)})`);
       else if (gap !== undefined && use.isAlone) reportGap(queue, gap, findings);
     } catch (error) {

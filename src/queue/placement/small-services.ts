@@ -1,0 +1,33 @@
+/**
+ * The voters of a named service that has fewer than three directories, in a network where other services have more.
+ *
+ * The other directories keep copies of its queues. Under an open list, each side of a partition could therefore confirm
+ * calls. But if they held a majority, the queue would need disks that may be replaced while it is down. So its list is
+ * *provisional*: binding, with a majority that the service's own directories always make by themselves.
+ */
+import { isProvisional, markOf, type Voter } from "../consensus/voter-list.js";
+import { has, type Seating, stays } from "./nominees.js";
+import { bestOf, wantedVoters } from "./voter-plan.js";
+
+/**
+ * The voters that a provisional list should have: the service's running directories, and a lent one that breaks a tie.
+ * A voter that has gone gives up its seat, because the others would otherwise depend on the lent one.
+ */
+export function provisionalVoters(seating: Seating): Voter[] {
+  const staying = wantedVoters({ ...seating, nominees: seating.nominees.filter(stays) });
+  const own = staying.some((voter) => has(seating.list.voters, voter)) ? staying : wantedVoters(seating);
+  const lenders = seating.lenders.filter(stays);
+  const mayTie = own.length > 0 && own.length % 2 === 0;
+  return mayTie && lenders.length > 0 ? [...own, bestOf(lenders, seating, own).voter] : own;
+}
+
+/**
+ * Whether the service's directories may continue without a majority of a provisional list, as they could in a network of
+ * their own. That takes a new directory, since two of the voters' own are a majority. The last one that has lost its
+ * seat is not new: it may only be cut off from the voter that continues.
+ */
+export function mayRecover({ list, nominees }: Seating): boolean {
+  const own = nominees.filter((one) => one.isAvailable && one.isOwn && one.voter.kind !== "temporary");
+  const isEnough = own.length >= Math.min(list.copies, list.voters.length);
+  return isProvisional(list) && isEnough && own.some(({ voter }) => voter.id !== markOf(list)?.unseated);
+}
