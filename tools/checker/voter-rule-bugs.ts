@@ -150,7 +150,7 @@ const seatBugs = {
   "foreign-voter": machineBug(
     32,
     does("evict"),
-    [edit("placement/nominees", "withoutOtherServices(all, list),", "all,")],
+    [edit("placement/nominees", "ofOtherServices(all, list);", "[];")],
     "voters are maintained",
   ),
   // Only complete copies of voters count. Here a half-filled one answers reads alone.
@@ -178,7 +178,7 @@ const seatBugs = {
   "later-founding-wins": machineBug(
     47,
     does("refound"),
-    [edit("consensus/voter-list", "(isAttested || !isBinding(rival.list))", "!isBinding(rival.list)")],
+    [edit("consensus/voter-list", "(isAttested || !bindsForGood(rival.list))", "!bindsForGood(rival.list)")],
     "a minority waits",
   ),
 };

@@ -30,8 +30,9 @@ export interface Launch {
 export class MachineCluster extends VirtualCluster {
   /** All machines so far, including those that were removed. */
   readonly machines: Machine[] = [];
+  /** Whether a process that starts now gets the name of its service. */
+  hasNames: boolean;
   readonly #slots: Slot[];
-  readonly #hasNames: boolean;
   readonly #launches: Launch[] = [];
   readonly #processes: MachineProcess[] = [];
   readonly #outages = new Set<Outage>();
@@ -40,7 +41,7 @@ export class MachineCluster extends VirtualCluster {
     const slots: Slot[] = [];
     super({ ...plan, slots, queue: { copies: 2 } }, ownMachineLibrary, (peer, host) => this.#startApp(peer, host));
     this.#slots = slots;
-    this.#hasNames = (plan.neighbors ?? 0) > 0;
+    this.hasNames = (plan.neighbors ?? 0) > 0 && !plan.isUnnamed;
   }
 
   addMachine(syncMs: number, kind: MachineKind): Machine {
@@ -80,7 +81,7 @@ export class MachineCluster extends VirtualCluster {
     const machine = this.machines[slot]!;
     const address = lacksPort ? addressOf(slot, ephemeralPortMin + number) : machine.address;
     const contact = { id: self.contact.id, address };
-    const service = this.#hasNames ? serviceOf[machine.kind] : undefined;
+    const service = this.hasNames ? serviceOf[machine.kind] : undefined;
     const entry = { contact, maxPauseMs: defaultMaxPauseMs, secret: "given", startedAt: self.epoch, service };
     const user: VirtualDirectoryUser = {
       sleep: (forMs) => host.sleep(forMs),

@@ -66,8 +66,9 @@ export class Deployment {
     return this.healthy.isBinding || this.machines.filter(({ hasBindingList }) => hasBindingList).length >= 3;
   }
 
-  /** Whether no earlier release has had a say in the voters since the queue was last healthy. */
+  /** Whether any neighbors have names, and no earlier release has had a say in the voters since the queue was healthy. */
   get followsSeatRules(): boolean {
+    if (this.neighbors.length > 0 && !this.cluster.hasNames) return false;
     const { atMs } = this.healthy;
     const { processes } = this.cluster.history;
     return processes.every(({ spawned, exited }) => spawned.release === undefined || (exited && exited.at < atMs));
@@ -143,7 +144,8 @@ export class Deployment {
   signal(machine: Machine, how: "power-loss" | "drain"): void {
     if (machine.isDown || (how === "drain" && !machine.isUp)) return;
     this.note(`machine ${machine.slot} ${how === "drain" ? "drains" : "loses power"}`);
-    if (this.healthy.voters === 2 && !this.isBinding) this.excuse("reads", "one of two machines is missing");
+    const isOneOfTwo = this.healthy.voters === 2 && !this.isBinding && this.neighbors.length === 0;
+    if (isOneOfTwo) this.excuse("reads", "one of two machines is missing");
     this.cluster.end(machine.process!, how === "drain" ? how : "crash");
     if (how === "drain") return;
     this.excuse("repeats", "of a power loss");

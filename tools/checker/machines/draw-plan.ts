@@ -3,6 +3,7 @@ import { Dice } from "../common/dice.js";
 import { drawAimedFaults, drawCommon, drawRoutine, drawSplits } from "./draw-faults.js";
 import { drawSeatChanges } from "./draw-seats.js";
 import type { MachinePlan, Operation } from "./plan.js";
+import { drawServices, isServiceSeed } from "./services.js";
 
 /**
  * A seed that ends in 0 is a control: three well-configured machines that only restart and meet single faults. One that
@@ -10,11 +11,15 @@ import type { MachinePlan, Operation } from "./plan.js";
  */
 export function drawMachinePlan(randomSeed: number): MachinePlan {
   const dice = new Dice(randomSeed * 811 + 5);
-  const drawn = [2, 5, 7, 8].includes(randomSeed % 10)
-    ? drawSeatChanges(dice)
-    : drawChanges(dice, randomSeed % 10 === 0);
+  const drawn = drawDeployment(dice, randomSeed);
   const [latencyMaxMs, syncMaxMs] = [dice.pick([1, 2, 10]), dice.pick([1, 5, 30])];
   return { randomSeed, latencyMaxMs, seeds: 0, contacts: 0, slots: [], steps: [], syncMaxMs, ...drawn };
+}
+
+/** Later kinds of plans have ranges of seeds of their own, so that the other seeds keep their plans. */
+function drawDeployment(dice: Dice, randomSeed: number): Pick<MachinePlan, "machines" | "operations"> {
+  if (isServiceSeed(randomSeed)) return drawServices(dice);
+  return [2, 5, 7, 8].includes(randomSeed % 10) ? drawSeatChanges(dice) : drawChanges(dice, randomSeed % 10 === 0);
 }
 
 function drawChanges(dice: Dice, isControl: boolean): Pick<MachinePlan, "machines" | "operations"> {

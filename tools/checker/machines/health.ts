@@ -62,7 +62,7 @@ export async function expectHealth(deployment: Deployment): Promise<void> {
   deployment.note("healthy");
 }
 
-/** No list since the queue was last healthy has had a directory of another service. Earlier releases know no services. */
+/** Since the queue was last healthy, it has not depended on a directory of another service. */
 function checkNeighbors(deployment: Deployment): void {
   const seated = deployment.leaders.seatedNeighbor;
   if (seated !== undefined && deployment.followsSeatRules)
@@ -82,17 +82,20 @@ function problemOf(deployment: Deployment, wanted: number): string | undefined {
   const dedicated = machines.filter(({ kind }) => kind === "dedicated");
   const eligible = !followsSeatRules ? [...machines, ...neighbors] : dedicated.length >= 3 ? dedicated : machines;
   const present = eligible.filter(({ address }) => voters.some((one) => one.isPresent && one.address === address));
-  const hasSize = voters.length === wanted || (hasShrunk && voters.length === machines.length && machines.length === 2);
+  // Two machines beside a neighbor have three voters: the neighbor, or a machine that they have had.
+  const sizes = machines.length !== 2 || neighbors.length === 0 ? [wanted] : followsSeatRules ? [3] : [wanted, 3];
+  const hasSize =
+    sizes.includes(voters.length) || (hasShrunk && voters.length === machines.length && machines.length === 2);
   const isFull = present.length >= Math.min(wanted, machines.length);
-  // An earlier release gives the third seat to a neighbor.
+  // Without names, and in an earlier release, neighbors get the other seats.
   if (isFull && (hasSize || (!followsSeatRules && present.length === 3))) return undefined;
   return `${machines.length} machines have the voters ${JSON.stringify(voters)}`;
 }
 
 /** Several machines keep two copies, whatever a script or a missing variable has asked for. */
 export function checkCopies(deployment: Deployment): void {
-  const { machines, leaders } = deployment;
+  const { machines, neighbors, leaders } = deployment;
   const copies = leaders.latest?.local?.status?.copies;
-  if (copies !== Math.min(2, machines.length))
+  if (copies !== Math.min(2, machines.length + neighbors.length))
     deployment.report("copies are remembered", `${machines.length} machines have copies: ${copies}`);
 }

@@ -15,7 +15,7 @@ export class Leaders {
   lists: (Machine | undefined)[][] = [];
   /** The sizes of the binding lists that leaders have had. */
   readonly bindingSizes: Set<number> = new Set();
-  /** A directory of another service that a list has had since {@link forgetEarlier}. */
+  /** A directory of another service that has had one of three seats that bind for good, since {@link forgetEarlier}. */
   seatedNeighbor: Machine | undefined;
   readonly #cluster: MachineCluster;
   readonly #seen = new Map<Machine, string>();
@@ -51,7 +51,10 @@ export class Leaders {
         if (status.voting?.needsMajority) this.bindingSizes.add(list.length);
       }
       this.lists.push(list);
-      if (voters !== undefined) this.seatedNeighbor ??= list.find((one) => one?.kind === "neighbor");
+      // A neighbor may break the tie of two machines, until the list has a third.
+      const own = list.filter((one) => one?.kind !== "neighbor");
+      if (leads && status.voting?.needsMajority && own.length < 3)
+        this.seatedNeighbor ??= list.find((one) => one?.kind === "neighbor");
       const names = list.map(
         (one, index) => `${one?.slot ?? "gone"}${voters ? `:${voters[index]!.id.slice(0, 8)}` : ""}`,
       );

@@ -22,6 +22,26 @@ export interface Fault {
   readonly forMs: number;
 }
 
+/** The operations on two services, which `services.ts` draws and plays. */
+type ServiceOperation =
+  /** Gives both services their names, in a rolling restart. */
+  | { readonly do: "name-services" }
+  /** Partitions that divide both services. In each, the first machine may restart. */
+  | {
+      readonly do: "split-services";
+      readonly forMs: readonly number[];
+      readonly restarts?: "power-loss" | "drain" | undefined;
+    }
+  /** Both services stop and start again. The other one may have lost its disks. */
+  | {
+      readonly do: "stop-services";
+      readonly how: "power-loss" | "drain";
+      readonly isFirst: boolean;
+      readonly losesDisks: boolean;
+    }
+  /** Each machine is replaced by an empty one. */
+  | { readonly do: "replace-service"; readonly stopsFirst: boolean };
+
 /** What an operator does or suffers. It is skipped if the number of machines does not allow it, so any subset is valid. */
 export type Operation = {
   /** The time between two of its steps. */
@@ -34,6 +54,7 @@ export type Operation = {
   readonly offers?: boolean | undefined;
 } & (
   | { readonly do: "faults" | "restart" | "blue-green" | "move" | "clone" | "script" | "needless-recovery" }
+  | ServiceOperation
   | { readonly do: "stall" | "dedicate" }
   /** `first` says how a lone machine joins: before the new ones, after them, two days later, or without `peers`. */
   | { readonly do: "grow"; readonly to: number; readonly first: "before" | "after" | "weekend" | "unchanged" }
@@ -78,6 +99,8 @@ export interface MachinePlan extends Plan {
   readonly machines: number;
   /** The number of older machines that run another service. With any, both services have names. */
   readonly neighbors?: number;
+  /** Whether the services get their names only from an operation. */
+  readonly isUnnamed?: boolean;
   /** How long a sync takes on the slowest disk. */
   readonly syncMaxMs: number;
   readonly operations: readonly Operation[];

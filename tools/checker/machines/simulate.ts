@@ -20,6 +20,7 @@ import { halfFill, refound, stall } from "./incomplete-copies.js";
 import { type MachineLibrary, ownMachineLibrary } from "./library.js";
 import { monthMs, sturdy } from "./load.js";
 import type { MachinePlan, Operation, OperationOf } from "./plan.js";
+import { nameServices, replaceService, splitServices, stopServices } from "./services.js";
 
 type Play<Kind extends Operation["do"]> = (deployment: Deployment, operation: OperationOf<Kind>) => Promise<void>;
 
@@ -39,6 +40,10 @@ const operations: { readonly [Kind in Operation["do"]]: readonly [machinesMin: n
   faults: [1, (deployment, { faults }) => playFaults(deployment, faults)],
   restart: [1, restart],
   reboot: [1, reboot],
+  "name-services": [1, nameServices],
+  "split-services": [1, splitServices],
+  "stop-services": [1, stopServices],
+  "replace-service": [1, replaceService],
   grow: [1, grow],
   move: [1, move],
   clone: [1, clone],
