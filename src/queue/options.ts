@@ -47,8 +47,10 @@ export interface ReplicaSettings {
   readonly directory?: ReplicaDirectory | undefined;
   /** Whether its folder has deleted an earlier file of the queue after `obliterate`. */
   readonly followsDeletion?: boolean | undefined;
-  /** Where its folder has deleted earlier files of the queue. */
-  readonly deletions?: readonly Deletion[] | undefined;
+  /** Reads the queue's deletions from the tombstones of its folder, oldest first. */
+  readonly deletions?: (() => readonly Deletion[]) | undefined;
+  /** Waits for the tombstones that other folders have. Undefined if its folder lacks none. */
+  readonly fetchDeletions?: (() => Promise<unknown> | undefined) | undefined;
   /**
    * Whether a CLI command has started this replica only to read a stopped replica's file. The command itself then
    * reports what may be missing.

@@ -11,7 +11,7 @@ import type { ReplicaMember, ReplicaTraits } from "./group/members.js";
 import { isOutdated } from "./group/outdated-members.js";
 import { voterShortageOf } from "./group/voter-shortage.js";
 import { Leader } from "./leader/leader.js";
-import { precedes } from "./model/deletion.js";
+import { covers, type Deletion, lastDeletion } from "./model/deletion.js";
 import { type Allowance, HeapShare, type Tenant } from "./model/heap-share.js";
 import type { StoredJob } from "./model/job-index.js";
 import { idOf } from "./model/records.js";
@@ -32,6 +32,9 @@ import type { ReplicaRole } from "./types.js";
  * would warn.
  */
 const warningIntervalMs = 60_000;
+
+/** A replica announces this many deletions of its queue. A vote names an earlier one, if the candidate needs it. */
+const announcedDeletionsMax = 4;
 
 function jobsIn(count: number, queue: string): string {
   return `${count} ${count === 1 ? "job" : "jobs"} of the queue ${JSON.stringify(queue)}`;
@@ -95,7 +98,7 @@ export class Replica implements OwnReplica, Tenant {
       () => this.#fileProgressed(),
       () => this.leader?.clockStepped(),
     );
-    this.follower = new Follower(group, this.copy, () => this.allowance);
+    this.follower = new Follower(group, this.copy, this);
     this.#heap = HeapShare.of(group.schedule);
     this.#eventExpiry = new EventExpiry(group, this.store.events, () => this.#heap.update(this));
     this.#offer = new SeatOffer(group, () => this.votingChanged());
@@ -191,9 +194,31 @@ export class Replica implements OwnReplica, Tenant {
     if (this.copy.holdings.membersChanged(group.replicas)) this.copy.journal?.forgetResults();
     this.#eventExpiry.membersChanged();
     if (hasNewLeader) this.follower.endSession();
-    if (isMember(this.state)) this.#forgetIfDeleted();
     if (group.leader?.name !== group.self || !isMember(this.state)) this.#resign();
-    else (this.leader ?? this.#stand()).membersChanged();
+    else {
+      this.emptyIfDeleted();
+      (this.leader ?? this.#stand()).membersChanged();
+    }
+  }
+
+  deletionIn(lineage: string | undefined, told?: Deletion): Deletion | undefined {
+    const announced = this.#group.replicas.flatMap(({ replica }) => replica.deletions ?? []);
+    return lastDeletion([...(this.settings.deletions?.() ?? []), ...announced, ...(told ? [told] : [])], lineage);
+  }
+
+  emptyIfDeleted(told?: Deletion): void {
+    const { store, leader, copy } = this;
+    const { lineage } = store.voters;
+    const deletion = this.deletionIn(lineage, told);
+    if (deletion === undefined) return;
+    // A queue that was opened while its files were being deleted continues in those that are left.
+    const copies = (leader?.copyLogs ?? [store]).filter(({ voters }) => voters.lineage === lineage);
+    if (!copies.every((one) => covers(deletion, one))) return;
+    this.#resign();
+    this.follower.endSession();
+    const leads = this.#group.leader?.name === this.#group.self;
+    copy.empty(deletion, leads);
+    if (leads) this.#stand().membersChanged();
   }
 
   outranked(votedTerm: number): void {
@@ -347,16 +372,6 @@ export class Replica implements OwnReplica, Tenant {
     before.#markClosed();
   }
 
-  /** Empties a copy whose queue has been obliterated since its drain, before a merge can bring the jobs back. */
-  #forgetIfDeleted(): void {
-    const deletions = this.#group.replicas.flatMap(({ replica }) => replica.deletions ?? []);
-    if (!deletions.some((deletion) => precedes(this.store, deletion))) return;
-    this.#resign();
-    this.follower.endSession();
-    this.copy.forget();
-    void this.#group.greet();
-  }
-
   #enter(state: ReplicaState): void {
     const before = this.state;
     this.#writable.state = transition(before, state);
@@ -398,6 +413,7 @@ export class Replica implements OwnReplica, Tenant {
     const isSeated = voters.voters.some(({ id }) => id === vote.copyId);
     const inherited = voters.copies === 0 && this.store.term === 0 && !asksForCopies ? directory?.copies : undefined;
     const wanted = Math.max(this.settings.copies, inherited ?? 0);
+    const deletions = this.settings.deletions?.().slice(-announcedDeletionsMax);
     const copies = this.leader?.copies ?? (isBinding(voters) ? voters.copies : wanted);
     return {
       rank: this.#rank,
@@ -410,7 +426,7 @@ export class Replica implements OwnReplica, Tenant {
       isOffering: this.#offer.isOpen || undefined,
       isVoter: (isSeated && isBinding(voters)) || undefined,
       followsDeletion: (this.settings.followsDeletion && !isSeated) || undefined,
-      deletions: this.settings.deletions?.length ? this.settings.deletions : undefined,
+      deletions: deletions?.length ? deletions : undefined,
       shortage: voterShortageOf(this.leader?.voting),
       hasFile: storage !== undefined,
       standing: storage !== undefined || standing === "volunteer" ? standing : undefined,
@@ -435,6 +451,9 @@ export class Replica implements OwnReplica, Tenant {
     const group = this.#group;
     this.#enter("joining");
     await group.changes.until(() => group.isReady);
+    // A copy that is a quorum by itself would continue its queue before it heard of a deletion.
+    const fetching = this.store.voters.lineage === "" ? undefined : this.settings.fetchDeletions?.();
+    if (fetching !== undefined) await fetching;
     if (this.state !== "joining") return;
     this.#rank = Math.max(group.schedule.clockMs(), ...group.replicas.map(({ replica }) => replica.rank + 1));
     this.#enter(this.#halfTimeAt === undefined ? "serving" : "draining");

@@ -135,8 +135,6 @@ export interface KnownList {
   readonly list: VoterList;
   /** Whether the copy may contain the log of this term. */
   hasSeen(term: number): boolean;
-  /** Whether the state was deleted on purpose. The other voters may then have deleted their copies, and begun anew. */
-  readonly isErased?: boolean | undefined;
   /** Whether the list was read from a complete copy of one of its voters. */
   readonly isFromVoter?: boolean | undefined;
 }
@@ -151,8 +149,6 @@ export interface KnownList {
  */
 export function supersedes(one: KnownList, other: KnownList): boolean {
   const [a, b] = [one.list, other.list];
-  const areStrangers = a.lineage !== b.lineage && a.lineage !== "" && b.lineage !== "";
-  if (areStrangers && !one.isErased !== !other.isErased) return !one.isErased;
   const isLater = (a.since - b.since || a.term - b.term || a.index - b.index) > 0;
   const [earlier, later] = isLater ? [other, one] : [one, other];
   if (a.lineage === b.lineage) return isLater;

@@ -64,9 +64,10 @@ export interface ReplicaTraits {
   readonly isVoter?: boolean | undefined;
   /**
    * Whether the replica's folder has deleted this queue's file after `obliterate`, and the new copy is not a voter yet.
+   * Only a leader of release 0.9 reads it, to stop waiting for the deleted copy.
    */
   readonly followsDeletion?: boolean | undefined;
-  /** Where the replica's folder has deleted earlier files of this queue. */
+  /** The latest deletions of this queue that the replica's folder knows of. */
   readonly deletions?: readonly Deletion[] | undefined;
   /** Set by a leader that waits for a majority of the voters. */
   readonly shortage?: VoterShortage | undefined;

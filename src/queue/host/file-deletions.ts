@@ -1,17 +1,17 @@
 /**
  * Decides when a folder may delete the file of an obliterated queue, and tells the other folders that it has.
  *
- * Specification: docs/internals/protocol/queues.md, "Deleting a queue".
+ * Specification: docs/internals/protocol/data-directory.md, "Deleting files".
  */
 import { deletionOf } from "../model/deletion.js";
 import { settleMs } from "./departure.js";
 import { Obliterations } from "./obliterations.js";
 import { needsReplicas, type QueueFacts } from "./storage-policy.js";
-import type { StorageContext, StoredQueue } from "./stored-queue.js";
+import type { KnownDeletions, StorageContext, StoredQueue } from "./stored-queue.js";
 import { TombstoneExchange } from "./tombstone-exchange.js";
 
 /** The deletions of one folder. It runs from {@link start} to {@link stop}, and may then be started again. */
-export class FileDeletions {
+export class FileDeletions implements KnownDeletions {
   readonly #context: StorageContext;
   readonly #exchange: TombstoneExchange;
   readonly #onTombstones: (queues: ReadonlySet<string>) => void;
@@ -27,6 +27,10 @@ export class FileDeletions {
 
   get obliterations(): Obliterations {
     return this.#obliterations;
+  }
+
+  whenCurrent(): Promise<unknown> | undefined {
+    return this.#exchange.whenCurrent();
   }
 
   /** Reads what the folder remembers, and shares its tombstones. */
@@ -85,8 +89,10 @@ export class FileDeletions {
     // it, and no successor sees its requests.
     if (hasOtherReplicas || mayHaveOtherFiles || !isBullmq) {
       const deletion = replica && deletionOf(replica.store);
+      // Copies compare this time with those of their jobs, and the queue's clock may be ahead of this machine's.
+      const now = Math.max(hooks.schedule.clockMs(), Math.ceil(replica?.copy.now ?? 0));
       this.#obliterations.add(name);
-      if (deletion !== undefined) this.#obliterations.tombstones.addDeleted(hooks.schedule.clockMs(), name, deletion);
+      if (deletion !== undefined) this.#obliterations.tombstones.addDeleted(now, name, deletion);
     }
     // A lone replica ends before its `erased` is published, so factories would remember its queue forever.
     const owner = {};

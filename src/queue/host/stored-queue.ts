@@ -31,6 +31,13 @@ export interface StorageContext extends Pick<ReplicaSettings, "directory" | "isI
   readonly needsHandover?: () => boolean;
 }
 
+/** What a folder knows of deleted queues. */
+export interface KnownDeletions {
+  readonly obliterations: Obliterations;
+  /** Waits a moment for the tombstones that other folders have. Undefined if this folder lacks none. */
+  whenCurrent(): Promise<unknown> | undefined;
+}
+
 /**
  * Starts and stops the replica of one queue. Its steps run one after the other, so a file is never opened while it is
  * being closed.
@@ -42,7 +49,7 @@ export class StoredQueue {
   /** Whether another process has stored the queue while this one did. */
   hasMetOthers = false;
   readonly #context: StorageContext;
-  readonly #obliterations: () => Obliterations;
+  readonly #deletions: KnownDeletions;
   #running: (ReplicaHold & { readonly endpoint: Endpoint; readonly file: StoredFile | undefined }) | undefined;
   #options: ReplicaOptions = {};
   #isAskedFor = false;
@@ -53,11 +60,10 @@ export class StoredQueue {
   #pendingSteps = 0;
   #failure: { readonly message: string; readonly count: number; readonly retryAt: number } | undefined;
 
-  /** @param obliterations - what the folder remembers of the files that it has deleted */
-  constructor(name: string, context: StorageContext, obliterations: () => Obliterations) {
+  constructor(name: string, context: StorageContext, deletions: KnownDeletions) {
     this.name = name;
     this.#context = context;
-    this.#obliterations = obliterations;
+    this.#deletions = deletions;
   }
 
   get replica(): HostedReplica | undefined {
@@ -97,19 +103,13 @@ export class StoredQueue {
   get isErased(): boolean {
     if (this.replica?.store.isErased) return true;
     // A file that was created again lacks the tombstone.
-    return this.isPristine && this.#obliterations().has(this.name) && !this.isOpen;
+    return this.isPristine && this.#deletions.obliterations.has(this.name) && !this.isOpen;
   }
 
   /** Whether the replica has never known a job, and has no setting or schedule. */
   get isPristine(): boolean {
     const store = this.replica?.copy.store;
     return store?.isEmpty === true && store.isBlank && !store.isCleared && store.horizon < 0;
-  }
-
-  /** Whether the folder has learned of a deletion that the replica does not announce yet. */
-  get lacksDeletions(): boolean {
-    const known = this.#obliterations().tombstones.deletionsOf(this.name);
-    return JSON.stringify(known) !== JSON.stringify(this.replica?.settings.deletions ?? []);
   }
 
   /** Whether any process has the queue open. */
@@ -272,8 +272,9 @@ export class StoredQueue {
       openedBy,
       isDedicated,
       standing: this.standing,
-      followsDeletion: this.#obliterations().has(this.name),
-      deletions: this.#obliterations().tombstones.deletionsOf(this.name),
+      followsDeletion: this.#deletions.obliterations.has(this.name),
+      deletions: () => this.#deletions.obliterations.tombstones.deletionsOf(this.name),
+      fetchDeletions: () => this.#deletions.whenCurrent(),
       needsHandover,
       isAwaited,
       directory,

@@ -159,8 +159,10 @@ export class StoredQueues {
 
   #gotTombstones(queues: ReadonlySet<string>): void {
     if (!this.#isRunning) return;
-    for (const name of queues) this.#policy.closedFiles?.gotTombstone(name);
-    this.changed([...queues].filter((name) => this.#queues.has(name)));
+    for (const name of queues) {
+      this.#policy.closedFiles?.gotTombstone(name);
+      if (!this.#leaving.has(name)) this.#queues.get(name)?.replica?.votingChanged();
+    }
   }
 
   async #start(queue: StoredQueue, options: ReplicaOptions, isAsked = false): Promise<void> {
@@ -176,8 +178,7 @@ export class StoredQueues {
   }
 
   #queueOf(name: string): StoredQueue {
-    if (!this.#queues.has(name))
-      this.#queues.set(name, new StoredQueue(name, this.#context, () => this.#deletions.obliterations));
+    if (!this.#queues.has(name)) this.#queues.set(name, new StoredQueue(name, this.#context, this.#deletions));
     return this.#queues.get(name)!;
   }
 
@@ -244,8 +245,7 @@ export class StoredQueues {
     else if (interest === "declined" && (queue.otherReplicas >= settings.copies || copy.store.isBlank))
       this.#makeWay(queue);
     else if (interest === "suspended") void this.#leave(queue, true);
-    else if (!areEqual(options, queue.options) || facts.standing !== queue.standing || queue.lacksDeletions)
-      void this.#start(queue, options);
+    else if (!areEqual(options, queue.options) || facts.standing !== queue.standing) void this.#start(queue, options);
   }
 
   /** Ends the replica of an obliterated queue and deletes its file, unless the queue is used again meanwhile. */

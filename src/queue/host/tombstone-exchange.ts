@@ -5,11 +5,15 @@
  * Specification: docs/internals/protocol/data-directory.md, "Tombstones".
  */
 import { json, readJson } from "../../api/messages/payload.js";
+import { Condition } from "../group/condition.js";
 import { reservedBytes } from "../group/members.js";
 import type { Published, PublishedTombstones } from "../storage-requests.js";
 import { copyStepMs } from "./copy-messages.js";
 import type { StorageContext } from "./stored-queue.js";
 import type { Tombstones } from "./tombstones.js";
+
+/** A publisher that is frozen must not hold up the start of a replica for longer. */
+const currentWaitMs = 1_000;
 
 const topicOf = (number: number): string => `\u0001hearsay/endings/${number}`;
 
@@ -23,11 +27,13 @@ export class TombstoneExchange {
   readonly #merged = new Set<number>();
   /** The processes that have just failed to answer. */
   readonly #silent = new Set<string>();
+  readonly #fetched: Condition;
   #isFetching = false;
   #isAnswering = false;
 
   constructor(context: StorageContext) {
     this.#context = context;
+    this.#fetched = new Condition(context.hooks.schedule);
     this.#number = context.requests.takeFolderNumber();
     context.requests.onChange(() => void this.#fetch());
   }
@@ -44,6 +50,12 @@ export class TombstoneExchange {
       hooks.answer(topicOf(this.#number), () => this.#reply());
     }
     void this.#fetch();
+  }
+
+  /** Waits a moment for the lists that other folders have published. Undefined if this folder has them all. */
+  whenCurrent(): Promise<unknown> | undefined {
+    void this.#fetch();
+    return this.#isFetching ? this.#fetched.until(() => !this.#isFetching, currentWaitMs) : undefined;
   }
 
   /** The latest tombstones that fit into a message, or null if this process no longer has the folder. */
@@ -75,6 +87,7 @@ export class TombstoneExchange {
       tombstones.merge(list);
     }
     void this.#fetch();
+    this.#fetched.notify();
   }
 
   async #listOf({ id, number }: Published<PublishedTombstones>): Promise<unknown[] | undefined> {

@@ -14,10 +14,8 @@ import { containsAll, type History } from "../model/history.js";
 const kinds = ["deleted", "finished"] as const;
 /** The limit for each kind. */
 const tombstonesMax = 1_000;
-/** A replica announces this many deletions of its queue. */
-const deletionsMax = 4;
 
-/** `at` only orders the list. `log` is the lineage of a deletion, and the leader of a finished term. */
+/** `at` orders the list, and is never before the event. `log` is the lineage of a deletion, and the leader of a finished term. */
 export type Tombstone = readonly [
   at: number,
   kind: (typeof kinds)[number],
@@ -73,10 +71,9 @@ export class Tombstones {
     this.#add(spans.map(({ leader, term, position }) => [at, "finished", queue, leader, term, position]));
   }
 
-  /** The latest deletions of a queue. */
+  /** The deletions of a queue, oldest first. */
   deletionsOf(queue: string): Deletion[] {
-    const latest = this.#of(queue, "deleted").slice(-deletionsMax);
-    return latest.map(([, , , lineage, term, position]) => ({ lineage, term, position }));
+    return this.#of(queue, "deleted").map(([at, , , lineage, term, position]) => ({ lineage, term, position, at }));
   }
 
   hasFinished(queue: string): boolean {

@@ -3,6 +3,7 @@
 import { Condition } from "../group/condition.js";
 import type { Group } from "../group/group.js";
 import { formatOf } from "../group/members.js";
+import type { CopyLog } from "../model/deletion.js";
 import { containsAll, type History } from "../model/history.js";
 import { type MissingJobs, missingJobsOf } from "../model/missing-jobs.js";
 import type { QueueRecord } from "../model/records.js";
@@ -186,6 +187,12 @@ export class Leader implements Term {
       ({ member, vote }) =>
         member.replica?.isDraining === true && vote !== undefined && containsAll(vote.history, history),
     );
+  }
+
+  /** The lists and histories of the leader's copy, and of those that have voted. */
+  get copyLogs(): CopyLog[] {
+    const { log, links } = this.#replication;
+    return [{ voters: this.copy.store.voters, history: log.history }, ...links.flatMap(({ vote }) => vote ?? [])];
   }
 
   write(record: QueueRecord): boolean {

@@ -1,26 +1,69 @@
 /**
- * Recognizes a file that has outlived its queue. A replica keeps its file when it drains. If the queue is obliterated
- * meanwhile, the others delete their files, and with them the records that those jobs are gone.
+ * Recognizes a copy that has outlived its queue. The replicas of an obliterated queue delete their files, and with them
+ * the records that its jobs are gone. A copy that was away meanwhile would bring those jobs back, and wait for voters
+ * that no longer exist. So each deleted file leaves a tombstone, which says how far its log had come.
+ *
+ * Specification: docs/internals/protocol/queues.md, "Deleting a queue".
  */
-import { wasHandedOver } from "../consensus/voter-list.js";
-import type { Store } from "./store.js";
+import { noVoters, type VoterList } from "../consensus/voter-list.js";
+import type { History } from "./history.js";
+import { type QueueRecord, scheduleOf } from "./records.js";
+import { recordsOf, type Store } from "./store.js";
 
 /** The point in its log at which an obliterated queue's file was deleted. It had no job then. */
 export interface Deletion {
   readonly lineage: string;
   readonly term: number;
   readonly position: number;
+  /** When the file was deleted, or later. Release 0.9 does not announce it. */
+  readonly at?: number | undefined;
 }
 
+/** What a store and a vote both say about a copy. */
+export interface CopyLog {
+  readonly voters: VoterList;
+  readonly history: History;
+}
+
+/** The records that leave a copy without jobs, values and voters, like a new one. */
+export const emptyingRecords: readonly QueueRecord[] = [
+  { type: "clear" },
+  // No jobs are missing, so the mark of a standby is canceled.
+  { type: "horizon", at: -1 },
+  { type: "resetValues" },
+  { type: "replicaCount", count: 0 },
+  { type: "voters", list: noVoters },
+];
+
 /** Undefined for a copy without a list or a history. */
-export function deletionOf({ voters: { lineage }, history }: Store): Deletion | undefined {
+export function deletionOf({ voters: { lineage }, history }: CopyLog): Deletion | undefined {
   const last = history.at(-1);
   return lineage === "" || last === undefined ? undefined : { lineage, term: last.term, position: last.position };
 }
 
-/** Whether a copy was handed over, and all its jobs are from before a deletion. */
-export function precedes({ voters, vote, history, isErased }: Store, { lineage, term, position }: Deletion): boolean {
-  const last = history.at(-1);
-  if (isErased || last === undefined || voters.lineage !== lineage || !wasHandedOver(voters, vote.copyId)) return false;
-  return (last.term - term || last.position - position) < 0;
+/** The deletion that is furthest on in a lineage. Of equal ones, it prefers one with a time. */
+export function lastDeletion(deletions: readonly Deletion[], lineage: string | undefined): Deletion | undefined {
+  return deletions
+    .filter((deletion) => deletion.lineage === lineage)
+    .sort((one, other) => one.term - other.term || one.position - other.position || (one.at ?? 0) - (other.at ?? 0))
+    .at(-1);
+}
+
+/**
+ * Whether a copy of the deleted file's lineage knows of no change that was confirmed after the deletion. Unconfirmed
+ * changes don't count, because a leader that was frozen or left alone may have written some. A copy without a history,
+ * such as a standby's, is as old as its list.
+ */
+export function covers({ term, position }: Deletion, { voters, history }: CopyLog): boolean {
+  const last = history.findLast(({ confirmed }) => confirmed > 0) ?? { term: voters.term, confirmed: 0 };
+  return (last.term - term || last.confirmed - position) <= 0;
+}
+
+/**
+ * The jobs and entries that a copy has got since a deletion. Under an open list, the other side of a partition may have
+ * confirmed them in an earlier term. The runs of schedules are left out, because a schedule creates its own.
+ */
+export function recordsAfter({ at = Number.POSITIVE_INFINITY }: Deletion, store: Store): QueueRecord[] {
+  const jobs = store.jobs().filter(({ record }) => record.addedAt > at && scheduleOf(record) === undefined);
+  return [...jobs.flatMap(recordsOf), ...[...store.entries.records()].filter((entry) => entry.at > at)];
 }

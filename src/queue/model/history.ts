@@ -65,16 +65,13 @@ function containsConfirmed(later: History, earlier: History): boolean {
 }
 
 /** A copy's list of voters, as the consensus compares it. */
-export function knownListOf(
-  copy: { voters: VoterList; history: History; isErased?: boolean | undefined },
-  copyId: string | undefined,
-): KnownList {
-  const { voters: list, history, isErased } = copy;
+export function knownListOf(copy: { voters: VoterList; history: History }, copyId: string | undefined): KnownList {
+  const { voters: list, history } = copy;
   const droppedBelow = history.length === spansMax ? history[0]!.term : 0;
   const hasSeen = (term: number): boolean => term < droppedBelow || history.some((span) => span.term === term);
   const term = history.at(-1)?.term ?? 0;
   const isFromVoter = term > 0 && list.voters.some(({ id }) => id === copyId);
-  return { list, hasSeen, isErased, isFromVoter };
+  return { list, hasSeen, isFromVoter };
 }
 
 /**

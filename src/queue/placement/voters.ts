@@ -83,17 +83,11 @@ export class Voters {
 
   /** Decides `copies`, and makes the next change that is due. Call it after the replicas or their sessions have changed. */
   review(): void {
-    const { group, copy } = this.#term;
-    const replication = this.#replication;
-    const { consensus } = replication;
+    const { consensus } = this.#replication;
     this.#isAsWanted = false;
     this.#proposal = undefined;
     this.#setCopies(copiesInForce(this.#stored, this.#wishes));
-    // Each directory deletes the file of an obliterated queue, so its voters may never form a majority again. A
-    // leftover copy has nothing to lose, so it recovers automatically.
-    const isLeftOver = copy.store.isErased && group.replicas.some(({ replica }) => replica.followsDeletion);
-    if (consensus.needsMajority && replication.lacksReplicas && isLeftOver) this.recover(undefined);
-    if (consensus.needsMajority && replication.lacksReplicas) this.#recoverIfReplaced();
+    if (consensus.needsMajority && this.#replication.lacksReplicas) this.#recoverIfReplaced();
     if (consensus.needsMajority) this.#reviewBinding();
     else this.#reviewOpen();
   }

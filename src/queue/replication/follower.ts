@@ -4,6 +4,7 @@ import { GrantedLeases } from "../consensus/leases.js";
 import { highestTermOf, judge } from "../consensus/votes.js";
 import type { Group } from "../group/group.js";
 import { fits, isSentTo, whyTooLarge } from "../group/members.js";
+import type { Deletion } from "../model/deletion.js";
 import type { Allowance } from "../model/heap-share.js";
 import type { StoredJob } from "../model/job-index.js";
 import { type RecordSource, sourceOf, takeBulkPage } from "../model/pages.js";
@@ -20,6 +21,23 @@ import {
 } from "../protocol/messages.js";
 import { brokenByAppend, reportBroken } from "./invariants.js";
 import type { LocalCopy } from "./local-copy.js";
+
+/** What a follower needs of its replica. */
+export interface FollowerOwner {
+  /**
+   * What the replica's heap allows now. Undefined if it has limits of its own. Reading this also updates the
+   * `HeapShare`.
+   */
+  readonly allowance: Allowance | undefined;
+  /** The last deletion in a lineage that this replica knows of, or that another announces. */
+  deletionIn(lineage: string | undefined): Deletion | undefined;
+  /**
+   * Empties the copy if its queue has been deleted. That ends its term or its session.
+   *
+   * @param told - a deletion that a vote has named
+   */
+  emptyIfDeleted(told?: Deletion): void;
+}
 
 /** The states of a session, each with the requests that it takes. `vote` begins a new session in any state. */
 const takes = {
@@ -61,15 +79,15 @@ function summaryOf(job: StoredJob): QueueRecord[] {
 export class Follower {
   readonly #group: Group;
   readonly #copy: LocalCopy;
-  readonly #allowance: () => Allowance | undefined;
+  readonly #replica: FollowerOwner;
   #session: Session | undefined;
   readonly #leases = new GrantedLeases();
   /** The last leader that was reported as unable to take over. */
   #reportedLeader: string | undefined;
   #hasSentJobs = false;
 
-  constructor(group: Group, copy: LocalCopy, allowance: () => Allowance | undefined) {
-    this.#allowance = allowance;
+  constructor(group: Group, copy: LocalCopy, replica: FollowerOwner) {
+    this.#replica = replica;
     this.#group = group;
     this.#copy = copy;
   }
@@ -138,10 +156,12 @@ export class Follower {
    * Votes for a term. The vote is in the file before the leader counts it, or after a restart this replica could follow
    * an earlier leader again.
    */
-  async #vote({ term, session }: Request<"vote">): Promise<Reply<"vote">> {
+  async #vote({ term, session, lineage }: Request<"vote">): Promise<Reply<"vote">> {
     const copy = this.#copy;
     const { store } = copy;
     const leader = this.#group.leader!.name;
+    // Within its own lineage the candidate decides, because it may know that the queue has continued.
+    if (lineage !== store.voters.lineage) this.#replica.emptyIfDeleted();
     const verdict = judge(store, { term, leader });
     if (verdict === "refused") return { ok: false, votedTerm: highestTermOf(store) };
     const copyId = copy.ensureId();
@@ -160,7 +180,7 @@ export class Follower {
       voters,
       foundings,
       reason,
-      isErased: store.isErased,
+      deletion: this.#replica.deletionIn(lineage),
       clock: copy.clockReading,
     };
   }
@@ -228,7 +248,7 @@ export class Follower {
       if (!isOpen) return refusal;
       // The allowance is read before `hasSnapshot` is set, so that the jobs in a snapshot's last page count as loaded,
       // and not as new.
-      const heap = this.#allowance();
+      const heap = this.#replica.allowance;
       if (!isPartial) session.hasSnapshot = position >= 0 && !isStandby;
       if (session.hasSnapshot) copy.successorWait.end();
       return { ok: true, reason, claimedNow: copy.clock.claimed, heap, copyId };

@@ -1,10 +1,12 @@
 /** What a replica holds, whether it leads or follows: the state, its file, and the queue's clock. */
 
 import type { StorageReport } from "../../api/events/storage-event.js";
-import { isBinding, noVoters, supersedes } from "../consensus/voter-list.js";
+import { isBinding, supersedes } from "../consensus/voter-list.js";
 import { Journal } from "../file/journal.js";
 import type { Group } from "../group/group.js";
 import { type Change, recordsIn } from "../model/backlog.js";
+import { type Deletion, emptyingRecords, recordsAfter } from "../model/deletion.js";
+import { erasedLabel } from "../model/entries.js";
 import { knownListOf, unionOf } from "../model/history.js";
 import type { StoredJob } from "../model/job-index.js";
 import type { QueueRecord } from "../model/records.js";
@@ -123,18 +125,17 @@ export class LocalCopy {
     return copyId;
   }
 
-  /** Drops the jobs, the settings and the voters, so that the copy joins its queue like a new one. */
-  forget(): void {
-    const { store } = this;
-    this.applyAll([
-      { type: "clear" },
-      // No jobs are missing, so the mark of a standby is canceled.
-      { type: "horizon", at: -1 },
-      { type: "resetValues" },
-      { type: "replicaCount", count: 0 },
-      { type: "voters", list: noVoters },
-      { ...store.vote, copyId: this.#group.newCopyId() },
-    ]);
+  /**
+   * Drops the voters, and all that is older than a deletion, so that the copy joins its queue like a new one.
+   *
+   * @param leads - whether this replica came first. Other folders then create files only for its sake, so it marks the
+   *   queue as obliterated, and all delete their files again
+   */
+  empty(deletion: Deletion, leads: boolean): void {
+    const { store, now } = this;
+    const mark = leads ? [store.entries.change("label", erasedLabel, undefined, { now }, 0)] : [];
+    const vote = { ...store.vote, copyId: this.#group.newCopyId() };
+    this.applyAll([...emptyingRecords, ...recordsAfter(deletion, store), ...mark, vote]);
     this.successorWait.end();
     this.flush();
   }

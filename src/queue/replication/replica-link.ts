@@ -7,6 +7,7 @@ import type { LinkState, Progress } from "../consensus/progress.js";
 import { fits, isSentTo, type ReplicaMember, whyTooLarge } from "../group/members.js";
 import { whyOutdated } from "../group/outdated-members.js";
 import { Backlog, type Change, recordsIn } from "../model/backlog.js";
+import { covers, emptyingRecords } from "../model/deletion.js";
 import { isForStandbys } from "../model/entries.js";
 import type { Allowance } from "../model/heap-share.js";
 import { compareHistories, knownListOf } from "../model/history.js";
@@ -192,11 +193,13 @@ export class ReplicaLink extends Link<ReplicaMember> {
 
   async #askForVote(): Promise<Vote> {
     try {
-      const vote = await this.call("vote", { term: this.term.number });
+      const vote = await this.call("vote", { term: this.term.number, lineage: this.term.copy.store.voters.lineage });
       const { copyId, leases, reason } = vote;
       const known = knownListOf(vote, copyId);
       this.#writable.vote = vote;
       this.#writable.fileError = reason;
+      this.term.replica.emptyIfDeleted(vote.deletion);
+      if (this.#isOfDeletedQueue(vote)) await this.#empty(vote);
       this.#step({ type: "vote", from: this.member.name, copyId, isDurable: reason === undefined, known, leases });
       if (!this.isClosed) this.#owner.bootClocks.take(vote);
       return vote;
@@ -205,6 +208,23 @@ export class ReplicaLink extends Link<ReplicaMember> {
       if (votedTerm !== undefined) this.term.replica.outranked(votedTerm);
       throw error;
     }
+  }
+
+  /** An outdated copy of the leader's own lineage is merged like any other, because that queue has continued. */
+  #isOfDeletedQueue(vote: Vote): boolean {
+    const { lineage } = vote.voters;
+    const deletion = this.term.replica.deletionIn(lineage);
+    return deletion !== undefined && lineage !== this.term.copy.store.voters.lineage && covers(deletion, vote);
+  }
+
+  /**
+   * Empties a replica that has not done so before its vote, because it has yet to learn of the deletion, or runs release
+   * 0.9. The next session finds a new copy.
+   */
+  async #empty({ copyId }: Vote): Promise<never> {
+    await this.call("open", {});
+    await this.call("append", { records: emptyingRecords, isStandby: true, isClockOpen: true, retiredId: copyId });
+    throw new SessionEnded();
   }
 
   async #merge(vote: Vote): Promise<Merge> {

@@ -2,11 +2,10 @@
 
 import type { Condition } from "../group/condition.js";
 import type { Group } from "../group/group.js";
-import type { Allowance } from "../model/heap-share.js";
 import type { QueueRecord } from "../model/records.js";
 import type { ReplicaSettings } from "../options.js";
 import type { EvictedJobs, QueueTotals } from "../types.js";
-import type { Follower } from "./follower.js";
+import type { Follower, FollowerOwner } from "./follower.js";
 import type { LocalCopy } from "./local-copy.js";
 import type { ReplicaState } from "./replica-life-cycle.js";
 
@@ -19,18 +18,13 @@ export type Totals = { -readonly [Name in keyof QueueTotals]: number } & {
 };
 
 /** What a term must know about its own replica. */
-export interface OwnReplica {
+export interface OwnReplica extends FollowerOwner {
   readonly state: ReplicaState;
   /**
    * How long the replica can still wait for something that only makes its handover safer: until half of its timeout.
    */
   readonly waitLeftMs: number;
   readonly follower: Follower;
-  /**
-   * What the replica's heap allows now. Undefined if it has limits of its own. Reading this also updates the
-   * `HeapShare`.
-   */
-  readonly allowance: Allowance | undefined;
   /** How many producers without stored jobs its heap allows. Set only while there are more. */
   readonly producersMax: number | undefined;
   /** Called as a merge ends, so that its jobs count as loaded, and not as new ones for which history is evicted. */
