@@ -23,6 +23,7 @@ async function runPlans(): Promise<boolean> {
   const limits = await bundle("tools/checker/thread.ts", script, plantedBugs[options.plant ?? ""]?.edits);
   const release = options.release ?? options.upgradeFrom;
   const names = ["DirectoryStorage", "VirtualDirectory", ...(release === "0.7" ? [] : ["recoverQueue"])];
+  if (release !== "0.7" && release !== "0.8") names.push("deleteQueue");
   const base =
     release === undefined
       ? undefined

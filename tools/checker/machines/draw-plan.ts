@@ -1,5 +1,6 @@
 /** Draws the plans of the workload `machines`. */
 import { Dice } from "../common/dice.js";
+import { drawDeletions, isDeletionSeed } from "./deletions.js";
 import { drawAimedFaults, drawCommon, drawRoutine, drawSplits } from "./draw-faults.js";
 import { drawSeatChanges } from "./draw-seats.js";
 import type { MachinePlan, Operation } from "./plan.js";
@@ -18,6 +19,7 @@ export function drawMachinePlan(randomSeed: number): MachinePlan {
 
 /** Later kinds of plans have ranges of seeds of their own, so that the other seeds keep their plans. */
 function drawDeployment(dice: Dice, randomSeed: number): Pick<MachinePlan, "machines" | "operations"> {
+  if (isDeletionSeed(randomSeed)) return drawDeletions(randomSeed);
   if (isServiceSeed(randomSeed)) return drawServices(dice);
   return [2, 5, 7, 8].includes(randomSeed % 10) ? drawSeatChanges(dice) : drawChanges(dice, randomSeed % 10 === 0);
 }

@@ -1,4 +1,5 @@
 /** The code that a machine runs. `--release` and `--upgrade-from` find the same names in another commit. */
+import { deleteQueue } from "../../../src/queue/delete-queue.js";
 import { DirectoryStorage } from "../../../src/queue/host/directory-storage.js";
 import { localQueues } from "../../../src/queue/local-queues.js";
 import { openQueue } from "../../../src/queue/open-queue.js";
@@ -13,6 +14,8 @@ export interface MachineLibrary extends LibraryWithQueues {
   readonly VirtualDirectory: typeof VirtualDirectory;
   /** Release 0.7 has no voters, and so no recovery. */
   readonly recoverQueue?: typeof recoverQueue;
+  /** Since release 0.9. */
+  readonly deleteQueue?: typeof deleteQueue;
 }
 
 /** The code under test, taken from these sources. */
@@ -23,4 +26,5 @@ export const ownMachineLibrary: MachineLibrary = {
   DirectoryStorage,
   VirtualDirectory,
   recoverQueue,
+  deleteQueue,
 };

@@ -69,7 +69,7 @@ export class Machine {
   /** What the application knows of the queue, unless it is frozen. This sends nothing, so it wakes no stalled queue. */
   get local(): LocalQueue | undefined {
     if (this.isDown || this.process!.host.virtual.process.frozen) return undefined;
-    return this.process!.library.localQueues(this.process!.host.virtual.peer)[0];
+    return this.process!.library.localQueues(this.process!.host.virtual.peer).find(({ name }) => name === "jobs");
   }
 
   /** The size of the files in its directory. */
@@ -89,7 +89,7 @@ export class Machine {
 
   get #copy(): LocalCopy | undefined {
     if (this.isDown || this.process!.library.recoverQueue === undefined) return undefined;
-    const [endpoint] = registryOf<Endpoint>(this.process!.host.virtual.peer).byName.values();
+    const endpoint = registryOf<Endpoint>(this.process!.host.virtual.peer).byName.get("jobs");
     const replica = endpoint?.slot.replica;
     return replica?.state === "opening" ? undefined : replica?.copy;
   }

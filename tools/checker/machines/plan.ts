@@ -42,6 +42,19 @@ type ServiceOperation =
   /** Each machine is replaced by an empty one. */
   | { readonly do: "replace-service"; readonly stopsFirst: boolean };
 
+/** Deletes a second queue while machines are away. See `deletions.ts`. */
+interface DeletionOperation {
+  readonly do: "delete";
+  /** What keeps each absent machine away. */
+  readonly absences: readonly ("power-loss" | "drain" | "freeze" | "partition")[];
+  /** How long after the first deletion the last absence begins. Without it, all begin before. */
+  readonly strikesAfterMs?: number | undefined;
+  /** For each deletion, the time until the name is used again. Null if it is not. */
+  readonly reusesAfterMs: readonly (number | null)[];
+  /** What happens to the other machines before the return. After `stop`, they start again behind the absent ones. */
+  readonly others: "stay" | "replace" | "stop";
+}
+
 /** What an operator does or suffers. It is skipped if the number of machines does not allow it, so any subset is valid. */
 export type Operation = {
   /** The time between two of its steps. */
@@ -88,6 +101,7 @@ export type Operation = {
   | { readonly do: "half-fill"; readonly added: number; readonly percent: number }
   /** Empty machines found the queue again, and then a voter returns. With `returns`, the other voters follow. */
   | { readonly do: "refound"; readonly returns: boolean }
+  | DeletionOperation
 );
 
 /** The operations of one kind. */
