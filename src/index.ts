@@ -71,6 +71,7 @@ export { type Address, joinAddress, parseAddress, splitAddress } from "./core/mo
 export type { PeerId } from "./core/model/identity.js";
 export type { PeerState, PeerStatus, Tags } from "./core/model/record.js";
 export type { Gap, NeighborState, PeerEvent } from "./core/peer-events.js";
+export type * from "./inferred-types.js";
 export { IdentityError, ListenError, SeedsFileError } from "./net/errors.js";
 export type { SecurityOptions, TlsOptions } from "./net/security/security-options.js";
 export { addMetrics, type CustomMetric } from "./observe/custom-metrics.js";

@@ -36,7 +36,7 @@ type WithMissing<IsSet> = {
  * reads a result's `missing` without a check. Structural typing can't allow both. But the compiler compares two
  * instances of one interface by their type arguments alone, and `any` matches `true`.
  */
-interface Survey<in out IsSet> extends Array<PeerTopics>, WithMissing<IsSet> {}
+export interface Survey<in out IsSet> extends Array<PeerTopics>, WithMissing<IsSet> {}
 
 /** One element for each peer that has answered `Peer.topics`. A test double may leave `missing` undefined. */
 // biome-ignore lint/suspicious/noExplicitAny: see `Survey`.

@@ -3,6 +3,7 @@ import type { Peer } from "../api/peer.js";
 import { openOnDisk } from "./file-storage.js";
 import type { Queue, QueueOptions } from "./types.js";
 
+export type { AddedData } from "../api/added.js";
 export { type DeletionResult, deleteQueue } from "./delete-queue.js";
 export { localQueues } from "./local-queues.js";
 export { listQueues } from "./open-queue.js";

@@ -84,6 +84,16 @@ export interface AddOptions extends QueueCallOptions, Pick<NoteOptions, "headers
   readonly keepResultMs?: number | undefined;
 }
 
+/**
+ * Lets the compiler infer `Value` from a job that has {@link WithData}. Such a job is no longer a plain `JobInfo<Value>`,
+ * and its `json` tells nothing, because that is generic. The hint is the `this` of `text`, and no member of its own, since
+ * programs list all members of a job. An untyped job gives none, so that the context of the call decides.
+ */
+type PayloadHint<Value> = unknown extends Value ? never : WithPayload<Value>;
+
+/** Has the values of `unknown`, which would absorb the other members of a union. */
+type Anything = NonNullable<unknown> | null | undefined;
+
 type JobAdditions = Added<{
   /** Stores any JSON value as the job's progress, and tells listeners. It need not be awaited. */
   progress?: (value: unknown) => Promise<void>;
@@ -109,6 +119,8 @@ export interface Job<Value = unknown> extends ReceivedMessage<Value>, JobAdditio
   readonly attempt: number;
   /** Fires when the attempt times out, the job is removed, or the peer closes. */
   readonly signal: AbortSignal;
+  /** The payload as UTF-8 text. @throws HearsayError `bad-payload` if it is not UTF-8 */
+  text(this: PayloadHint<Value> | Anything): string;
 }
 
 /** A {@link Job} with `data`: its payload as JSON, or undefined if that is not JSON. */
@@ -142,6 +154,8 @@ export interface FailedJob<Value = unknown> extends WithPayload<Value> {
   /** Milliseconds since 1970. */
   readonly addedAt: number;
   readonly failedAt: number;
+  /** The payload as UTF-8 text. @throws HearsayError `bad-payload` if it is not UTF-8 */
+  text(this: PayloadHint<Value> | Anything): string;
 }
 
 /** The state in which a job is listed. A `doubtful` one was set aside by a merge, and never starts by itself. */
@@ -181,6 +195,8 @@ export interface JobInfo<Value = unknown, Result = unknown> extends WithPayload<
   readonly progress: unknown;
   /** What the handler of a completed job has returned, after a round trip through JSON. */
   readonly result: Result | undefined;
+  /** The payload as UTF-8 text. @throws HearsayError `bad-payload` if it is not UTF-8 */
+  text(this: PayloadHint<Value> | Anything): string;
 }
 
 /** Names a job. A string means the job with that id, or else the one with that key. */

@@ -45,7 +45,14 @@ import { Joining } from "./joining.js";
 import { loadQueues } from "./load-queues.js";
 import { pauseWarning } from "./pause-warning.js";
 import { PeerDiscovery } from "./peer-discovery.js";
-import { advertised, hasContacts, type PeerStartOptions, settingsOf, withEnvironment } from "./peer-options.js";
+import {
+  advertised,
+  hasContacts,
+  type PeerOptions,
+  type PeerStartOptions,
+  settingsOf,
+  withEnvironment,
+} from "./peer-options.js";
 import type { Placeholder } from "./placeholder.js";
 import { warnOfMisspelledVariables, warnOfOverriddenDirectory } from "./setup-warnings.js";
 
@@ -56,19 +63,32 @@ const partingMaxMs = 500;
 const partingStepMs = 10;
 
 /**
- * Starts a peer, and waits until it has joined the network, or knows that there are no other peers yet. Listeners that
- * are added before the next `await` get all events since the start.
- *
- * @typeParam Topics - the type of the payload for each topic. Default: any topic, with any payload
- * @typeParam Compat - leave it out: see {@link PeerStartOptions}
- * @throws HearsayError `bad-option` for an invalid option; `wrong-network` or `wrong-secret` if all given seeds and
- *   peers refuse this peer, or the data directory does; `storage` if the data directory can't be used; `aborted`.
- *   {@link IdentityError} if the identity file can't be used. {@link ListenError} if it can't listen there
+ * The signatures of `createPeer`, which keep the programs of 0.9 compiling, where `peers` was always a list. `Parameters`
+ * takes the last one. They are methods, so that a test double may take only the list. And they have the same type
+ * parameters, or a wrapper's own parameters would get no types.
  */
-// biome-ignore lint/suspicious/noExplicitAny: see `PeerStartOptions`.
-export async function createPeer<Topics extends Record<string, AnyTopics> = AnyTopics, Compat extends false = any>(
-  options: PeerStartOptions<Compat> = {},
-): Promise<Peer<Topics>> {
+interface Signatures {
+  /**
+   * Starts a peer, and waits until it has joined the network, or knows that there are no other peers yet. Listeners that
+   * are added before the next `await` get all events since the start.
+   *
+   * @typeParam Topics - the type of the payload for each topic. Default: any topic, with any payload
+   * @typeParam Compat - leave it out: see {@link PeerStartOptions}
+   * @throws HearsayError `bad-option` for an invalid option; `wrong-network` or `wrong-secret` if all given seeds and
+   *   peers refuse this peer, or the data directory does; `storage` if the data directory can't be used; `aborted`.
+   *   {@link IdentityError} if the identity file can't be used. {@link ListenError} if it can't listen there
+   */
+  create<Topics extends Record<string, AnyTopics> = AnyTopics, Compat extends string = "both">(
+    options?: PeerStartOptions<NoInfer<Compat>>,
+  ): Promise<Peer<Topics>>;
+  /** The same, with `peers` as a list. */
+  create<Topics extends Record<string, AnyTopics> = AnyTopics, _Compat extends string = "both">(
+    options?: PeerOptions,
+  ): Promise<Peer<Topics>>;
+}
+
+/** Starts a peer, and waits until it has joined the network, or knows that there are no other peers yet. */
+export const createPeer: Signatures["create"] = async (options: PeerStartOptions = {}): Promise<Peer> => {
   warnOfMisspelledVariables(options, options.logger);
   warnOfOverriddenDirectory(options);
   const { peer, join, events } = await startPeer(withEnvironment(options));
@@ -77,7 +97,7 @@ export async function createPeer<Topics extends Record<string, AnyTopics> = AnyT
   // Release the held events in the next turn, when the code that awaits this peer has added its listeners.
   setImmediate(() => events.release());
   return peer;
-}
+};
 
 /** Constructing a peer takes about 20 ms of CPU time. A process that needs longer than this is starved of CPU. */
 const setupMaxMs = 400;

@@ -119,16 +119,19 @@ export interface PeerOptions extends SecurityOptions {
  * keeps the list, because programs read it as one.
  *
  * @typeParam Compat - leave it out. Its default selects both forms of `peers`. A type that is derived from `createPeer`
- *   gets its constraint instead, and so has only the list, as wrappers and test doubles written for 0.9 expect
+ *   gets its constraint or `any` instead, and so has only the list, as wrappers and test doubles written for 0.9 expect
  */
-// biome-ignore lint/suspicious/noExplicitAny: only `any` fits the constraint and selects both branches.
-export interface PeerStartOptions<Compat extends false = any> extends Omit<PeerOptions, "peers"> {
+export interface PeerStartOptions<Compat extends string = "both"> extends Omit<PeerOptions, "peers"> {
   /**
    * Addresses of other peers, or a function that looks them up, as in ECS, Consul or a table. It is called at the start,
    * every few seconds while this peer is alone, and otherwise now and then to find partitions. If it throws or hangs,
    * the peer warns and keeps running.
    */
-  readonly peers?: Compat extends true ? PeersFunction : readonly string[];
+  readonly peers?: Compat extends unknown
+    ? string extends Compat
+      ? readonly string[]
+      : readonly string[] | PeersFunction
+    : never;
 }
 
 /** Whether the options name seeds or peers to join through. */

@@ -30,6 +30,15 @@ const programs = {
       createAdmin(peer, { auth: "none" });
       return response;
     }`,
+  "hearsay/queue": `
+    import type { Queue } from "hearsay/queue";
+    declare const mail: Queue<{ to: string }>;
+    export const find = (id: string) => mail.get(id);
+    export const headers = async () => (await mail.get("1"))?.headers;
+    export const next = () => new Promise((resolve) => mail.work(resolve));
+    export const { add, work } = mail;
+    // @ts-expect-error
+    mail.addJson({ from: "ann" });`,
   "hearsay/sim": `
     import { at, crash, runScenario, scenario, these } from "hearsay/sim";
     const report = runScenario(scenario({ peers: 3, steps: [at(1_000, crash(these(2)))] }));
@@ -66,7 +75,14 @@ async function complaints(
   const own = await mkdtemp(join(folder, "user-"));
   const modules = { module: "nodenext", moduleResolution: "nodenext" };
   // The compiler's own libraries need no check: that is most of the time it takes.
-  const compilerOptions = { strict: true, ...modules, noEmit: true, skipDefaultLibCheck: true, ...options };
+  const compilerOptions = {
+    strict: true,
+    ...modules,
+    noEmit: true,
+    declaration: true,
+    skipDefaultLibCheck: true,
+    ...options,
+  };
   const files = names.map((name) => `${name.replace("/", "-")}${ending}`);
   await writeFile(join(own, "package.json"), '{ "type": "module" }');
   await writeFile(join(own, "tsconfig.json"), JSON.stringify({ compilerOptions, files }));
@@ -76,7 +92,7 @@ async function complaints(
 
 describe("a user's program, checked by the compiler", () => {
   // One at a time: what one entry brings along must not help the other.
-  test.each(["hearsay", "hearsay/admin", "hearsay/sim"] as const)(
+  test.each(["hearsay", "hearsay/admin", "hearsay/queue", "hearsay/sim"] as const)(
     "that imports %s needs no types of Node.js, and no setting",
     async (name) => {
       expect(await complaints([name], {})).toBe("");
@@ -87,6 +103,10 @@ describe("a user's program, checked by the compiler", () => {
   test.each(["nodenext", "node16"])("may be CommonJS, with %s", async (module) => {
     const options = { module, moduleResolution: module };
     expect(await complaints(["hearsay", "hearsay/sim"], options, ".cts")).toBe("");
+  });
+
+  test("may be CommonJS, and import only hearsay/queue", async () => {
+    expect(await complaints(["hearsay/queue"], {}, ".cts")).toBe("");
   });
 
   test("is refused if its library is too old for the declarations", async () => {

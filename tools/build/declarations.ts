@@ -4,10 +4,12 @@
  * The declarations for CommonJS refer to those for ES modules. So a `Peer` has the same type in both, and the package
  * has only one copy.
  */
-import { mkdir, readFile, writeFile } from "node:fs/promises";
+import { appendFile, mkdir, readFile, writeFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { basename, dirname, join, posix, resolve } from "node:path";
 import type { Plugin } from "rolldown";
+
+const mainEntry = "index.d.ts";
 
 /** Plugin for the build of CommonJS entries. `from` is the folder with all declarations of the compiler. */
 export function declarations(from: string): Plugin {
@@ -17,6 +19,7 @@ export function declarations(from: string): Plugin {
       const entries = Object.values(bundle).filter((file) => file.type === "chunk" && file.isEntry);
       const types = entries.map(({ fileName }) => fileName.replace(/\.cjs$/, ".d.ts"));
       await copyReached(types, from, dir);
+      for (const file of types) if (file !== mainEntry) await appendFile(join(dir, file), importOfMainEntry(file));
       for (const { fileName } of entries) {
         const exported: object = createRequire(import.meta.url)(resolve(dir, fileName));
         const text = referringTo(exported, basename(fileName, ".cjs"));
@@ -24,6 +27,14 @@ export function declarations(from: string): Plugin {
       }
     },
   };
+}
+
+/**
+ * A program's declarations can name a type only through an entry that the compiler has loaded. Every entry hands out types
+ * of the main one, which the program itself may not import.
+ */
+function importOfMainEntry(file: string): string {
+  return `import "${posix.relative(posix.dirname(file), "index.js")}";\n`;
 }
 
 /** Copies the declaration files of the entries, and all files that these import. */

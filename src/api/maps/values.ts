@@ -16,7 +16,7 @@ const held: unique symbol = Symbol("bytes");
 const payloadProperty: PropertyDescriptor = {
   enumerable: true,
   get(this: SharedValue): Bytes {
-    const own = this[held]!;
+    const own = heldBy(this);
     if (!own.isCopy || isTransferred(own.bytes)) Object.assign(own, { bytes: copyOf(own.stored), isCopy: true });
     return own.bytes as Bytes;
   },
@@ -30,6 +30,11 @@ interface Held {
   readonly stored: Uint8Array;
   bytes: Uint8Array;
   isCopy: boolean;
+}
+
+/** The class does not declare this member, because a program's declarations could not name it in `{ ...value }`. */
+function heldBy(value: SharedValue): Held {
+  return (value as SharedValue & { readonly [held]: Held })[held];
 }
 
 /**
@@ -49,7 +54,6 @@ export class SharedValue extends WithPayload {
   declare readonly payload: Bytes;
   /** When the value was written, in milliseconds since 1970. Always later than the value that it replaced. */
   readonly writtenAt: number;
-  declare [held]?: Held;
 
   constructor({ map, key, value, time }: Entry) {
     super();
@@ -61,11 +65,11 @@ export class SharedValue extends WithPayload {
   }
 
   override text(): string {
-    return readText(bytesOf(this[held]!));
+    return readText(bytesOf(heldBy(this)));
   }
 
   override json<T = unknown>(): T {
-    return readJson<T>(bytesOf(this[held]!));
+    return readJson<T>(bytesOf(heldBy(this)));
   }
 }
 

@@ -25,8 +25,9 @@ import { entryPoint, processPeer } from "./process-peer.js";
  * @typeParam Compat - leave it out: see `PeerStartOptions`
  * @throws HearsayError `bad-option` if the peer has started, because `getPeer` was called or one of those objects is open
  */
-// biome-ignore lint/suspicious/noExplicitAny: see `PeerStartOptions`.
-export function configurePeer<Compat extends false = any>(options: Omit<PeerStartOptions<Compat>, "signal">): void {
+export function configurePeer<Compat extends string = "both">(
+  options: Omit<PeerStartOptions<NoInfer<Compat>>, "signal">,
+): void {
   processPeer().configure(options);
 }
 

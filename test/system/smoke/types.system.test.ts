@@ -1,5 +1,5 @@
 /** Compiles what users read and write against the built package: the pages' code, the examples, and `test/types/programs/`. */
-import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { buildRelease, hasRelease, releases } from "../../../tools/build/release.js";
@@ -10,17 +10,31 @@ const complaintsOf = (project: string, compiler?: string) => compilerErrors(["-p
 
 test("natural code and code for each release compile, and wrong topics and payloads do not", async () => {
   expect(readdirSync("test/types/programs")).toContain("topics.ts");
-  expect(await complaintsOf("test/types/programs")).toBe("");
+  expect(await complaintsOf(application())).toBe("");
 });
 
 test.skipIf(hasNoOthers)("the same type checks hold with the oldest supported TypeScript", async () => {
-  expect(await complaintsOf("test/types/programs", within("typescript/bin/tsc"))).toBe("");
+  expect(await complaintsOf(application(), within("typescript/bin/tsc"))).toBe("");
 });
 
 /** A folder in which `hearsay` is this package. */
 function packageFolder(): string {
   const folder = resolve(mkdtempSync("dist/types-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
+  return folder;
+}
+
+/**
+ * The programs as an application that has installed this package, and emits declarations. Within the package itself, the
+ * compiler could name any type by a relative path.
+ */
+function application(): string {
+  const folder = packageFolder();
+  const installed = join(folder, "node_modules/hearsay");
+  cpSync("test/types/programs", folder, { recursive: true });
+  cpSync("lib", join(installed, "lib"), { recursive: true, filter: (path) => !/(?<!\.d)\.[a-z]+$/.test(path) });
+  copyFileSync("package.json", join(installed, "package.json"));
+  writeFileSync(join(folder, "package.json"), '{ "type": "module" }');
   return folder;
 }
 

@@ -31,3 +31,18 @@ export const wrapped: typeof createPeer = (options) =>
 export const passed: typeof createPeer = (options) => createPeer(options);
 export const narrowed: (options?: PeerOptions) => Promise<Peer> = createPeer;
 export const mockedConfigure: typeof configurePeer = (_options: Omit<PeerOptions, "signal">) => {};
+
+interface Topics {
+  orders: { id: number };
+}
+type Typed = NonNullable<Parameters<typeof createPeer<Topics>>[0]>;
+export const typedLengths = ({ peers = [] }: Typed): number[] => peers.map((address) => address.length);
+export const typedSame = (options: Typed): PeerOptions => options;
+export const typedWrapper = (...args: Parameters<typeof createPeer<Topics>>) => createPeer<Topics>(...args);
+export const typedPeer: Peer<Topics> = null as unknown as Awaited<ReturnType<typeof createPeer<Topics>>>;
+export const typedMock: typeof createPeer<Topics> = double;
+export const typedPassed: typeof createPeer<Topics> = (options) => createPeer<Topics>(options);
+
+const either: { peers: PeersFunction | string[] } = { peers: find };
+await createPeer({ ...either, network: "shop" });
+configurePeer(either);

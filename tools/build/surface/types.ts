@@ -1,15 +1,6 @@
 /** The exports of the package's entry points with their members, as the compiler sees them. */
-import { readFileSync } from "node:fs";
-import { join, posix } from "node:path";
-import {
-  API,
-  type Checker,
-  type Symbol as Declared,
-  ModifierFlags,
-  SignatureKind,
-  SymbolFlags,
-  type Type,
-} from "typescript/unstable/sync";
+import { type Checker, type Symbol as Declared, SignatureKind, SymbolFlags, type Type } from "typescript/unstable/sync";
+import { isOurs, isPublic, withEntries } from "./entries.js";
 import { literal, type Surface } from "./report.js";
 
 /** Members that tell the cases of a union apart. */
@@ -17,19 +8,9 @@ const discriminants = ["type", "do", "kind"];
 
 /** The entry points of the package in a folder. `()` names a result, `(1)` a first parameter, `<>` an element. */
 export function typesOf(root: string): Surface {
-  const entries: Record<string, { default?: string }> = JSON.parse(
-    readFileSync(join(root, "package.json"), "utf8"),
-  ).exports;
-  const api = new API({ cwd: root });
-  try {
-    const { program, checker } = api
-      .updateSnapshot({ openProjects: [join(root, "tsconfig.build.json")] })
-      .getProjects()[0]!;
+  return withEntries(root, (checker, entries) => {
     const walk = new TypeWalk(checker);
-    return Object.entries(entries).flatMap(([name, { default: built }]): Surface => {
-      if (built === undefined) return [];
-      const source = program.getSourceFile(join(root, built.replace(/lib\/(.*)\.js$/, "src/$1.ts")))!;
-      const module = checker.getSymbolAtLocation(source)!;
+    return [...entries].flatMap(([name, module]): Surface => {
       // A class that is exported as a type only is not among the module's values.
       const values = checker.getPropertiesOfType(checker.getTypeOfSymbol(module)!);
       const types = checker.getExportsOfModule(module).flatMap((exported): Surface => {
@@ -38,11 +19,9 @@ export function typesOf(root: string): Surface {
           ? [[exported.name, walk.of(checker.getDeclaredTypeOfSymbol(symbol))]]
           : [];
       });
-      return [[posix.join("hearsay", name), [...types, ["values", walk.members(values)]]]];
+      return [[name, [...types, ["values", walk.members(values)]]]];
     });
-  } finally {
-    api.close();
-  }
+  });
 }
 
 class TypeWalk {
@@ -81,7 +60,7 @@ class TypeWalk {
     if (type.isTypeReference() && !isOurs(type.getSymbol())) {
       return checker.getTypeArguments(type).map((element) => ["<>", this.of(element)]);
     }
-    const members = this.members(checker.getPropertiesOfType(type).filter((member) => this.#isPublic(member)));
+    const members = this.members(checker.getPropertiesOfType(type).filter(isPublic));
     for (const { valueType } of checker.getIndexInfosOfType(type)) members.push(["<>", this.of(valueType)]);
     for (const signature of checker.getSignaturesOfType(type, SignatureKind.Call)) {
       members.push(["()", this.of(checker.getReturnTypeOfSignature(signature)!)]);
@@ -97,17 +76,4 @@ class TypeWalk {
     }
     return members;
   }
-
-  #isPublic(member: Declared): boolean {
-    if (member.name.includes("#") || member.name === "prototype") return false;
-    // Members of a `Record` have no declaration.
-    if (member.declarations.length === 0) return true;
-    if (!isOurs(member)) return false;
-    const { modifierFlags = 0 } = member.declarations[0]!.resolve() as { modifierFlags?: number };
-    return (modifierFlags & (ModifierFlags.Private | ModifierFlags.Protected)) === 0;
-  }
-}
-
-function isOurs(symbol: Declared | undefined): boolean {
-  return symbol?.declarations.some(({ path }) => !path.endsWith(".d.ts")) === true;
 }
