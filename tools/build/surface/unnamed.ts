@@ -83,7 +83,9 @@ class NameWalk {
   }
 
   #need(symbol: Declared, path: string): void {
-    if (isOurs(symbol) && !this.exported.has(symbol) && !this.unnamed.has(symbol)) this.unnamed.set(symbol, path);
+    const isLibrarys = symbol.declarations.some(({ path }) => path.includes("/node_modules/"));
+    if (isOurs(symbol) && !isLibrarys && !this.exported.has(symbol) && !this.unnamed.has(symbol))
+      this.unnamed.set(symbol, path);
   }
 }
 
