@@ -26,6 +26,8 @@ export interface MoveReads {
   getFollower(deduplicationId: string): Promise<JobJson | undefined>;
   /** Whether the job exists, and was added without an ID. */
   hasGeneratedId(jobId: string): Promise<boolean>;
+  /** The share of the queue's capacity that is in use, and the share that its average job takes. */
+  getUsage?(): Promise<{ usage: number; perJob: number }>;
 }
 
 /** Redis keeps these states as lists with the newest job first, and BullMQ reverses them itself for ascending order. */
@@ -91,6 +93,12 @@ export function reading(connection: Connection): Pick<IQueueBackend, Methods> & 
     async hasGeneratedId(jobId) {
       const { value, records } = await send("get", { job: jobId });
       return value !== undefined && !viewsOf(records)[0]!.record.key;
+    },
+
+    async getUsage() {
+      const { usage = 0, ownUsage = 0, maxJobs, counts } = (await send("status", {})).value!.status;
+      const jobs = counts.waiting + counts.delayed + counts.running;
+      return { usage, perJob: jobs === 0 ? 1 / maxJobs : ownUsage / jobs };
     },
 
     async isJobInState(state, jobId) {

@@ -15,6 +15,7 @@ import {
   nothing,
   numbers,
   open,
+  runAll,
   startServers,
 } from "./move-world.js";
 import { bullOn } from "./world.js";
@@ -29,16 +30,6 @@ const leapDay = { pattern: "0 0 29 2 *" };
 const deleted = { opts: { removeOnComplete: true } };
 
 beforeAll(startServers);
-
-/** Completes the jobs that are due. @returns their data */
-async function runAll(queue) {
-  const all = [];
-  for (let job = await queue.take(); job; job = await queue.take()) {
-    all.push(job.data);
-    await job.moveToCompleted(1, "token", false);
-  }
-  return all;
-}
 
 /** Starts the next job in a worker that never renews its lock. */
 async function abandon(queue, lockDuration = 1) {

@@ -1,7 +1,7 @@
 /** A move keeps the order, the options and the times that one queue would have had. */
 import { beforeAll, describe, expect, test, vi } from "vitest";
 import { moveQueue } from "../../src/bullmq/index.js";
-import { dataOf, day, dueBefore, hasServers, listed, open, startServers } from "./move-world.js";
+import { crashMove, dataOf, day, dueBefore, hasServers, listed, open, startServers } from "./move-world.js";
 
 beforeAll(startServers);
 
@@ -47,13 +47,7 @@ describe.runIf(hasServers).each([
     const [source, target] = await openBoth();
     const opts = { lifo: true, deduplication: { id: "ann", ttl: day, extend: true } };
     await source.add("job", 1, opts);
-    const backend = target.getBackend();
-    const addJobs = backend.addJobs.bind(backend);
-    vi.spyOn(backend, "addJobs").mockImplementationOnce(async (...args) => {
-      await addJobs(...args);
-      throw new Error("crashed");
-    });
-    await expect(moveQueue(source, target)).rejects.toThrow("crashed");
+    await crashMove(source, target, target, "addJobs");
     await moveQueue(source, target);
     expect(await listed(target)).toMatchObject([{ opts }]);
   });

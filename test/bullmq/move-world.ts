@@ -1,7 +1,9 @@
 /** Queues on Hearsay, a real Redis and a real PostgreSQL, for the tests of `moveQueue`. */
 import { tmpdir } from "node:os";
 import { createPostgresBackend, createRedisBackend } from "bullmq";
+import { expect } from "vitest";
 import { findPostgres, startPostgres } from "../../bench/systems/servers.js";
+import { moveQueue } from "../../src/bullmq/index.js";
 import { hasRedisServer, isInstalled, startRedisServer } from "../redis/redis-server.js";
 import { atFileEnd } from "../support/cleanup.js";
 import { alone, bullOn, bullPeers } from "./world.js";
@@ -56,3 +58,39 @@ export const numbers = (count: number) => Array.from({ length: count }, (_, inde
 export const addNumbers = (queue, count: number) =>
   queue.addBulk(numbers(count).map((data) => ({ name: "job", data })));
 export const dueBefore = async (queue, at: number) => (await queue.getBackend().getCounts(["delayed"], at))[0];
+
+/** Completes the jobs that are due. @returns their data */
+export async function runAll(queue) {
+  const all = [];
+  for (let job = await queue.take(); job; job = await queue.take()) {
+    all.push(job.data);
+    await job.moveToCompleted(1, "token", false);
+  }
+  return all;
+}
+
+/** The queue as a move sees it. `intercept` gets the name of each method that it calls, and a function that calls it. */
+export function intercepted(queue, intercept) {
+  const backend = new Proxy(queue.getBackend(), {
+    get: (real, name: string) =>
+      typeof real[name] !== "function" || name === "toKey"
+        ? real[name]
+        : (...args) => intercept(name, () => real[name](...args)),
+  });
+  return Object.assign(Object.create(queue), { getBackend: () => backend });
+}
+
+/** A move whose process crashes at its first call of `method` on `queue`, before or after that has taken effect. */
+export async function crashMove(source, target, queue, method: string, takesEffect = true): Promise<void> {
+  let hasCrashed = false;
+  const [from, to] = [source, target].map((one) =>
+    intercepted(one, async (name, call) => {
+      if (hasCrashed) throw new Error("crashed");
+      hasCrashed = one === queue && name === method;
+      if (!hasCrashed) return call();
+      if (takesEffect) await call();
+      throw new Error("crashed");
+    }),
+  );
+  await expect(moveQueue(from, to), method).rejects.toThrow("crashed");
+}

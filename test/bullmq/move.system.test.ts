@@ -9,6 +9,7 @@ import { closedAtEnd, killedAtEnd } from "../support/cleanup.js";
 import {
   addNumbers,
   connections,
+  crashMove,
   dataOf,
   day,
   dueBefore,
@@ -28,17 +29,6 @@ import { alone, bullPeers } from "./world.js";
 const complete = { isComplete: true, left: nothing, skipped: [], deduplicated: [] };
 
 beforeAll(startServers);
-
-/** Makes the next call of a backend's method fail, before or after it has taken effect. */
-function breakOnce(queue, method: string, takesEffect: boolean): void {
-  const backend = queue.getBackend();
-  const real = backend[method];
-  backend[method] = async (...args) => {
-    backend[method] = real;
-    if (takesEffect) await real.apply(backend, args);
-    throw new Error("connection lost");
-  };
-}
 
 describe.runIf(hasServers).each(kinds.flatMap((from) => kinds.map((to) => [from, to])))("from %s to %s", (from, to) => {
   const pair = async () => [await open(from), await open(to)];
@@ -140,7 +130,7 @@ describe.runIf(hasServers).each(kinds.flatMap((from) => kinds.map((to) => [from,
     });
   });
 
-  test("a move that fails at each of its steps loses and duplicates nothing", async () => {
+  test("a move that crashes at each of its steps loses and duplicates nothing", async () => {
     const [source, target] = await pair();
     await addNumbers(source, 60);
     await source.upsertJobScheduler("daily", { every: day }, { data: "run" });
@@ -153,10 +143,7 @@ describe.runIf(hasServers).each(kinds.flatMap((from) => kinds.map((to) => [from,
       [source, "pause"],
     ];
     for (const [queue, method] of steps)
-      for (const takesEffect of [false, true]) {
-        breakOnce(queue, method, takesEffect);
-        await expect(moveQueue(source, target), method).rejects.toThrow("connection lost");
-      }
+      for (const takesEffect of [false, true]) await crashMove(source, target, queue, method, takesEffect);
     expect(await moveQueue(source, target)).toMatchObject({ left: nothing, skipped: [] });
     expect(await dataOf(target)).toEqual(["run", ...numbers(60), "run"]);
     expect(await source.isPaused()).toBe(false);
@@ -170,20 +157,19 @@ describe.runIf(hasServers).each(kinds.flatMap((from) => kinds.map((to) => [from,
       moveQueue(source, target, { signal: stop.signal, onProgress: () => stop.abort() }),
     ).rejects.toMatchObject({ code: "aborted" });
     expect([...(await dataOf(target)), ...(await dataOf(source))]).toEqual(numbers(40));
-    expect(await source.isPaused()).toBe(true);
+    expect(await source.isPaused()).toBe(false);
     expect((await moveQueue(target, source)).left).toEqual(nothing);
     expect((await dataOf(source)).sort((a, b) => a - b)).toEqual(numbers(40));
     expect([await source.isPaused(), await target.isPaused()]).toEqual([false, false]);
   });
 
-  test("reversing a move that has failed between copying and removing duplicates nothing", async () => {
+  test("reversing a move that has crashed between copying and removing duplicates nothing", async () => {
     const [source, target] = await pair();
     await addNumbers(source, 3);
     for (const hasScheduler of [false, true]) {
       if (hasScheduler) await source.upsertJobScheduler("daily", { every: day }, { data: "run" });
       const before = await dataOf(source);
-      breakOnce(target, "addJobs", true);
-      await expect(moveQueue(source, target)).rejects.toThrow("connection lost");
+      await crashMove(source, target, target, "addJobs");
       expect((await moveQueue(target, source)).left).toEqual(nothing);
       expect(await dataOf(source)).toEqual(before);
     }
@@ -239,7 +225,9 @@ describe.runIf(hasServers)("moveQueue", () => {
     await addNumbers(source, 3);
     const remove = vi.spyOn(source.getBackend(), "remove").mockRejectedValueOnce(new Error("connection lost"));
     await expect(moveQueue(source, target)).rejects.toThrow("connection lost");
-    expect(remove.mock.settledResults.map(({ type }) => type)).toEqual(["rejected", "fulfilled", "fulfilled"]);
+    // The last one repeats the first, so that the source can resume.
+    const types = remove.mock.settledResults.map(({ type }) => type);
+    expect(types).toEqual(["rejected", "fulfilled", "fulfilled", "fulfilled"]);
   });
 
   test("does not make Redis scan its whole list for each job", async () => {
@@ -283,13 +271,6 @@ describe.runIf(hasServers)("moveQueue", () => {
     expect(await dataOf(target)).toEqual(numbers(4));
   });
 
-  test("rejects when Hearsay is full, and keeps the remaining jobs", async () => {
-    const [source, target] = [await open("Redis"), (await bullPeers({ ...alone, maxJobs: 40 }))[0].queue()];
-    await source.addBulk(jobsOf(200));
-    await expect(moveQueue(source, target)).rejects.toMatchObject({ code: "busy" });
-    expect((await source.count()) + (await target.count())).toBe(200);
-  });
-
   test("moves as many jobs as Hearsay has capacity for", async () => {
     const [source, target] = [await open("Redis"), (await bullPeers({ ...alone, maxJobs: 40 }))[0].queue()];
     await source.addBulk(jobsOf(40));
@@ -302,7 +283,7 @@ describe.runIf(hasServers)("moveQueue", () => {
     await expect.poll(() => Date.now()).toBeGreaterThan(timestamp + 50);
     await target.upsertJobScheduler("daily", { every: day });
     await target.addBulk(jobsOf(39));
-    await expect(moveQueue(source, target)).rejects.toMatchObject({ code: "busy" });
+    expect(await moveQueue(source, target)).toMatchObject({ isComplete: false, skipped: [{ code: "refused" }] });
     expect(await target.isPaused()).toBe(false);
     await target.drain();
     expect((await moveQueue(source, target)).isComplete).toBe(true);

@@ -5,7 +5,7 @@
 import type { DeduplicationOptions, JobJson } from "bullmq";
 import { copyOf, withDeduplication } from "./copies.js";
 import { DeduplicationIndex } from "./deduplication-index.js";
-import { isPending, type Side } from "./side.js";
+import { isFull, isPending, type Side } from "./side.js";
 import type { Copy, Follower } from "./storage/storage.js";
 import type { DeduplicatedJob } from "./types.js";
 
@@ -157,10 +157,15 @@ export class Deduplication {
     for (const { id } of this.#backups.get(verdict) ?? []) this.record(verdict.id, "target", id, keptId);
   }
 
-  /** Adds the evicted jobs again, because the target has refused the copy that should take their place. */
+  /**
+   * Adds the evicted jobs again, because the target has refused the copy that should take their place. If producers have
+   * taken their space, the source's job remains as the one run.
+   */
   async restore(verdict: Verdict): Promise<void> {
     for (const job of this.#backups.get(verdict) ?? []) {
-      await this.#target.backend.addJobs([{ job, jobId: job.id }]);
+      await this.#target.backend.addJobs([{ job, jobId: job.id }]).catch((error) => {
+        if (!isFull(error)) throw error;
+      });
       if (job.moved) await this.#target.storage.completeCopy(job);
       this.#beaten.delete(job.id);
       this.#kept.add(job.id);

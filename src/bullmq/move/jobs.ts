@@ -6,8 +6,9 @@ import type { JobJson } from "bullmq";
 import { copyOf, placeOf, withDeduplication } from "./copies.js";
 import type { Deduplication, Verdict } from "./deduplication.js";
 import type { MoveLock } from "./lock.js";
+import { saveBatch } from "./open-batch.js";
 import type { Receipts } from "./receipts.js";
-import { allEnded, isRefusal, type Side } from "./side.js";
+import { allEnded, isFull, isRefusal, type Side } from "./side.js";
 import type { Copy, Follower } from "./storage/storage.js";
 import type { Skip } from "./types.js";
 
@@ -15,12 +16,17 @@ import type { Skip } from "./types.js";
  * What has become of a job or scheduler. It is `gone` if it has left the source without a copy, or is no longer in the
  * state in which it was listed.
  */
-export type Outcome = "moved" | "gone" | Locked | Skip;
+export type Outcome = "moved" | "gone" | Locked | Full | Skip;
 
 /** A worker has the job, or the scheduler's run. That needs no attention, so it does not count as skipped. */
 interface Locked {
   /** When the lock expires, unless its worker renews it. */
   readonly lockedMs: number;
+}
+
+/** The target has no space for it now. */
+export interface Full {
+  readonly whyFull: string;
 }
 
 /** What the steps of a move share while it has the lock. */
@@ -163,6 +169,7 @@ async function transfer(route: Route, transfers: readonly Transfer[], hasReceipt
   const copies = [...added.map(({ copy }) => copy), ...followers];
   const receipt = hasReceipt && copies.length > 0 ? receipts.of(transfers) : undefined;
   try {
+    if (copies.length > 0) await saveBatch(source, transfers);
     const entries = [...copies, ...(receipt ? [receipt] : [])].map((job) => ({ job, jobId: job.id }));
     const ids = entries.length === 0 ? [] : await target.backend.addJobs(entries);
     // The target answers with the holder's ID both for a duplicate and for a job that waits for that holder.
@@ -170,13 +177,16 @@ async function transfer(route: Route, transfers: readonly Transfer[], hasReceipt
       if (ids[index] !== one.copy.id && !one.verdict?.takes?.keepLastIfActive) one.lostTo = String(ids[index]);
   } catch (error) {
     // The receipt counts towards Hearsay's capacity, and must not keep out the jobs that fit.
-    if (receipt && Object(error).code === "busy") return transfer(route, transfers, false);
+    if (receipt && isFull(error)) return transfer(route, transfers, false);
     // Redis goes on after it has refused one job of a bulk, so the receipt may list a job that it lacks.
     if (receipt && (isRefusal(error) || isRedisReply(error))) await receipts.remove();
-    if (!isRefusal(error)) throw error;
+    if (!isRefusal(error) && !isFull(error)) throw error;
     const half = transfers.length >> 1;
-    if (half === 0) await refuse(route, transfers[0]!, error);
-    else for (const part of [transfers.slice(0, half), transfers.slice(half)]) await transfer(route, part, hasReceipt);
+    const [first, second] = [transfers.slice(0, half), transfers.slice(half)];
+    if (half > 0) await transfer(route, first, hasReceipt);
+    // A full target gets only the first half, so that no job overtakes another.
+    if (half > 0 && !isFull(error)) await transfer(route, second, hasReceipt);
+    else for (const one of second) await refuse(route, one, error);
     return;
   }
   await allEnded(
@@ -192,8 +202,14 @@ async function transfer(route: Route, transfers: readonly Transfer[], hasReceipt
   if (receipt) await receipts.remove();
 }
 
-async function refuse({ deduplication }: Route, one: Transfer, { message }: Error): Promise<void> {
-  one.outcome = { code: "refused", message };
+/** Why something stays for which the target has thrown this error. */
+export function refusalOf(error: Error): Full | Skip {
+  const { message } = error;
+  return isFull(error) ? { whyFull: message } : { code: "refused", message };
+}
+
+async function refuse({ deduplication }: Route, one: Transfer, error: Error): Promise<void> {
+  one.outcome = refusalOf(error);
   if (one.verdict) await deduplication.restore(one.verdict);
 }
 

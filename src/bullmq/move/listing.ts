@@ -36,13 +36,18 @@ export async function listUnordered(
   }
 }
 
-/** Reads jobs in batches, without those that have been removed since they were listed. */
-export async function* readBatches(side: Side, ids: readonly string[]): AsyncGenerator<JobJson[]> {
+/** Reads jobs in batches. @param onMissing - gets each ID whose job has been removed or evicted */
+export async function* readBatches(
+  side: Side,
+  ids: readonly string[],
+  onMissing?: (id: string) => Promise<void>,
+): AsyncGenerator<JobJson[]> {
   for (let start = 0, size = firstBatchJobs; start < ids.length; ) {
     const read = await Promise.all(ids.slice(start, start + size).map((id) => side.read(id)));
+    await Promise.all(read.map((job, index) => job ?? onMissing?.(ids[start + index]!)));
     const jobs = read.filter((job) => job !== undefined);
-    yield jobs;
     const bytes = jobs.reduce((sum, { data }) => sum + data.length, 0);
+    yield jobs;
     start += size;
     size = Math.min(2 * size, batchMaxJobs, Math.ceil((size * batchMaxBytes) / bytes));
   }

@@ -59,9 +59,14 @@ export class MoveLock {
 
   /** Called between reading and writing. @throws LockLost */
   async check(): Promise<void> {
-    await this.#renew();
-    const holders = await this.#onBoth((backend) => backend.getQueueMetaField(holderField));
-    if (holders.some((holder) => holder !== this.#field)) throw new LockLost();
+    // A Redis that is out of memory refuses the renewal. The move must still be able to settle its batch.
+    await Promise.allSettled([this.#renew()]);
+    if ((await this.#onBoth((backend) => this.isHeldAt(backend))).includes(false)) throw new LockLost();
+  }
+
+  /** Whether no other move has taken the lock of this queue. */
+  async isHeldAt(backend: IQueueBackend): Promise<boolean> {
+    return (await backend.getQueueMetaField(holderField)) === this.#field;
   }
 
   /** Never rejects, because a field that stays behind expires. */
@@ -78,7 +83,7 @@ export class MoveLock {
 
   async #enter(): Promise<void> {
     this.#timer = setInterval(() => {
-      // A failed renewal needs no report: `check` renews too, and finds out whether the lock has been lost.
+      // A failed renewal needs no report: `check` finds out whether the lock has been lost.
       this.#renewing ??= Promise.allSettled([this.#renew()]).then(() => {
         this.#renewing = undefined;
       });

@@ -8,14 +8,17 @@ import { Move } from "./move.js";
 import { Side } from "./side.js";
 import type { MovableQueue, MoveOptions, MoveReport } from "./types.js";
 
-/** When to call again for jobs that have arrived during a move. */
-const arrivalsRetryMs = 1_000;
+/** When to call again for jobs that have arrived during a move, or for which the target has had no space. */
+const defaultRetryMs = 1_000;
+/** BullMQ's metadata fields for the global concurrency, and for the rate limit. */
+const limitFields = [["concurrency"], ["max", "duration"]] as const;
 
 /**
  * Moves the waiting, prioritized, delayed and stalled jobs and the job schedulers of a queue to another queue, on any
  * backend. Several processes can call it at once: each waits for the one before it.
  *
- * The source is paused until a call has finished. After an error or a crash, call it again: no job is lost or repeated.
+ * The source is paused during the call. What does not fit into the target stays, and the report is then incomplete. After
+ * that, an error or a crash, call it again: no job is lost or repeated.
  *
  * ```ts
  * await moveQueue(new Queue("mail", { connection }, createRedisBackend), new Queue("mail", { connection: {} }));
@@ -82,16 +85,22 @@ async function checkDistinct(from: IQueueBackend, to: IQueueBackend): Promise<vo
 
 /**
  * Copies the global concurrency and rate limits, unless the target has its own. Without them, the target's workers
- * would start the whole backlog at once.
+ * would start the whole backlog at once. The target remembers each limit that it was offered, so that a later call does
+ * not restore one that has been removed.
  */
 async function copyLimits(from: IQueueBackend, to: IQueueBackend): Promise<void> {
-  const [{ concurrency, max, duration }, own] = await Promise.all([from.getQueueMeta(), to.getQueueMeta()]);
-  if (concurrency && !own.concurrency) await to.setQueueMeta({ concurrency });
-  if (max && duration && !own.max) await to.setQueueMeta({ max, duration });
+  const [limits, own] = await Promise.all([from.getQueueMeta(), to.getQueueMeta()]);
+  for (const fields of limitFields) {
+    const mark = `hearsay-moved-${fields[0]}`;
+    if (own[mark] || !fields.every((field) => limits[field])) continue;
+    const copied = own[fields[0]] ? [] : fields.map((field) => [field, limits[field]]);
+    await to.setQueueMeta({ ...Object.fromEntries(copied), [mark]: 1 });
+  }
 }
 
 /** A scheduler that will run again has a pending or active job, so the counts of jobs say whether anything is left. */
-async function reportOf({ moved, skipped, deduplicated, lockedMs }: Move, source: IQueueBackend): Promise<MoveReport> {
+async function reportOf(move: Move, source: IQueueBackend): Promise<MoveReport> {
+  const { moved, skipped, deduplicated, evicted, lockedMs, isFull } = move;
   const states = ["waiting", "prioritized", "delayed", "active", "waiting-children", "completed", "failed"];
   const [counts, schedulers] = await Promise.all([
     source.getCounts([...states, "paused"] as JobType[]),
@@ -100,8 +109,9 @@ async function reportOf({ moved, skipped, deduplicated, lockedMs }: Move, source
   const byState = Object.fromEntries(states.map((state, index) => [state, counts[index]]));
   const left = { ...byState, schedulers } as MoveReport["left"];
   const movable = left.waiting + left.prioritized + left.delayed + left.active + (counts[states.length] ?? 0);
-  const report = { isComplete: movable + left["waiting-children"] === 0, moved, left, skipped, deduplicated };
+  const isComplete = movable + left["waiting-children"] === 0;
+  const report = { isComplete, moved, left, skipped, deduplicated, ...(evicted.length > 0 && { evicted }) };
+  if (isFull) return { ...report, retryAfterMs: defaultRetryMs };
   const stuck = skipped.filter(({ kind }) => kind === "job").length;
-  if (movable <= stuck) return report;
-  return { ...report, retryAfterMs: lockedMs || arrivalsRetryMs };
+  return movable <= stuck ? report : { ...report, retryAfterMs: lockedMs || defaultRetryMs };
 }

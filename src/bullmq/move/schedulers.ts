@@ -5,9 +5,9 @@
 import type { JobJson, JobSchedulerJson, MinimalJob, RepeatStrategy } from "bullmq";
 import { runKeyOf } from "../../queue/internal.js";
 import { isSameJson } from "./copies.js";
-import { moveJobs, type Outcome, type Route, whyActive } from "./jobs.js";
+import { type Full, moveJobs, type Outcome, type Route, refusalOf, whyActive } from "./jobs.js";
 import { haveSameTimes, type Plan, planOf, type RunOptions, type Scheduler } from "./scheduler-plan.js";
-import { isPending, isRefusal, type Side } from "./side.js";
+import { isFull, isPending, isRefusal, type Side } from "./side.js";
 import type { Skip } from "./types.js";
 
 /**
@@ -15,6 +15,9 @@ import type { Skip } from "./types.js";
  * from, so a repeated move could not always make it again.
  */
 export const planField = "hearsay-move-plan";
+
+/** Why a scheduler without a pending or active run stays. */
+export const noNextRun: Skip = { code: "no-next-run", message: "it has ended, or its next run has been deleted" };
 
 /** A run whose due time is closer than this to the time in its ID has not been given another delay. */
 const dueToleranceMs = 100;
@@ -35,7 +38,7 @@ async function savedPlanOf({ backend }: Side): Promise<SavedPlan | undefined> {
 /**
  * Removes the runs that an interrupted move from `side` to `other` has left without their scheduler.
  *
- * @returns the key of a scheduler that is half moved, and must come first
+ * @returns the key of a scheduler that is half moved
  */
 export async function settleScheduler(side: Side, other: Side): Promise<string | undefined> {
   const saved = await savedPlanOf(side);
@@ -44,7 +47,8 @@ export async function settleScheduler(side: Side, other: Side): Promise<string |
     await other.remove(replaced);
   const run = saved && (await side.read(saved.runId));
   if (saved === undefined || run === undefined || run.finishedOn) return undefined;
-  if (await side.isNextRun(run)) return run.repeatJobKey;
+  if (await side.isNextRun(run))
+    return saved.replaced || (await ownScheduler(other, run.repeatJobKey!)) ? run.repeatJobKey : undefined;
   if (!saved.keepsRun) await side.remove(run);
   return undefined;
 }
@@ -56,8 +60,7 @@ export async function moveScheduler(route: Route, listed: JobSchedulerJson): Pro
   const stored = { rule, next, iterations: iterationCount, data: JSON.stringify(template?.data ?? {}) };
   const scheduler = await withRun(source, key, { ...stored, opts: template?.opts ?? {} });
   const { run, state } = scheduler;
-  if (run === undefined || !(isPending(state) || state === "active"))
-    return { code: "no-next-run", message: "it has ended, or its next run has been deleted" };
+  if (run === undefined || !(isPending(state) || state === "active")) return noNextRun;
   // The worker is about to plan the following run, unless this is the last.
   const whyStays = state === "active" ? await whyActive(source, run) : undefined;
   if (whyStays !== undefined) return whyStays;
@@ -80,9 +83,15 @@ export async function moveScheduler(route: Route, listed: JobSchedulerJson): Pro
     ? target.whilePaused(async () => changeTarget(route, key, scheduler, dueAt, await decide()))
     : changeTarget(route, key, scheduler, dueAt, first));
   // The pause ends first. A full target rejects the run, and only its workers can make space for the next call.
-  const outcome = "code" in done ? done : await releaseRun(route, scheduler, done);
+  const outcome = "keepsRun" in done ? await releaseRun(route, scheduler, done) : done;
+  // A scheduler that stays in the source must not also run in the target.
+  if (first.own === undefined && isRefused(outcome)) await removeOwn(target, key);
   await source.backend.removeQueueMetaFields([planField]);
   return outcome;
+}
+
+function isRefused(outcome: Outcome): boolean {
+  return typeof outcome === "object" && ("whyFull" in outcome || ("code" in outcome && outcome.code === "refused"));
 }
 
 /**
@@ -134,7 +143,7 @@ async function changeTarget(
   scheduler: Scheduler,
   dueAt: number | undefined,
   plan: Decision,
-): Promise<Plan | Skip> {
+): Promise<Plan | Full | Skip> {
   function save(replaced: Scheduler | undefined): Promise<unknown> {
     const saved: SavedPlan = { runId: scheduler.run!.id, keepsRun: plan.keepsRun, replaced };
     return source.backend.setQueueMeta({ [planField]: JSON.stringify(saved) });
@@ -149,8 +158,8 @@ async function changeTarget(
     // The new scheduler is about to run, so a repeated move must not replace it again.
     if (plan.replaces && plan.creates) await save(undefined);
   } catch (error) {
-    if (!isRefusal(error)) throw error;
-    return { code: "refused", message: error.message };
+    if (!isRefusal(error) && !isFull(error)) throw error;
+    return refusalOf(error);
   }
   return plan;
 }

@@ -43,6 +43,11 @@ export function isRefusal(error: unknown): error is Error {
   return /^(?:too-large|bad-option|-\d+|(?:22|54)\w{3})$/.test(String(Object(error).code));
 }
 
+/** Whether Hearsay has no space for what it was given. It has then stored none of it. */
+export function isFull(error: unknown): error is Error {
+  return Object(error).code === "busy";
+}
+
 /**
  * Like `Promise.all`, but it rejects only after all have settled. If a removal were still pending after a move has
  * ended, one in the opposite direction would see that job as already copied, and delete it too.
@@ -64,10 +69,15 @@ export class Side {
     this.storage = storageOf(this.backend, queue.name);
   }
 
-  /** Reads a job. Redis leaves out its ID. */
+  /** Whether the queue's metadata has one of these fields. */
+  async hasAny(fields: string[]): Promise<boolean> {
+    return (await this.backend.getQueueMetaFields(fields)).some(Boolean);
+  }
+
+  /** Reads a job. Redis leaves out its ID, and its scripts can write single fields of a job that it has evicted. */
   async read(id: string): Promise<JobJson | undefined> {
     const job = await this.backend.getJobData(id);
-    return job && { ...job, id };
+    return job === undefined || Number.isNaN(job.timestamp) ? undefined : { ...job, id };
   }
 
   /** Whether a job is the run on which its scheduler depends. */

@@ -34,7 +34,7 @@ export interface SkippedItem {
   /**
    * - `flow`: it has a parent or children.
    * - `id-taken`: the target has another job with its ID.
-   * - `refused`: the target can't store it, for example because of its size.
+   * - `refused`: the target can't store it, for example because of its size. For a full target, only the first is listed.
    * - `started`: a worker has started it after it was copied, so it runs in both queues.
    * - `no-next-run`: the scheduler has ended, or its next run was deleted.
    * - `scheduler`: it is the next run of a scheduler that was skipped.
@@ -63,9 +63,11 @@ export interface MoveReport {
    * always set, and optional only so that existing test doubles compile. The same goes for `deduplicated`.
    */
   readonly isComplete?: boolean;
-  /** When to call again. It is set if the source has active jobs, or new ones have arrived during the move. */
+  /** When to call again. It is set if the target is full, the source has active jobs, or new ones have arrived. */
   readonly retryAfterMs?: number;
   readonly deduplicated?: readonly DeduplicatedJob[];
+  /** The IDs that Redis still listed after it had evicted their jobs. This call has removed them. Unset if there were none. */
+  readonly evicted?: readonly string[];
   /** A scheduler's next run moves with it, and is not counted as a job. */
   readonly moved: { readonly jobs: number; readonly schedulers: number };
   /** What the source still has: its jobs by state, and its schedulers. */

@@ -3,6 +3,12 @@ import type { IQueueBackend } from "bullmq";
 import type { MoveReads } from "../../reading.js";
 import { defaultLockMs, type Storage, unknownStorage } from "./storage.js";
 
+/**
+ * A backlog that does not fit fills only this share of the capacity. The application that starts after the move needs
+ * the rest, or its own `add` and `upsertJobScheduler` would reject.
+ */
+const partialBacklogShare = 0.9;
+
 /** The storage of a queue on Hearsay. Its `addJobs` stores the `moved` fields of a copy. */
 export function hearsayStorage(backend: IQueueBackend & MoveReads): Storage {
   return {
@@ -18,5 +24,12 @@ export function hearsayStorage(backend: IQueueBackend & MoveReads): Storage {
       stalledCounter > 0 && (await backend.getLastClaim(id))?.hasStalled === true,
     followerOf: (id) => backend.getFollower(id),
     hasGeneratedId: ({ id }) => backend.hasGeneratedId(id),
+
+    async spaceFor(backlog) {
+      // The backend can be that of an earlier release.
+      const { usage = 0, perJob = 0 } = (await backend.getUsage?.()) ?? {};
+      const fitting = (share: number): number => Math.max(0, Math.round((share - usage) / perJob));
+      return fitting(1) >= backlog ? Number.POSITIVE_INFINITY : fitting(partialBacklogShare);
+    },
   };
 }

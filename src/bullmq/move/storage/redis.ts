@@ -13,6 +13,18 @@ const scripts = {
       redis.call("ZADD", KEYS[3], 0, ARGV[1])
     end`,
   },
+  /** One script checks and removes, because a producer may add a job with the same ID at any time. */
+  hearsayRemoveEvicted: {
+    numberOfKeys: 8,
+    lua: `if redis.call("HEXISTS", KEYS[1], "timestamp") == 1 or redis.call("EXISTS", KEYS[2]) == 1 then return 0 end
+    for index = 3, 8 do
+      if (index <= 5 and redis.call("ZREM", KEYS[index], ARGV[1]) or redis.call("LREM", KEYS[index], -1, ARGV[1])) == 1 then
+        redis.call("DEL", KEYS[1])
+        return 1
+      end
+    end
+    return 0`,
+  },
   /** BullMQ's interface for clients has no `PTTL`. */
   hearsayTimeToLive: { numberOfKeys: 1, lua: `return redis.call("PTTL", KEYS[1])` },
   /** Sets a job's stalls, deferred failure and some options, unless a worker has deleted the job. */
@@ -86,6 +98,14 @@ export function redisStorage(backend: RedisQueueBackend): Storage {
     // in that set, it can still run or be moved.
     async prepareRemoval({ id }) {
       await run("hearsayUnlist", ["paused", "wait", "prioritized"], id);
+    },
+
+    async removeEvicted(id) {
+      const [sets, lists] = [
+        ["delayed", "prioritized", "waiting-children"],
+        ["active", "paused", "wait"],
+      ];
+      return (await run("hearsayRemoveEvicted", [id, `${id}:lock`, ...sets, ...lists], id)) === 1;
     },
   };
 }

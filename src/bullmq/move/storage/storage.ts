@@ -36,6 +36,10 @@ export interface Storage {
   completeCopy(copy: Pick<Copy, "id" | "moved" | "deferredFailure">): Promise<void>;
   /** Called before the backend's `remove`. */
   prepareRemoval(job: JobJson): Promise<void>;
+  /** Removes an ID from the lists of unfinished jobs, if the job itself is lost. @returns whether it was listed */
+  removeEvicted(id: string): Promise<boolean>;
+  /** How many jobs of a backlog this queue should get next, at most. It is 0 if the queue is too full. */
+  spaceFor(backlog: number): Promise<number>;
 }
 
 /** An active job of an unknown backend counts as locked for BullMQ's default `lockDuration`. */
@@ -60,4 +64,6 @@ export const unknownStorage: Storage = {
   hasGeneratedId: async ({ id }) => /^\d+$/.test(id),
   completeCopy: async () => {},
   prepareRemoval: async () => {},
+  removeEvicted: async () => false,
+  spaceFor: async () => Number.POSITIVE_INFINITY,
 };
