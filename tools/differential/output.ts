@@ -30,10 +30,11 @@ export function describe({ difference: { after, where } }: Finding): string {
 /** The human-readable form of an event. */
 export function* linesOf(event: DifferentialEvent): Iterable<string> {
   if (event.event === "summary") {
-    const { matched, differed, calls, leftOut, moves, overlaps, kills, movedJobs, laterRuns } = event;
+    const { matched, differed, calls, leftOut, moves, overlaps, kills, setbacks, evictions, movedJobs, laterRuns } =
+      event;
     yield `${calls} calls matched, and ${leftOut} were left out`;
     if (moves > 0)
-      yield `${moves} moves, ${overlaps} of them to a running application, ${kills} kills; ${movedJobs} moved jobs and ${laterRuns} later runs matched`;
+      yield `${moves} moves, ${overlaps} of them to a running application, ${kills} kills, ${setbacks} setbacks, ${evictions} evictions; ${movedJobs} moved jobs and ${laterRuns} later runs matched`;
     yield `${matched} runs matched, ${differed} differed`;
     return;
   }

@@ -44,6 +44,10 @@ function* simplerMoves({ program, move }: Plan): Iterable<Plan> {
   if (move === undefined) return;
   const { overlap, route } = move;
   if (move.kills.length > 0) yield { program, move: { ...move, kills: [] } };
+  for (const index of move.setbacks?.keys() ?? [])
+    yield { program, move: { ...move, setbacks: move.setbacks!.toSpliced(index, 1) } };
+  const { evicts, ...withoutEviction } = move;
+  if (evicts !== undefined) yield { program, move: withoutEviction };
   if (move.killsWorker) yield { program, move: { ...move, killsWorker: false } };
   if (route.length > 2) yield { program, move: { ...move, route: route.slice(0, -1) } };
   if (overlap.length > 0) yield { program, move: { ...move, overlap: [] } };

@@ -9,6 +9,9 @@ export class Totals {
   overlaps = 0;
   /** The moves that were killed before their end. */
   kills = 0;
+  /** The moves that have lost a request or met a full target, and the jobs that Redis has evicted before a move. */
+  setbacks = 0;
+  evictions = 0;
   /** The pending jobs, and the runs of jobs, that were compared after a move. */
   movedJobs = 0;
   laterRuns = 0;

@@ -48,6 +48,21 @@ describe.runIf(hasRedisServer)("the comparison with Redis", () => {
     expect(found).toMatchObject({ code: 1, differences: [{ difference: { where } }] });
   });
 
+  // Redis stores the verdict of its stalled check in the job. On Hearsay, it concerns only the attempt that follows.
+  test("differs as expected if code that fetches by hand retries a job that has stalled too often", async () => {
+    const [fetch, job] = [
+      ["fetch", {}],
+      ["active", 0],
+    ];
+    const stall = [fetch, ["stall", { job }]];
+    const plan = saved({ program: [add(1, { attempts: 2 }), ...stall, ...stall, fetch, ["fail", { job }], fetch] });
+    expect(await run("--replay", plan)).toMatchObject({ code: 0 });
+    expect(await run("--replay", plan, "--expose", "ignoredFailure", "--shrink", "0")).toMatchObject({
+      code: 1,
+      differences: [{ difference: { after: "fetch", where: "result.deferredFailure" } }],
+    });
+  });
+
   test("has a plan for each accepted difference, which differs only if that is exposed", async () => {
     const folder = "test/tools/differential/accepted";
     const names = Object.keys(accepted).sort();

@@ -1,4 +1,7 @@
-/** A move whose process is killed: from some request on, nothing more reaches either backend, not even its cleanup. */
+/**
+ * A move whose process is killed: from some request on, nothing more reaches either backend, not even its cleanup. Or
+ * one that loses a single request, and can clean up.
+ */
 import { type IQueueBackend, Queue } from "bullmq";
 import { Redis } from "ioredis";
 import { moveQueue } from "../../../src/bullmq/index.js";
@@ -17,7 +20,12 @@ process.on("unhandledRejection", (reason) => {
 /** Lets a number of requests through. */
 class Fuse {
   readonly #sent: unknown[] = [];
+  readonly #losesOne: boolean;
   #left = Number.POSITIVE_INFINITY;
+
+  constructor(losesOne: boolean) {
+    this.#losesOne = losesOne;
+  }
 
   get isBlown(): boolean {
     return this.#left < 0;
@@ -29,7 +37,8 @@ class Fuse {
 
   /** Counts a request. @returns whether it may be sent */
   admits(): boolean {
-    return --this.#left >= 0;
+    this.#left--;
+    return this.#losesOne ? this.#left !== -1 : this.#left >= 0;
   }
 
   /** Remembers the reply to a request that was sent, and returns it. */
@@ -84,9 +93,14 @@ async function onHearsay(side: Side, fuse: Fuse): Promise<Doomed> {
   return { queue, close: () => real.close() };
 }
 
-/** Starts a move, and kills it after a number of requests. @returns false if it has ended before that */
-export async function killMove(source: Side, target: Side, requests: number): Promise<boolean> {
-  const fuse = new Fuse();
+/**
+ * Starts a move, and kills it after a number of requests.
+ *
+ * @param losesOne - fail only the next request instead
+ * @returns false if it has ended before that
+ */
+export async function killMove(source: Side, target: Side, requests: number, losesOne = false): Promise<boolean> {
+  const fuse = new Fuse(losesOne);
   const open = (side: Side): Promise<Doomed> => (side.backend.address === undefined ? onHearsay : onRedis)(side, fuse);
   const [from, to] = await Promise.all([open(source), open(target)]);
   try {

@@ -1,6 +1,7 @@
 /** Draws what happens to a queue after its program: where it moves, what runs there already, and what is killed. */
 import type { Draw, NewScheduler } from "../calls/draw.js";
 import type { Call } from "../calls/program.js";
+import type { Setback } from "./setbacks.js";
 
 /** A new queue on one of the backends, or the queue on which the route began. */
 export type Stop = "redis" | "hearsay" | "back";
@@ -15,6 +16,10 @@ export interface MovePlan {
   readonly overlap: readonly Call[];
   /** Each move is first killed after these numbers of requests to the backends, and is then repeated. */
   readonly kills: readonly number[];
+  /** These come before the kills. */
+  readonly setbacks?: readonly Setback[];
+  /** Redis evicts the pending job with this index, if the route begins there. The index wraps around. */
+  readonly evicts?: number;
 }
 
 const routes: readonly (readonly Stop[])[] = [
@@ -33,6 +38,13 @@ export function drawMove(draw: Draw, program: readonly Call[]): MovePlan {
     killsWorker: draw.oneIn(2),
     overlap: application === "none" ? [] : drawOverlap(draw, program, application === "workers"),
     kills: draw.repeat(0, 3, () => draw.between(1, draw.pick([60, 150, 400]))),
+    setbacks: draw.repeat(
+      0,
+      2,
+      (): Setback =>
+        draw.oneIn(2) ? ["full", draw.between(0, 6)] : ["error", draw.between(1, draw.pick([60, 150, 400]))],
+    ),
+    ...(draw.oneIn(4) && { evicts: draw.between(0, 20) }),
   };
 }
 

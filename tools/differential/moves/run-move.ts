@@ -14,6 +14,7 @@ import { type Data, type JobView, queueName, type Side, type Snapshot, viewOf } 
 import { backlogOf, type Groups } from "./backlog.js";
 import { killMove, moveOptions } from "./killed-move.js";
 import type { MovePlan } from "./move-plan.js";
+import { setBack } from "./setbacks.js";
 
 /** The hours after the last move at which a worker comes. */
 const laterHours = [0, 1, 2, 3, 4, 5, 7, 10, 15, 20, 30, 60, 90, 210, 330, 335];
@@ -84,6 +85,18 @@ class MoveRun {
     await this.#correctOffsets();
   }
 
+  /** Deletes a job's hash in the source, and removes that job from the twin. It is one on which no other depends. */
+  async evict(source: Side): Promise<void> {
+    const { evicts } = this.#plan;
+    if (evicts === undefined || source.backend.address === undefined) return;
+    const { waiting, prioritized, delayed } = await this.#twin.snapshot();
+    const jobs = [...waiting, ...prioritized, ...delayed].filter((job) => !job.repeatJobKey && !job.deduplicationId);
+    const job = jobs[evicts % jobs.length];
+    if (job === undefined) return;
+    await this.#twin.queue.remove(job.id);
+    this.#setting.totals.evictions += await this.#setting.world.client.del(`${source.prefix}:${queueName}:${job.id}`);
+  }
+
   /** Runs the new deployment on the target, and on the twin. */
   async overlap(target: Side): Promise<void> {
     const { clock } = this.#setting.world;
@@ -114,6 +127,12 @@ class MoveRun {
   /** Moves the queue, and compares the result with the twin. */
   async move(source: Side, target: Side, isFirst: boolean): Promise<Omit<Difference, "after"> | undefined> {
     const { totals, world } = this.#setting;
+    for (const setback of this.#plan.setbacks ?? []) {
+      world.clock.tick();
+      totals.setbacks++;
+      const found = await setBack(source, target, setback);
+      if (found) return found;
+    }
     for (const requests of this.#plan.kills) {
       world.clock.tick();
       if (await killMove(source, target, requests)) totals.kills++;
@@ -129,10 +148,16 @@ class MoveRun {
     return this.#compareBacklogs(target);
   }
 
-  /** Lets two weeks pass, in which each job succeeds, and compares what runs in which hour. */
-  async compareFuture(side: Side): Promise<Omit<Difference, "after"> | undefined> {
+  /**
+   * Removes the limits, and calls the finished move again, as each start of the application does. Then lets two weeks
+   * pass, in which each job succeeds, and compares what runs in which hour.
+   */
+  async compareFuture(emptied: Side, side: Side): Promise<Omit<Difference, "after"> | undefined> {
     const { totals, world } = this.#setting;
     await Promise.all([liftLimits(this.#twin), liftLimits(side)]);
+    await moveQueue(emptied.queue, side.queue, moveOptions);
+    const changed = await this.#compareBacklogs(side);
+    if (changed) return changed;
     for (const hour of await this.#workerHours()) {
       world.clock.tick();
       await world.clock.pass(hour - world.clock.hourOf(Date.now()));
@@ -221,14 +246,15 @@ export async function runMove(
   if (difference !== undefined) return difference;
   const run = new MoveRun(setting, plan, twin, history);
   await run.stopWorkers(origin);
-  let source = origin;
+  await run.evict(origin);
+  let [emptied, source] = [origin, origin];
   for (const [index, stop] of stops.entries()) {
     const target = stop === "back" ? origin : open(stop === "redis" ? redis : hearsay);
     if (index === 0) await run.overlap(target);
     const found = await run.move(source, target, index === 0);
     if (found !== undefined) return { after: stop === "back" ? "the move back" : `the move to ${stop}`, ...found };
-    source = target;
+    [emptied, source] = [source, target];
   }
-  const found = await run.compareFuture(source);
+  const found = await run.compareFuture(emptied, source);
   return found && { after: "the weeks after the move", ...found };
 }
