@@ -21,5 +21,7 @@ export default defineConfig({
     modulePreload: { polyfill: false },
     // The dashboard comes from a server nearby and is loaded once, so its size matters little.
     chunkSizeWarningLimit: 900,
+    // On a busy machine, warnings about slow plugins mean nothing.
+    rolldownOptions: { checks: { pluginTimings: false } },
   },
 });
