@@ -54,3 +54,11 @@ test("a recovery from drained disks excuses only the loss of later jobs", async 
   const { violations } = await simulateMachines({ ...plan, operations }, { ...ownMachineLibrary, recoverQueue });
   expect(violations).toMatchObject([{ promise: "no job lost", message: "job-0 is gone" }]);
 });
+
+// In release 0.9, the first of these strands its queue, and the others confirm calls on both sides of a partition.
+test.each([810_009, 810_022, 810_025, 810_030])(
+  "a named service keeps all guarantees with the seed %i",
+  async (seed) => {
+    expect((await simulateMachines(drawMachinePlan(seed))).violations).toEqual([]);
+  },
+);
