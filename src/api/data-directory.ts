@@ -66,6 +66,9 @@ export interface DataDirectory {
   readonly profile: DirectoryProfile;
   /** @returns a function that removes the listener */
   onProfileChange(listener: () => void): () => void;
+  /** Whether an operator has said that the directory is going away. Never throws. */
+  readRetiring(): boolean;
+  writeRetiring(isRetiring: boolean): Promise<void>;
   readLock(): DirectoryLock;
   /** Changes the holder atomically. @returns false if the lock has changed since it was read */
   passLock(lock: DirectoryLock, to: string | undefined): boolean;

@@ -8,6 +8,7 @@ export { type DeletionResult, deleteQueue } from "./delete-queue.js";
 export { localQueues } from "./local-queues.js";
 export { listQueues } from "./open-queue.js";
 export { recoverQueue } from "./recover-queue.js";
+export { type RetirementResult, reinstateDirectory, retireDirectory } from "./retire-directory.js";
 export type {
   AddDefaults,
   AddOptions,

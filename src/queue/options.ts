@@ -67,6 +67,8 @@ export interface ReplicaSettings {
    * file. Default: it must.
    */
   readonly needsHandover?: (() => boolean) | undefined;
+  /** Whether its data directory is going away. */
+  readonly isRetiring?: (() => boolean) | undefined;
   /** Whether an application waits for the queue, so that its file is read before others. Default: true. */
   readonly isAwaited?: (() => boolean) | undefined;
   /** Default: `opened`. */

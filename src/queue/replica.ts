@@ -7,7 +7,7 @@ import { highestTermOf } from "./consensus/votes.js";
 import { EventExpiry } from "./event-expiry.js";
 import type { StoredFile } from "./file/queue-folder.js";
 import type { Group } from "./group/group.js";
-import type { ReplicaMember, ReplicaTraits } from "./group/members.js";
+import { isLasting, isStandby, type ReplicaTraits } from "./group/members.js";
 import { isOutdated } from "./group/outdated-members.js";
 import { voterShortageOf } from "./group/voter-shortage.js";
 import { Leader } from "./leader/leader.js";
@@ -103,6 +103,7 @@ export class Replica implements OwnReplica, Tenant {
     this.#eventExpiry = new EventExpiry(group, this.store.events, () => this.#heap.update(this));
     this.#offer = new SeatOffer(group, () => this.votingChanged());
     this.votingChanged = group.schedule.once(() => {
+      if (this.#givesWay) this.#rank = Math.max(...group.replicas.map(({ replica }) => replica.rank + 1));
       if (isMember(this.state) && JSON.stringify(this.#traits) !== JSON.stringify(this.#announced)) this.#announce();
     });
     this.allowanceChanged = group.schedule.once(() => {
@@ -194,6 +195,7 @@ export class Replica implements OwnReplica, Tenant {
     if (this.copy.holdings.membersChanged(group.replicas)) this.copy.journal?.forgetResults();
     this.#eventExpiry.membersChanged();
     if (hasNewLeader) this.follower.endSession();
+    if (this.#announced?.isRetiring) this.votingChanged();
     if (group.leader?.name !== group.self || !isMember(this.state)) this.#resign();
     else {
       this.emptyIfDeleted();
@@ -395,10 +397,22 @@ export class Replica implements OwnReplica, Tenant {
    * its directory has other processes. Those may be about to end too, and none of them would pass the seat on.
    */
   get #canPassSeat(): boolean {
-    const isStandby = ({ replica: { kind, isVoter, standing } }: ReplicaMember): boolean =>
-      !isVoter && (kind === "directory" || (kind === "file" && standing === "opened"));
     if (this.#announced?.isVoter !== true) return false;
-    return this.#group.replicas.some(isStandby) || hasShrunk(this.store.voters, this.copy.now);
+    return (
+      this.#group.replicas.some(({ replica }) => isStandby(replica)) || hasShrunk(this.store.voters, this.copy.now)
+    );
+  }
+
+  /**
+   * Whether this replica is retiring, and should go to the end of the order of succession. Its stop then causes no
+   * failover, and with one copy, the only seat moves with the lead.
+   */
+  get #givesWay(): boolean {
+    const { replicas, self } = this.#group;
+    const place = replicas.findIndex(({ name, replica }) => name === self && replica.isRetiring);
+    if (this.state !== "serving" || place < 0 || replicas[place]!.replica.rank < this.#rank) return false;
+    if (this.leader === undefined) return replicas.slice(place).some(isLasting);
+    return replicas.length > 1 && isLasting(replicas[1]!) && this.leader.handover.mayPassLead;
   }
 
   get #kind(): CopyKind {
@@ -412,6 +426,7 @@ export class Replica implements OwnReplica, Tenant {
     const { voters, vote } = this.store;
     const isSeated = voters.voters.some(({ id }) => id === vote.copyId);
     const inherited = voters.copies === 0 && this.store.term === 0 && !asksForCopies ? directory?.copies : undefined;
+    const isRetiring = this.settings.isRetiring?.() === true;
     const wanted = Math.max(this.settings.copies, inherited ?? 0);
     const deletions = this.settings.deletions?.().slice(-announcedDeletionsMax);
     const copies = this.leader?.copies ?? (isBinding(voters) ? voters.copies : wanted);
@@ -423,7 +438,8 @@ export class Replica implements OwnReplica, Tenant {
       kind: this.#kind,
       openedBy,
       isDedicated,
-      isOffering: this.#offer.isOpen || undefined,
+      isOffering: this.#offer.isOpen || isRetiring || undefined,
+      isRetiring: isRetiring || undefined,
       isVoter: (isSeated && isBinding(voters)) || undefined,
       followsDeletion: (this.settings.followsDeletion && !isSeated) || undefined,
       deletions: deletions?.length ? deletions : undefined,

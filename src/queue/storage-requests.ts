@@ -67,6 +67,8 @@ export interface ProcessTraits {
   readonly isSettled: boolean;
   /** Whether the process drains, or stores nothing. */
   readonly isLeaving: boolean;
+  /** Whether the process has last seen its directory as retiring. Releases before 1.0 leave it out. */
+  readonly isRetiring?: boolean | undefined;
   /** The holder from which the process has last taken the lock, because that holder had ended or stalled. */
   readonly replaced?: string | undefined;
 }

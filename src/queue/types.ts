@@ -337,6 +337,8 @@ export interface ReplicaStatus {
    * decide whether it needs it.
    */
   readonly awaitsSeat?: boolean | undefined;
+  /** Set for a data directory that is retiring: see `retireDirectory`. */
+  readonly isRetiring?: boolean | undefined;
 }
 
 /** A copy whose vote counts. */

@@ -96,6 +96,17 @@ export async function createFolder(path: string, mode?: number): Promise<void> {
   for (const folder of missing) await syncFolder(dirname(folder));
 }
 
+/** Deletes a file, so that a power loss can't bring it back. It need not exist. @throws the errors of Node.js */
+export async function removeFile(path: string): Promise<void> {
+  try {
+    await unlink(path);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return;
+    throw error;
+  }
+  await syncFolder(dirname(path));
+}
+
 /** Removes the temporary files that killed processes have left next to a file. */
 export async function removeDrafts(path: string, siblings?: readonly string[]): Promise<void> {
   for (const other of siblings ?? (await siblingsOf(path)))

@@ -79,7 +79,11 @@ export class Fleet {
   }
 
   /** Runs a queue command on a machine, and returns its JSON lines. */
-  async command(machine: string, ...words: string[]) {
+  command(machine: string, ...words: string[]) {
+    return this.commandThatExits(0, machine, ...words);
+  }
+
+  async commandThatExits(exitCode: number, machine: string, ...words: string[]) {
     const { network, secret } = this.#access;
     const env = { HEARSAY_DATA_DIR: join(this.app.folder, machine), HEARSAY_NETWORK: network, HEARSAY_SECRET: secret };
     const running = this.#workshop.run(
@@ -87,7 +91,7 @@ export class Fleet {
       "",
       env,
     );
-    expect(await running.exit(), running.stderr()).toBe(0);
+    expect(await running.exit(), running.stderr()).toBe(exitCode);
     return running.events();
   }
 

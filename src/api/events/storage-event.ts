@@ -31,6 +31,8 @@ export type StorageCode =
   | "queue-recovered"
   /** This process's drain leaves a queue without a majority of its voters, although other processes still use it. */
   | "majority-lost"
+  /** This process's drain ends a data directory that still votes, although a standby could take its seats. */
+  | "seats-kept"
   /** A data directory that shares its queues with other machines was started without seeds or peers. */
   | "peers-missing"
   /** A process of the queue runs a release before 0.9. */

@@ -88,6 +88,7 @@ export function queueCommand(): Command {
       .option("--copies <count>", "copies from now on; 1 continues on one machine", positive)
       .option("--yes", "do not ask for confirmation in a terminal")
       .action(lazyAction(async () => (await import("./queue/run-recover.js")).runRecover)),
+    retireCommand(),
     replicaCommand(),
   ];
   const queue = new Command("queue")
@@ -141,6 +142,18 @@ function jobsCommand(name: "retry" | "remove", summary: string): Command {
     .action(lazyAction(async () => (await change()).runJobs.bind(undefined, name)));
 }
 
+function retireCommand(): Command {
+  return contactOptions(new Command("retire"))
+    .summary("move a data directory's seats to other machines, so that it can be stopped")
+    .description(
+      "Moves the seats of this machine's data directory to other machines, in all its queues, and returns when its processes can be stopped. The directory stays retiring across restarts, until you undo it.",
+    )
+    .option("--undo", "let the directory take seats again")
+    .addOption(portOption())
+    .addOption(secondsOption("--timeout <time>", "timeout for moving all seats", 300))
+    .action(lazyAction(async () => (await import("./queue/run-retire.js")).runRetire));
+}
+
 function replicaCommand(): Command {
   const dataDirText =
     "deprecated: a plain folder, whose queues survive less than those of a data directory; set HEARSAY_DATA_DIR instead";
@@ -186,5 +199,6 @@ Examples:
   hearsay queue purge mail completed --older-than 24h
   hearsay queue export mail mail.jsonl
   hearsay queue import newsletter mail.jsonl
+  hearsay queue retire --data-dir data
   hearsay queue recover --copies 1 --data-dir data
   HEARSAY_DATA_DIR=/var/lib/hearsay hearsay queue replica mail reports`;

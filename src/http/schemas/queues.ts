@@ -70,6 +70,7 @@ export const queueStatusSchema = z
           .describe("the copies of its file that were set aside as damaged"),
         services: servicesSchema.describe("the services of its data directory, or else that of its peer"),
         awaitsSeat: z.boolean().optional().describe("it is a data directory that is about to count as a voter"),
+        isRetiring: z.boolean().optional().describe("it is a data directory that leaves its seat to other machines"),
       }),
     ),
   })

@@ -58,8 +58,10 @@ export interface ReplicaTraits {
   readonly openedBy?: readonly string[] | undefined;
   /** Whether a process of the replica's data directory runs only to store the queue. */
   readonly isDedicated?: boolean | undefined;
-  /** Whether the replica offers its seat to others, because its process may be about to exit without a drain. */
+  /** Whether the replica offers its seat to others, because it is retiring, or may be about to exit without a drain. */
   readonly isOffering?: boolean | undefined;
+  /** Whether the replica's data directory is going away. A leader of release 0.9 knows only `isOffering`. */
+  readonly isRetiring?: boolean | undefined;
   /** Whether the replica is in a binding voter list, as far as it knows. */
   readonly isVoter?: boolean | undefined;
   /**
@@ -150,6 +152,16 @@ function validated(replica: ReplicaTraits): ReplicaTraits {
 function namesIn(value: unknown): string[] | undefined {
   const names = Array.isArray(value) ? value.slice(0, servicesMax).filter(isServiceName) : [];
   return names.length > 0 ? names : undefined;
+}
+
+/** Whether a replica has no seat in a binding list, and is of a kind that can take one. */
+export function isStandby({ kind, isVoter, standing }: ReplicaTraits): boolean {
+  return !isVoter && (kind === "directory" || (kind === "file" && standing === "opened"));
+}
+
+/** Whether a replica neither drains nor retires. */
+export function isLasting({ replica }: ReplicaMember): boolean {
+  return !replica.isDraining && !replica.isRetiring;
 }
 
 /** Whether a record fits a member's payload limit. The record may have been written before that member joined. */

@@ -19,6 +19,8 @@ import {
 } from "../storage-requests.js";
 import { DirectoryCopies } from "./directory-copies.js";
 import { Holder } from "./holder.js";
+import { watchSeats } from "./kept-seats.js";
+import { Retirement } from "./retirement.js";
 import { awaitSeat } from "./seat-wait.js";
 import { type Interest, needsReplicas, type QueueFacts, type StoragePolicy } from "./storage-policy.js";
 import { StoredQueues } from "./stored-queues.js";
@@ -43,6 +45,7 @@ type AnyDirectory = DataDirectory & { readonly folder?: QueueFolder };
 
 /** Decides which queues a peer's data directory stores, and with which options. */
 export class DirectoryStorage implements StoragePolicy {
+  readonly retirement: Retirement;
   readonly #peer: Peer;
   readonly #hooks: ExtensionHooks;
   readonly #directory: DataDirectory;
@@ -91,10 +94,25 @@ export class DirectoryStorage implements StoragePolicy {
       isAlone: () => requests.processes.every((process) => this.#isLocal(process)),
       lists: () => this.#queues.replicas.map(({ store }) => store.voters),
     });
+    this.retirement = new Retirement(peer, hooks, {
+      changes: () => this.#holder.changes,
+      queues: () => folder.queues(),
+      keeps: (queue) => this.#keeps(queue),
+      errorOf: (queue) => this.errorOf(queue),
+      hasPeer: (id) => this.#hasPeer(id),
+      siblings: () => this.#siblings(),
+      markChanged: () => {
+        this.publishTraits();
+        for (const replica of this.#queues.replicas) replica.votingChanged();
+      },
+    });
+    const isRetiring = (): boolean => this.retirement.check();
     this.#queues = new StoredQueues(
-      { peer, hooks, requests, folder, isBullmq: false, needsHandover, directory: copies },
+      { peer, hooks, requests, folder, isBullmq: false, needsHandover, isRetiring, directory: copies },
       this,
     );
+    // The order matters: the holder's own hook frees the lock.
+    watchSeats(peer, hooks, { hasPeer: (id) => this.#hasPeer(id), siblings: () => this.#siblings() });
     this.#holder = new Holder({
       peer,
       hooks,
@@ -118,6 +136,9 @@ export class DirectoryStorage implements StoragePolicy {
     registryOf(peer).awaitSeats = () => this.awaitSeats();
     registryOf(peer).hasHeldFile = (queue) => this.#holder.isTaken && this.hasFile(queue);
     peer.onDrain(publish);
+    // The process that changes the mark publishes its traits, so the holder need not wait for its next check.
+    requests.onChange(isRetiring);
+    directory.onCheck(isRetiring);
     requests.onChange((queues) => this.#passErrorsOn(queues));
     requests.onChange(() => this.#checkReplacedHolders());
     requests.onChange(() => {
@@ -199,10 +220,7 @@ export class DirectoryStorage implements StoragePolicy {
     const directory = {
       stores: (queue: string): boolean =>
         this.interestIn({ requests: requestsOf(queue) }) === "wanted" && this.errorOf(queue) === undefined,
-      hasPeer: (id: string): boolean => {
-        const state = hooks.peer(id);
-        return state !== undefined && this.#isLocal({ id, process: processName(state) });
-      },
+      hasPeer: (id: string): boolean => this.#hasPeer(id),
     };
     const awaited = new Set<string>();
     const others = (): string[] =>
@@ -279,7 +297,8 @@ export class DirectoryStorage implements StoragePolicy {
   #traits(): ProcessTraits {
     const { hasWorked } = registryOf(this.#peer);
     const isLeaving = this.#hasOptedOut || this.#hooks.hasDrainBegun;
-    return { hasWorked, isSettled: this.#isSettled, isLeaving, replaced: this.#holder.replaced };
+    const isRetiring = this.#directory.readRetiring();
+    return { hasWorked, isSettled: this.#isSettled, isLeaving, isRetiring, replaced: this.#holder.replaced };
   }
 
   /**
@@ -295,6 +314,18 @@ export class DirectoryStorage implements StoragePolicy {
     this.#checked = new Set(listed.map(({ process }) => process));
     for (const { id, process } of listed)
       if (!before.has(process)) this.#hooks.schedule.runner.call((core, now) => core.check(now, id as PeerId));
+  }
+
+  /** See `LeavingDirectory.keeps`. */
+  #keeps(queue: string): boolean {
+    const requests = this.#requests.byQueue.get(queue) ?? [];
+    if (requests.some((request) => request.stored && this.#isLocal(request))) return true;
+    return this.interestIn({ requests }) !== "declined" && this.hasFile(queue);
+  }
+
+  #hasPeer(id: string): boolean {
+    const state = this.#hooks.peer(id);
+    return state !== undefined && this.#isLocal({ id, process: processName(state) });
   }
 
   #isLocal({ id, process }: Published<object>): boolean {

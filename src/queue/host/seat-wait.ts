@@ -57,7 +57,7 @@ export async function awaitSeat(
 }
 
 /** Undefined if the leader does not answer, or the queue has no replica that could lead. */
-function statusOf({ client }: Endpoint): Promise<QueueStatus | undefined> {
+export function statusOf({ client }: Endpoint): Promise<QueueStatus | undefined> {
   return client.command({}, "status", {}, { waitMs: stuckMs }).then(
     ({ value }) => value?.status,
     () => undefined,

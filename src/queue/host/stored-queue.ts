@@ -29,6 +29,8 @@ export interface StorageContext extends Pick<ReplicaSettings, "directory" | "isI
   readonly isBullmq: boolean;
   /** See `ReplicaSettings.needsHandover`. */
   readonly needsHandover?: () => boolean;
+  /** See `ReplicaSettings.isRetiring`. */
+  readonly isRetiring?: () => boolean;
 }
 
 /** What a folder knows of deleted queues. */
@@ -263,7 +265,7 @@ export class StoredQueue {
     const { asksForCopies, openedBy, isDedicated, ...options } = this.#options;
     const settings = replicaSettingsOf({ ...options, store: true, file }, () => file!)!;
     const limits = sharedLimitsOf(this.#options, HeapShare.of(this.#context.hooks.schedule).ownBytes);
-    const { requests, needsHandover, directory, isInspected } = this.#context;
+    const { requests, needsHandover, isRetiring, directory, isInspected } = this.#context;
     const isAwaited = (): boolean => this.#isAwaited || (requests.byQueue.get(this.name) ?? []).some(({ use }) => use);
     return {
       ...settings,
@@ -276,6 +278,7 @@ export class StoredQueue {
       deletions: () => this.#deletions.obliterations.tombstones.deletionsOf(this.name),
       fetchDeletions: () => this.#deletions.whenCurrent(),
       needsHandover,
+      isRetiring,
       isAwaited,
       directory,
       isInspected,

@@ -277,12 +277,16 @@ export class Leader implements Term {
     const { evicted, ...totals } = this.totals;
     const replicas = this.group.replicas.map(({ name, id, address, replica }): ReplicaStatus => {
       const link = this.#replication.linkTo(name);
-      const { hasFile, damagedFiles, services } = replica;
+      const { hasFile, damagedFiles, services, isRetiring } = replica;
       const isDraining = link === undefined ? this.replica.state !== "serving" : replica.isDraining;
       const role = link === undefined ? "leader" : link.isSynced || link.copyPlan === "hold" ? "follower" : "standby";
       const isSynced = link?.isHealthy ?? journal?.error === undefined;
       const isAwaiting = link !== undefined && awaitsSeat(link, this.#replication, this.#placement.voters);
-      const optional = { ...(damagedFiles && { damagedFiles }), ...(services && { services }) };
+      const optional = {
+        ...(damagedFiles && { damagedFiles }),
+        ...(services && { services }),
+        ...(isRetiring && { isRetiring }),
+      };
       return { id, address, role, hasFile, isSynced, isDraining, ...optional, ...(isAwaiting && { awaitsSeat: true }) };
     });
     return {

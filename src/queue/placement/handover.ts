@@ -93,6 +93,14 @@ export class Handover {
     return this.#replication.links.some((link) => link.isStaying && !link.isSynced);
   }
 
+  /** Whether the next leader has a copy, and would not have to begin a change of the voters again. */
+  get mayPassLead(): boolean {
+    const next = this.#term.group.replicas[1];
+    return (
+      next !== undefined && this.#replication.linkTo(next.name)?.isHealthy === true && this.#placement.voters.isAtRest
+    );
+  }
+
   /** Whether the replicas that stay, and should have a copy, have it. */
   get areSuccessorsFilled(): boolean {
     return this.#replication.links.every(isFilled);

@@ -12,7 +12,7 @@ export interface Nominee {
   readonly isPresent: boolean;
   /** Whether it can store the queue, and does not drain. */
   readonly isAvailable: boolean;
-  /** Whether it drains, or offers its seat because its process may be about to exit. */
+  /** Whether it drains, or offers its seat because it is retiring or may be about to exit. */
   readonly isLeaving: boolean;
   /** Whether it has a complete copy. */
   readonly isFilled: boolean;

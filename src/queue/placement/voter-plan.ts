@@ -23,7 +23,7 @@ function rulesFor({ list, nominees }: Seating, chosen: readonly Voter[]): Rule[]
   const needsDirectories = isBinding(list) || nominees.some((one) => one.isAvailable && one.isOwn && isDirectory(one));
   return [
     // Dedicated replicas have been given disks for this queue, whereas an application's directory may end with its pod.
-    prefer((one) => one.isAvailable && one.isDedicated),
+    prefer((one) => stays(one) && one.isDedicated),
     // Directories make the list binding. But a queue that has none of its own must not come to depend on others.
     prefer((one) => stays(one) && isDirectory(one) && needsDirectories),
     // A directory that offers its seat may yet keep running, unlike one that drains.
@@ -34,6 +34,9 @@ function rulesFor({ list, nominees }: Seating, chosen: readonly Voter[]): Rule[]
     prefer((one) => !isDirectory(one)),
     // A voter that is leaving still helps to confirm the changes, unlike an absent one.
     prefer((one) => one.isAvailable || one.isFilled),
+    prefer(stays),
+    // A directory that has given up its seat may be stopped at any moment, so those that leave don't swap seats.
+    prefer((one) => stays(one) || has(seatedIn(list), one.voter)),
     prefer((one) => !chosen.some((voter) => hostOf(voter) === hostOf(one.voter))),
     // The queue needs its majority to restart, so its application takes the seats back from those that stood in for it.
     prefer((one) => isDirectory(one) && one.isOwn),

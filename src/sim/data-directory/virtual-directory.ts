@@ -88,6 +88,16 @@ export class VirtualDirectory implements DataDirectory {
     return () => void this.#profileListeners.delete(listener);
   }
 
+  readRetiring(): boolean {
+    return this.#volume.isRetiring;
+  }
+
+  async writeRetiring(isRetiring: boolean): Promise<void> {
+    await this.#user.systemCall(this.#volume.syncMs);
+    if (isRetiring && this.#volume.isFull) throw new Error("no space left on device");
+    this.#volume.isRetiring = isRetiring;
+  }
+
   readLock(): DirectoryLock {
     return this.#volume.lock;
   }

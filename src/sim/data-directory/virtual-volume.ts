@@ -58,6 +58,7 @@ export class VirtualVolume {
   /** How long it takes to sync or to read a file. */
   readonly syncMs: number;
   isFull = false;
+  isRetiring = false;
   /** The number of copies that the directory remembers for new queues. */
   copies: number | undefined;
   /** Undefined until a process has recorded it. */
@@ -94,6 +95,7 @@ export class VirtualVolume {
     this.obliterated = [];
     this.copies = undefined;
     this.profile = undefined;
+    this.isRetiring = false;
     this.#lock = { generation: `${Number(this.#lock.generation) + 1}`, holder: undefined };
   }
 }

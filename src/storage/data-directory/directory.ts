@@ -18,6 +18,7 @@ import { isHolderName, passLock, readLock } from "./lock.js";
 import { Newcomers } from "./newcomers.js";
 import type { ProcessList } from "./processes.js";
 import type { ProfileKeeper } from "./profile.js";
+import { readRetiring, writeRetiring } from "./retiring.js";
 
 /**
  * The directory is polled at this interval, because file systems can't be watched reliably. Nothing that a check finds
@@ -121,6 +122,14 @@ export class DiskDirectory implements DataDirectory {
   onProfileChange(listener: () => void): () => void {
     this.#profileListeners.add(listener);
     return () => void this.#profileListeners.delete(listener);
+  }
+
+  readRetiring(): boolean {
+    return readRetiring(this.path);
+  }
+
+  writeRetiring(isRetiring: boolean): Promise<void> {
+    return writeRetiring(this.path, isRetiring);
   }
 
   readLock(): DirectoryLock {

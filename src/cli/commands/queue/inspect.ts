@@ -118,10 +118,12 @@ function ageText(ms: number): string {
   return seconds < 6_000 ? `${Math.round(seconds / 60)}m` : `${Math.round(seconds / 3_600)}h`;
 }
 
-function replicaText({ address, role, hasFile, isSynced, isDraining, awaitsSeat, services }: ReplicaStatus): string {
+function replicaText(replica: ReplicaStatus): string {
+  const { address, role, hasFile, isSynced, isDraining, isRetiring, awaitsSeat, services } = replica;
   const traits = [role, hasFile ? "file" : "memory"];
   if (!isSynced && role !== "standby") traits.push("not synced");
   if (isDraining) traits.push("draining");
+  if (isRetiring) traits.push("retiring");
   if (awaitsSeat) traits.push("awaits a seat");
   return printable(`${address}  ${traits.join(", ")}${servicesSuffix(services)}`);
 }
