@@ -3,11 +3,11 @@ import type { BackendFactory, Worker } from "bullmq";
 import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
 import type { Peer } from "../../../src/api/peer.js";
 import type { createBackendFactory } from "../../../src/bullmq/index.js";
-import type { localQueues, openQueue } from "../../../src/queue/index.js";
+import type { localQueues, openQueue, reinstateDirectory, retireDirectory } from "../../../src/queue/index.js";
 import type { createTestNetwork, TestNetwork } from "../../../src/sim/test-network.js";
 import { loadBullmq, type VirtualBullmq } from "../bullmq/virtual-bullmq.js";
 import type { FactoryFolders } from "./factory-folders.js";
-import type { Service } from "./story.js";
+import type { Program, Service } from "./story.js";
 
 /** What a story takes from a build. */
 export interface StoryLibrary {
@@ -15,6 +15,9 @@ export interface StoryLibrary {
   readonly openQueue: typeof openQueue;
   readonly localQueues: typeof localQueues;
   readonly createBackendFactory: typeof createBackendFactory;
+  /** Releases before 1.0 have neither. */
+  readonly retireDirectory?: typeof retireDirectory;
+  readonly reinstateDirectory?: typeof reinstateDirectory;
 }
 
 /** What the processes of a story share. */
@@ -38,12 +41,14 @@ export class StoryApp {
   readonly #world: World;
   readonly #service: Service;
   readonly #machine: string;
+  readonly #program: Omit<Program, "opensQueues">;
   readonly #bullmq: (VirtualBullmq & { readonly factory: BackendFactory }) | undefined;
   readonly #queues = new Map<string, Promise<StoryQueue>>();
   readonly #workers: Pick<Worker, "close">[] = [];
   #isRunning = true;
 
-  constructor(world: World, service: Service, machine: string) {
+  constructor(world: World, service: Service, machine: string, program?: Program) {
+    this.#program = program ?? { works: service.shutdown === "exit", shutdown: service.shutdown };
     this.#world = world;
     this.#service = service;
     this.#machine = machine;
@@ -63,9 +68,18 @@ export class StoryApp {
 
   /** Ends the process gracefully, in the way of its service. */
   async stop(): Promise<void> {
-    if (this.#service.shutdown === "drain") await this.peer.drain();
-    else await Promise.all(this.#workers.map((worker) => worker.close()));
+    const { shutdown } = this.#program;
+    if (shutdown === "exit") await Promise.all(this.#workers.map((worker) => worker.close()));
+    else await this.peer[shutdown]();
     this.kill();
+  }
+
+  async retire(): Promise<void> {
+    await this.#world.library.retireDirectory?.(this.peer);
+  }
+
+  async reinstate(): Promise<void> {
+    await this.#world.library.reinstateDirectory?.(this.peer);
   }
 
   kill(): void {
@@ -78,6 +92,7 @@ export class StoryApp {
   async #openNative(name: string): Promise<StoryQueue> {
     const options = this.#service.storage === "file" ? { file: `${this.#machine}/${name}.queue` } : {};
     const queue = await this.#world.library.openQueue(this.peer, name, options);
+    if (this.#program.works) queue.work(() => {});
     return { add: () => queue.add("job", { delayMs }), count: () => queue.count("delayed") };
   }
 
@@ -86,7 +101,7 @@ export class StoryApp {
     const queue = new Queue(name, { connection: {} }, factory);
     // BullMQ throws an error event that has no listener. The story judges by the results of its calls.
     queue.on("error", () => {});
-    if (this.#service.shutdown === "exit") {
+    if (this.#program.works) {
       const worker = new Worker(name, async () => {}, { connection: {} }, factory);
       worker.on("error", () => {});
       this.#workers.push(worker);

@@ -20,6 +20,8 @@ const exports: readonly (Export & (keyof StoryLibrary | { name: keyof StoryLibra
   { name: "openQueue", file: "index.ts" },
   "localQueues",
   "createBackendFactory",
+  { name: "retireDirectory", file: "retire-directory.ts", isOptional: true },
+  { name: "reinstateDirectory", file: "retire-directory.ts", isOptional: true },
 ];
 
 /** @param edits - a planted bug */

@@ -13,9 +13,11 @@ const places: Readonly<Record<Service["storage"], string>> = {
 export function describeAction(action: Action): string {
   switch (action.do) {
     case "start":
-      return `start ${action.process}`;
+      return `start ${action.process}${action.program ? ` ${JSON.stringify(action.program)}` : ""}`;
     case "stop":
     case "kill":
+    case "retire":
+    case "reinstate":
       return `${action.do} ${action.processes.join(", ")}`;
     case "wait":
       return `wait ${action.forMs / 1_000} s`;

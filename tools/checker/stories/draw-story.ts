@@ -1,6 +1,7 @@
 /** Draws a story from a random seed, and from nothing else. */
 import { Dice } from "../common/dice.js";
 import { Draft, longWaitMs } from "./draft.js";
+import { drawRetirementStory, isRetirementSeed } from "./draw-retirements.js";
 import { drawSetup, type Setup } from "./draw-setup.js";
 import { operations, type Scene } from "./operations.js";
 import type { Story } from "./story.js";
@@ -11,6 +12,7 @@ const settleMs = 20_000;
 
 /** A deployment, and four operations on it. */
 export function drawStory(randomSeed: number): Story {
+  if (isRetirementSeed(randomSeed)) return drawRetirementStory(randomSeed);
   const dice = new Dice(randomSeed);
   const setup = drawSetup(dice, randomSeed);
   const { isOneMachine, roles, client } = setup;

@@ -3,7 +3,7 @@ import { setImmediate } from "node:timers/promises";
 import { StoryApp, type StoryLibrary, type World } from "./app.js";
 import { describeAction } from "./describe.js";
 import { FactoryFolders } from "./factory-folders.js";
-import type { Action, Ending, Fault, Story } from "./story.js";
+import type { Action, Ending, Fault, Program, Story } from "./story.js";
 
 /** Far longer than every default timeout, so that a call which takes this long hangs. */
 const hangMs = 200_000;
@@ -75,7 +75,10 @@ class Player {
   async #perform(action: Action): Promise<void> {
     switch (action.do) {
       case "start":
-        return await this.#start(action.process, action.service, action.machine);
+        return await this.#start(action.process, action.service, action.machine, action.program);
+      case "retire":
+      case "reinstate":
+        return void (await this.#until(Promise.all(action.processes.map((one) => this.#apps.get(one)![action.do]()))));
       case "stop":
       case "kill":
         await this.#until(Promise.all(action.processes.map((process) => this.#apps.get(process)![action.do]())));
@@ -90,14 +93,15 @@ class Player {
     }
   }
 
-  async #start(process: string, serviceName: string, machine: string): Promise<void> {
+  async #start(process: string, serviceName: string, machine: string, program?: Program): Promise<void> {
     const service = this.#story.services.find(({ name }) => name === serviceName)!;
-    const app = new StoryApp(this.#world, service, machine);
+    const app = new StoryApp(this.#world, service, machine, program);
     this.#apps.set(process, app);
     this.#names.set(app.peer.address, process);
     for (const type of ["storage", "queue-trouble"] as const)
       app.peer.on(type, ({ message }) => this.#note(`  ${process} reports: ${message}`));
-    if (!service.isLazy) await this.#until(Promise.all(service.queues.map((queue) => app.open(queue))));
+    if (program?.opensQueues ?? !service.isLazy)
+      await this.#until(Promise.all(service.queues.map((queue) => app.open(queue))));
   }
 
   async #wait(forMs: number): Promise<void> {

@@ -22,9 +22,25 @@ export interface Service {
   readonly shutdown: "drain" | "exit";
 }
 
+/** What one process does, where the processes of a machine differ. */
+export interface Program {
+  readonly opensQueues: boolean;
+  readonly works: boolean;
+  /** `close` calls `peer.close()`. */
+  readonly shutdown: Service["shutdown"] | "close";
+}
+
 /** One event of a story. The processes of a `stop` or `kill` end at the same time. */
 export type Action =
-  | { readonly do: "start"; readonly process: string; readonly service: string; readonly machine: string }
+  | {
+      readonly do: "start";
+      readonly process: string;
+      readonly service: string;
+      readonly machine: string;
+      readonly program?: Program;
+    }
+  /** The processes retire or reinstate their directories at the same time, if their build can. */
+  | { readonly do: "retire" | "reinstate"; readonly processes: readonly string[] }
   | { readonly do: "stop" | "kill"; readonly processes: readonly string[] }
   | { readonly do: "wait"; readonly forMs: number }
   /** A `check` adds jobs to the queue, and counts all that were ever added. */
