@@ -23,8 +23,9 @@ export interface AddressParts {
 
 const ipv4Pattern = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}$/;
 // A name of digits alone is invalid: it would be taken for a timestamp, or for the beginning of an IPv4 address.
+// The root dot must not make a name valid, because the wire drops it, and other peers would refuse what remains.
 const hostNamePattern =
-  /^(?=.{1,253}$)(?=.*[a-z_-])(?!.*\.\d+$)[a-z0-9_](?:[a-z0-9_-]{0,62})(?:\.[a-z0-9_][a-z0-9_-]{0,62})*\.?$/;
+  /^(?=.{1,253}$)(?=.*[a-z_-])(?!.*\.\d+\.?$)[a-z0-9_](?:[a-z0-9_-]{0,62})(?:\.[a-z0-9_][a-z0-9_-]{0,62})*\.?$/;
 const portPattern = /^[1-9]\d{0,4}$/;
 
 /** Whether the text is a dotted IPv4 address without leading zeros. */
