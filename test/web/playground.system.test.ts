@@ -37,6 +37,7 @@ describe("a scenario in a URL fragment", () => {
     expect(() => scenarioOfFragment(`run=${"!".repeat(65)}`)).toThrow("is nested more than 64 levels deep");
     expect(() => scenarioOfFragment(`run=!${"0,".repeat(1_000_000)}`)).toThrow("has more than 1000000 values");
     expect(() => scenarioOfFragment(`run=${"0".repeat(16_777_217)}`)).toThrow("has more than 16777216 characters");
+    expect(() => scenarioOfFragment("run=('workload':'fast')")).toThrow("workload in the address must be an object");
     expect(() => scenarioOfFragment("#top")).toThrow(RangeError);
     expect(() => scenarioOfFragment(fragment.slice(0, -9))).toThrow("garbled, or cut off");
     expect(() => scenarioOfFragment("run=('peers':-1)")).toThrow("peers must be from 1");

@@ -45,13 +45,21 @@ export function scenarioOfFragment(fragment: string): Scenario {
   const excess = jsonExcess(written, scenarioJsonLimits);
   if (excess !== undefined) throw new RangeError(`the scenario in the address ${excess}`);
   const parts: unknown = unlessGarbled(() => JSON.parse(written));
-  if (typeof parts !== "object" || parts === null) throw new RangeError("the address holds no scenario");
+  if (!isObject(parts)) throw new RangeError("the address holds no scenario");
+  // `scenario` spreads these over their defaults, which would turn a string or an array into numbered fields.
+  for (const name of ["network", "workload"]) {
+    if (!isObject(Reflect.get(parts, name) ?? {})) throw new RangeError(`${name} in the address must be an object`);
+  }
   try {
     return scenario(parts as ScenarioParts);
   } catch (error) {
     if (error instanceof RangeError) throw error;
     throw new RangeError("the scenario in the address is not one", { cause: error });
   }
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function unlessGarbled<Result>(read: () => Result): Result {
