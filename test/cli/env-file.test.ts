@@ -31,3 +31,8 @@ test.each([
   const { mistake } = assignments.find(({ name }) => name === "NAME")!;
   expect(mistake?.[0]).toEqual(NAME === "shop" ? undefined : expect.stringContaining(reason));
 });
+
+test("a variable that Node.js does not set has no value, even if every object has a property of its name", () => {
+  const { assignments } = parseEnvFile(Buffer.from("\ufeffconstructor=1\n"));
+  expect(assignments.map(({ actual }) => typeof actual)).not.toContain("function");
+});

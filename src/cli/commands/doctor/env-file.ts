@@ -27,7 +27,7 @@ export function parseEnvFile(bytes: Buffer): { variables: NodeJS.Dict<string>; a
   const assignments = Array.from(matches, ([name, match]): Assignment => {
     const line = text.slice(0, match.index).split("\n").length;
     const written = parseEnv(`VALUE=${match[2]!.trimEnd()}\n`).VALUE ?? "";
-    const actual = variables[name];
+    const actual = Object.hasOwn(variables, name) ? variables[name] : undefined;
     const isMisread = (actual ?? "") !== written;
     const mistake = isMisread ? (mistakeInFile(bytes, name, variables) ?? mistakeNear(line, lines)) : undefined;
     return { name, line, actual, mistake };
