@@ -363,9 +363,10 @@ test("a membership change reads the member list once, and notifies all followers
 
 /** Makes the clock of real peers jump, and counts the turns of the event loop. */
 function jumpingClock() {
-  const real = performance.now.bind(performance);
+  // Real time must not count: on a busy host a turn can be so slow that the next slice is longer, as it should be.
+  const startMs = performance.now();
   const loop = { aheadMs: 0, sinceTurn: 0, mostInOneTurn: 0 };
-  const spy = vi.spyOn(performance, "now").mockImplementation(() => real() + loop.aheadMs);
+  const spy = vi.spyOn(performance, "now").mockImplementation(() => startMs + loop.aheadMs);
   onTestFinished(() => spy.mockRestore());
   return {
     loop,
