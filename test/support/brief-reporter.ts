@@ -1,5 +1,11 @@
 /** Vitest prints a line for each file and each slow test, and a failure gets lost among a thousand of them. */
-import { DefaultReporter, type TestModule, type TestSpecification } from "vitest/node";
+import {
+  DefaultReporter,
+  type TestCase,
+  type TestModule,
+  type TestModuleState,
+  type TestSpecification,
+} from "vitest/node";
 
 /** Up to this many files, each is listed as usual. */
 const listedFilesMax = 10;
@@ -19,6 +25,10 @@ export default class BriefReporter extends DefaultReporter {
   override onTestRunStart(specifications: readonly TestSpecification[]): void {
     this.#files = specifications.length;
     super.onTestRunStart(specifications);
+  }
+
+  protected override printTestCase(fileState: TestModuleState, test: TestCase): void {
+    if (this.#files <= listedFilesMax || test.result().state === "failed") super.printTestCase(fileState, test);
   }
 
   protected override printTestModule(file: TestModule): void {
