@@ -134,7 +134,7 @@ const seatBugs = {
   "added-before-removal": machineBug(
     55,
     does("lose-replacement"),
-    [edit("placement/voter-changes", "if (filled && idle && ", "if (false && ")],
+    [edit("placement/voter-changes", "if (filled && idle)", "if (false)")],
     "a majority is enough",
   ),
   // Long after a voter has left, a drain passes its vote to those that stay. Here it takes the majority with it.
