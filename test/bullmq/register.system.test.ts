@@ -219,7 +219,7 @@ test("the guide's worker for production logs, answers probes, and finishes its j
   const token = "a-token-for-this-test";
   const program = /```js\n(.*?)```/s
     .exec(section)[1]
-    .replace('host: "0.0.0.0", port: 9090', `host: "127.0.0.1", port: ${port}`)
+    .replace('host: "::", port: 9090', `host: "127.0.0.1", port: ${port}`)
     .replace("connection: {}", 'connection: { path: "no-redis.sock" }')
     .replace(
       /console\.log\(.*?\)/,
