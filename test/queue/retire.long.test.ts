@@ -100,6 +100,19 @@ describe("retireDirectory", () => {
     expect(await world.count("b")).toBe(2);
   });
 
+  it("moves the seat of a dedicated replica to a directory of the application", async () => {
+    const { network, voters, start } = await machines("");
+    await start("abc");
+    const replica = network.addPeer({ dataDir: "replica", observer: true });
+    const queue = await network.until(openQueue(replica, "mail", { store: true }));
+    await network.advance(2_000);
+    expect((await network.until(queue.status())).voting.voters.map(({ address }) => address)).toContain(
+      replica.address,
+    );
+    await network.until(retireDirectory(replica));
+    expect(await voters("a")).toBe("abc");
+  });
+
   it("resolves for a standby, and again for a directory that has retired", async () => {
     const world = await deployment("abc", "d");
     await world.retire("d");

@@ -6,6 +6,7 @@ import { Endpoint } from "../endpoint.js";
 import { repeatDelayMs } from "../group/condition.js";
 import type { Group } from "../group/group.js";
 import { isLasting, type ReplicaMember } from "../group/members.js";
+import { Requests } from "../storage-requests.js";
 import type { QueueStatus, VoterStatus } from "../types.js";
 import { statusOf } from "./seat-wait.js";
 
@@ -29,8 +30,8 @@ export interface LeavingDirectory {
  * - `free`: the queue works without the directory.
  */
 type Finding =
-  | { readonly state: "moving" | "stuck" | "unneeded"; readonly why: string }
-  | { readonly state: "free"; readonly why?: undefined };
+  | { readonly state: "moving" | "stuck" | "unneeded"; readonly why: string; readonly advice?: string }
+  | { readonly state: "free"; readonly why?: undefined; readonly advice?: undefined };
 
 const moving = (why: string): Finding => ({ state: "moving", why });
 const stuck = (why: string): Finding => ({ state: "stuck", why });
@@ -67,7 +68,7 @@ export class SeatMove {
     let before: { readonly key: string; readonly since: number } | undefined;
     try {
       for (let round = 0; isWanted() && this.#directory.keeps(this.#queue); round++) {
-        const { state, why, voters } = await this.#look(endpoint);
+        const { state, why, advice = "", voters } = await this.#look(endpoint);
         const key = JSON.stringify([state, voters.map(({ id }) => id)]);
         // A status also shows a list that is not confirmed yet. Between two looks, the leader has said that it is.
         if (state === "free" && key === before?.key) return voters;
@@ -75,7 +76,7 @@ export class SeatMove {
         this.#why = why ?? "is confirming its voters";
         const hasLasted = schedule.now - before.since >= searchMs;
         if (hasLasted && state === "unneeded") return voters;
-        if (hasLasted && state === "stuck") throw new HearsayError("failed", this.hindrance);
+        if (hasLasted && state === "stuck") throw new HearsayError("failed", this.hindrance + advice);
         await endpoint.group.changes.until(() => false, repeatDelayMs(state === "free" ? 0 : round));
       }
       return undefined;
@@ -98,7 +99,15 @@ export class SeatMove {
     if (own === undefined && (voters.length === 0 || voters.some(({ isPresent }) => !isPresent)))
       return { ...stuck(`misses a voter, which may be this directory: ${error}`), voters };
     if (status === undefined) return { ...moving(`has not answered: ${group.explain(undefined)}`), voters };
-    return { ...(isAtRest ? judge(status, group, own) : filling), voters };
+    const finding = isAtRest ? judge(status, group, own) : filling;
+    const isEarly = finding.state === "stuck" && this.#isBeingJoined(group);
+    return { ...(isEarly ? moving("waits for a machine that is joining it") : finding), voters };
+  }
+
+  /** Whether a process stores the queue, but is no replica yet. It must first learn the members, which can take long. */
+  #isBeingJoined({ members }: Group): boolean {
+    const requests = Requests.of(this.#peer, this.#hooks).byQueue.get(this.#queue) ?? [];
+    return requests.some(({ id, stored }) => stored && !members.some((one) => one.id === id && one.replica));
   }
 }
 
@@ -123,7 +132,6 @@ function judge(status: QueueStatus, group: Group, own: ReplicaMember | undefined
   const undo = retiring.some(({ name }) => name !== own?.name) ? ", or undo the retirement of one that stays" : "";
   const survives = other === undefined && (voting?.failuresTolerated ?? 0) > 0;
   const otherwise = survives ? ". If you stop this one all the same, the queue keeps running with a missing voter" : "";
-  return stuck(
-    `has no machine that can take ${whose}. Start one with the same service and an empty data directory${undo}${otherwise}`,
-  );
+  const advice = `. Start one with the same service and an empty data directory${undo}${otherwise}`;
+  return { state: "stuck", why: `has no machine that can take ${whose}`, advice };
 }

@@ -146,7 +146,7 @@ function restartProcess(draft: RetirementDraft, machine: Machine): void {
 function stop(draft: RetirementDraft, machines: readonly Machine[]): void {
   const { dice } = draft;
   const how = dice.oneIn(5) ? "kill" : "stop";
-  if (how === "kill") draft.remark("killed");
+  if (how === "kill") draft.remark(machines.length === 1 ? `${machines[0]!.name} killed` : "killed");
   if (dice.oneIn(3)) {
     const first = dice.between(0, 1);
     draft.endProcesses(

@@ -58,6 +58,7 @@ class Player {
           await setImmediate();
         } catch (error) {
           const { kind, message } = faultOf(error);
+          this.#noteReplicas();
           this.#note(`${kind}: ${message}`);
           return { chapter, action: index, kind, message };
         }
