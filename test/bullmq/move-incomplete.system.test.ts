@@ -1,6 +1,6 @@
 /** A move that can't finish leaves a side running, and one that has finished stays finished. */
 import { createRedisBackend, FlowProducer } from "bullmq";
-import { beforeAll, describe, expect, test, vi } from "vitest";
+import { beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { moveQueue } from "../../src/bullmq/index.js";
 import { startRedisServer } from "../redis/redis-server.js";
 import { closedAtEnd } from "../support/cleanup.js";
@@ -46,6 +46,19 @@ describe.runIf(hasServers)("a backlog beyond the capacity", () => {
       expect((await moveQueue(source, target)).isComplete).toBe(isComplete);
     }
     expect([...moved, ...(await dataOf(target))]).toEqual(numbers(100));
+  });
+
+  test("warns once, because a caller may ignore the report", async () => {
+    const [source, target] = [await open("Redis"), await small({ maxJobs: 40 })];
+    const emitWarning = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+    onTestFinished(() => emitWarning.mockRestore());
+    const warnings = () => emitWarning.mock.calls.map(([text]) => `${text}`).filter((text) => /^moveQueue/.test(text));
+    await addNumbers(source, 10);
+    await moveQueue(source, target);
+    expect(warnings()).toEqual([]);
+    await addNumbers(source, 100);
+    for (const _ of numbers(2)) await moveQueue(source, target);
+    expect(warnings()).toEqual([expect.stringContaining(`has left jobs in the source queue "${source.name}"`)]);
   });
 
   test.each([{ maxJobs: 40 }, { maxBytes: 400_000 }])(

@@ -3,6 +3,7 @@ import { randomUUID } from "node:crypto";
 import type { IQueueBackend, JobType } from "bullmq";
 import { abortError, HearsayError } from "../../api/errors.js";
 import { checkNames } from "../../api/options/option-names.js";
+import { warnOnce } from "../../api/options/process-warning.js";
 import { badOption } from "../../queue/internal.js";
 import { Move } from "./move.js";
 import { Side } from "./side.js";
@@ -41,7 +42,14 @@ export async function moveQueue(
   await copyLimits(from.backend, to.backend);
   const move = new Move(from, to, options);
   await move.run();
+  if (move.isFull) warnOfFullTarget(source.name);
   return reportOf(move, from.backend);
+}
+
+/** A caller that ignores the report would take the move for finished, and might delete the source. */
+function warnOfFullTarget(queue: string): void {
+  const message = `moveQueue has left jobs in the source queue ${JSON.stringify(queue)}, because the target is full. Keep the source, and call moveQueue again until its report has isComplete`;
+  warnOnce(message, "HearsayWarning", "HEARSAY_MOVE_INCOMPLETE");
 }
 
 /** By default, a Redis client keeps reconnecting for ever. Only the signal ends that wait. */
