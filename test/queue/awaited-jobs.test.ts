@@ -99,6 +99,62 @@ test("a wait that is older than every running job resumes no worker", async () =
   expect([done, await outcome]).toEqual([["order"], "closed"]);
 });
 
+describe("waits that belong to no handler", () => {
+  /** Like a web server that keeps serving requests, each of which awaits a job. */
+  async function serveRequests(app: Peer, queue: Queue): Promise<void> {
+    for (;;) {
+      run(queue, "request").catch(() => {});
+      await sleep(app, 170);
+    }
+  }
+
+  test("do not let two workers keep each other going", async () => {
+    const { network, app, orders, labels, work, drain } = await shop();
+    for (const queue of [orders, labels]) {
+      work(queue, () => sleep(app, 1_000), 8);
+      serveRequests(app, queue).catch(() => {});
+    }
+    await network.advance(3_000);
+    expect(await drain()).toBeLessThan(5_000);
+  });
+
+  test("do not keep a drain from finishing the jobs that really await another queue", async () => {
+    const { network, app, orders, parcels, work, drain } = await shop();
+    work(parcels, () => sleep(app, 500), 8);
+    work(orders, () => run(parcels, "parcel"), 8);
+    serveRequests(app, orders).catch(() => {});
+    await network.advance(3_000);
+    expect(await drain()).toBeLessThan(5_000);
+  });
+
+  test("start no job that the timeout would cut off", async () => {
+    const { network, app, orders, labels, done, work, drain } = await shop();
+    work(orders, () => sleep(app, 18_000));
+    work(labels, () => sleep(app, 7_500));
+    await network.until(Promise.all([orders.add("order"), ...[..."abcd"].map((text) => labels.add(text))]));
+    await network.advance(100);
+    run(labels, "request").catch(() => {});
+    await network.advance(100);
+    await drain();
+    expect(done).toEqual(["a", "b", "order"]);
+  });
+});
+
+test("a job that a resumed worker has taken can await a third queue after the first job has ended", async () => {
+  const { network, app, orders, parcels, labels, done, work, drain } = await shop();
+  work(labels);
+  work(parcels, (text) => text === "other" && sleep(app, 1_000).then(() => run(labels, "label")), 2);
+  work(orders, async () => {
+    await sleep(app, 15_000);
+    await parcels.add("other");
+    await run(parcels, "awaited");
+  });
+  await network.until(orders.add("order"));
+  await network.advance(100);
+  await drain();
+  expect(done).toEqual(["awaited", "order", "label", "other"]);
+});
+
 test("an awaited job is left to the worker of a process that stays", async () => {
   const { network, all, orders, labels, done, work, drain } = await shop({ peers: 2 });
   work(labels);

@@ -3,7 +3,8 @@
  * for a stopped worker, and the drain for that handler. So such a worker resumes for as long as it is awaited.
  *
  * Only `AsyncLocalStorage` could tell which code has made a call, and it slows down every `await` before Node.js 24. So
- * a wait counts as that of any job that was running when it began.
+ * a wait counts as that of any job that was running when it began. It may really be that of an HTTP request, and such a
+ * mistake must neither keep the drain going nor make it cut off a job.
  */
 import type { Peer } from "../../api/peer.js";
 import { lruSet } from "../../core/collections/lru.js";
@@ -13,6 +14,8 @@ import type { Worker } from "./worker.js";
 
 /** Handlers outside of a queue don't notify its group when they end, so they are checked at this interval. */
 const checkIntervalMs = 50;
+/** A worker's next job is expected to take at most this much longer than its longest one. */
+const durationMargin = 1.25;
 /** A job that finishes in another process is never taken off the list of BullMQ's waits, so only the latest are kept. */
 const notedWaitsMax = 1_000;
 
@@ -31,6 +34,12 @@ export class AwaitedWork {
   readonly #parts: AwaitedWorkParts;
   /** By job, when BullMQ has begun to wait for it, by `schedule.clockMs`. */
   readonly #notedWaits = new Map<string, number>();
+  /** When the drain has begun, by `schedule.clockMs`. */
+  #begunAt = Number.POSITIVE_INFINITY;
+  /** When a handler was last seen running that the drain has not started itself, by `schedule.clockMs`. */
+  #originalSeenAt = Number.NEGATIVE_INFINITY;
+  /** The greatest age that a job of this worker has reached during the drain. */
+  #longestJobMs = 0;
 
   constructor(parts: AwaitedWorkParts) {
     this.#parts = parts;
@@ -61,10 +70,12 @@ export class AwaitedWork {
    * @param isOver - ends this before the queue does
    */
   async serve(resume: () => () => void, isOver = (): boolean => false): Promise<void> {
-    const { peer, worker } = this.#parts;
-    while ((await this.#until(() => isOver() || (this.#isAwaited && !this.#hasOtherWorker))) && !isOver()) {
+    const { peer, group, worker } = this.#parts;
+    this.#begunAt = this.#originalSeenAt = group.schedule.clockMs();
+    const isNeeded = (): boolean => this.#isAwaited && this.#hasTimeForJob;
+    while ((await this.#until(() => isOver() || (isNeeded() && !this.#hasOtherWorker))) && !isOver()) {
       const stop = resume();
-      const stopping = this.#until(() => !this.#isAwaited).then(stop);
+      const stopping = this.#until(() => !isNeeded()).then(stop);
       peer.onDrain(() => stopping.then(() => worker.finished()));
       await stopping;
     }
@@ -74,7 +85,15 @@ export class AwaitedWork {
     const { group, waits, others } = this.#parts;
     if (waits.isBusy() && group.hooks.runningHandlers > 0) return true;
     const lastWaitAt = Math.max(waits.lastBegunAt, ...this.#notedWaits.values());
-    return lastWaitAt > Number.NEGATIVE_INFINITY && others().some(({ busySince }) => busySince <= lastWaitAt);
+    // Under steady outside waits, two resumed workers would keep each other going. A job that really waits grows old,
+    // whereas the others end. So a job that began some time after the last original handler counts only after as long again.
+    const halfwayAt = (this.#originalSeenAt + group.schedule.clockMs()) / 2;
+    return others().some(({ busySince }) => busySince <= Math.min(lastWaitAt, halfwayAt));
+  }
+
+  get #hasTimeForJob(): boolean {
+    const { schedule, hooks } = this.#parts.group;
+    return schedule.now + durationMargin * this.#longestJobMs < hooks.drainDeadline;
   }
 
   /** A draining leader gives no jobs to the workers of other processes. */
@@ -83,12 +102,22 @@ export class AwaitedWork {
     return !leader?.replica.isDraining && members.some(({ name, worker }) => worker === "active" && name !== self);
   }
 
+  #observeHandlers(): void {
+    const { group, worker, others } = this.#parts;
+    const now = group.schedule.clockMs();
+    const hasOriginalJob = [worker, ...others()].some(({ busySince }) => busySince <= this.#begunAt);
+    if (hasOriginalJob || group.hooks.runningHandlers > 0) this.#originalSeenAt = now;
+    this.#longestJobMs = Math.max(this.#longestJobMs, now - worker.busySince);
+  }
+
   /** @returns false if the queue has ended */
   async #until(isMet: () => boolean): Promise<boolean> {
-    const { changes, hooks } = this.#parts.group;
-    const hasHandlers = (): boolean => hooks.runningHandlers > 0 || this.areOthersRunning;
-    while (!(await changes.until(isMet, hasHandlers() ? checkIntervalMs : undefined)))
-      if (changes.isEnded) return false;
+    const { changes } = this.#parts.group;
+    const check = (): boolean => {
+      this.#observeHandlers();
+      return isMet();
+    };
+    while (!(await changes.until(check, checkIntervalMs))) if (changes.isEnded) return false;
     return true;
   }
 }
