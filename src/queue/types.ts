@@ -86,8 +86,9 @@ export interface AddOptions extends QueueCallOptions, Pick<NoteOptions, "headers
 
 /**
  * Lets the compiler infer `Value` from a job that has {@link WithData}. Such a job is no longer a plain `JobInfo<Value>`,
- * and its `json` tells nothing, because that is generic. The hint is the `this` of `text`, and no member of its own, since
- * programs list all members of a job. An untyped job gives none, so that the context of the call decides.
+ * and its `json` tells nothing, because that is generic. The hint is an unused parameter of `text`. It is no member of
+ * its own, since programs list all members of a job, and not the `this` of `text`, which test doubles read. An untyped job
+ * gives none, so that the context of the call decides.
  */
 type PayloadHint<Value> = unknown extends Value ? never : WithPayload<Value>;
 
@@ -120,7 +121,7 @@ export interface Job<Value = unknown> extends ReceivedMessage<Value>, JobAdditio
   /** Fires when the attempt times out, the job is removed, or the peer closes. */
   readonly signal: AbortSignal;
   /** The payload as UTF-8 text. @throws HearsayError `bad-payload` if it is not UTF-8 */
-  text(this: PayloadHint<Value> | Anything): string;
+  text(_ignored?: PayloadHint<Value> | Anything): string;
 }
 
 /** A {@link Job} with `data`: its payload as JSON, or undefined if that is not JSON. */
@@ -155,7 +156,7 @@ export interface FailedJob<Value = unknown> extends WithPayload<Value> {
   readonly addedAt: number;
   readonly failedAt: number;
   /** The payload as UTF-8 text. @throws HearsayError `bad-payload` if it is not UTF-8 */
-  text(this: PayloadHint<Value> | Anything): string;
+  text(_ignored?: PayloadHint<Value> | Anything): string;
 }
 
 /** The state in which a job is listed. A `doubtful` one was set aside by a merge, and never starts by itself. */
@@ -196,7 +197,7 @@ export interface JobInfo<Value = unknown, Result = unknown> extends WithPayload<
   /** What the handler of a completed job has returned, after a round trip through JSON. */
   readonly result: Result | undefined;
   /** The payload as UTF-8 text. @throws HearsayError `bad-payload` if it is not UTF-8 */
-  text(this: PayloadHint<Value> | Anything): string;
+  text(_ignored?: PayloadHint<Value> | Anything): string;
 }
 
 /** Names a job. A string means the job with that id, or else the one with that key. */

@@ -40,3 +40,19 @@ const { text } = found;
 export const texts: (() => string)[] = [text, found.text.bind(found), () => text(), () => text.call(undefined)];
 export const mock: Pick<JobInfo<Mail>, "text"> = { text: () => "" };
 mock.text();
+
+// A test double reads its own members.
+export const doubles: [Pick<Job, "id" | "text">, Pick<JobInfo<Mail>, "id" | "text">] = [
+  {
+    id: "1",
+    text() {
+      return this.id;
+    },
+  },
+  {
+    id: "2",
+    text() {
+      return this.id;
+    },
+  },
+];
