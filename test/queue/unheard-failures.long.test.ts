@@ -49,6 +49,19 @@ test.each([1, 2])(
   },
 );
 
+test("the frames of an error whose message was replaced have no line of the earlier message", async () => {
+  const { network, peer, open } = await world();
+  const queue = await open();
+  queue.work((job) => {
+    const error = new Error(job.text());
+    throw Object.assign(error, { stack: error.stack, message: "can't render the letter" });
+  });
+  await network.until(queue.add("Meet me\n    at pier 12"));
+  await network.advance(100);
+  const [[, frames]] = vi.mocked(hooksOf(peer).warn).mock.calls;
+  expect(frames[0]).toContain("unheard-failures");
+});
+
 test.each([
   ["a string", "bug"],
   ["an error without a stack", Object.assign(new Error("bug"), { stack: undefined })],

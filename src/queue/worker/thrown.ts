@@ -9,6 +9,8 @@ const headCharactersMax = 200;
 /** The limits for the frames in a warning. The first is the default of `Error.stackTraceLimit`. */
 const framesMax = 10;
 const frameCharactersMax = 300;
+/** A frame ends with its position. This tells it from the lines of a message that the application has replaced since. */
+const frameEnd = /:\d+:\d+\)?$|\((?:native|<anonymous>|index \d+)\)$/;
 
 /** The message, up to the limit for a stored error. `redact` gets it before it is cut. */
 export function messageOf(error: unknown, redact = (message: string): string => message): string {
@@ -33,7 +35,7 @@ export function framesOf(error: unknown): string[] {
     const at = typeof message === "string" ? stack.indexOf(message) : -1;
     const lines = (at < 0 ? stack : stack.slice(at + message!.length)).split("\n").slice(1);
     return lines
-      .filter((line) => /^\s+at .*[\d)]$/.test(line))
+      .filter((line) => /^\s+at /.test(line) && frameEnd.test(line))
       .slice(0, framesMax)
       .map((line) => truncate(line.trim(), frameCharactersMax));
   } catch {
