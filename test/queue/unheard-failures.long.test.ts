@@ -44,7 +44,7 @@ test.each([1, 2])(
     await network.until(queue.add("Meet me\n    at the harbor", { attempts }));
     await network.advance(100);
     const [[message, frames]] = vi.mocked(hooksOf(peer).warn).mock.calls;
-    expect(frames[0]).toMatch(/^at .*renderLetter .*unheard-failures\.test\.ts:\d+/);
+    expect(frames[0]).toMatch(/^at .*renderLetter .*unheard-failures[\w.]+:\d+/);
     expect(message + frames.join()).not.toContain("harbor");
   },
 );
