@@ -11,7 +11,7 @@ import { isLasting, isStandby, type ReplicaTraits } from "./group/members.js";
 import { isOutdated } from "./group/outdated-members.js";
 import { voterShortageOf } from "./group/voter-shortage.js";
 import { Leader } from "./leader/leader.js";
-import { covers, type Deletion, lastDeletion } from "./model/deletion.js";
+import { covers, type Deletion, lastDeletion, mayHaveContinued } from "./model/deletion.js";
 import { type Allowance, HeapShare, type Tenant } from "./model/heap-share.js";
 import type { StoredJob } from "./model/job-index.js";
 import { idOf } from "./model/records.js";
@@ -213,6 +213,7 @@ export class Replica implements OwnReplica, Tenant {
     const { lineage } = store.voters;
     const deletion = this.deletionIn(lineage, told);
     if (deletion === undefined) return;
+    if (deletion.at === undefined && mayHaveContinued(deletion, store, store.vote.copyId)) return;
     // A queue that was opened while its files were being deleted continues in those that are left.
     const copies = (leader?.copyLogs ?? [store]).filter(({ voters }) => voters.lineage === lineage);
     if (!copies.every((one) => covers(deletion, one))) return;

@@ -1,8 +1,10 @@
 /** A disk that has missed the deletion of its queue brings nothing back, stops nothing, and loses nothing that came later. */
-import { expect, test } from "vitest";
+import { afterEach, describe, expect, test, vi } from "vitest";
+import { Tombstones } from "../../src/queue/host/tombstones.js";
+import { Replica } from "../../src/queue/replica.js";
 import type { QueueOptions } from "../../src/queue/types.js";
 import { type DirectoryProcess, DirectoryWorld } from "./directory-world.js";
-import { listed } from "./world.js";
+import { hooksOf, listed } from "./world.js";
 
 /** Starts machines in turn, so that the first leads and a fourth is a standby. The queue has a job and a schedule. */
 async function machines(count: number, options: QueueOptions = {}) {
@@ -91,19 +93,56 @@ test.each([985, 990, 995, 1_000])(
   },
 );
 
-test("a job that the other side of a partition has accepted after the deletion is kept", async () => {
-  const { world, processes, obliterate, add, content, files } = await machines(2, { copies: 1 });
-  const heals = [world.disturb(processes[0]!, "partition")];
-  await world.advance(40_000);
-  // A third machine makes up the number of replicas. An outage affects only the processes that exist when it begins.
-  const starting = world.start(2);
-  heals.push(world.disturb(processes[0]!, "partition"));
-  await starting;
-  await obliterate(processes[1]!);
-  await world.advance(5_000);
-  expect(files()).toEqual(["mail"]);
-  await add(processes[0]!, "later");
-  for (const heal of heals) heal();
-  await world.advance(60_000);
-  expect(await content(processes[1]!)).toEqual(["later"]);
+describe("a job that the other side of a partition has accepted after the deletion is kept", () => {
+  afterEach(() => void vi.restoreAllMocks());
+
+  /** The first machine accepts the job. @param clockAheadMs - the error of the clock of a machine that deletes its file */
+  async function deleteBehindPartition(clockAheadMs = 0) {
+    const { world, processes, obliterate, add, content, files } = await machines(2, { copies: 1 });
+    const heals = [world.disturb(processes[0]!, "partition")];
+    await world.advance(40_000);
+    // A third machine makes up the number of replicas. An outage affects only the processes that exist when it begins.
+    const starting = world.start(2);
+    heals.push(world.disturb(processes[0]!, "partition"));
+    const { schedule } = hooksOf((await starting).peer);
+    const { clockMs } = schedule;
+    schedule.clockMs = () => clockMs() + clockAheadMs;
+    await obliterate(processes[1]!);
+    await world.advance(5_000);
+    expect(files()).toEqual(["mail"]);
+    await add(processes[0]!, "later");
+    async function heal() {
+      for (const end of heals) end();
+      await world.advance(60_000);
+      return content(processes[1]!);
+    }
+    return { world, processes, add, content, heals, heal };
+  }
+
+  test.each([0, 600_000])("if a machine's clock is ahead by %i ms", async (clockAheadMs) => {
+    const { heal } = await deleteBehindPartition(clockAheadMs);
+    expect(await heal()).toEqual(["later"]);
+  });
+
+  test("if the deletion is announced without its time, as by release 0.9", async () => {
+    const { deletionsOf } = Tombstones.prototype;
+    vi.spyOn(Tombstones.prototype, "deletionsOf").mockImplementation(function (this: Tombstones, queue) {
+      return deletionsOf.call(this, queue).map(({ at, ...deletion }) => deletion);
+    });
+    const { world, processes, add, heal } = await deleteBehindPartition();
+    await add(processes[1]!, "new");
+    await world.advance(1_000);
+    expect(await heal()).toEqual(expect.arrayContaining(["later", "new"]));
+  });
+
+  test("if its replica returns as a follower that does not empty itself, as one of release 0.9", async () => {
+    vi.spyOn(Replica.prototype, "emptyIfDeleted").mockImplementation(() => {});
+    const { world, processes, add, content, heals } = await deleteBehindPartition();
+    await add(processes[1]!, "new");
+    processes[0]!.kill();
+    for (const end of heals) end();
+    await world.restart(processes[0]!);
+    await world.advance(20_000);
+    expect(await content(processes[1]!)).toEqual(expect.arrayContaining(["later", "new"]));
+  });
 });

@@ -89,10 +89,10 @@ export class FileDeletions implements KnownDeletions {
     // it, and no successor sees its requests.
     if (hasOtherReplicas || mayHaveOtherFiles || !isBullmq) {
       const deletion = replica && deletionOf(replica.store);
-      // Copies compare this time with those of their jobs, and the queue's clock may be ahead of this machine's.
-      const now = Math.max(hooks.schedule.clockMs(), Math.ceil(replica?.copy.now ?? 0));
       this.#obliterations.add(name);
-      if (deletion !== undefined) this.#obliterations.tombstones.addDeleted(now, name, deletion);
+      // Copies compare this time with those of their jobs, so it is the queue's, however wrong this machine's clock is.
+      if (deletion !== undefined)
+        this.#obliterations.tombstones.addDeleted(Math.ceil(replica!.copy.now), name, deletion);
     }
     // A lone replica ends before its `erased` is published, so factories would remember its queue forever.
     const owner = {};

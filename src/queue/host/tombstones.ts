@@ -15,7 +15,7 @@ const kinds = ["deleted", "finished"] as const;
 /** The limit for each kind. */
 const tombstonesMax = 1_000;
 
-/** `at` orders the list, and is never before the event. `log` is the lineage of a deletion, and the leader of a finished term. */
+/** `at` orders the list. For a deletion, it is the queue's time. `log` is the lineage of a deletion, and the leader of a finished term. */
 export type Tombstone = readonly [
   at: number,
   kind: (typeof kinds)[number],

@@ -5,7 +5,7 @@
  *
  * Specification: docs/internals/protocol/queues.md, "Deleting a queue".
  */
-import { noVoters, type VoterList } from "../consensus/voter-list.js";
+import { bindsForGood, noVoters, type VoterList, wasHandedOver } from "../consensus/voter-list.js";
 import type { History } from "./history.js";
 import { type QueueRecord, scheduleOf } from "./records.js";
 import { recordsOf, type Store } from "./store.js";
@@ -15,7 +15,7 @@ export interface Deletion {
   readonly lineage: string;
   readonly term: number;
   readonly position: number;
-  /** When the file was deleted, or later. Release 0.9 does not announce it. */
+  /** When the file was deleted, by the queue's clock. Release 0.9 does not announce it. */
   readonly at?: number | undefined;
 }
 
@@ -57,6 +57,19 @@ export function lastDeletion(deletions: readonly Deletion[], lineage: string | u
 export function covers({ term, position }: Deletion, { voters, history }: CopyLog): boolean {
   const last = history.findLast(({ confirmed }) => confirmed > 0) ?? { term: voters.term, confirmed: 0 };
   return (last.term - term || last.confirmed - position) <= 0;
+}
+
+/**
+ * Whether a covered copy may have confirmed jobs since the deletion, in an earlier term and on the other side of a
+ * partition. Only the deletion's time tells those from the deleted ones, so such a copy is never emptied completely.
+ */
+export function mayHaveContinued(
+  { term }: Deletion,
+  { voters, history }: CopyLog,
+  copyId: string | undefined,
+): boolean {
+  const last = history.findLast(({ confirmed }) => confirmed > 0);
+  return last !== undefined && last.term < term && !bindsForGood(voters) && !wasHandedOver(voters, copyId);
 }
 
 /**

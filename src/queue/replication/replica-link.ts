@@ -7,7 +7,7 @@ import type { LinkState, Progress } from "../consensus/progress.js";
 import { fits, isSentTo, type ReplicaMember, whyTooLarge } from "../group/members.js";
 import { whyOutdated } from "../group/outdated-members.js";
 import { Backlog, type Change, recordsIn } from "../model/backlog.js";
-import { covers, emptyingRecords } from "../model/deletion.js";
+import { covers, emptyingRecords, mayHaveContinued } from "../model/deletion.js";
 import { isForStandbys } from "../model/entries.js";
 import type { Allowance } from "../model/heap-share.js";
 import { compareHistories, knownListOf } from "../model/history.js";
@@ -214,7 +214,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
   #isOfDeletedQueue(vote: Vote): boolean {
     const { lineage } = vote.voters;
     const deletion = this.term.replica.deletionIn(lineage);
-    return deletion !== undefined && lineage !== this.term.copy.store.voters.lineage && covers(deletion, vote);
+    if (deletion === undefined || lineage === this.term.copy.store.voters.lineage) return false;
+    return covers(deletion, vote) && !mayHaveContinued(deletion, vote, vote.copyId);
   }
 
   /**
