@@ -124,6 +124,25 @@ describe("a job that the other side of a partition has accepted after the deleti
     expect(await heal()).toEqual(["later"]);
   });
 
+  test("if the files are deleted only after it was accepted, because the queue was still open", async () => {
+    const { world, processes, add, content, files } = await machines(2, { copies: 1 });
+    const heals = [world.disturb(processes[0]!, "partition")];
+    await world.advance(40_000);
+    const starting = world.start(2);
+    heals.push(world.disturb(processes[0]!, "partition"));
+    const user = await (await starting).open("mail", { copies: 1 });
+    await world.obliterate(processes[1]!, await processes[1]!.open("mail", { copies: 1 }));
+    await world.advance(5_000);
+    await add(processes[0]!, "later");
+    await world.advance(5_000);
+    await world.until(user.close());
+    await world.advance(5_000);
+    expect(files()).toEqual(["mail"]);
+    for (const end of heals) end();
+    await world.advance(60_000);
+    expect(await content(processes[1]!)).toEqual(["later"]);
+  });
+
   test("if the deletion is announced without its time, as by release 0.9", async () => {
     const { deletionsOf } = Tombstones.prototype;
     vi.spyOn(Tombstones.prototype, "deletionsOf").mockImplementation(function (this: Tombstones, queue) {

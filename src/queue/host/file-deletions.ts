@@ -4,6 +4,7 @@
  * Specification: docs/internals/protocol/data-directory.md, "Deleting files".
  */
 import { deletionOf } from "../model/deletion.js";
+import { erasedLabel } from "../model/entries.js";
 import { settleMs } from "./departure.js";
 import { Obliterations } from "./obliterations.js";
 import { needsReplicas, type QueueFacts } from "./storage-policy.js";
@@ -90,9 +91,9 @@ export class FileDeletions implements KnownDeletions {
     if (hasOtherReplicas || mayHaveOtherFiles || !isBullmq) {
       const deletion = replica && deletionOf(replica.store);
       this.#obliterations.add(name);
-      // Copies compare this time with those of their jobs, so it is the queue's, however wrong this machine's clock is.
+      const at = replica?.store.entries.record("label", erasedLabel)?.at;
       if (deletion !== undefined)
-        this.#obliterations.tombstones.addDeleted(Math.ceil(replica!.copy.now), name, deletion);
+        this.#obliterations.tombstones.addDeleted(hooks.schedule.clockMs(), name, { ...deletion, at });
     }
     // A lone replica ends before its `erased` is published, so factories would remember its queue forever.
     const owner = {};

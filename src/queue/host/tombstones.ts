@@ -15,7 +15,10 @@ const kinds = ["deleted", "finished"] as const;
 /** The limit for each kind. */
 const tombstonesMax = 1_000;
 
-/** `at` orders the list. For a deletion, it is the queue's time. `log` is the lineage of a deletion, and the leader of a finished term. */
+/**
+ * `at` only orders the list. `log` is the lineage of a deletion, and the leader of a finished term. `erasedAt` is the
+ * {@link Deletion.at} of a deletion.
+ */
 export type Tombstone = readonly [
   at: number,
   kind: (typeof kinds)[number],
@@ -23,6 +26,7 @@ export type Tombstone = readonly [
   log: string,
   term: number,
   position: number,
+  erasedAt?: number,
 ];
 
 const fieldTypes = ["number", "string", "string", "string", "number", "number"];
@@ -35,7 +39,7 @@ const keyOf = (tombstone: Tombstone): string => JSON.stringify(tombstone.slice(1
 
 /** The latest tombstones that a folder knows. The same tombstones make the same list, in whichever order they arrive. */
 export class Tombstones {
-  /** By their fields without the time, oldest first. */
+  /** Oldest first. The key omits `at`, so two folders that record the same deletion share one entry. */
   #all = new Map<string, Tombstone>();
   #byQueue = new Map<string, Tombstone[]>();
   readonly #onChange: (queues: ReadonlySet<string>) => void;
@@ -62,8 +66,9 @@ export class Tombstones {
     if (queues.size > 0) this.#onChange(queues);
   }
 
-  addDeleted(now: number, queue: string, { lineage, term, position }: Deletion): void {
-    this.#add([[this.#after(now), "deleted", queue, lineage, term, position]]);
+  addDeleted(now: number, queue: string, { lineage, term, position, at }: Deletion): void {
+    const tombstone = [this.#after(now), "deleted", queue, lineage, term, position] as const;
+    this.#add([at === undefined ? tombstone : [...tombstone, at]]);
   }
 
   addFinished(now: number, queue: string, spans: History): void {
@@ -73,7 +78,9 @@ export class Tombstones {
 
   /** The deletions of a queue, oldest first. */
   deletionsOf(queue: string): Deletion[] {
-    return this.#of(queue, "deleted").map(([at, , , lineage, term, position]) => ({ lineage, term, position, at }));
+    return this.#of(queue, "deleted").map(([, , , lineage, term, position, erasedAt]) => {
+      return { lineage, term, position, at: Number.isFinite(erasedAt) ? erasedAt : undefined };
+    });
   }
 
   hasFinished(queue: string): boolean {

@@ -15,7 +15,7 @@ export interface Deletion {
   readonly lineage: string;
   readonly term: number;
   readonly position: number;
-  /** When the file was deleted, by the queue's clock. Release 0.9 does not announce it. */
+  /** When the queue was obliterated, by its own clock. The file may have gone much later. Release 0.9 leaves it out. */
   readonly at?: number | undefined;
 }
 
@@ -69,14 +69,19 @@ export function mayHaveContinued(
   copyId: string | undefined,
 ): boolean {
   const last = history.findLast(({ confirmed }) => confirmed > 0);
-  return last !== undefined && last.term < term && !bindsForGood(voters) && !wasHandedOver(voters, copyId);
+  return last !== undefined && last.term < term && canContinueAlone(voters, copyId);
+}
+
+function canContinueAlone(voters: VoterList, copyId: string | undefined): boolean {
+  return !bindsForGood(voters) && !wasHandedOver(voters, copyId);
 }
 
 /**
- * The jobs and entries that a copy has got since a deletion. Under an open list, the other side of a partition may have
+ * The jobs and entries that a copy has got since the `erase`. Under an open list, the other side of a partition may have
  * confirmed them in an earlier term. The runs of schedules are left out, because a schedule creates its own.
  */
 export function recordsAfter({ at = Number.POSITIVE_INFINITY }: Deletion, store: Store): QueueRecord[] {
+  if (!canContinueAlone(store.voters, store.vote.copyId)) return [];
   const jobs = store.jobs().filter(({ record }) => record.addedAt > at && scheduleOf(record) === undefined);
   return [...jobs.flatMap(recordsOf), ...[...store.entries.records()].filter((entry) => entry.at > at)];
 }

@@ -44,7 +44,7 @@ export function brokenByAppend(before: BeforeAppend, request: Request<"append">,
 /** Only a recovery may discard a confirmed change, and a recovery raises `since`. */
 function hasLostConfirmed({ lastSpan, voters }: BeforeAppend, store: Store): boolean {
   if (lastSpan === undefined || lastSpan.term <= voters.since || !shareOneLog(voters, store.voters)) return false;
-  const span = store.history.findLast(({ term }) => term === lastSpan.term);
+  const span = store.history.findLast(({ term, leader }) => term === lastSpan.term && leader === lastSpan.leader);
   return span !== undefined && span.position < lastSpan.confirmed;
 }
 
