@@ -116,12 +116,17 @@ test.each(endsAfter(0, 500))(
   },
 );
 
-test("a new directory does not stand in for a replica that has missed the obliteration", async () => {
-  const { world, processes, obliterate } = await threeReplicas(4);
+test("under an open list, a new directory does not stand in for a replica that has missed the obliteration", async () => {
+  const world = new DirectoryWorld(3);
+  const processes = [await world.start(0), await world.start(1)] as const;
+  await world.advance(3_000);
+  const mail = await processes[0].open("mail", { copies: 1 });
+  await world.until(mail.add("a"));
+  await world.advance(1_000);
   processes[1].kill();
-  await obliterate();
+  await world.obliterate(processes[0], mail);
   await world.advance(10_000);
-  await world.start(3);
+  await world.start(2);
   await world.advance(10_000);
   expect(world.files(0)).toEqual(["mail"]);
 });

@@ -8,7 +8,7 @@ import { hooksOf, listed } from "./world.js";
 
 /** Starts machines in turn, so that the first leads and a fourth is a standby. The queue has a job and a schedule. */
 async function machines(count: number, options: QueueOptions = {}) {
-  const world = new DirectoryWorld(4);
+  const world = new DirectoryWorld(5);
   const processes: DirectoryProcess[] = [];
   const handles = [];
   for (let index = 0; index < count; index++) {
@@ -79,6 +79,22 @@ test.each([
   heal();
   await world.advance(40_000);
   expect(await content(processes[index]!)).toEqual(["round 4"]);
+});
+
+test("a voter that returns after the other two were replaced finds the queue deleted", async () => {
+  const { world, processes, obliterate } = await machines(3);
+  processes[2]!.kill();
+  await world.advance(15_000);
+  await obliterate(processes[0]!);
+  await world.advance(3_000);
+  for (const index of [0, 1]) {
+    await world.start(3 + index);
+    await world.advance(3_000);
+    await world.until(processes[index]!.peer.drain());
+  }
+  await world.restart(processes[2]!);
+  await world.advance(20_000);
+  expect(world.files(2)).toEqual([]);
 });
 
 test.each([985, 990, 995, 1_000])(

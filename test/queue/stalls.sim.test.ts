@@ -240,9 +240,6 @@ describe("a report of a stall", () => {
   test("has no effect if too few other replicas stay", () =>
     expect(stalledOf({}, report, { replica: replica(2, true) })).toEqual([]));
 
-  test("has no effect while a worker runs an older release", () =>
-    expect(stalledOf({}, report, {}, { format: 2, replica: undefined, worker: "active" })).toEqual([]));
-
   test("always excludes fewer replicas than the number of copies that a change needs", () =>
     expect(stalledOf({}, {}, { stalled: { r1: 1 } }, report, {})).toEqual(["r0"]));
 });

@@ -72,9 +72,9 @@ export class FileDeletions implements KnownDeletions {
 
   /**
    * Whether the file of an obliterated queue may go. It records that the jobs are gone, and a replica that has missed
-   * that would bring them back. So the files stay until all replicas have published that they know.
+   * that would bring them back. So the files stay until the replicas have published that they know.
    *
-   * @param others - the number of the queue's other replicas
+   * @param others - the number of other replicas that must know
    */
   mayDelete(others: number, requests: QueueFacts["requests"]): boolean {
     const informed = requests.filter(({ stored, isDeleted }) => stored === "erased" || isDeleted);

@@ -3,6 +3,7 @@
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
 import { backoffMs } from "../../core/timing/backoff.js";
+import { bindsForGood, majorityOf } from "../consensus/voter-list.js";
 import { Endpoint } from "../endpoint.js";
 import { asLocked } from "../file/locked-storage.js";
 import { inUseMessage, type QueueFolder, type StoredFile } from "../file/queue-folder.js";
@@ -129,6 +130,17 @@ export class StoredQueue {
   /** The other replicas of the queue, including those that are down. */
   get otherCopies(): number {
     return Math.max(this.otherReplicas, (this.replica?.store.replicaCount ?? 0) - 1);
+  }
+
+  /**
+   * How many other replicas must know of an obliteration before the file may go. Waiting for one that is down would
+   * leave no tombstone if the others were replaced meanwhile. So a binding list needs only those that run, if they are a
+   * majority. Under an open list, the absent one could run its jobs again before it has heard of a tombstone.
+   */
+  get otherWitnesses(): number {
+    const list = this.replica?.store.voters;
+    if (list === undefined || !bindsForGood(list)) return this.otherCopies;
+    return Math.min(this.otherCopies, Math.max(this.otherReplicas, majorityOf(list) - 1));
   }
 
   /** Whether a replica that has left may have kept a file. Nothing is known of those in earlier terms. */

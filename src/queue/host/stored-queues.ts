@@ -250,7 +250,7 @@ export class StoredQueues {
 
   /** Ends the replica of an obliterated queue and deletes its file, unless the queue is used again meanwhile. */
   async #dropErased(queue: StoredQueue, asked: QueueFacts["requests"]): Promise<void> {
-    const others = queue.otherCopies;
+    const others = queue.otherWitnesses;
     if (!this.#deletions.mayDelete(others, asked)) return;
     this.#leaving.add(queue.name);
     if (others > 0) await settle(this.#context);
