@@ -318,7 +318,7 @@ describe.runIf(hasServers)("moveQueue", () => {
     await addNumbers(queue, 2);
     const active = await queue.take();
     const blocks = readFileSync("docs/guides/bullmq.md", "utf8").split("```");
-    const script = blocks.find((block) => block.includes("report.isComplete"));
+    const script = blocks.find((block) => block.includes("process.exitCode = report.isComplete"));
     const cwd = bullProject({
       "move.mjs": script.slice("ts".length).replace("URL!", "URL").replaceAll('"mail"', `"${queue.name}"`),
     });

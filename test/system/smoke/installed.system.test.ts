@@ -57,7 +57,7 @@ describe("the package", () => {
 
   test.each([".js", ".cjs"])("has readable %s files, with their doc comments", (type) => {
     const code = paths.filter((path) => path.endsWith(type)).map(shipped);
-    expect(code.some((text) => /\*\/\n(async )?function createPeer\(.*\{\n/.test(text))).toBe(true);
+    expect(code.some((text) => /\*\/\n(async )?function createSeed\(.*\{\n/.test(text))).toBe(true);
   });
 
   test("lists each bundled package for vulnerability scanners", () => {
