@@ -105,8 +105,11 @@ export class StoredQueue {
   /** Whether the queue was obliterated, and has got no job, setting or schedule since. */
   get isErased(): boolean {
     if (this.replica?.store.isErased) return true;
-    // A file that was created again lacks the tombstone.
-    return this.isPristine && this.#deletions.obliterations.has(this.name) && !this.isOpen;
+    // A file that was created again lacks the mark of the `erase`. A folder that is newer than the deletion knows only
+    // its tombstone, and creates such a file if it joins just as a stale disk returns.
+    if (!this.isPristine || this.isOpen) return false;
+    const { obliterations } = this.#deletions;
+    return obliterations.has(this.name) || obliterations.tombstones.deletionsOf(this.name).length > 0;
   }
 
   /** Whether the replica has never known a job, and has no setting or schedule. */

@@ -1,10 +1,10 @@
-/** The plans of the workload `machines` that delete a queue. Release 0.9 fails each of these seeds. */
+/** The plans of the workload `machines` that delete a queue. Each of these seeds has found a fault. */
 import { expect, test } from "vitest";
 import { drawMachinePlan } from "../../../tools/checker/machines/draw-plan.js";
 import { ownMachineLibrary } from "../../../tools/checker/machines/library.js";
 import { simulateMachines } from "../../../tools/checker/machines/simulate.js";
 
-test.each([800_003, 800_004, 800_007, 800_009, 800_026])(
+test.each([800_003, 800_004, 800_007, 800_009, 800_026, 802_120, 803_039])(
   "disks that return after a deletion keep all guarantees, with the seed %i",
   async (randomSeed) => expect((await simulateMachines(drawMachinePlan(randomSeed))).violations).toEqual([]),
 );
