@@ -88,17 +88,17 @@ describe.runIf(process.env.CI || hasRelease(releases["0.7"]))("without a recover
     release = await buildRelease(releases["0.7"], tempFolder());
   });
 
-  /** Its replicas are refused, so all machines change their release at once. */
+  /** It is refused, so all machines change their release at once, and today's client can't read its status. */
   async function restart(fleet: Fleet, to: string | undefined): Promise<void> {
     await fleet.end("abc");
     await fleet.start("abc", { release: to });
-    await fleet.settles(to === undefined ? 3 : 0);
+    await (to === undefined ? fleet.settles(3) : fleet.works());
   }
 
   test("is upgraded on three machines, rolled back, and upgraded again", async () => {
     const fleet = await Fleet.create();
     await fleet.start("abc", { release });
-    await fleet.settles(0);
+    await fleet.works();
     for (const to of [undefined, release, undefined]) await restart(fleet, to);
     await fleet.end("a", "kill");
     await fleet.works();
@@ -108,7 +108,7 @@ describe.runIf(process.env.CI || hasRelease(releases["0.7"]))("without a recover
   test.each(["never", "once"])("is upgraded after it has shrunk to one machine that %s had voters", async (when) => {
     const fleet = await Fleet.create();
     await fleet.start("abc", when === "never" ? { release } : {});
-    await fleet.settles(when === "never" ? 0 : 3);
+    await (when === "never" ? fleet.works() : fleet.settles(3));
     if (when === "once") await restart(fleet, release);
     await fleet.end("a");
     await fleet.works();
@@ -124,12 +124,12 @@ describe.runIf(process.env.CI || hasRelease(releases["0.7"]))("without a recover
 });
 
 test.runIf(process.env.CI || hasRelease(releases["0.8"]))(
-  "three machines of release 0.8 keep their voters and jobs if all are stopped for the upgrade",
+  "three machines of release 0.8 keep their jobs if all are stopped for the upgrade",
   async () => {
     const release = await buildRelease(releases["0.8"], tempFolder());
     const fleet = await Fleet.create();
     await fleet.start("abc", { release });
-    await fleet.settles(3);
+    await fleet.works();
     await fleet.end("abc");
     await fleet.start("abc");
     await fleet.settles(3);
