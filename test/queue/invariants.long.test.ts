@@ -24,14 +24,14 @@ function corruptAppends(change): void {
   const { call } = Group.prototype;
   const spy = vi.spyOn(Group.prototype, "call").mockImplementation(function (this: Group, to, request) {
     const mark = request.records?.at(-1);
-    return call.call(this, to, mark?.type === "mark" ? { ...request, ...change(mark) } : request);
+    return call.call(this, to, mark?.type === "mark" ? { ...request, ...change(mark, this.self) } : request);
   });
   onTestFinished(() => spy.mockRestore());
 }
 
-const history = (term: number, position: number) => ({
+const history = (term: number, position: number, leader = "") => ({
   type: "history",
-  spans: [{ term, leader: "", position, confirmed: 0 }],
+  spans: [{ term, leader, position, confirmed: 0 }],
 });
 const overconfident = (mark) => ({ records: [{ ...mark, confirmed: mark.position + 1 }] });
 
@@ -40,7 +40,7 @@ test.each([
   ["no term that is later than its vote", ({ term }) => ({ records: [history(term + 1, 1)] })],
   ["nor a standby has a position", () => ({ isStandby: true })],
   ["never falls within a session", () => ({ position: 1 })],
-  ["keeps the changes that a majority has confirmed", ({ term }) => ({ records: [history(term, 1)] })],
+  ["keeps the changes that a majority has confirmed", ({ term }, leader) => ({ records: [history(term, 1, leader)] })],
   ["the term and the position of its request", (mark) => ({ position: mark.position + 1 })],
   ["no confirmation beyond its position", overconfident],
   ["ends at the position that it acknowledges", (mark) => ({ records: [history(mark.term, 1_000), mark] })],
