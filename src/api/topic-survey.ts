@@ -35,6 +35,8 @@ type WithMissing<IsSet> = {
  * Code for release 0.4 assigns a `TopicsSurvey`, whose `missing` may be undefined, to a `TopicsResult`. Code for 0.5
  * reads a result's `missing` without a check. Structural typing can't allow both. But the compiler compares two
  * instances of one interface by their type arguments alone, and `any` matches `true`.
+ *
+ * @hidden TypeDoc can't convert the inherited member, so the reference shows only the two aliases
  */
 export interface Survey<in out IsSet> extends Array<PeerTopics>, WithMissing<IsSet> {}
 
