@@ -1,14 +1,14 @@
 /** `hearsay/queue`: durable job queues, replicated among the application's own processes. */
 import type { Peer } from "../api/peer.js";
-import { openOnDisk } from "./file-storage.js";
+import { openOnDisk } from "./entry/file-storage.js";
 import type { Queue, QueueOptions } from "./types.js";
 
 export type { AddedData } from "../api/added.js";
-export { type DeletionResult, deleteQueue } from "./delete-queue.js";
+export { type DeletionResult, deleteQueue } from "./entry/delete-queue.js";
+export { listQueues } from "./entry/open-queue.js";
+export { recoverQueue } from "./entry/recover-queue.js";
+export { type RetirementResult, reinstateDirectory, retireDirectory } from "./entry/retire-directory.js";
 export { localQueues } from "./local-queues.js";
-export { listQueues } from "./open-queue.js";
-export { recoverQueue } from "./recover-queue.js";
-export { type RetirementResult, reinstateDirectory, retireDirectory } from "./retire-directory.js";
 export type {
   AddDefaults,
   AddOptions,

@@ -18,8 +18,13 @@ export {
 } from "./client/paging.js";
 export { Transfer } from "./client/transfer.js";
 export { bindsForGood, type VoterList } from "./consensus/voter-list.js";
-export { checkDeletable } from "./delete-queue.js";
-export type { Endpoint } from "./endpoint.js";
+export type { Endpoint } from "./endpoint/endpoint.js";
+export { checkDeletable } from "./entry/delete-queue.js";
+export { factoryFilesAt, folderAt, leadsTo, measureHeap, openOnDisk, storeDirectory } from "./entry/file-storage.js";
+export { checkedJob } from "./entry/handle.js";
+export { checkedScheduleName, checkedSettings, timingOf } from "./entry/stored-options.js";
+export { listQueuesWithin, visitQueue, withVisitor } from "./entry/visit-queue.js";
+export { storeForFactory } from "./factory/factory-storage.js";
 export { DiskBytes } from "./file/disk-bytes.js";
 export { DiskFile } from "./file/disk-file.js";
 export { DiskFolder } from "./file/disk-folder.js";
@@ -31,12 +36,11 @@ export type { QueueFolder } from "./file/queue-folder.js";
 export { readHead } from "./file/read-head.js";
 export { readOnlyFile } from "./file/read-only-file.js";
 export { readPages } from "./file/read-pages.js";
-export { factoryFilesAt, folderAt, leadsTo, measureHeap, openOnDisk, storeDirectory } from "./file-storage.js";
 export type { Group } from "./group/group.js";
 export { memberOf, queuePrefix, replicasOf } from "./group/members.js";
+export { isBullmqName, Requests } from "./group/storage-requests.js";
 export { hasQueueListener, repeatedCrashes, warnOfUnheard } from "./group/unheard-failures.js";
 export { describeShortage, voterShortageOf } from "./group/voter-shortage.js";
-export { checkedJob } from "./handle.js";
 export { LastingTroubles } from "./health/lasting-troubles.js";
 export { publishedForMs } from "./health/trouble-watch.js";
 export {
@@ -50,7 +54,6 @@ export {
   usageOf,
 } from "./health/troubles.js";
 export { DirectoryStorage } from "./host/directory-storage.js";
-export { storeForFactory } from "./host/factory-storage.js";
 export type { StoragePolicy } from "./host/storage-policy.js";
 export { StoredQueues } from "./host/stored-queues.js";
 export { localQueues, noteWorker, registryOf } from "./local-queues.js";
@@ -114,9 +117,6 @@ export {
   type Selection,
 } from "./protocol/commands.js";
 export { nextDueAt } from "./schedules/timing.js";
-export { isBullmqName, Requests } from "./storage-requests.js";
-export { checkedScheduleName, checkedSettings, timingOf } from "./stored-options.js";
-export { listQueuesWithin, visitQueue, withVisitor } from "./visit-queue.js";
 export type { Claims, Grant } from "./worker/claims.js";
 export { JobSnapshot } from "./worker/jobs.js";
 export { warnOfLossyResult } from "./worker/lossy-result.js";

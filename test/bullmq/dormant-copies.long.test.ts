@@ -1,9 +1,9 @@
 /** A draining factory leaves its queues with factories that may be its successors, and those don't serve them. */
 import { expect, test } from "vitest";
 import { extensionKey } from "../../src/api/extension.js";
-import { copyStepMs } from "../../src/queue/host/copy-messages.js";
+import { copyStepMs } from "../../src/queue/factory/copy-messages.js";
+import { Requests } from "../../src/queue/group/storage-requests.js";
 import { completionsMaxAgeMs } from "../../src/queue/model/store.js";
-import { Requests } from "../../src/queue/storage-requests.js";
 import { serviceWorld } from "./services.js";
 import { jobsOf } from "./virtual-world.js";
 

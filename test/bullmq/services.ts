@@ -1,9 +1,9 @@
 /** Services of one test network, each with a folder that outlasts its processes. */
 import { extensionKey } from "../../src/api/extension.js";
+import { storeForFactory } from "../../src/queue/factory/factory-storage.js";
 import { memoryFile } from "../../src/queue/file/memory-file.js";
-import { storeForFactory } from "../../src/queue/host/factory-storage.js";
+import type { ReplicaOptions } from "../../src/queue/group/storage-requests.js";
 import { localQueues, openQueue } from "../../src/queue/index.js";
-import type { ReplicaOptions } from "../../src/queue/storage-requests.js";
 import { virtualWorld } from "./virtual-world.js";
 
 /** A factory's `dataDir` is on the real disk, so its storage is started by hand, with a virtual one. */

@@ -1,6 +1,6 @@
 /** What operators see of a capacity that many queues share. */
 import { expect, test } from "vitest";
-import { numbers } from "../queue/world.js";
+import { numbers } from "../queue/support/world.js";
 import { jobsOf, virtualWorld } from "./virtual-world.js";
 
 const mail = "x".repeat(10_000);

@@ -5,7 +5,7 @@ import { InternalCalls } from "../../src/api/short-path/internal-calls.js";
 import { createBackendFactory } from "../../src/bullmq/index.js";
 import { seededRandom } from "../../src/core/random.js";
 import { createTestNetwork } from "../../src/sim/test-network.js";
-import { hooksOf } from "../queue/world.js";
+import { hooksOf } from "../queue/support/world.js";
 import { seededRuns } from "../support/seeded.js";
 import { bullOn } from "./world.js";
 

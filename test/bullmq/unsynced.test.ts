@@ -3,7 +3,7 @@
  */
 import { expect, test } from "vitest";
 import { openQueue } from "../../src/queue/index.js";
-import { sleep, TestDisk } from "../queue/world.js";
+import { sleep, TestDisk } from "../queue/support/world.js";
 import { jobsOf, virtualWorld } from "./virtual-world.js";
 import { alone } from "./world.js";
 

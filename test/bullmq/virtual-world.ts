@@ -5,7 +5,7 @@ import { type BackendOptions, createBackendFactory } from "../../src/bullmq/inde
 import { createTestNetwork, type StorageEvent } from "../../src/index.js";
 import { openQueue } from "../../src/queue/index.js";
 import { HeapShare } from "../../src/queue/model/heap-share.js";
-import { scheduleOf } from "../queue/world.js";
+import { scheduleOf } from "../queue/support/world.js";
 
 export const jobsOf = (count: number, data: unknown = 0, optsOf = (_index: number) => ({})) =>
   Array.from({ length: count }, (_, index) => ({ name: "job", data, opts: optsOf(index) }));

@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { openQueue } from "../../src/queue/index.js";
 import { HeapShare } from "../../src/queue/model/heap-share.js";
-import { numbers, scheduleOf } from "../queue/world.js";
+import { numbers, scheduleOf } from "../queue/support/world.js";
 import { startTestPeer } from "../support/api/loopback.js";
 import { tempFolder } from "../support/cleanup.js";
 import { Workshop } from "./running.js";

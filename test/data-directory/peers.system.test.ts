@@ -22,7 +22,7 @@ import { fileNameOf, olderFileNameOf, queueOfFile } from "../../src/queue/file/f
 import { listQueues, localQueues, openQueue } from "../../src/queue/index.js";
 import { passLock, readLock } from "../../src/storage/data-directory/lock.js";
 import { Machine } from "../net/namespaces/machines.js";
-import { listed } from "../queue/world.js";
+import { listed } from "../queue/support/world.js";
 import { atEnd, closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { until } from "../support/patience.js";
 
@@ -99,7 +99,7 @@ describe("a data directory", () => {
   test("of format 1 opens with all its data", async () => {
     const dataDir = tempFolder();
     writeFileSync(join(dataDir, "hearsay.json"), '{"format":1,"network":"test"}\n');
-    cpSync(new URL("../queue/format-3.queue", import.meta.url), join(dataDir, "mail.queue"));
+    cpSync(new URL("../queue/file/format-3.queue", import.meta.url), join(dataDir, "mail.queue"));
     mkdirSync(join(dataDir, "holder"));
     writeFileSync(join(dataDir, "holder", `0123456789abcdef.${"a".repeat(32)}-myd1q2xs`), "");
     const { peer, messages } = await start(dataDir, { network: "test" });

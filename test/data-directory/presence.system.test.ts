@@ -13,7 +13,7 @@ import { heartbeatFileOf, renewHeartbeat, startHeartbeat } from "../../src/stora
 import { passLock, readLock } from "../../src/storage/data-directory/lock.js";
 import { ProcessList } from "../../src/storage/data-directory/processes.js";
 import { Machine } from "../net/namespaces/machines.js";
-import { listed } from "../queue/world.js";
+import { listed } from "../queue/support/world.js";
 import { atEnd, closedAtEnd, killedAtEnd, tempFolder } from "../support/cleanup.js";
 import { until } from "../support/patience.js";
 import { Application } from "./application.js";

@@ -16,7 +16,7 @@ import { openQueue } from "../../src/queue/index.js";
 import { socketNameOf } from "../../src/storage/data-directory/sockets.js";
 import { projectWith } from "../environments/project.js";
 import { others } from "../environments/runtimes.js";
-import { hooksOf } from "../queue/world.js";
+import { hooksOf } from "../queue/support/world.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { until } from "../support/patience.js";
 

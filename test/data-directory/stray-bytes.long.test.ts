@@ -8,7 +8,7 @@ import { seededRandom } from "../../src/core/random.js";
 import { createPeer } from "../../src/index.js";
 import { localQueues, openQueue } from "../../src/queue/index.js";
 import { socketNameOf } from "../../src/storage/data-directory/sockets.js";
-import { hooksOf } from "../queue/world.js";
+import { hooksOf } from "../queue/support/world.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 
 async function start(dataDir: string, options = {}) {

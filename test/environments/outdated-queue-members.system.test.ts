@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
 import { buildRelease, hasRelease, releases } from "../../tools/build/release.js";
-import { expectPlainCalls, start } from "../queue/two-releases.js";
+import { expectPlainCalls, start } from "../queue/support/two-releases.js";
 import { tempFolder } from "../support/cleanup.js";
 
 const upgradePath = /before 0.9.*stop all of the queue's processes, and start the new release on the same files/;

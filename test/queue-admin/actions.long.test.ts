@@ -1,8 +1,8 @@
 /** Retrying all failed jobs of a queue. */
 import { expect, test } from "vitest";
 import { retryAllFailed } from "../../src/queue-admin/actions.js";
-import { DirectoryWorld } from "../queue/directory-world.js";
-import { numbers } from "../queue/world.js";
+import { DirectoryWorld } from "../queue/support/directory-world.js";
+import { numbers } from "../queue/support/world.js";
 
 const waitMs = 8_000;
 

@@ -4,7 +4,7 @@ import { openQueue } from "../../src/queue/index.js";
 import { listRange } from "../../src/queue-admin/pages.js";
 import { virtualWorld } from "../bullmq/virtual-world.js";
 import { alone } from "../bullmq/world.js";
-import { numbers, queueWorld } from "../queue/world.js";
+import { numbers, queueWorld } from "../queue/support/world.js";
 
 async function pageOf(...args: Parameters<typeof listRange>) {
   const jobs = [];

@@ -9,7 +9,7 @@ import { ExportReader } from "../../src/cli/commands/queue/export-reader.js";
 import { Transfer } from "../../src/queue/client/transfer.js";
 import { openQueue } from "../../src/queue/index.js";
 import { releases } from "../../tools/build/release.js";
-import { failedOf } from "../queue/world.js";
+import { failedOf } from "../queue/support/world.js";
 import { startTestPeer } from "../support/api/loopback.js";
 import { tempFolder } from "../support/cleanup.js";
 import { everyByte } from "./contents.js";

@@ -23,8 +23,8 @@ const longFiles = [
   "classic/overlay.",
   "released/voters.",
   "bullmq/dormant-copies.",
-  "queue/handover.",
-  "queue/seats.",
+  "queue/placement/handover.",
+  "queue/placement/seats.",
 ];
 
 const isLong = ({ moduleId }: TestSpecification) => longFiles.some((path) => moduleId.includes(`/test/${path}`));

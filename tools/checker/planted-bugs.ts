@@ -260,7 +260,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "no-handover": queueBug(
     "drain reports losses",
     1,
-    "replica",
+    "replica/replica",
     "async handOver(deadline: number, isForced = false): Promise<void> {",
     "async handOver(deadline: number, isForced = false): Promise<void> { return;",
   ),
@@ -275,7 +275,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "forgetful-survivor": queueBug(
     "no job lost",
     8,
-    "replica",
+    "replica/replica",
     "membersChanged(hasNewLeader: boolean): void {",
     `membersChanged(hasNewLeader: boolean): void {
       const { length } = this.#group.replicas;
@@ -333,7 +333,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     'unsent.push(resultOf(state, { outcome: "running", startedAt }));',
     ";",
   ),
-  "silent-drain": queueBug("drain reports losses", 1, "replica", "unsaved.length === 0)", "true)"),
+  "silent-drain": queueBug("drain reports losses", 1, "replica/replica", "unsaved.length === 0)", "true)"),
   "short-delay": queueBug("no early start", 1, "leader/admission", "now + delayMs :", "now + (delayMs >> 1) :"),
   "extra-attempt": queueBug("attempts count", 2, "model/transitions", "made >= attempts", "made > attempts"),
   "forgotten-pause": queueBug("commands take effect", 39, "model/store", "  this.pause,", ""),

@@ -7,16 +7,16 @@ import type { Peer } from "../../api/peer.js";
 import type { PeerId } from "../../core/model/identity.js";
 import type { QueueFolder } from "../file/queue-folder.js";
 import type { Standing } from "../group/members.js";
-import { registryOf } from "../local-queues.js";
-import { HeapShare } from "../model/heap-share.js";
-import { defaultLimits } from "../options.js";
 import {
   mergedOptions,
   type ProcessTraits,
   type Published,
   type ReplicaOptions,
   Requests,
-} from "../storage-requests.js";
+} from "../group/storage-requests.js";
+import { registryOf } from "../local-queues.js";
+import { HeapShare } from "../model/heap-share.js";
+import { defaultLimits } from "../options.js";
 import { DirectoryCopies } from "./directory-copies.js";
 import { Holder } from "./holder.js";
 import { watchSeats } from "./kept-seats.js";

@@ -10,7 +10,7 @@ import type { Peer } from "../../api/peer.js";
 import type { Writable } from "../../core/writable.js";
 import { fileTrouble } from "../../storage/file-trouble.js";
 import { Condition, repeatDelayMs } from "../group/condition.js";
-import type { ProcessTraits, Published, Requests } from "../storage-requests.js";
+import type { ProcessTraits, Published, Requests } from "../group/storage-requests.js";
 import type { StoredQueues } from "./stored-queues.js";
 
 /**

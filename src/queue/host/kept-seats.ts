@@ -7,7 +7,7 @@ import type { ExtensionHooks } from "../../api/extension.js";
 import type { Present } from "../../api/maps/shared-maps.js";
 import type { Peer } from "../../api/peer.js";
 import { isStandby, memberOf, queuePrefix } from "../group/members.js";
-import type { ProcessTraits, Published } from "../storage-requests.js";
+import type { ProcessTraits, Published } from "../group/storage-requests.js";
 import { kinshipOf } from "./kinship.js";
 
 /** What the report needs of its directory. */

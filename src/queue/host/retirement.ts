@@ -12,7 +12,7 @@ import { abortable } from "../../api/scheduling/waiting.js";
 import { fileTrouble } from "../../storage/file-trouble.js";
 import { type Condition, repeatDelayMs } from "../group/condition.js";
 import { memberOf, queuePrefix } from "../group/members.js";
-import type { ProcessTraits, Published } from "../storage-requests.js";
+import type { ProcessTraits, Published } from "../group/storage-requests.js";
 import type { VoterStatus } from "../types.js";
 import { type LeavingDirectory, SeatMove } from "./seat-move.js";
 

@@ -2,11 +2,11 @@
 import { HearsayError } from "../../api/errors.js";
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
-import { Endpoint } from "../endpoint.js";
+import { Endpoint } from "../endpoint/endpoint.js";
 import { repeatDelayMs } from "../group/condition.js";
 import type { Group } from "../group/group.js";
 import { isLasting, type ReplicaMember } from "../group/members.js";
-import { Requests } from "../storage-requests.js";
+import { Requests } from "../group/storage-requests.js";
 import type { QueueStatus, VoterStatus } from "../types.js";
 import { statusOf } from "./seat-wait.js";
 

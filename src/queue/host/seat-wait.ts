@@ -6,7 +6,7 @@
  */
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
-import { Endpoint } from "../endpoint.js";
+import { Endpoint } from "../endpoint/endpoint.js";
 import { repeatDelayMs } from "../group/condition.js";
 import type { QueueStatus } from "../types.js";
 

@@ -1,7 +1,7 @@
 /** How a data directory, or a factory of BullMQ, tells `StoredQueues` what to store. */
 import type { Standing } from "../group/members.js";
+import type { Published, QueueRequest, ReplicaOptions } from "../group/storage-requests.js";
 import type { History } from "../model/history.js";
-import type { Published, QueueRequest, ReplicaOptions } from "../storage-requests.js";
 import type { StoredQueue } from "./stored-queue.js";
 
 /** What a policy knows of one queue. */

@@ -4,14 +4,14 @@ import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
 import { backoffMs } from "../../core/timing/backoff.js";
 import { bindsForGood, majorityOf } from "../consensus/voter-list.js";
-import { Endpoint } from "../endpoint.js";
+import { Endpoint } from "../endpoint/endpoint.js";
 import { asLocked } from "../file/locked-storage.js";
 import { inUseMessage, type QueueFolder, type StoredFile } from "../file/queue-folder.js";
 import type { Standing } from "../group/members.js";
+import type { ReplicaOptions, Requests } from "../group/storage-requests.js";
 import { HeapShare } from "../model/heap-share.js";
 import { checkName, type ReplicaSettings, replicaSettingsOf, sharedLimitsOf } from "../options.js";
-import type { HostedReplica, ReplicaHold } from "../replica-slot.js";
-import type { ReplicaOptions, Requests } from "../storage-requests.js";
+import type { HostedReplica, ReplicaHold } from "../replica/replica-slot.js";
 import type { Obliterations } from "./obliterations.js";
 
 /**

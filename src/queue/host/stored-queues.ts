@@ -2,8 +2,8 @@
 
 import { lruSet } from "../../core/collections/lru.js";
 import type { Standing } from "../group/members.js";
-import type { HostedReplica } from "../replica-slot.js";
-import type { ReplicaOptions } from "../storage-requests.js";
+import type { ReplicaOptions } from "../group/storage-requests.js";
+import type { HostedReplica } from "../replica/replica-slot.js";
 import { handOver, passOn, settle, settleMs } from "./departure.js";
 import { FileDeletions } from "./file-deletions.js";
 import type { Interest, QueueFacts, StoragePolicy } from "./storage-policy.js";

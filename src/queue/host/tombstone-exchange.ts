@@ -7,10 +7,12 @@
 import { json, readJson } from "../../api/messages/payload.js";
 import { Condition } from "../group/condition.js";
 import { reservedBytes } from "../group/members.js";
-import type { Published, PublishedTombstones } from "../storage-requests.js";
-import { copyStepMs } from "./copy-messages.js";
+import type { Published, PublishedTombstones } from "../group/storage-requests.js";
 import type { StorageContext } from "./stored-queue.js";
 import type { Tombstones } from "./tombstones.js";
+
+/** The timeout of a fetch of another folder's list, and the pause before the next attempt. */
+const fetchTimeoutMs = 10_000;
 
 /** A publisher that is frozen must not hold up the start of a replica for longer. */
 const currentWaitMs = 1_000;
@@ -91,7 +93,7 @@ export class TombstoneExchange {
   }
 
   async #listOf({ id, number }: Published<PublishedTombstones>): Promise<unknown[] | undefined> {
-    const answer = await this.#context.hooks.ask(id, topicOf(number), new Uint8Array(0), copyStepMs);
+    const answer = await this.#context.hooks.ask(id, topicOf(number), new Uint8Array(0), fetchTimeoutMs);
     try {
       const list = answer && readJson(answer);
       return Array.isArray(list) ? list : undefined;
@@ -102,7 +104,7 @@ export class TombstoneExchange {
 
   #askLater(process: string): void {
     this.#silent.add(process);
-    this.#context.hooks.schedule.after(copyStepMs, () => {
+    this.#context.hooks.schedule.after(fetchTimeoutMs, () => {
       this.#silent.delete(process);
       void this.#fetch();
     });

@@ -3,7 +3,7 @@ import { Readable } from "node:stream";
 import { describe, expect, test, vi } from "vitest";
 import { AnswerError, createPeer, createTestNetwork, json } from "../../../src/index.js";
 import { openQueue } from "../../../src/queue/index.js";
-import { hooksOf } from "../../queue/world.js";
+import { hooksOf } from "../../queue/support/world.js";
 import { closedAtEnd } from "../../support/cleanup.js";
 
 async function scene() {

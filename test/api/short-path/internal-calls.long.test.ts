@@ -3,8 +3,8 @@ import { describe, expect, test, vi } from "vitest";
 import { encodeFrame, FrameReader, frameMaxBytes, noBytes } from "../../../src/api/short-path/frames.js";
 import { openQueue } from "../../../src/queue/index.js";
 import { createTestNetwork } from "../../../src/sim/test-network.js";
-import { DirectoryWorld } from "../../queue/directory-world.js";
-import { hooksOf } from "../../queue/world.js";
+import { DirectoryWorld } from "../../queue/support/directory-world.js";
+import { hooksOf } from "../../queue/support/world.js";
 import { closedAtEnd } from "../../support/cleanup.js";
 
 const topic = "\u0001hearsay/test";

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, describe, expect, test } from "vitest";
 import { AnswerError } from "../../../src/index.js";
 import { buildRelease, hasRelease, releasesSince } from "../../../tools/build/release.js";
-import { expectPlainCalls, start } from "../../queue/two-releases.js";
+import { expectPlainCalls, start } from "../../queue/support/two-releases.js";
 import { tempFolder } from "../../support/cleanup.js";
 
 for (const release of releasesSince("0.9")) {

@@ -7,7 +7,7 @@ import { readScenario } from "../../../src/cli/commands/sim/scenario-file.js";
 import type { Latest, PeerOptions } from "../../../src/index.js";
 import { openQueue } from "../../../src/queue/index.js";
 import { releases } from "../../../tools/build/release.js";
-import { failedOf } from "../../queue/world.js";
+import { failedOf } from "../../queue/support/world.js";
 import { everyByte, secret, values, writtenAt } from "../../released/contents.js";
 import { startTestPeer } from "../../support/api/loopback.js";
 import { tempFolder } from "../../support/cleanup.js";

@@ -1,6 +1,6 @@
 /** The checker's plans with a durable queue, and which losses it excuses. */
 import { afterEach, expect, test, vi } from "vitest";
-import { QueueHandle } from "../../../src/queue/handle.js";
+import { QueueHandle } from "../../../src/queue/entry/handle.js";
 import { Admission } from "../../../src/queue/leader/admission.js";
 import { areOnlyCrashedLeft } from "../../../src/queue/leader/last-copy.js";
 import type { Plan } from "../../../tools/checker/common/plan.js";

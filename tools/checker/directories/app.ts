@@ -1,7 +1,7 @@
 /** The application of the workload `directories`. It gives its queues no options. */
 import type { Peer } from "../../../src/api/peer.js";
+import { openQueue } from "../../../src/queue/entry/open-queue.js";
 import { localQueues } from "../../../src/queue/local-queues.js";
-import { openQueue } from "../../../src/queue/open-queue.js";
 import type { Job, Queue } from "../../../src/queue/types.js";
 import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.js";
 import type { Result } from "../common/lines.js";

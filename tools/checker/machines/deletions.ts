@@ -1,6 +1,6 @@
 /** Deletes a second queue while machines are away with their disks, uses its name again, and lets those machines return. */
 import type { Peer } from "../../../src/api/peer.js";
-import type { Endpoint } from "../../../src/queue/endpoint.js";
+import type { Endpoint } from "../../../src/queue/endpoint/endpoint.js";
 import { registryOf } from "../../../src/queue/local-queues.js";
 import type { Queue } from "../../../src/queue/types.js";
 import { Dice } from "../common/dice.js";

@@ -1,7 +1,7 @@
 /** A machine with a data directory, and what can happen to its disk. */
 import type { Address } from "../../../src/core/model/address.js";
 import { isBinding } from "../../../src/queue/consensus/voter-list.js";
-import type { Endpoint } from "../../../src/queue/endpoint.js";
+import type { Endpoint } from "../../../src/queue/endpoint/endpoint.js";
 import { registryOf } from "../../../src/queue/local-queues.js";
 import type { LocalCopy } from "../../../src/queue/replication/local-copy.js";
 import type { LocalQueue, Queue } from "../../../src/queue/types.js";

@@ -3,7 +3,7 @@
  * worker. It follows the retry policy of assigned jobs, so that the same checks apply to both.
  */
 import type { Peer } from "../../../src/api/peer.js";
-import type { Endpoint } from "../../../src/queue/endpoint.js";
+import type { Endpoint } from "../../../src/queue/endpoint/endpoint.js";
 import { registryOf } from "../../../src/queue/local-queues.js";
 import type { AttributeValues } from "../../../src/queue/model/attributes.js";
 import { idOf, nameOf, settingsOf } from "../../../src/queue/model/records.js";

@@ -2,7 +2,7 @@
 
 import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
 import type { Peer } from "../../../src/api/peer.js";
-import type { Endpoint } from "../../../src/queue/endpoint.js";
+import type { Endpoint } from "../../../src/queue/endpoint/endpoint.js";
 import { registryOf } from "../../../src/queue/local-queues.js";
 import type { Host } from "../common/host.js";
 import { isAtLeast } from "../common/release.js";

@@ -1,0 +1,28 @@
+/** Says what keeps a queue from shutting down, for the messages of a slow or failed shutdown. */
+import type { Client } from "../client/client.js";
+import type { JobWaits } from "../client/job-waits.js";
+import { jobNamesText } from "../model/job-names.js";
+import type { ReplicaSlot } from "../replica/replica-slot.js";
+import type { Worker } from "../worker/worker.js";
+
+/** The parts of an endpoint that a shutdown waits for. */
+interface Roles {
+  readonly worker: Worker;
+  readonly waits: JobWaits;
+  readonly client: Client;
+  readonly slot: ReplicaSlot;
+}
+
+/** The unfinished work of an endpoint, such as `running job 7`. Empty if there is none. */
+export function describeOpenWork({ worker, waits, client, slot }: Roles): string {
+  const jobs = (what: string, names: readonly string[]): string[] =>
+    names.length === 0 ? [] : [`${what} ${names.length === 1 ? "job" : "jobs"} ${jobNamesText(names)}`];
+  const state = slot.replica?.state;
+  return [
+    ...jobs("running", worker.runningNames),
+    ...jobs("unsaved result of", worker.unsavedIds),
+    ...jobs("awaited", waits.jobNames),
+    ...(client.isBusy() ? ["unanswered calls"] : []),
+    ...(state === "leaving" || state === "draining" ? ["handover to other replicas"] : []),
+  ].join("; ");
+}

@@ -1,0 +1,92 @@
+/** Deletes a whole queue, for applications, the command line and the admin endpoint. */
+import { HearsayError } from "../../api/errors.js";
+import { checkNames } from "../../api/options/option-names.js";
+import type { Peer } from "../../api/peer.js";
+import { abortable } from "../../api/scheduling/waiting.js";
+import type { Endpoint } from "../endpoint/endpoint.js";
+import { Requests } from "../group/storage-requests.js";
+import { registryOf } from "../local-queues.js";
+import { checkName, optionsOf, waitMsOf } from "../options.js";
+import type { Queue, QueueCallOptions, QueueStatus } from "../types.js";
+import { visitQueue } from "./visit-queue.js";
+
+/** What `deleteQueue` has done. */
+export interface DeletionResult {
+  /** False if the empty queue is still listed, because a process has it open or one of its replicas is down. */
+  readonly isGone: boolean;
+}
+
+/**
+ * @throws HearsayError `busy` if the queue has workers or running jobs, which suggests that the caller has named the
+ * wrong queue
+ */
+export function checkDeletable({ name, workers, counts }: QueueStatus): void {
+  if (workers > 0 || counts.running > 0)
+    throw new HearsayError(
+      "busy",
+      `the queue ${JSON.stringify(name)} is in use: stop its workers before you delete it`,
+    );
+}
+
+/**
+ * Deletes a queue with all its jobs, schedules, settings and files. Stop its workers and close its handles first. A
+ * deletion that is interrupted can leave the queue paused, so repeat it.
+ *
+ * ```ts
+ * await tenant.close();
+ * const { isGone } = await deleteQueue(peer, "tenant-42");
+ * ```
+ *
+ * @param options - `waitMs` applies to each step, because a large queue is deleted in pages
+ * @throws HearsayError as a rejection: `busy` while the queue has workers or running jobs; `no-responder` if no replica
+ * of it is running, as for an unknown name; `storage`, `timeout`, `aborted`, `bad-topic`, `bad-option`, `closed`
+ */
+export async function deleteQueue(peer: Peer, name: string, options: QueueCallOptions = {}): Promise<DeletionResult> {
+  checkName(name);
+  checkNames(options, optionsOf.call);
+  const call = { waitMs: waitMsOf(options), signal: options.signal };
+  return visitQueue(peer, name, call, async (queue) => {
+    const endpoint = registryOf<Endpoint>(peer).byName.get(name)!;
+    await erase(endpoint, queue, call);
+    return { isGone: await replicasEnd(peer, endpoint, call) };
+  });
+}
+
+async function erase({ client }: Endpoint, queue: Queue, call: QueueCallOptions): Promise<void> {
+  const status = await queue.status(call);
+  checkDeletable(status);
+  await queue.pause(call);
+  for (;;) {
+    const { value: hasMore, refusal } = await client.command(queue, "erase", { evenRunning: false }, call);
+    if (refusal !== undefined) {
+      if (!status.isPaused) await queue.resume(call);
+      throw new HearsayError(
+        "busy",
+        `the queue ${JSON.stringify(queue.name)} was resumed or got a worker during its deletion`,
+      );
+    }
+    if (!hasMore) return;
+  }
+}
+
+/**
+ * Waits for data directories and factories to drop an erased queue. They review a queue only when the requests for it
+ * change, and a visitor's handle publishes none. So this publishes an empty request while it waits.
+ */
+async function replicasEnd(peer: Peer, { group }: Endpoint, call: QueueCallOptions): Promise<boolean> {
+  const requests = Requests.of(peer, group.hooks);
+  const others = (requests.byQueue.get(group.queue) ?? []).filter(({ id }) => id !== peer.id);
+  const all = [requests.own(group.queue), ...others];
+  const isOpen = all.some(({ use }) => use !== undefined) || !all.some(({ stored }) => stored !== undefined);
+  const isGone = (): boolean => group.replicas.length === 0;
+  if (isOpen) return isGone();
+  const owner = {};
+  requests.set(group.queue, owner, {});
+  try {
+    return await abortable<boolean>(call.signal, ({ resolve }) => {
+      void group.changes.until(isGone, call.waitMs).then(resolve);
+    });
+  } finally {
+    requests.set(group.queue, owner, undefined);
+  }
+}

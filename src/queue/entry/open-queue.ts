@@ -1,0 +1,101 @@
+/** Opens and finds queues. It imports nothing from Node.js, so the simulator can use it. */
+
+import { closedError, HearsayError } from "../../api/errors.js";
+import { type ExtensionHooks, extensionKey } from "../../api/extension.js";
+import { checkNames } from "../../api/options/option-names.js";
+import type { Peer } from "../../api/peer.js";
+import { abortable } from "../../api/scheduling/waiting.js";
+import { Endpoint } from "../endpoint/endpoint.js";
+import { memoryFile } from "../file/memory-file.js";
+import { memberOf, queuePrefix } from "../group/members.js";
+import { Requests } from "../group/storage-requests.js";
+import { DirectoryStorage } from "../host/directory-storage.js";
+import { checkName, defaultsOf, replicaSettingsOf } from "../options.js";
+import type { Queue, QueueCallOptions, QueueListing, QueueOptions, QueueStorage } from "../types.js";
+import { QueueHandle } from "./handle.js";
+
+/** A message needs this much for its head and a page of records. */
+const payloadMinBytes = 16_384;
+
+/** What the modules of this package add to the options of `openQueue`. */
+export interface OpenOptions {
+  /** Makes real files, which a virtual peer does not need. */
+  readonly diskFile?: (path: string) => QueueStorage;
+  /**
+   * By default, the handle asks data directories to store the queue. `bullmq`: it is a handle of BullMQ. `visitor`: it
+   * only inspects the queue, and asks for no replica.
+   */
+  readonly role?: "bullmq" | "visitor" | undefined;
+}
+
+/** The `openQueue` of `hearsay/queue`. */
+export async function openQueue<Value = unknown, Result = unknown>(
+  peer: Peer,
+  name: string,
+  options: QueueOptions = {},
+  { diskFile, role }: OpenOptions = {},
+): Promise<Queue<Value, Result>> {
+  const hooks: ExtensionHooks | undefined = Reflect.get(Object(peer), extensionKey);
+  if (hooks === undefined) throw new HearsayError("bad-option", "openQueue needs a peer from `await createPeer()`");
+  if (hooks.schedule.isEnded) throw closedError();
+  if (hooks.maxPayloadBytes < payloadMinBytes)
+    throw new HearsayError("bad-option", `queues need a maxPayloadBytes of at least ${payloadMinBytes}`);
+  checkName(name);
+  const { virtualLogs } = hooks.schedule.runner;
+  const settings = replicaSettingsOf(options, (path) =>
+    virtualLogs ? memoryFile(virtualLogs, path) : diskFile!(path),
+  );
+  const defaults = defaultsOf(options);
+  const { store, file, copies, maxJobs, maxBytes, adoptFrom } = options;
+  const isDeclined = store === false || file !== undefined || role === "visitor";
+  const directory = isDeclined ? undefined : DirectoryStorage.of(peer);
+  const endpoint = Endpoint.acquire(peer, hooks, name);
+  const requests = Requests.of(peer, hooks);
+  const owner = {};
+  const withdraw = (): void => requests.set(name, owner, undefined);
+  const asked = (directory ?? settings) && { copies, maxJobs, maxBytes, adoptFrom };
+  const isBullmq = role === "bullmq" || undefined;
+  const use = isDeclined ? "declined" : "wanted";
+  // An observer runs no application, so it stores a queue on request only as `hearsay queue replica` does.
+  const isDedicated = (store === true && hooks.peer(peer.id)?.isObserver) || undefined;
+  if (role !== "visitor") requests.set(name, owner, { ...asked, use, isBullmq, isDedicated, service: peer.service });
+  const resumeUnclaimed = hooks.pauseUnclaimed();
+  try {
+    if (directory !== undefined) await endpoint.holdDrain(directory.store(name));
+    const hold = directory === undefined && settings !== undefined ? await endpoint.slot.hold(settings) : undefined;
+    return new QueueHandle<Value, Result>(endpoint, hold, defaults, withdraw);
+  } catch (error) {
+    withdraw();
+    await endpoint.release();
+    throw error;
+  } finally {
+    resumeUnclaimed();
+  }
+}
+
+/**
+ * The queues of the network that have a replica or a worker, sorted by name. It sends nothing.
+ *
+ * @throws HearsayError as a rejection: `bad-option`, `aborted`, `closed`
+ */
+export async function listQueues(peer: Peer, options: Pick<QueueCallOptions, "signal"> = {}): Promise<QueueListing[]> {
+  checkNames(options, { signal: true });
+  const presence = peer.presence(`${queuePrefix}*`);
+  await presence.ready(options);
+  const directory = DirectoryStorage.of(peer);
+  // The holder may still be reading the files.
+  if (
+    directory !== undefined &&
+    !(await abortable<boolean>(options.signal, ({ resolve }) => void directory.whenOpen().then(resolve)))
+  )
+    throw closedError();
+  const queues = new Map<string, QueueListing>();
+  for (const entry of presence.list()) {
+    const member = memberOf(entry);
+    const name = entry.map.slice(queuePrefix.length);
+    const replicas = (queues.get(name)?.replicas ?? 0) + Number(member?.replica !== undefined);
+    const workers = (queues.get(name)?.workers ?? 0) + Number(member?.worker === "active");
+    if (replicas + workers > 0) queues.set(name, { name, replicas, workers });
+  }
+  return [...queues.values()].sort((one, other) => (one.name < other.name ? -1 : 1));
+}

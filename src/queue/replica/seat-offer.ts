@@ -1,0 +1,80 @@
+/**
+ * Passes on a replica's seat before a shutdown that may come without a drain. A process that just exits passes nothing
+ * on, so a deployment that stops all old machines together would take the majority with them.
+ */
+import type { Group } from "../group/group.js";
+import type { Store } from "../model/store.js";
+
+/** How long the caller waits for the next change of the voters. A supervisor may allow only 10 s for a shutdown. */
+const stepMaxMs = 8_000;
+/** Busy machines make each change slow. This is the default timeout of a drain, which makes the same changes. */
+const waitMaxMs = 25_000;
+/** A process that still runs after this time is not shutting down, and may vote again. */
+const offerMs = 60_000;
+
+/** One replica's offer of its seat. */
+export class SeatOffer {
+  readonly #group: Group;
+  readonly #changed: () => void;
+  #cancelExpiry: (() => void) | undefined;
+
+  /** @param changed - is called when {@link isOpen} has changed */
+  constructor(group: Group, changed: () => void) {
+    this.#group = group;
+    this.#changed = changed;
+  }
+
+  /** Whether the replica should have no seat that another can take. */
+  get isOpen(): boolean {
+    return this.#cancelExpiry !== undefined;
+  }
+
+  open(): void {
+    this.#cancelExpiry?.();
+    this.#cancelExpiry = this.#group.schedule.after(offerMs, () => this.withdraw());
+    this.#changed();
+  }
+
+  withdraw(): void {
+    if (!this.isOpen) return;
+    this.#cancelExpiry!();
+    this.#cancelExpiry = undefined;
+    this.#changed();
+  }
+
+  /**
+   * Resolves when the leader has made all changes that it can. It gives up with a warning if they stall.
+   *
+   * @param store - the replica's copy, whose list shows the progress
+   */
+  async whenTaken(store: Store): Promise<void> {
+    const { changes, schedule, hooks, queue } = this.#group;
+    const deadline = schedule.now + waitMaxMs;
+    let isOver = false;
+    void this.#ask(() => isOver).then(() => {
+      isOver = true;
+      changes.notify();
+    });
+    for (let hasChanged = true; hasChanged && !isOver && schedule.now < deadline; ) {
+      const { voters } = store;
+      const waitMs = Math.min(stepMaxMs, deadline - schedule.now);
+      hasChanged = await changes.until(() => isOver || store.voters !== voters, waitMs);
+    }
+    const isSeated = store.voters.voters.some(({ id }) => id === store.vote.copyId);
+    if (!isOver && isSeated && !changes.isEnded)
+      hooks.warn(
+        `this data directory is still a voter of the queue ${JSON.stringify(queue)}, because the other machines were too slow to take its place. Keep its disk until hearsay queue status no longer lists it`,
+      );
+    isOver = true;
+  }
+
+  async #ask(isOver: () => boolean): Promise<void> {
+    const group = this.#group;
+    for (let failures = 0; this.isOpen && !isOver(); failures++) {
+      const { leader } = group;
+      if (leader === undefined) return;
+      if ((await group.call(leader, { op: "offer", member: group.self }))?.ok) return;
+      await group.backOff(leader, failures);
+    }
+  }
+}

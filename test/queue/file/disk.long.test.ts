@@ -1,0 +1,135 @@
+import {
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { createPeer } from "../../../src/index.js";
+import { DiskFile } from "../../../src/queue/file/disk-file.js";
+import { openQueue } from "../../../src/queue/index.js";
+
+function temporaryFile() {
+  const folder = mkdtempSync(join(tmpdir(), "hearsay-queue-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  return { folder, file: join(folder, "mail") };
+}
+
+const start = () => createPeer({ listen: "127.0.0.1:0" });
+
+async function* chunks(text: string) {
+  yield Buffer.from(text);
+}
+
+test("a real file serves one replica at a time, and survives a restart", async () => {
+  const { folder, file } = temporaryFile();
+  await using first = await start();
+  const id = await (await openQueue(first, "mail", { copies: 1, file })).add("hello");
+  await using second = await start();
+  symlinkSync(file, `${file}-link`);
+  await expect(openQueue(second, "mail", { file: `${file}-link` })).rejects.toThrow("already uses it");
+  await expect(openQueue(second, "mail", { file: folder })).rejects.toThrow("not a regular file");
+  await first.close();
+  const queue = await openQueue(second, "mail", { copies: 1, file });
+  expect(await new Promise((resolve) => queue.work((job) => resolve([job.id, job.text()])))).toEqual([id, "hello"]);
+  await second.drain();
+  expect(readdirSync(folder).sort()).toEqual(["mail", "mail-link"]);
+});
+
+test("damaged and deleted files are reported and written again", async () => {
+  const { file } = temporaryFile();
+  writeFileSync(file, "garbage");
+  await using peer = await start();
+  const messages: string[] = [];
+  peer.on("storage", ({ message }) => messages.push(message));
+  const queue = await openQueue(peer, "mail", { copies: 1, file });
+  expect(readFileSync(`${file}.damaged`, "utf8")).toBe("garbage");
+  await queue.add("first");
+  rmSync(file);
+  await queue.add("second");
+  expect(readFileSync(file, "latin1")).toMatch(/first.*second/s);
+  await expect.poll(() => messages.join()).toMatch(/damaged.*deleted.*written again/);
+});
+
+test("an owner in another container loses the file, and acknowledges no further write", async () => {
+  const { file } = temporaryFile();
+  const [first, second] = [new DiskFile(file), new DiskFile(file)];
+  await first.open();
+  await first.replace(chunks("a"));
+  writeFileSync(`${file}.lock`, JSON.stringify({ pid: process.pid, host: "another-host" }));
+  await second.open();
+  await second.replace(chunks("a"));
+  await expect(first.append(Buffer.from("lost"))).rejects.toThrow("taken it over");
+  await expect(first.replace(chunks("lost"))).rejects.toThrow("taken it over");
+  await first.close();
+  await second.append(Buffer.from("b"));
+  await second.close();
+  expect(readFileSync(file, "utf8")).toBe("ab");
+});
+
+test("the lock of an earlier process with the same id does not block a restart", async () => {
+  const { file } = temporaryFile();
+  const disk = new DiskFile(file);
+  await disk.open();
+  const lock = JSON.parse(readFileSync(`${file}.lock`, "utf8"));
+  await disk.close();
+  writeFileSync(`${file}.lock`, JSON.stringify({ ...lock, lockedAt: Date.now() - 1_000 * (process.uptime() + 1) }));
+  await expect(disk.open()).resolves.toHaveLength(0);
+  await disk.close();
+});
+
+test("a file that was truncated to no bytes is reported, and a new file in new directories is not", async () => {
+  const { folder, file } = temporaryFile();
+  writeFileSync(file, "");
+  await using peer = await start();
+  const messages: string[] = [];
+  peer.on("storage", ({ message }) => messages.push(message));
+  await openQueue(peer, "mail", { file });
+  await openQueue(peer, "reports", { file: join(folder, "a", "b", "reports") });
+  await expect.poll(() => messages).toEqual([expect.stringContaining(`${file} had no bytes`)]);
+});
+
+test.each(["a process warning", "a plain logger"])("%s gets the code of a storage event", async (receiver) => {
+  const { file } = temporaryFile();
+  writeFileSync(file, "");
+  const lines = [];
+  const warn = (line) => void lines.push(line);
+  const spy = vi.spyOn(process, "emitWarning").mockImplementation(warn);
+  onTestFinished(() => spy.mockRestore());
+  const logger = receiver === "a plain logger" ? { debug() {}, info() {}, warn, error: warn } : undefined;
+  await using peer = await createPeer({ listen: "127.0.0.1:0", network: "storage-codes", logger });
+  await openQueue(peer, "mail", { file, copies: 1 });
+  await expect.poll(() => lines).toContainEqual(expect.stringMatching(/had no bytes.* \(file-empty\)$/));
+});
+
+test.each([
+  ["is renewed stays taken", true, true, false],
+  ["is no longer renewed is free", true, false, true],
+  ["release 0.5 has taken stays taken", undefined, false, false],
+])("a lock of another host that %s after 11 s", (_, isRenewed, renews, isFree) => {
+  const { file } = temporaryFile();
+  const clock = vi.spyOn(performance, "now").mockReturnValue(0);
+  onTestFinished(() => clock.mockRestore());
+  const disk = new DiskFile(file);
+  expect(disk.isFree()).toBe(true);
+  writeFileSync(`${file}.lock`, JSON.stringify({ pid: 1, host: "another-host", isRenewed }));
+  expect(disk.isFree()).toBe(false);
+  if (renews) utimesSync(`${file}.lock`, 1, 1);
+  clock.mockReturnValue(11_000);
+  expect(disk.isFree()).toBe(isFree);
+});
+
+test("an owner renews its lock", async () => {
+  const { file } = temporaryFile();
+  const disk = new DiskFile(file);
+  await disk.open();
+  utimesSync(`${file}.lock`, 1, 1);
+  await expect.poll(() => statSync(`${file}.lock`).mtimeMs).toBeGreaterThan(1_000);
+  await disk.close();
+});

@@ -1,0 +1,149 @@
+/** Named services with one or two machines, whose queues are also stored by the directories of another service. */
+import { describe, expect, test } from "vitest";
+import { recoverQueue } from "../../../src/queue/index.js";
+import { machines } from "../support/machines.js";
+
+/** Starts the service "mail" on these machines, beside three older ones of another service, and adds a job. */
+async function beside(own: string, { isNamed = true, other = "web" as string | null } = {}) {
+  const world = await machines("");
+  const startOwn = (some: string) => world.start(some, {}, "mail");
+  async function startWeb(some: string) {
+    await world.startOthers(some, other ?? undefined);
+    for (const peer of world.peersOf(some)) peer.on("storage", (event) => world.warnings.push(event));
+  }
+  await startWeb("xyz");
+  await (isNamed ? startOwn(own) : world.start(own));
+  await world.add(own[0]!);
+  async function split(...sides: string[]) {
+    world.network.partition(...sides.map(world.peersOf));
+    await world.network.advance(30_000);
+  }
+  /** Those of these machines that get a job confirmed. */
+  async function accepting(some: string) {
+    let names = "";
+    for (const name of some) names += await world.add(name).then(...([() => name, () => ""] as const));
+    return names;
+  }
+  return { ...world, startOwn, startWeb, split, accepting };
+}
+
+describe("in a partition, only one side confirms calls", () => {
+  test.each([
+    ["axy", "bz", "a"],
+    ["ayz", "bx", "b"],
+    ["aby", "xz", "ab"],
+  ])("with two machines: %s against %s", async (one, other, wanted) => {
+    const { network, split, accepting, voters, count } = await beside("ab");
+    expect(await voters("a")).toBe("abx");
+    await split(one, other);
+    expect(await accepting("ab")).toBe(wanted);
+    network.heal();
+    await network.advance(60_000);
+    expect([await voters("b"), await count("b")]).toEqual(["abx", 1 + wanted.length]);
+  });
+
+  test.each(["web", null])("with one machine and a client, beside the service %s", async (other) => {
+    const { startClient, split, accepting } = await beside("a", { other });
+    await startClient("c", "mail");
+    await split("az", "cxy");
+    expect(await accepting("ac")).toBe("a");
+  });
+
+  test("if a machine that has passed on its vote restarts on the other side", async () => {
+    const { network, drain, startOwn, split, accepting, peersOf, voters } = await beside("ab");
+    await drain("b");
+    expect(await voters("a")).toBe("a");
+    await split("az", "xy");
+    const late = startOwn("b");
+    network.partition(peersOf("az"), [...peersOf("xy"), network.peers.at(-1)!]);
+    await late;
+    await network.advance(30_000);
+    expect(await accepting("ab")).toBe("a");
+  });
+});
+
+describe.each([
+  ["a", "d"],
+  ["ab", "de"],
+])("the machines %s", (own, fresh) => {
+  test.each([true, false])(
+    "are replaced after they have stopped, without a warning (named at once: %s)",
+    async (isNamed) => {
+      const { drain, startOwn, add, count, warnings } = await beside(own, { isNamed });
+      for (const name of isNamed ? "" : own) {
+        await drain(name);
+        await startOwn(name);
+      }
+      await drain(own);
+      await startOwn(fresh);
+      await add("d");
+      expect([await count("d"), warnings]).toEqual([2, []]);
+    },
+  );
+
+  test("are replaced after a crash, which is reported", async () => {
+    const { crash, startOwn, count, warnings } = await beside(own);
+    await crash(own);
+    await startOwn(fresh);
+    expect([await count("d"), warnings.at(-1)]).toMatchObject([1, { code: "queue-recovered" }]);
+  });
+
+  test.each(["first", "last"])(
+    "restart beside empty disks of the other service, which has stopped %s",
+    async (order) => {
+      const { drain, startOwn, startWeb, add, count } = await beside(own);
+      for (const some of order === "first" ? ["xyz", own] : [own, "xyz"]) await drain(some);
+      await startWeb("uvw");
+      await startOwn(own);
+      await add("a");
+      expect(await count("a")).toBe(2);
+    },
+  );
+
+  test("show no missing voter, and no need of a majority", async () => {
+    const { status } = await beside(own);
+    expect((await status("a")).voting).toMatchObject({ needsMajority: false, hasMajority: true });
+  });
+});
+
+test.each(["drain", "crash"] as const)(
+  "one of two machines outlasts the other's %s, and then the other service",
+  async (how) => {
+    const world = await beside("ab");
+    await world[how]("a");
+    await world.add("b");
+    await world.crash("xyz");
+    await world.startWeb("uvw");
+    await world.add("b");
+    expect(await world.count("b")).toBe(3);
+  },
+);
+
+test("a service that has grown to three machines waits for their majority, like any other", async () => {
+  const { startOwn, crash, voters, count } = await beside("a");
+  await startOwn("b");
+  await startOwn("c");
+  expect(await voters("a")).toBe("abc");
+  await crash("abc");
+  await startOwn("def");
+  await expect(count("d")).rejects.toThrow("majority of its 3 voters");
+});
+
+test("a machine that has passed on its vote names the one that it waits for, and can be recovered", async () => {
+  const { network, drain, startOwn, count, at, peersOf } = await beside("ab");
+  const [{ address }] = peersOf("b");
+  for (const name of "ab") await drain(name);
+  await startOwn("a");
+  await expect(count("a")).rejects.toThrow(`its only voter (last seen at ${address})`);
+  await network.until(recoverQueue(at("a")));
+  expect(await count("a")).toBe(1);
+});
+
+test("two machines can lower copies without the other service's consent", async () => {
+  const { start, drain, status } = await beside("ab");
+  for (const name of "ab") {
+    await drain(name);
+    await start(name, { copies: 1 }, "mail");
+  }
+  expect((await status("a")).copies).toBe(1);
+});

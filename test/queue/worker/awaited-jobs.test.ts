@@ -1,0 +1,192 @@
+/** Drains of a process whose handlers await jobs that the same process must run. */
+import { describe, expect, test } from "vitest";
+import { createTestNetwork, type Peer } from "../../../src/index.js";
+import { openQueue, type Queue, type QueueOptions } from "../../../src/queue/index.js";
+import { closedAtEnd } from "../../support/cleanup.js";
+import { sleep, TestDisk } from "../support/world.js";
+
+const kept = { keepResultMs: 60_000 };
+const run = async (queue: Queue, text: string, delayMs = 0) =>
+  queue.waitFor(await queue.add(text, { ...kept, delayMs }));
+
+/** `app` is the last of the peers, which have the queues open. */
+async function shop({ peers = 1, dataDir = "shop", options = (): QueueOptions => ({}) } = {}) {
+  const network = closedAtEnd(await createTestNetwork({ peers, ...(dataDir && { dataDir }), latencyMs: [1, 2] }));
+  const open = (peer: Peer) =>
+    network.until(Promise.all(["orders", "parcels", "labels"].map((name) => openQueue(peer, name, options()))));
+  const all = [];
+  for (const peer of network.peers) all.push(await open(peer));
+  const [orders, parcels, labels] = all.at(-1);
+  const app = network.peers.at(-1)!;
+  const done: string[] = [];
+  const work = (queue: Queue, handler: (text: string) => unknown = () => sleep(app, 100), concurrency = 1) =>
+    queue.work(
+      async (job) => {
+        await handler(job.text());
+        done.push(job.text());
+      },
+      { concurrency },
+    );
+  async function drain(timeoutMs = 20_000) {
+    const begunAt = network.now;
+    await network.until(app.drain({ timeoutMs }));
+    return network.now - begunAt;
+  }
+  return { network, app, all, orders, parcels, labels, done, work, drain };
+}
+
+describe.each([
+  ["the holder of a data directory", {}],
+  ["a client of the holder", { peers: 2 }],
+  ["the only replica, with files", { dataDir: "", options: () => ({ file: new TestDisk(), copies: 1 }) }],
+  ["the only replica, in memory", { dataDir: "", options: () => ({ store: true, copies: 1 }) }],
+])("the drain of %s", (_name, setup) => {
+  test.each([0, 1_200])("finishes a job that awaits jobs of two more queues, %i ms after its start", async (ms) => {
+    const { network, app, orders, parcels, labels, done, work, drain } = await shop(setup);
+    await network.advance(3_000);
+    work(labels);
+    work(parcels, (text) => run(labels, `label of ${text}`));
+    work(orders, async () => {
+      await sleep(app, 1_000);
+      for (const parcel of ["a", "b"]) await run(parcels, parcel, 300);
+    });
+    await network.until(orders.add("order"));
+    await network.advance(50 + ms);
+    expect(await drain()).toBeLessThan(5_000);
+    expect(done).toEqual(["label of a", "a", "label of b", "b", "order"]);
+  });
+});
+
+test.each(["answer", "listen"] as const)("a drain finishes a handler of %s that awaits a job", async (kind) => {
+  const { network, app, labels, done, work, drain } = await shop({ peers: 2 });
+  work(labels);
+  app[kind]("print", () => run(labels, "label", 1_000));
+  await network.advance(500);
+  void network.peers[0]![kind === "answer" ? "request" : "publish"]("print", "");
+  await network.advance(200);
+  expect([(await drain()) < 3_000, done]).toEqual([true, ["label"]]);
+});
+
+test("a resumed worker stops again when the awaited job has finished, and its other jobs are not cut off", async () => {
+  const { network, app, orders, parcels, done, work, drain } = await shop();
+  const started: string[] = [];
+  work(parcels, (text) => started.push(text) && sleep(app, text === "awaited" ? 100 : 5_000), 2);
+  work(orders, async () => {
+    await sleep(app, 1_000);
+    await parcels.add("slow");
+    await run(parcels, "awaited");
+    await parcels.add("late");
+    await sleep(app, 1_000);
+  });
+  await network.until(orders.add("order"));
+  await network.advance(100);
+  await drain();
+  expect([started, done]).toEqual([
+    ["slow", "awaited"],
+    ["awaited", "order", "slow"],
+  ]);
+});
+
+test("a wait that is older than every running job resumes no worker", async () => {
+  const { network, app, orders, labels, done, work, drain } = await shop();
+  work(labels);
+  work(orders, () => sleep(app, 3_000));
+  const outcome = run(labels, "label", 1_000).catch(({ code }) => code);
+  await network.advance(100);
+  await network.until(orders.add("order"));
+  await network.advance(100);
+  await drain();
+  expect([done, await outcome]).toEqual([["order"], "closed"]);
+});
+
+describe("waits that belong to no handler", () => {
+  /** Like a web server that keeps serving requests, each of which awaits a job. */
+  async function serveRequests(app: Peer, queue: Queue): Promise<void> {
+    for (;;) {
+      run(queue, "request").catch(() => {});
+      await sleep(app, 170);
+    }
+  }
+
+  test("do not let two workers keep each other going", async () => {
+    const { network, app, orders, labels, work, drain } = await shop();
+    for (const queue of [orders, labels]) {
+      work(queue, () => sleep(app, 1_000), 8);
+      serveRequests(app, queue).catch(() => {});
+    }
+    await network.advance(3_000);
+    expect(await drain()).toBeLessThan(5_000);
+  });
+
+  test("do not keep a drain from finishing the jobs that really await another queue", async () => {
+    const { network, app, orders, parcels, work, drain } = await shop();
+    work(parcels, () => sleep(app, 500), 8);
+    work(orders, () => run(parcels, "parcel"), 8);
+    serveRequests(app, orders).catch(() => {});
+    await network.advance(3_000);
+    expect(await drain()).toBeLessThan(5_000);
+  });
+
+  test("start no job that the timeout would cut off", async () => {
+    const { network, app, orders, labels, done, work, drain } = await shop();
+    work(orders, () => sleep(app, 18_000));
+    work(labels, () => sleep(app, 7_500));
+    await network.until(Promise.all([orders.add("order"), ...[..."abcd"].map((text) => labels.add(text))]));
+    await network.advance(100);
+    run(labels, "request").catch(() => {});
+    await network.advance(100);
+    await drain();
+    expect(done).toEqual(["a", "b", "order"]);
+  });
+});
+
+test("a job that a resumed worker has taken can await a third queue after the first job has ended", async () => {
+  const { network, app, orders, parcels, labels, done, work, drain } = await shop();
+  work(labels);
+  work(parcels, (text) => text === "other" && sleep(app, 1_000).then(() => run(labels, "label")), 2);
+  work(orders, async () => {
+    await sleep(app, 15_000);
+    await parcels.add("other");
+    await run(parcels, "awaited");
+  });
+  await network.until(orders.add("order"));
+  await network.advance(100);
+  await drain();
+  expect(done).toEqual(["awaited", "order", "label", "other"]);
+});
+
+test("an awaited job is left to the worker of a process that stays", async () => {
+  const { network, all, orders, labels, done, work, drain } = await shop({ peers: 2 });
+  work(labels);
+  all[0][2].work(() => {});
+  work(orders, async () => {
+    for (const label of ["a", "b", "c"]) await run(labels, label, 500);
+  });
+  await network.until(orders.add("order"));
+  await network.advance(100);
+  await drain();
+  expect(done).toEqual(["order"]);
+});
+
+test("a worker that the application has stopped stays so, and the timeout names the queues and jobs", async () => {
+  const { network, orders, labels, work, drain } = await shop();
+  work(labels)();
+  const label = await network.until(labels.add("label", kept));
+  work(orders, () => labels.waitFor(label));
+  const order = await network.until(orders.add("order"));
+  await network.advance(100);
+  const { code, message } = await drain().catch((error) => error);
+  expect(code).toBe("timeout");
+  expect(message).toContain(`the queue "orders" (running job ${order}), the queue "labels" (awaited job ${label})`);
+  expect(message).not.toContain("parcels");
+});
+
+test("a close that times out names five of its running jobs", async () => {
+  const { network, orders, work } = await shop();
+  work(orders, () => new Promise(() => {}), 7);
+  const ids = await network.until(Promise.all([..."abcdefg"].map((text) => orders.add(text))));
+  await network.advance(100);
+  await expect(network.until(orders.close({ waitMs: 1_000 }))).rejects.toThrow(
+    `(running jobs ${ids.slice(0, 5).join(", ")} and others)`,
+  );
+});
