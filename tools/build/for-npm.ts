@@ -2,7 +2,9 @@
  * `tsx tools/build/for-npm.ts NAME OWNER/REPOSITORY` prepares a fresh clone for `npm publish`. The repository keeps
  * neither name, because they belong to whoever publishes it.
  */
-import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path/posix";
+import { isSource, withTargets } from "./links.js";
 
 const [name = "", repository = ""] = process.argv.slice(2);
 if (!/^(?:@[a-z\d][\w.-]*\/)?[a-z\d][\w.-]*$/.test(name) || !/^[\w-]+\/[\w.-]+$/.test(repository)) {
@@ -15,7 +17,7 @@ if (!/^(?:@[a-z\d][\w.-]*\/)?[a-z\d][\w.-]*$/.test(name) || !/^[\w-]+\/[\w.-]+$/
 const manifest = JSON.parse(readFileSync("package.json", "utf8")) as { version: string };
 const tag = `v${manifest.version}`;
 
-/** npm shows the README without the files beside it, so links and pictures point at this version's tag. */
+/** The URL of a path in the repository, at this version's tag. */
 function urlOf(target: string): string {
   const path = target.replace(/#.*/, "");
   const isFolder = statSync(path).isDirectory();
@@ -23,11 +25,22 @@ function urlOf(target: string): string {
   return `https://github.com/${repository}/${isFolder ? "tree" : "blob"}/${tag}/${target}`;
 }
 
-const readme = readFileSync("README.md", "utf8").replace(
-  /^```[\s\S]*?^```$|(?<=\]\()(?!\w+:|#)([^)]+)/gm,
-  (code, target?: string) => (target === undefined ? code : urlOf(target)),
-);
-writeFileSync("README.md", readme);
+function rewrite(page: string, replace: (target: string) => string): void {
+  writeFileSync(page, withTargets(readFileSync(page, "utf8"), replace));
+}
+
+// npm shows the README without the files beside it.
+rewrite("README.md", urlOf);
+
+// The package has the other pages, but not the sources that they link to.
+for (const name of readdirSync("docs", { recursive: true, encoding: "utf8" })) {
+  const page = join("docs", name.replaceAll("\\", "/"));
+  if (!page.endsWith(".md") || page.startsWith("docs/internals/")) continue;
+  rewrite(page, (target) => {
+    const path = join(dirname(page), target);
+    return isSource(path) ? urlOf(path) : target;
+  });
+}
 
 // For provenance, npm compares `repository` with the one whose workflow publishes.
 const url = `git+https://github.com/${repository}.git`;
