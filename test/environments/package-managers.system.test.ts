@@ -7,6 +7,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { delimiter, dirname, join } from "node:path";
 import { promisify } from "node:util";
+import { minVersion, satisfies } from "semver";
 import { beforeAll, describe, expect, test } from "vitest";
 import manifest from "../../package.json" with { type: "json" };
 import lock from "../../package-lock.json" with { type: "json" };
@@ -29,6 +30,12 @@ test("every development dependency with an install script is in allowScripts, so
   const scripted = Object.entries(lock.packages).filter(([, one]) => "hasInstallScript" in one);
   const names = scripted.map(([path]) => path.split("node_modules/").at(-1));
   expect(Object.keys(manifest.allowScripts)).toEqual(expect.arrayContaining(names));
+});
+
+test("every locked package supports our oldest Node.js, so npm ci does not warn", () => {
+  const oldest = minVersion(manifest.engines.node)!;
+  const needed = Object.entries(lock.packages).map(([path, one]) => [path, one.engines?.node ?? "*"]);
+  expect(needed.filter(([, range]) => !satisfies(oldest, range))).toEqual([]);
 });
 
 describe.skipIf(hasNoOthers)("with the package managers in HEARSAY_RUNTIMES", () => {
@@ -73,35 +80,69 @@ describe.skipIf(hasNoOthers)("with the package managers in HEARSAY_RUNTIMES", ()
     };
   }
 
+  /** A Git repository with our manifest. The real build needs the development dependencies, so it has a stand-in. */
+  async function cloneWith(run: ReturnType<typeof shellWith>, build = "mkdir -p lib/cli && touch lib/cli/main.js") {
+    const scripts = { ...manifest.scripts, build, "build:changed": build };
+    const clone = folderWith({ "package.json": { ...manifest, scripts, devDependencies: {} }, ".gitignore": "lib" });
+    await run(clone, "IS_LOCKING=1 npm install --package-lock-only && rm -rf lib && git init -q && git add .");
+    await run(clone, "git -c user.name=test -c user.email=test@example.com commit -qm test");
+    return clone;
+  }
+
+  const isBuiltIn = (project: string) => existsSync(join(project, "node_modules/hearsay/lib/cli/main.js"));
+
   describe.each([
     ["npm 10", "npm10/bin/npm-cli.js"],
     ["this host's npm", undefined],
     ["npm 12", "npm12/bin/npm-cli.js"],
-  ])("%s", (_name, program) => {
-    test("installs the tarball without a warning, and resolves no optional peer", async () => {
+  ])("%s", (name, program) => {
+    /** Newer versions of npm warn of every package that has the script `prepare`. */
+    const otherWarnings = (output: string) => output.match(/^npm warn (?!install-scripts).*/gim);
+
+    test("installs the tarball, resolves no optional peer, and warns of nothing but its build script", async () => {
       const run = shellWith("npm", program);
       const project = folderWith({ "package.json": {} });
-      expect(await run(project, `npm install ${tarball}`)).not.toMatch(/warn/i);
+      expect(otherWarnings(await run(project, `npm install ${tarball}`))).toBeNull();
       expect(missed).toEqual([]);
       expect(await run(project, "node_modules/.bin/hearsay --version")).toContain(manifest.version);
     });
 
-    test("builds a clone when it is installed, packed or named by a Git URL, without a warning", async () => {
+    test("builds a clone when it is installed, packed or named by a Git URL", async () => {
       const run = shellWith("npm", program);
-      // The real build needs the development dependencies. This one shows which scripts npm runs.
-      const build = "mkdir -p lib/cli && touch lib/cli/main.js";
-      const scripts = { ...manifest.scripts, build, "build:changed": build };
-      const clone = folderWith({ "package.json": { ...manifest, scripts, devDependencies: {} }, ".gitignore": "lib" });
-      await run(clone, "npm install --package-lock-only --ignore-scripts && git init -q && git add .");
-      await run(clone, "git -c user.name=test -c user.email=test@example.com commit -qm test");
+      const clone = await cloneWith(run);
       expect(await run(clone, "npm pack --dry-run")).toContain("lib/cli/main.js");
       expect(await run(clone, "rm -r lib && npm ci && ls lib/cli")).toContain("main.js");
 
       const [, documented] = /`(npm install [^`]*git\+)<URL>`/.exec(readFileSync("docs/start.md", "utf8"))!;
       const project = folderWith({ "package.json": {} });
-      expect(await run(project, `${documented}file://${clone}`)).not.toMatch(/warn/i);
-      expect(existsSync(join(project, "node_modules/hearsay/lib/cli/main.js"))).toBe(true);
+      expect(otherWarnings(await run(project, `${documented}file://${clone}`))).toBeNull();
+      expect(isBuiltIn(project)).toBe(true);
     });
+
+    test.each([
+      ["by its path", (clone) => `npm install ${clone}`],
+      ["by npm link", (clone) => `export npm_config_prefix=~/global; (cd ${clone} && npm link) && npm link hearsay`],
+    ])("builds a clone that a project names %s, or says that it has blocked the build", async (_way, command) => {
+      const run = shellWith("npm", program);
+      const project = folderWith({ "package.json": {} });
+      const output = await run(project, command(await cloneWith(run)));
+      if (name === "npm 12") expect(output).toMatch(/scripts blocked.*\n.*hearsay@\S+ \(prepare/);
+      else expect(isBuiltIn(project)).toBe(true);
+    });
+  });
+
+  test.each([
+    ["npm", "npm10/bin/npm-cli.js", "npm install --ignore-scripts"],
+    ["yarn", "yarn/bin/yarn.js", "yarn add"],
+  ])("%s (%s) builds a Git URL with `%s`, and fails if the build does", async (name, program, install) => {
+    const run = shellWith(name, program);
+    const project = () => folderWith({ "package.json": {}, ".yarnrc": "disable-self-update-check true" });
+    const built = project();
+    await run(built, `${install} git+file://${await cloneWith(run)}`);
+    expect(isBuiltIn(built)).toBe(true);
+
+    const broken = await cloneWith(run, 'test -n "$IS_LOCKING"');
+    await expect(run(project(), `${install} git+file://${broken}`)).rejects.toThrow(/build:changed/);
   });
 
   // These layouts keep the package outside of the project, so it finds only the libraries that are linked to it.

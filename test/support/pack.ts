@@ -14,15 +14,16 @@ export interface Packed {
 }
 
 /**
- * Runs `npm pack` with these flags, in a copy and without scripts. A build would delete the files that other tests are
- * using.
+ * Runs `npm pack` with these flags, in a copy that has no sources. Its build does nothing, because npm 10 runs `prepare`
+ * despite `--ignore-scripts`.
  */
 export async function pack(...flags: string[]): Promise<Packed> {
   const copy = await mkdtemp(join(tmpdir(), "hearsay-pack-"));
   try {
     const paths = ["README.md", "LICENSE", ...manifest.files.filter((path) => !path.startsWith("!"))];
     for (const path of paths) await cp(path, join(copy, path), { recursive: true });
-    await writeFile(join(copy, "package.json"), JSON.stringify(manifest));
+    const scripts = { ...manifest.scripts, "build:changed": "exit 0" };
+    await writeFile(join(copy, "package.json"), JSON.stringify({ ...manifest, scripts }));
     const { stdout } = await promisify(execFile)("npm", ["pack", "--json", "--ignore-scripts", ...flags], {
       cwd: copy,
     });
