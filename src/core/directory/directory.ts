@@ -200,7 +200,7 @@ export class Directory implements ReplicatedSet {
     const isCredible = ({ epoch, incarnation }: PeerRecord) => canBeOutdone(now, Math.max(epoch, incarnation));
     for (const record of records) {
       if (!isCredible(record)) continue;
-      this.table.forgetHearsay(record);
+      this.table.forgetSecondHandDeath(record);
       this.#onRecord(now, neighbor, record);
     }
     for (const { record, agoMs } of ended) {

@@ -8,6 +8,8 @@
  * - This peer itself is new. Then one neighbor may report all peers of the network.
  *
  * A refused peer is not lost: anti-entropy brings it again.
+ *
+ * This only bounds the rate: of thousands of identities that an attacker invents, hundreds still enter the member list.
  */
 
 import type { Neighbor } from "../model/identity.js";

@@ -219,7 +219,7 @@ export class DirectoryTable implements Members {
   /**
    * A neighbor lists this record as present. If this peer only heard of the death from others, it forgets the death.
    */
-  forgetHearsay({ id, epoch, incarnation }: PeerRecord): void {
+  forgetSecondHandDeath({ id, epoch, incarnation }: PeerRecord): void {
     const record = this.#records.get(id);
     if (record?.epoch !== epoch || record.incarnation !== incarnation) return;
     if (this.#notes.get(id)?.isSecondHand) this.remove(id);

@@ -61,7 +61,11 @@ export class AccuserQuorum {
     return this.#hasQuorum(now, accusations, silentAccusersMin) && !this.#hasLostRelays(accusations[0]!.subject);
   }
 
-  /** Whether a peer behind NAT has no relay left. That explains its silence, and a relay may be restarting. */
+  /**
+   * Whether a peer behind NAT has no relay left. That explains its silence, and a relay may be restarting. Its silence
+   * then needs three accusers even in a smaller network. So if the only relay stays down, the peers behind NAT stay
+   * listed until the long timeout. If the relay's uplink is saturated instead, they can declare each other dead.
+   */
   #hasLostRelays(subject: PeerId): boolean {
     // A member list that holds only this peer's neighbors may not list the relays.
     if (this.#config.directory !== "full") return false;

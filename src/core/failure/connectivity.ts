@@ -4,6 +4,8 @@
  * A peer that hears from no other peer may be cut off, or may be the last one alive. Only a seed can tell the two
  * apart. Its answer has to be as recent as a neighbor's would be, because the network can fail at any moment, and
  * leases are renewed far too seldom for that. So the seeds are probed for as long as all peers are silent.
+ *
+ * A seed on the same host also answers when that host is cut off, so this peer then takes itself for the last one.
  */
 
 import type { Keepalive } from "../links/keepalive.js";
@@ -18,7 +20,7 @@ const seedProbeIntervalMs = unheardMs / 2;
  * Tracks whether this peer hears other peers, hears only seeds, or is cut off. The state follows from the times of the
  * last replies, so it needs no timer.
  *
- * Specification: docs/internals/failure-detection.md, "The last peer".
+ * Specification: docs/internals/protocol/directory.md, "Suspicion timeout".
  */
 export class Connectivity {
   readonly #keepalive: Pick<Keepalive, "lastHeardAt">;

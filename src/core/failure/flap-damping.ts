@@ -9,6 +9,10 @@
  * A path that alternates between good and bad would still pass. So after its second death, an unresponsive peer must
  * also answer well for some time, which doubles with each death. The first death does not count, because a machine that
  * resumes after a stop looks the same.
+ *
+ * A peer with heavy packet loss can still flap a few times, because it learns of accusations late. By the time it
+ * refutes, some peers have declared it dead, and the rest revive it briefly. Probation holds once all have declared it
+ * dead.
  */
 
 import { lruSet } from "../collections/lru.js";

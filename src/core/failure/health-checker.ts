@@ -333,6 +333,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     super.timeout(now);
     for (const check of this.all) {
       if (check.redialAt > now) continue;
+      // Under overload the peer is probably just slow, and dialing it three times would slow it further.
       if (check.links.length > 0 && !this.io.admission.takeHedge(now)) {
         check.redialAt = never;
         continue;
@@ -383,6 +384,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
   #isAffordable(id: PeerId): boolean {
     const { members, links } = this.#sources;
     if (members.present <= smallNetworkMax) return true;
+    // A busy peer skips the sweep of a large network, because routine checks would keep it dialing.
     return this.io.admission.permits("optional") && (links.isPooledTo(id) || this.io.random.below(turnsPerDial) === 0);
   }
 

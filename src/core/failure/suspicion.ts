@@ -6,6 +6,11 @@
  * when enough peers agree and it has not refuted in time. The accused hears of the accusation over its other links.
  *
  * This is the suspicion of SWIM (Das et al., DSN 2002) with the several observers of Rapid (Suresh et al., ATC 2018).
+ *
+ * A peer with a single bad link therefore becomes suspect at worst. One that cannot respond for `probeTimeoutMs` +
+ * `checkTimeoutMs` + `silentGraceMs` can be declared dead, whether its event loop is stalled or packets in flight block
+ * its uplink. The latter takes a sudden loss of bandwidth during several transfers, or a burst to many peers over a
+ * very narrow link.
  */
 
 import type { ComponentContext, ComponentSelf } from "../component.js";

@@ -24,6 +24,10 @@ interface Backlog {
  * overflows. Waiting ends when it can't help: the subscriber has gone silent, or its link is too slow for the topics
  * that it has asked for.
  *
+ * There is no minimum rate, and the wait slows all topics of the publisher. Two more kinds of peers slow no publisher,
+ * and emit `gap` if they fall behind retention: one that subscribes to none of the topics published so far, and one
+ * that gets the batches through a tree (see `route-selector.ts`).
+ *
  * Specification: docs/internals/protocol/broadcast.md#acknowledgements-and-backpressure
  */
 export class Backpressure {

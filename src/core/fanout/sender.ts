@@ -239,6 +239,7 @@ export class FanoutSender {
   /** A partition may have cut off all readers that were asked. The others would delay their acks for seconds. */
   #askRest(now: number): void {
     this.#partlyAsked = undefined;
+    // Under overload every ack is late, so asking all readers would only add frames.
     if (this.#io.admission.permits("redundant")) this.askAll(now, true);
   }
 

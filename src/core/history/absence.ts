@@ -1,6 +1,9 @@
 /**
  * Detects losses that no watermark records. This peer loses contact with a neighbor, which may keep publishing, and
  * later finds only peers that started afterward. None of them is a *witness* that could say what was missed.
+ *
+ * Typical causes are that all lost peers were replaced at once, or that a frozen peer was killed and replaced before it
+ * reconnected. The loss is reported even if they published nothing, because a freeze looks like a partition.
  */
 
 import type { LinkConfig } from "../config.js";

@@ -126,6 +126,9 @@ export type IsComing = (id: MessageId, knownSince?: number) => boolean;
  * neighbor has *overtaken* it, that is, has delivered data much faster. Slowness alone is not enough: if this peer's
  * own link is the slow one, asking again would only add duplicates.
  *
+ * Neighbors of similar speed keep their requests. If they serve different parts of a backlog that exceeds the reorder
+ * buffer, that buffer can still overflow.
+ *
  * Specification: docs/internals/protocol/anti-entropy.md#message-repair
  */
 export class RepairFetcher {

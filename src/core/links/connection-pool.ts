@@ -348,6 +348,9 @@ export class ConnectionPool {
   /**
    * Stops reusing a connection on which a neighbor has gone silent. Its data may just be queued on a full uplink, which
    * would delay a new handshake too, so the connection stays open until the idle check closes it.
+   *
+   * Sessions keep writing on it, because it may still deliver while no new connection can be opened. The first message
+   * after an outage can therefore wait for TCP's backoff, or for the session's retransmission timeout.
    */
   giveUp(link: LinkId | undefined): void {
     const connection = link === undefined ? undefined : this.#connections.get(link);

@@ -101,6 +101,9 @@ interface Watched {
  *
  * Each neighbor has at most one nonce outstanding. Its ack also completes the {@link LinkBarrier}.
  *
+ * Round-robin probing can add about a second to the detection of a freeze. And an idle peer that stalls just as a bad
+ * link gets it accused can be dead after only `probeTimeoutMs` + `silentGraceMs`: see {@link onAccused}.
+ *
  * Specification: docs/internals/protocol/connections.md, "Keepalive".
  */
 export class Keepalive {

@@ -194,6 +194,7 @@ export class NeighborSearch {
       if (next === undefined) break;
       const isSpare = count > 0 && count + searches === neighborsMax - 1 && next !== successor && sources.isLarge?.();
       if (next !== successor && this.#hasEnoughUnderLoad(count + searches)) break;
+      // Most peers are full, so a dial for the last slot is usually refused. A busy peer does without it.
       if (isSpare && (!io.admission.permits("optional") || !this.#spareDials.take(now, 1))) break;
       // In a mass start, all peers dial the same configured addresses. Skip those once a neighbor can name others.
       if (typeof next === "string" && count > 0 && handshakes.isSearchSlow(now)) break;

@@ -76,6 +76,7 @@ export class Shuffler {
   shuffle(now: number, contact: Contact | undefined): void {
     const { io, views, sources } = this.#context;
     const [neighbor] = sample(io.random, views.neighbors, 1);
+    // A busy peer does not look for nearer neighbors, because its shuffles would keep dialing.
     const isWorthDial = views.hasFarNeighbors(now) && io.admission.permits("optional");
     if (contact !== undefined && (isWorthDial || !sources.isLarge?.()))
       dialUnlessLinked(now, this.#context, "shuffle", contact);
@@ -92,7 +93,9 @@ export class Shuffler {
     const next = this.#toShuffle.pop();
     const pauseMs = nearly(random, shuffleMs * this.#idleDetector.factor(now));
     this.#timer.setWithSlack(now, now + (next === undefined ? pauseMs : jittered(random, hurryMs)));
+    // While the search waits for a slow contact, a shuffle would only queue at further slow contacts.
     const contact = next ?? (handshakes.isSearchSlow(now) ? undefined : views.anyContact());
+    // A busy peer keeps its first neighbors. In a mass start, most new peers would otherwise dial once more.
     const isExchange = views.isFull && now >= this.#exchangeAt && io.admission.permits("optional");
     if (contact === undefined || !isExchange) this.shuffle(now, contact);
     else {

@@ -6,6 +6,9 @@
  * they do no harm if the failure was temporary. The application gets an event after the second failure. The peer whose
  * dial failed, the *witness*, is asked again from time to time. If it is gone, another peer takes its place, or this
  * peer would count as undialable forever.
+ *
+ * Without hairpin NAT, a peer cannot dial the forwarded port of another peer behind the same NAT. That peer stays
+ * dialable, but may be suspected or emit `undialable` once at its start.
  */
 
 import type { ComponentContext } from "../component.js";

@@ -7,6 +7,10 @@
  * tells the others at once. Distances are milliseconds, so the shortest path is mostly heard of first.
  * If a parent is lost or its path gets longer, the best neighbor that is no farther from the root replaces it: such a
  * neighbor cannot be below this peer in the tree. Changes under a tenth are ignored, so updates soon end.
+ *
+ * When many neighbors change at once, stale distances can form a loop. If it cuts peers off the tree, announcements
+ * restore delivery when the first message goes missing. The loop itself can last until neighbors change again, and
+ * costs two extra copies of each message.
  */
 
 import type { ComponentContext } from "../component.js";
@@ -154,6 +158,7 @@ export class Trees {
       const isGrowing = this.#growTimer.isOn;
       // Only a peer that keeps publishing on a distant tree exhausts this rate limit.
       const isWorthIt = mayGrow && tree.distance > this.#borrowMsMax && !this.#detours.take(now, 1);
+      // A busy peer starts no tree, because every peer would have to process its beacons.
       if (!isGrowing && (tree.id === this.#self || isWorthIt) && this.#io.admission.permits("optional")) {
         this.#growTimer.set(now + growDelayMs + this.#io.random.below(growDelayMs));
       }

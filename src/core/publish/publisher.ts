@@ -265,7 +265,7 @@ export class Publisher {
     this.#unretained.clear();
   }
 
-  /** Fails overdue requests. */
+  /** Fails overdue requests. Under overload their deadlines share wakeups, or every message would cause one. */
   timeout(now: number): void {
     const code = this.#io.neighbors.length === 0 && !this.#sources.listsOthers() ? "alone" : "timeout";
     while (this.#waiting.first !== undefined && this.#dueAt(this.#waiting.first) <= now) this.#endWait(now, code);

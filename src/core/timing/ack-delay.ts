@@ -7,6 +7,11 @@
  *
  * An ack can also wait after it is written: in the TLS layer until the receiver's event loop turns, behind data in the
  * other direction, or unread at the sender. Its timestamp shows that wait, without synchronized clocks.
+ *
+ * A sender that can't tell what has delayed an ack assumes a slow link, so that probes don't wait behind bulk data.
+ * Large messages then arrive late, and a publisher may stop waiting for a subscriber by mistake. A blocked event loop
+ * can hide the cause in two places: at a relay, and at all of a publisher's other receivers while one is on a slow
+ * link.
  */
 
 import { AckSpacing } from "./ack-spacing.js";

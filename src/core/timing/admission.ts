@@ -60,7 +60,12 @@ export class WorkAdmission {
     return !(work === "optional" ? this.#load.isBusy : this.#load.isOverloaded);
   }
 
-  /** Takes a permit for a second dial while the first is late. @returns false if the caller must keep waiting */
+  /**
+   * Takes a permit for a second dial while the first is late. Under overload all links are late at once, and without
+   * this limit each would be redialed, and every relay tried.
+   *
+   * @returns false if the caller must keep waiting
+   */
   takeHedge(now: number): boolean {
     return this.permits("redundant") && this.#hedges.take(now, 1);
   }

@@ -155,6 +155,9 @@ export class LocalLoad {
 
   /**
    * Under overload, rounds up a maintenance deadline, so that several tasks share one wakeup and one write per link.
+   *
+   * Joins, first topic pages, announcements, fetches, digests, initial sync and publish timeouts use it. Accusations,
+   * refutations, probes and messages never wait for it.
    */
   coalesce(at: number): number {
     if (!this.isOverloaded) return at;

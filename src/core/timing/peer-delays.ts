@@ -195,7 +195,10 @@ export class PeerDelays {
     return this.#load.after(since, Math.max(configuredMs, longerMs));
   }
 
-  /** A timeout based only on network latency. Unlike {@link timeoutMs}, it is not extended under load. */
+  /**
+   * A timeout based only on network latency. Unlike {@link timeoutMs}, it is not extended under load. It suits a
+   * refused connection, which load cannot cause. The load that a death causes would otherwise delay its detection.
+   */
   pathTimeoutMs(configuredMs: number, trips: number): number {
     return bounded(trips * this.#distanceMs, configuredMs);
   }

@@ -1,6 +1,10 @@
 /**
  * The timing model. Three modules make all decisions that depend on load or delay, and other code asks them for a
  * deadline or a permit. `tools/build/timing.grit` enforces that.
+ *
+ * Each rule that depends on load has a test that fails without it. Most of those tests put one component under load and
+ * count its dials or frames, which shows what the rule saves. `test/tools/lab/fleet-guarantees.sim.test.ts` tests the
+ * rules together, and `npm run lab -- fleet` measures how much they matter to a whole network.
  */
 
 import { WorkAdmission } from "./admission.js";

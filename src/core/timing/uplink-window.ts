@@ -8,6 +8,11 @@
  *
  * If only one flow sees a delay, the queue is on that flow's path, so only its own cap is lowered. Time spent waiting
  * for a busy process does not count as link delay: see `ack-delay.ts`.
+ *
+ * Control frames can still wait behind the first burst, behind the data in flight when a fast link becomes slow, and
+ * behind direct messages of up to 16 KiB, which have a window per session. The window does not cover the bytes that a
+ * relay copies. It yields to other traffic that keeps a router's queue full, and jitter well above {@link
+ * targetDelayMs} reduces its throughput.
  */
 
 import type { Writable } from "../writable.js";

@@ -19,7 +19,10 @@ const pageOverheadBytes = 400;
 const pageMaxBytes = 524_288;
 /** Memory limit for one topic log: the largest snapshot (56 MiB), plus as much for later changes. */
 const logMaxBytes = 134_217_728;
-/** Limit for all logs. Further pages are ignored. */
+/**
+ * Limit for all logs. Further pages are ignored. The `ready()` calls of their writers then stay pending, and
+ * `no-responder` may become `timeout`.
+ */
 const tableMaxBytes = 536_870_912;
 /**
  * A few huge logs could fill the table and lock out all others, so a log up to this size is always accepted. The
