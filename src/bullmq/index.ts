@@ -21,10 +21,11 @@ export type { BackendOptions } from "./options.js";
 const entryPoint = "hearsay/bullmq";
 
 /**
- * Makes BullMQ use a peer. Call it before the first `Queue` or `Worker` is made. Their `connection` is then ignored.
+ * Makes a BullMQ backend on your own peer. Set it before the first `Queue` or `Worker` is made. Their `connection` is
+ * then ignored.
  *
  * ```ts
- * setDefaultBackendFactory(createBackendFactory(peer, { store: true }));
+ * setDefaultBackendFactory(createBackendFactory(peer));
  * ```
  *
  * @throws HearsayError `bad-option`, also if the application has loaded BullMQ 5 or older

@@ -60,10 +60,16 @@ export type {
  * await mail.addJson({ to: "ann@example.com" });
  * ```
  *
- * @typeParam Value - the type of the payloads. Default: `unknown`
+ * A process or data directory that stores the queue is a replica, and one replica is the leader. A data directory is a
+ * replica of every queue in its network. A peer can open a queue several times, but has at most one replica and one
+ * worker for it. An observer can be a replica, but not a worker.
+ *
+ * @typeParam Value - the type of the payloads, which nothing checks at run time. Default: `unknown`
  * @typeParam Result - the type of what handlers return. Default: `unknown`
  * @param name - 1 to 200 bytes of UTF-8, without `*` at the end
- * @throws HearsayError as a rejection: `storage` if the file can't be used; `bad-topic`, `bad-option`, `closed`
+ * @throws HearsayError as a rejection: `storage` if the file is inaccessible or in use, belongs to another queue or
+ *   network, has a newer format, or has an oversized job, all of which leave it unchanged; `bad-topic`, `bad-option`,
+ *   `closed`
  */
 export function openQueue<Value = unknown, Result = unknown>(
   peer: Peer,

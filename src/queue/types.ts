@@ -7,27 +7,41 @@ import type { ReceivedMessage } from "../api/messages/received-message.js";
 import type { BackoffOptions } from "../api/options/retry-backoff.js";
 import type { PayloadOf } from "../api/topics/topic-types.js";
 
-/** Options of `openQueue`. All but `store` and `defaults` apply only to replicas, and the leader's values are in force. */
+/**
+ * Options of `openQueue`. All but `store` and `defaults` apply only to replicas, which are the processes or data
+ * directories that store the queue. If replicas have different limits, those of the leader apply.
+ */
 export interface QueueOptions {
   /** Whether this process, or its data directory, stores the jobs. Default: true with `dataDir` or `file`, otherwise false. */
   readonly store?: boolean | undefined;
-  /** Number of replicas that must have a job before `add` resolves. Default: 2, or 1 with `dataDir` and no seeds or peers. */
+  /**
+   * The number of replicas that must have a job before `add` resolves. It is stored with the queue, so pass the same
+   * value everywhere. Default: 2, or 1 with `dataDir` and no seeds or peers.
+   */
   readonly copies?: number | undefined;
   /**
-   * The file that keeps this replica's jobs across restarts. Each replica of each queue needs its own file. Default: a
-   * file in `dataDir` if that is set, otherwise none.
+   * The file that keeps this replica's jobs across restarts. Each replica of each queue needs its own path on a local
+   * disk. Missing directories are created. The file is unencrypted, and readable only by its owner. Default: a file in
+   * `dataDir` if that is set, otherwise none.
+   *
+   * In a test network, files are virtual. To simulate disk faults, pass a {@link QueueStorage}.
    */
   readonly file?: string | QueueStorage | undefined;
-  /** Accepts a file that was written in the network of this name, after a rename. Default: only this network's. */
+  /**
+   * The name of another network whose file this replica accepts. Use it after renaming a network, not to merge two
+   * queues. Default: none.
+   */
   readonly adoptFrom?: string | undefined;
-  /** Limit for stored jobs, including failed and completed ones. Default: a share of the heap in a `dataDir`, else 100,000. */
+  /**
+   * The limit for stored jobs, including finished ones. Default: a share of the heap with `dataDir`, otherwise 100,000.
+   */
   readonly maxJobs?: number | undefined;
   /**
-   * Limit for the stored jobs' payloads, headers, keys and errors, in bytes. Default: a share of the heap in a
-   * `dataDir`, else 64 MiB.
+   * The limit for the size of the stored jobs, including their results and logs, and of the schedules. Default: a share
+   * of the heap with `dataDir`, otherwise 64 MiB.
    */
   readonly maxBytes?: number | undefined;
-  /** Default options for the jobs that this handle adds or schedules. */
+  /** Default options for the jobs that this handle adds or schedules. Default: none. */
   readonly defaults?: AddDefaults | undefined;
 }
 
@@ -45,7 +59,10 @@ export type JobDefaults = Pick<
 
 /** Options of every call that needs the queue's leader. */
 export interface QueueCallOptions {
-  /** Longest wait for the replicas, in milliseconds. Default: 30,000. */
+  /**
+   * The longest wait for the replicas, in milliseconds. After that, the call rejects with `timeout`, but may still take
+   * effect. Default: 30,000.
+   */
   readonly waitMs?: number | undefined;
   /** Ends the wait with `aborted`. The call may still take effect. */
   readonly signal?: AbortSignal | undefined;
@@ -53,7 +70,7 @@ export interface QueueCallOptions {
 
 /** Options of {@link Queue.failed}. */
 export interface FailedOptions extends QueueCallOptions {
-  /** Lists the doubtful jobs instead, which come from an outdated file and may already have run. Default: false. */
+  /** Lists the doubtful jobs instead: see {@link JobListState}. Default: false. */
   readonly doubtful?: boolean | undefined;
 }
 
@@ -61,25 +78,38 @@ export interface FailedOptions extends QueueCallOptions {
 export interface AddOptions extends QueueCallOptions, Pick<NoteOptions, "headers"> {
   /** The job starts no earlier than this many milliseconds after the leader has received it. Default, and if negative: 0. */
   readonly delayMs?: number | undefined;
-  /** A 32-bit integer. Among due jobs, the lowest number starts first. Default: 0. */
+  /** A 32-bit integer. Due jobs start in order of priority, lowest first, and then of due time. Default: 0. */
   readonly priority?: number | undefined;
-  /** Names the job in other calls. While a job with this key is stored in any state, `add` returns its id and adds nothing. */
+  /**
+   * Names the job in other calls. While a job with this key is stored, even as failed or completed, `add` returns that
+   * job's ID and adds nothing. Default: none.
+   */
   readonly key?: string | undefined;
   /** Removes the job that has the same `key`, and adds this one. Default: false. */
   readonly replace?: boolean | undefined;
-  /** While a job with this key is waiting, delayed or running, `add` returns its id and adds nothing. */
+  /** While a job with this key is waiting, delayed or running, `add` returns its ID and adds nothing. Default: none. */
   readonly dedupeKey?: string | undefined;
-  /** The job is listed as failed after this many failed attempts. An interrupted one does not count. Default: 20. */
+  /**
+   * The job fails after this many failed attempts, including crashes. An attempt that a drain has interrupted does not
+   * count. Default: 20.
+   */
   readonly attempts?: number | undefined;
-  /** The job is also listed as failed when this many of its workers have crashed or become unreachable. Default: 5. */
+  /** The job also fails once this many of its workers have crashed or become unreachable. Default: 5. */
   readonly maxCrashes?: number | undefined;
-  /** Exponential backoff between attempts, with jitter. Default: from 1,000 up to 60,000 ms. */
+  /**
+   * The delay between attempts, which doubles each time. Jitter shortens it by up to a quarter. Default: from 1,000 up
+   * to 60,000 ms, so that 20 attempts span over ten minutes.
+   */
   readonly backoff?: BackoffOptions | undefined;
-  /** Timeout of each attempt, in milliseconds. Default: none. */
+  /**
+   * The timeout of each attempt, in milliseconds. It fails the attempt, aborts `job.signal` and frees the worker's
+   * slot. Default: none, so a hung handler keeps its slot forever.
+   */
   readonly timeoutMs?: number | undefined;
   /**
-   * Keeps the job with its result for this many milliseconds after it is completed, for {@link Queue.waitFor} and
-   * {@link Queue.get}. Default, and if 0: the queue's `keepCompleted` applies.
+   * Keeps the completed job with its result and its `key` for this many milliseconds, for {@link Queue.waitFor} and
+   * {@link Queue.get}. For this job, it replaces the queue's `keepCompleted`. Default, and if 0: `keepCompleted`
+   * applies.
    */
   readonly keepResultMs?: number | undefined;
 }
@@ -96,9 +126,9 @@ type PayloadHint<Value> = unknown extends Value ? never : WithPayload<Value>;
 type Anything = NonNullable<unknown> | null | undefined;
 
 type JobAdditions = Added<{
-  /** Stores any JSON value as the job's progress, and tells listeners. It need not be awaited. */
+  /** Stores any JSON value as the job's progress, and tells listeners. Await it only if you want to see its errors. */
   progress?: (value: unknown) => Promise<void>;
-  /** Adds a line to the job's log. It need not be awaited. */
+  /** Adds a line to the job's log. Await it only if you want to see its errors. */
   log?: (line: string) => Promise<void>;
   /** When the handler returns, the job is not completed, but runs again after this delay. That uses no attempt. */
   postpone?: (delayMs: number) => void;
@@ -144,6 +174,7 @@ export type JobHandler<Value = unknown, Result = unknown> = (job: Job<Value>) =>
 
 /** A job whose last attempt has failed. */
 export interface FailedJob<Value = unknown> extends WithPayload<Value> {
+  /** The ID that `add` returned. */
   readonly id: string;
   /** The job's name, if BullMQ has added it. */
   readonly name?: string | undefined;
@@ -152,14 +183,21 @@ export interface FailedJob<Value = unknown> extends WithPayload<Value> {
   readonly attempts: number;
   /** The message of the last error, up to 1,000 characters. */
   readonly error: string;
-  /** Milliseconds since 1970. */
+  /** When the job was added, in milliseconds since 1970. */
   readonly addedAt: number;
+  /** When its last attempt failed, in milliseconds since 1970. */
   readonly failedAt: number;
   /** The payload as UTF-8 text. @throws HearsayError `bad-payload` if it is not UTF-8 */
   text(_ignored?: PayloadHint<Value> | Anything): string;
 }
 
-/** The state in which a job is listed. A `doubtful` one was set aside by a merge, and never starts by itself. */
+/**
+ * The state in which a job is listed. A job in backoff is `delayed`.
+ *
+ * A job is `doubtful` if the queue can't tell whether it should still run: an outdated file has brought it back, or
+ * another job has taken its key. It never starts by itself, so `retry` or `remove` it. See
+ * docs/guides/queues.md#doubtful-jobs.
+ */
 export type JobListState = "waiting" | "delayed" | "running" | "completed" | "failed" | "doubtful";
 
 /** A stored job, at the time when it was read. Times are milliseconds since 1970. */
@@ -176,19 +214,24 @@ export interface JobInfo<Value = unknown, Result = unknown> extends WithPayload<
   /** The option `attempts`. */
   readonly maxAttempts?: number | undefined;
   readonly addedAt: number;
-  /** Undefined once the job has finished. */
+  /** When the job may start. Undefined once it has finished. */
   readonly dueAt: number | undefined;
   /** When the running attempt has started. */
   readonly startedAt?: number | undefined;
   /** The id of the peer that runs the job, while it is running. */
   readonly worker?: string | undefined;
+  /** When the job was completed or failed for good. Undefined until then. */
   readonly finishedAt: number | undefined;
   /**
-   * How long the last attempt of a finished job took, from its assignment to its result. It is missing if the worker has
-   * crashed, if the attempt has ended during a failover, or if the queue with its history was more than a quarter full.
+   * How long the last attempt of a finished job took, from its assignment to its result. For a job that BullMQ has not
+   * run, it is missing if the worker crashed, if the attempt ended during a failover, or if the queue with its history
+   * was more than a quarter full.
    */
   readonly durationMs?: number | undefined;
-  /** The message of the last failed attempt, until the job is completed or retried by a call. */
+  /**
+   * The message of the last failed attempt, until the job is completed or you call `retry`. Unless the job has failed
+   * for good, it is not stored while the queue is more than three quarters full.
+   */
   readonly error: string | undefined;
   /** The stack of that error. It is not stored while the queue is more than a quarter full. */
   readonly stack?: string | undefined;
@@ -205,10 +248,11 @@ export type JobName = string | { readonly id: string } | { readonly key: string 
 
 /** What {@link Queue.update} can change. */
 export interface JobChanges<Value = unknown> {
-  /** For the attempts that start from now on. */
+  /** The payload for the attempts that start from now on. That of a BullMQ job must be JSON. */
   readonly payload?: PayloadOf<Value> | undefined;
   /** The new delay, counted from now. Only for a waiting or delayed job. */
   readonly delayMs?: number | undefined;
+  /** See {@link AddOptions.priority}. */
   readonly priority?: number | undefined;
 }
 
@@ -222,11 +266,16 @@ export interface PurgeOptions extends QueueCallOptions {
 
 /** Which finished jobs are kept. The oldest are deleted first. */
 export interface Retention {
+  /** Keeps at most this many jobs. Default: no limit. */
   readonly count?: number | undefined;
+  /** Keeps a job for at most this many milliseconds after it has finished. Default: no limit. */
   readonly ageMs?: number | undefined;
 }
 
-/** At most `max` jobs start in a window of `perMs`, which begins with the first of them. */
+/**
+ * At most `max` attempts start in a fixed window of `perMs` milliseconds, which begins with the first of them. So up to
+ * twice as many can start where two windows meet.
+ */
 export interface RateLimit {
   readonly max: number;
   readonly perMs: number;
@@ -236,11 +285,11 @@ export interface RateLimit {
 export interface QueueSettings {
   /** Limit for the running jobs of all workers together. Default: none. */
   readonly concurrency?: number;
-  /** Default: none. */
+  /** Limit for the attempts that all workers together start. Default: none. */
   readonly rateLimit?: RateLimit;
-  /** Completed jobs are kept with their results. Default: they are deleted at once. */
+  /** Which completed jobs are kept, with their results. Default: they are deleted at once. */
   readonly keepCompleted?: Retention;
-  /** Default: failed jobs stay until they are retried or removed. */
+  /** Which failed jobs are kept. Default: all, until they are retried or removed. */
   readonly keepFailed?: Retention;
 }
 
@@ -251,7 +300,17 @@ export type QueueSettingsChanges = { readonly [Name in keyof QueueSettings]?: Qu
 export interface ScheduleOptions extends QueueCallOptions, Omit<AddDefaults, "delayMs"> {
   /** The interval between runs, in milliseconds. The first run is due after one interval. */
   readonly everyMs?: number | undefined;
-  /** Five cron fields, optionally with the seconds before them and then the year after them, or a name such as `@daily`. */
+  /**
+   * A cron expression, which follows the clock of the leader's machine:
+   *
+   * - Five fields are the minute, hour, day of the month, month and day of the week, as in `30 9 * * MON-FRI`.
+   * - Six fields begin with the second, as in `0,30 * * * * *`.
+   * - Seven fields also end with the year, as in `0 0 9 1 1 * 2040`.
+   * - The names are `@hourly`, `@daily`, `@weekly`, `@monthly` and `@yearly`. `@daily` is `0 0 * * *`.
+   *
+   * Croner parses the fields, so its extensions work too, such as `L` for the last day of the month. If both day fields
+   * are restricted, a day needs to match only one. An expression without a future match is refused with `bad-option`.
+   */
   readonly cron?: string | undefined;
   /** An IANA name such as `Europe/Berlin`, for `cron`. Default: `UTC`. */
   readonly timeZone?: string | undefined;
@@ -274,16 +333,25 @@ type JobEvent<Type, Fields = unknown> = {
   readonly key: string | undefined;
 } & Fields;
 
-/** Something that has happened in a queue. After a failover, an event may come twice. */
+/**
+ * Something that has happened in a queue. The events of a job have its `id` and `key`.
+ *
+ * - `added`, `waiting`, `running`, `removed`: the job was added, is due, has started, or was removed. `purge` and
+ *   retention cause no event.
+ * - `delayed`: it is delayed, postponed or in backoff until `dueAt`.
+ * - `progress`: its handler has reported `progress`.
+ * - `completed`: its handler has returned. The event has a `result` only with `keepResultMs` or `keepCompleted`.
+ * - `failed`: its last attempt has failed with `error`.
+ * - `paused`, `resumed`: the queue was paused or resumed.
+ * - `drained`: a job has finished, and none is waiting or running.
+ * - `gap`: this listener has fallen too far behind, and has missed events.
+ */
 export type QueueEvent<Result = unknown> =
   | JobEvent<"added" | "waiting" | "running" | "removed">
   | JobEvent<"delayed", { readonly dueAt: number }>
   | JobEvent<"progress", { readonly progress: unknown }>
-  /** The event has a result only with `keepResultMs` or `keepCompleted`. */
   | JobEvent<"completed", { readonly result: Result | undefined }>
-  /** The last attempt has failed. */
   | JobEvent<"failed", { readonly error: string }>
-  /** `drained`: no job is waiting or running. `gap`: this process has missed events. */
   | { readonly type: "paused" | "resumed" | "drained" | "gap" };
 
 /** The number of stored jobs in each state. */
@@ -316,7 +384,7 @@ export interface EvictedJobs {
 /** A `follower` holds a copy of the leader's jobs. A `standby` gets one when a follower is lost. */
 export type ReplicaRole = "leader" | "follower" | "standby";
 
-/** A process that has opened a queue with `store`. */
+/** A process or data directory that stores a queue. */
 export interface ReplicaStatus {
   /** Id of its peer. */
   readonly id: string;
@@ -370,7 +438,10 @@ export interface VotingStatus {
 
 /** The options of `recoverQueue`. */
 export interface RecoveryOptions extends QueueCallOptions {
-  /** The number of copies from now on. Pass 1 to continue on one machine. Default: unchanged. */
+  /**
+   * The number of copies from now on. Pass 1 to continue on one machine. Default: unchanged, or 1 for a lone directory
+   * without seeds or peers.
+   */
   readonly copies?: number | undefined;
 }
 
@@ -390,7 +461,7 @@ export interface QueueStatus {
   readonly name: string;
   /** Id of the leader's peer. */
   readonly leader: string;
-  /** The newest format that all its replicas know. */
+  /** The newest data format that all running replicas know. */
   readonly format?: number | undefined;
   readonly isPaused: boolean;
   readonly counts: QueueCounts;
@@ -463,46 +534,96 @@ type QueueAdditions<Value, Result> = Added<{
   /** Like {@link Queue.add}, with a value that is stored as JSON. The worker reads it as `job.data`. */
   addJson?(data: Value, options?: AddOptions): Promise<string>;
   /**
-   * Resolves with what a job's handler has returned, after a round trip through JSON. The job needs `keepResultMs`, or
-   * the queue `keepCompleted`. `waitMs` limits the whole wait. Without it, the job may take any time, and the call times
-   * out only if the replicas don't answer for 30 s.
+   * Resolves with what a job's handler has returned, after a round trip through JSON. **The job needs `keepResultMs`,
+   * or the queue `keepCompleted`.** Any process can call it, before or after the job has finished, and the wait
+   * outlasts retries, failovers and restarts of workers.
    *
-   * @throws HearsayError as a rejection: `failed` with the job's last error, and an `AnswerError`'s code and data as
-   *   `detail`; `gone` if the job is unknown, removed or not kept; `bad-payload` if its result could not be stored
+   * Kept results count toward the queue's capacity, and a full queue evicts them early. Callers that are already
+   * waiting still get them.
+   *
+   * A shutdown delivers the results that exist by its end. A drain also runs the jobs that a running responder,
+   * listener or job of another queue awaits, while there is time for them. It can't tell who awaits a job, so it may
+   * run a few others too.
+   *
+   * @param options - `waitMs` limits the whole wait. Without it, the job may take any time, even while no worker runs,
+   *   and only the replicas must answer within 30 s
+   * @throws HearsayError as a rejection:
+   * - `failed` if the job has failed for good or is doubtful. The message has its last error, and `detail` has the
+   *   `code` and `data` of an `AnswerError`
+   * - `gone` if the job is unknown, removed or no longer kept, or, in any state, if its result is not to be kept
+   * - `bad-payload` if the job is completed, but its result was too large or not JSON
+   * - `timeout`, `aborted` or `closed`, which don't affect the job
    */
   waitFor?(job: JobName, options?: QueueCallOptions): Promise<Result>;
-  /** Resolves with undefined if there is no such job. */
+  /** Reads a job. Resolves with undefined if there is no such job. */
   get?(job: JobName, options?: QueueCallOptions): Promise<WithData<JobInfo<Value, Result>, Value> | undefined>;
-  /** @returns false if there is no such job, or if it has started and `delayMs` is given */
+  /**
+   * Changes the given fields of a job.
+   *
+   * @returns false if there is no such job, or if `delayMs` is given and the job is running or finished
+   */
   update?(job: JobName, changes: JobChanges<Value>, options?: QueueCallOptions): Promise<boolean>;
-  /** Makes a delayed or waiting job the next of its priority to start. @returns false if there is no such job */
+  /**
+   * Makes a delayed or waiting job the next of its priority to start. A pause and the queue's limits still apply.
+   *
+   * @returns false if there is no such job, or if it is in another state
+   */
   promote?(job: JobName, options?: QueueCallOptions): Promise<boolean>;
   /** The lines of {@link Job.log}, oldest first. */
   logs?(job: JobName, options?: QueueCallOptions): Promise<string[]>;
-  /** The jobs in a state, in the order in which they start or have finished. They are fetched in pages as you iterate. */
+  /**
+   * The jobs in a state, in the order in which they start or have finished. They are fetched in pages as you iterate,
+   * so concurrent changes or a failover can make it skip or repeat some.
+   */
   list?(
     state: JobListState,
     options?: QueueCallOptions,
   ): AsyncGenerator<WithData<JobInfo<Value, Result>, Value>, void, void>;
+  /** The number of jobs in a state. */
   count?(state: JobListState, options?: QueueCallOptions): Promise<number>;
-  /** Deletes the jobs in a state, apart from the next runs of schedules. @returns their number */
+  /** Deletes the jobs in a state, except the next runs of schedules. It is not atomic. @returns their number */
   purge?(state: JobListState, options?: PurgeOptions): Promise<number>;
-  /** Changes the limits and the retention, for all processes and across restarts. */
+  /**
+   * Changes the limits and the retention, for all processes and across restarts. Changes apply at once, so
+   * `keepCompleted: null` deletes the retained jobs.
+   */
   configure?(changes: QueueSettingsChanges, options?: QueueCallOptions): Promise<void>;
+  /** Reads what {@link Queue.configure} has stored. */
   settings?(options?: QueueCallOptions): Promise<QueueSettings>;
-  /** Creates or changes a schedule. With the same arguments it does nothing, so each process can call it at its start. After a `timeout` it keeps trying, until the handle closes. */
+  /**
+   * Creates or replaces a schedule, which adds a job at an interval or at the times of a cron expression. With the same
+   * arguments it changes nothing, so each process can call it at its start. If the timing is unchanged, the next run
+   * keeps its due time.
+   *
+   * The next run is a delayed job, so `remove` skips it and `promote` runs it early. While that job is doubtful, the
+   * schedule waits, unless you call `schedule` again.
+   *
+   * @throws HearsayError as a rejection: `timeout`, after which it keeps trying until the handle closes; `bad-option`,
+   *   `bad-payload`, `too-large`
+   */
   schedule?(name: string, payload: PayloadOf<Value>, options: ScheduleOptions): Promise<void>;
   /** Like {@link Queue.schedule}, with optional `data` as in {@link Queue.addJson} instead of a payload. */
   setSchedule?(name: string, definition: ScheduleDefinition<Value>): Promise<void>;
   /** Deletes a schedule, and its next run unless that is due. @returns false if there is no such schedule */
   unschedule?(name: string, options?: QueueCallOptions): Promise<boolean>;
-  /** Adds an extra run of a schedule, and leaves its times as they are. @returns its id, or undefined if there is no such schedule */
+  /**
+   * Adds an extra run of a schedule, and leaves its times as they are.
+   *
+   * @returns the run's ID, or undefined if there is no such schedule
+   */
   runSchedule?(name: string, options?: QueueCallOptions): Promise<string | undefined>;
   /** All schedules, sorted by name. */
   schedules?(options?: QueueCallOptions): Promise<ScheduleInfo[]>;
   /**
-   * Calls the listener for each event of the queue, in any process. Resolves once the subscription is active, with a
-   * function that unsubscribes.
+   * Calls the listener for each event of the queue, whichever process has caused it. Resolves once the subscription is
+   * active, with a function that unsubscribes. An error in the listener causes the peer's event `handler-error`.
+   *
+   * **Use events as notifications, `get` for a job's state, and `waitFor` for its result.** A failover can repeat an
+   * event. Some can be lost without a `gap` in a partition, after ten minutes without contact, or when all replicas
+   * restart.
+   *
+   * If this process adds a job, the job's events come after `add` has resolved, so a listener knows the ID by then. If
+   * that call takes more than 100 ms, other events overtake them. `drained` still follows the end of the job.
    */
   listen?(listener: (event: QueueEvent<Result>) => void, options?: QueueCallOptions): Promise<() => void>;
 }>;
@@ -510,25 +631,45 @@ type QueueAdditions<Value, Result> = Added<{
 /**
  * A durable job queue. Calls that need the leader reject with `timeout`, `aborted` or `closed`.
  *
+ * All methods except `work` and `close` accept a `signal`, and wait up to `waitMs` for the replicas. If all peers have
+ * just started, the first calls wait for an election. That takes a fraction of a second on one data directory, and
+ * otherwise a few seconds. Calls can overtake each other unless you await them.
+ *
  * @typeParam Value - the type of the payloads
  * @typeParam Result - the type of what handlers return. Its default is `any`, so that a test double of `openQueue` which
  *   returns a `Queue<Value>` fits every result
  */
 // biome-ignore lint/suspicious/noExplicitAny: see above.
 export interface Queue<Value = unknown, Result = any> extends AsyncDisposable, QueueAdditions<Value, Result> {
+  /** The name that was passed to `openQueue`. */
   readonly name: string;
   /**
-   * Adds a job. Resolves with its id when `copies` replicas have it, on disk where they have files.
+   * Adds a job, whose payload is a string or bytes. Resolves with its ID when `copies` replicas have it, on disk where
+   * they have files. Concurrent calls are batched, so use `Promise.all` to add many jobs.
    *
-   * @throws HearsayError as a rejection: `busy` if the queue is full; `timeout` (the job may still run); `bad-payload`,
-   *   `too-large`, `bad-option`
+   * @throws HearsayError as a rejection: `busy` if the queue is full or too many calls are pending, and the job will
+   *   not run; `timeout`, after which the job may still run; `bad-payload`, `too-large`, `bad-option`
    */
   add(payload: PayloadOf<Value>, options?: AddOptions): Promise<string>;
   /**
-   * Runs jobs in this process, `concurrency` at a time (default: 1).
+   * Runs jobs in this process, `concurrency` at a time (default: 1). An attempt has one of these outcomes:
+   *
+   * - The handler returns. The job is deleted, or kept with the return value as JSON. A result that must be kept but is
+   *   too large or not JSON is dropped with the event `handler-error`, and the job still completes. If JSON only
+   *   empties a part of it, such as a `Map`, the queue warns once.
+   * - The handler throws, or exceeds `timeoutMs`. The attempt fails. An `AnswerError` also prevents further attempts.
+   * - A drain times out, or `peer.close()` cuts it short. The job is handed back without using an attempt, and the
+   *   handler's result is ignored.
+   * - The process crashes, becomes unreachable, or closes without a drain. The attempt fails and counts as a crash,
+   *   even if another job caused it.
+   *
+   * The worker's peer emits and logs `attempt-failed` when a handler throws or times out. After a crash, the leader's
+   * peer does so, with the error code `gone`. Without a logger or a listener for that event, a handler's first failure
+   * on a job becomes a process warning. So do last attempts and repeated crashes, unless a process listens to the
+   * queue. Each kind of warning appears at most once a minute for each queue.
    *
    * @returns a function that stops taking jobs. Running ones are finished
-   * @throws HearsayError `bad-option`, also if this peer already has a worker for the queue; `closed`
+   * @throws HearsayError `bad-option`, also if this peer is an observer or already has a worker for the queue; `closed`
    */
   work(
     handler: (job: WithData<Job<Value>, Value>) => HandlerResult<Result>,
@@ -538,17 +679,24 @@ export interface Queue<Value = unknown, Result = any> extends AsyncDisposable, Q
   work(handler: JobHandler<Value, Result>, options?: { readonly concurrency?: number | undefined }): () => void;
   /** The failed jobs, oldest failure first. They are fetched in pages as you iterate. */
   failed(options?: FailedOptions): AsyncGenerator<WithData<FailedJob<Value>, Value>, void, void>;
-  /** Gives a failed or doubtful job, named by its id or key, all its attempts again. A doubtful one keeps its due time. @returns false if there is no such failed job */
+  /**
+   * Gives a failed or doubtful job all its attempts again. A failed job is due at once, and a doubtful one keeps its
+   * due time.
+   *
+   * @returns false if there is no such job, or if it is in another state
+   */
   retry(id: JobName, options?: QueueCallOptions): Promise<boolean>;
-  /** Deletes a job in any state, by its id or key. If it is running, its signal fires. @returns false if there is no such job */
+  /** Deletes a job in any state. If it is running, its signal fires. @returns false if there is no such job */
   remove(id: JobName, options?: QueueCallOptions): Promise<boolean>;
-  /** Stops giving jobs to workers in all processes. `add` still works. */
+  /** Stops giving jobs to workers in all processes. Running jobs finish, and `add` still works. */
   pause(options?: QueueCallOptions): Promise<void>;
+  /** Undoes {@link Queue.pause}. */
   resume(options?: QueueCallOptions): Promise<void>;
+  /** The numbers of waiting, delayed, running and failed jobs. For the other states, use {@link Queue.count}. */
   counts(options?: QueueCallOptions): Promise<QueueCounts>;
   /**
-   * The leader answers at once, without asking other replicas. So while copies are missing, another leader may know of
-   * later changes.
+   * The queue's numbers, limits, replicas and voters. It needs only one replica, so it works while the queue is
+   * unavailable, but its numbers can then be outdated.
    */
   status(options?: QueueCallOptions): Promise<QueueStatus>;
   /**

@@ -15,17 +15,24 @@ const defaultRetryMs = 1_000;
 const limitFields = [["concurrency"], ["max", "duration"]] as const;
 
 /**
- * Moves the waiting, prioritized, delayed and stalled jobs and the job schedulers of a queue to another queue, on any
- * backend. Several processes can call it at once: each waits for the one before it.
- *
- * The source is paused during the call. What does not fit into the target stays, and the report is then incomplete. After
- * that, an error or a crash, call it again: no job is lost or repeated.
+ * Moves the waiting, prioritized, delayed and stalled jobs and the job schedulers of a `Queue` to another. Each can be
+ * on Hearsay, Redis or PostgreSQL. On the latter two, it accesses BullMQ's data directly, which is tested with BullMQ
+ * 6.9.
  *
  * ```ts
  * await moveQueue(new Queue("mail", { connection }, createRedisBackend), new Queue("mail", { connection: {} }));
  * ```
  *
- * @throws HearsayError as a rejection: `bad-option`, also if both are the same queue; `aborted`; the errors of both backends
+ * Workers can keep running on both sides, but a change to a job can be lost while that job is moving. Calls that share
+ * a queue run one after the other, in any processes and in either direction. The source is paused during the call, and
+ * resumed after it, also after an error or an abort. If you had paused it yourself, it stays paused.
+ *
+ * If the report is incomplete, or after an error or a crash, call it again: no job is lost or repeated.
+ * docs/api/bullmq.md#moving-a-queue says what a move keeps, and how it handles a full target, duplicates and
+ * interruptions.
+ *
+ * @throws HearsayError as a rejection: `bad-option`, also if both are the same queue; `aborted`; the errors of both
+ *   backends
  */
 export async function moveQueue(
   source: MovableQueue,

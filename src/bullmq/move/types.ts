@@ -8,9 +8,12 @@ export interface MovableQueue extends Pick<Queue, "name" | "waitUntilReady" | "g
 
 /** Options of `moveQueue`. */
 export interface MoveOptions {
-  /** Ends the move after the current batch, so that no job is in both queues, or while it waits for a queue. */
+  /**
+   * Ends the move with `aborted`: after the current batch, so that no job is in both queues, or while it waits for a
+   * connection or for another call.
+   */
   readonly signal?: AbortSignal | undefined;
-  /** Called after each batch of jobs. If it throws, the move ends with that error. */
+  /** Called after each batch of up to 500 jobs. If it throws, the move ends with that error. */
   readonly onProgress?: ((progress: MoveProgress) => unknown) | undefined;
   /**
    * The `maxStalledCount` of the target's workers. A stalled job that exceeds it fails in the target. Without it, such a
@@ -32,12 +35,15 @@ export interface SkippedItem {
   readonly kind: "job" | "scheduler";
   readonly id: string;
   /**
-   * - `flow`: it has a parent or children.
-   * - `id-taken`: the target has another job with its ID.
-   * - `refused`: the target can't store it, for example because of its size. For a full target, only the first is listed.
-   * - `started`: a worker has started it after it was copied, so it runs in both queues.
-   * - `no-next-run`: the scheduler has ended, or its next run was deleted.
-   * - `scheduler`: it is the next run of a scheduler that was skipped.
+   * Why it stays in the source, and what to do:
+   *
+   * - `flow`: the job has a parent or children. Let a worker finish it in the source.
+   * - `id-taken`: the target has another job with its ID, or a copy whose data has changed. Remove one of the two.
+   * - `refused`: the target can't store it, for example because of its size. Run, change or remove it in the source. If
+   *   the target is full, only the first job or scheduler that had no space is listed.
+   * - `started`: the source was resumed during the move, and a worker has started the job. It runs in both queues.
+   * - `no-next-run`: the scheduler has ended, or its next run was deleted. An upsert on the target starts it anew.
+   * - `scheduler`: the job is the next run of a scheduler that stays. See that scheduler's `code`.
    */
   readonly code: "flow" | "id-taken" | "refused" | "started" | "no-next-run" | "scheduler";
   readonly message: string;
@@ -59,23 +65,32 @@ export interface DeduplicatedJob {
 /** What one call of `moveQueue` has done. */
 export interface MoveReport {
   /**
-   * Whether the source has nothing left to run: only completed and failed jobs, and schedulers that have ended. It is
-   * always set, and optional only so that existing test doubles compile. The same goes for `deduplicated`.
+   * Whether the source has nothing left to run: only completed and failed jobs, and schedulers that have ended. It
+   * can't know of producers that still run. It is always set, and optional only so that existing test doubles compile.
+   * The same goes for `deduplicated`.
    */
   readonly isComplete?: boolean;
-  /** When to call again. It is set if the target is full, the source has active jobs, or new ones have arrived. */
+  /**
+   * When to call again. It is set if the target is full, or if jobs have arrived during the move or are active. By
+   * then, the locks of stopped workers have expired.
+   */
   readonly retryAfterMs?: number;
+  /** The jobs that this call has deleted as duplicates, in either queue. */
   readonly deduplicated?: readonly DeduplicatedJob[];
   /** The IDs that Redis still listed after it had evicted their jobs. This call has removed them. Unset if there were none. */
   readonly evicted?: readonly string[];
-  /** A scheduler's next run moves with it, and is not counted as a job. */
+  /** What this call has moved. A scheduler's next run moves with it, and is not counted as a job. */
   readonly moved: { readonly jobs: number; readonly schedulers: number };
-  /** What the source still has: its jobs by state, and its schedulers. */
+  /**
+   * What the source still has: its jobs by state, and its schedulers. An `active` job has a worker's valid lock. If it
+   * is a scheduler's run, that scheduler stays too.
+   */
   readonly left: Readonly<
     Record<
       "waiting" | "prioritized" | "delayed" | "active" | "waiting-children" | "completed" | "failed" | "schedulers",
       number
     >
   >;
+  /** What else could not be moved, and why. */
   readonly skipped: readonly SkippedItem[];
 }

@@ -12,7 +12,10 @@ import { visitQueue } from "./visit-queue.js";
 
 /** What `deleteQueue` has done. */
 export interface DeletionResult {
-  /** False if the empty queue is still listed, because a process has it open or one of its replicas is down. */
+  /**
+   * False if the empty queue is still listed. That is so while a process has it open, or while one of its replicas is
+   * down and the queue needs no majority.
+   */
   readonly isGone: boolean;
 }
 
@@ -36,6 +39,11 @@ export function checkDeletable({ name, workers, counts }: QueueStatus): void {
  * await tenant.close();
  * const { isGone } = await deleteQueue(peer, "tenant-42");
  * ```
+ *
+ * A replica with its own `file` never deletes that file, so stop opening the queue there, and delete the file yourself.
+ *
+ * You can use the name again at once. A disk that was away during the deletion drops the deleted jobs when it rejoins
+ * the others. The network remembers the last 1,000 deleted files for that, so don't start a disk that has missed more.
  *
  * @param options - `waitMs` applies to each step, because a large queue is deleted in pages
  * @throws HearsayError as a rejection: `busy` while the queue has workers or running jobs; `no-responder` if no replica
@@ -70,8 +78,9 @@ async function erase({ client }: Endpoint, queue: Queue, call: QueueCallOptions)
 }
 
 /**
- * Waits for data directories and factories to drop an erased queue. They review a queue only when the requests for it
- * change, and a visitor's handle publishes none. So this publishes an empty request while it waits.
+ * Waits for data directories and factories to drop an erased queue. They reconsider a queue only when the storage
+ * requests for it change, and the handle of `visitQueue` publishes none. So this publishes an empty request while it
+ * waits.
  */
 async function replicasEnd(peer: Peer, { group }: Endpoint, call: QueueCallOptions): Promise<boolean> {
   const requests = Requests.of(peer, group.hooks);

@@ -23,7 +23,7 @@ export interface MemoryFacts {
   readonly givenBytes: number;
   /** The container's limit. Without one, it is the machine's memory or more. */
   readonly containerBytes: number;
-  /** What the runtime takes for the container's limit, rightly or not. Node.js sizes its heap by that. */
+  /** The container's limit as the runtime reports it, which can be wrong. Node.js sizes its heap by this value. */
   readonly assumedBytes: number;
 }
 

@@ -14,21 +14,21 @@ import { checkName, defaultsOf, replicaSettingsOf } from "../options.js";
 import type { Queue, QueueCallOptions, QueueListing, QueueOptions, QueueStorage } from "../types.js";
 import { QueueHandle } from "./handle.js";
 
-/** A message needs this much for its head and a page of records. */
+/** The least `maxPayloadBytes` with which a queue's message has room for its head and a page of records. */
 const payloadMinBytes = 16_384;
 
-/** What the modules of this package add to the options of `openQueue`. */
+/** Arguments of `openQueue` that only Hearsay's own modules pass. */
 export interface OpenOptions {
-  /** Makes real files, which a virtual peer does not need. */
+  /** Opens the real file at a path. A virtual peer needs none. */
   readonly diskFile?: (path: string) => QueueStorage;
   /**
-   * By default, the handle asks data directories to store the queue. `bullmq`: it is a handle of BullMQ. `visitor`: it
-   * only inspects the queue, and asks for no replica.
+   * Who opens the queue. By default it is an application, whose handle asks data directories to store the queue.
+   * `bullmq` does the same for BullMQ. A `visitor` only inspects the queue, and asks for no replica.
    */
   readonly role?: "bullmq" | "visitor" | undefined;
 }
 
-/** The `openQueue` of `hearsay/queue`. */
+/** Implements the public `openQueue`, for real and virtual peers. */
 export async function openQueue<Value = unknown, Result = unknown>(
   peer: Peer,
   name: string,

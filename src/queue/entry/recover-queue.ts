@@ -1,4 +1,4 @@
-/** The operator's way to continue a queue whose voters will not return. */
+/** `recoverQueue`, with which an operator continues a queue whose voters will not return. */
 import { HearsayError } from "../../api/errors.js";
 import type { Queue, RecoveryOptions, RecoveryResult } from "../types.js";
 
@@ -12,6 +12,9 @@ export const recoverKey: unique symbol = Symbol.for("hearsay.queues.recover");
  * ```ts
  * const { missing } = await recoverQueue(mail, { copies: 1 });
  * ```
+ *
+ * Never call it automatically after a timeout. Unlike `hearsay queue recover`, it does not wait for voters that are
+ * just joining.
  *
  * @throws HearsayError as a rejection: `failed` while a majority is in reach; `timeout`, `aborted`, `bad-option`, `closed`
  */

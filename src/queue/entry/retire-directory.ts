@@ -1,4 +1,4 @@
-/** The operator's way to say that a machine is going away. */
+/** `retireDirectory`, with which an operator says that a machine is going away. */
 import { closedError, HearsayError } from "../../api/errors.js";
 import { type ExtensionHooks, extensionKey } from "../../api/extension.js";
 import { checkNames } from "../../api/options/option-names.js";
@@ -15,8 +15,9 @@ export type { RetirementResult };
 const retirementWaitMs = 300_000;
 
 /**
- * Moves the seats of a peer's data directory to other machines, in all its queues. Once it resolves, the directory's
- * processes may end in any way. Until then they keep working, and the directory keeps its files.
+ * Moves the seats of a peer's data directory to other machines, in all its queues. Any process of the directory may
+ * call it, before its drain. Once it resolves, the directory's processes may end in any way. Until then they keep
+ * working, and the directory keeps its files.
  *
  * ```ts
  * await retireDirectory(peer);
@@ -26,8 +27,9 @@ const retirementWaitMs = 300_000;
  * The directory stays retiring across restarts, until {@link reinstateDirectory}.
  *
  * @param options - `waitMs` limits the whole call. Default: five minutes
- * @throws HearsayError as a rejection: `failed` if no machine can take a seat, which leaves the directory as it was;
- * `timeout`, `aborted` and `closed`, which leave it retiring; `storage`; `bad-option` if the peer has no data directory
+ * @throws HearsayError as a rejection: `failed` if a queue has had no machine to take its seat for 10 s, which leaves
+ *   the directory as it was; `timeout`, `aborted` and `closed`, which leave it retiring; `storage`; `bad-option` if the
+ *   peer has no data directory
  */
 export async function retireDirectory(peer: Peer, options: QueueCallOptions = {}): Promise<RetirementResult> {
   checkNames(options, optionsOf.call);
