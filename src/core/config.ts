@@ -5,34 +5,39 @@ import { type RetiredTuning, renamedTunables, retiredOfPeer } from "./retired-tu
 /** How a peer chooses its neighbors. */
 export interface OverlayConfig {
   /**
-   * Number of neighbors, 1 to 8. The default is HyParView's 5: log₁₀(10,000) + 1. A message that each peer floods to
+   * Number of neighbors, 1 to 8. HyParView uses log₁₀(10,000) + 1 for 10,000 peers. A message that each peer floods to
    * four others reaches all living peers, even if half of all peers fail at once. Each additional neighbor costs every
-   * peer another link.
+   * peer another link. Default: 5.
    */
   readonly activeViewMax: number;
   /**
-   * How many contacts are kept in reserve to replace lost neighbors. The default is HyParView's 30: even if 90 % of all
-   * peers die, about three of these contacts are still alive.
+   * How many contacts are kept in reserve to replace lost neighbors. With HyParView's 30, even if 90 % of all peers
+   * die, about three of these contacts are still alive. Default: 30.
    */
   readonly passiveViewMax: number;
 }
 
 /** How many messages a peer remembers. */
 export interface HistoryConfig {
-  /** Limit for retained messages, of all origins together. The oldest go first, but each origin's last batch stays. */
+  /**
+   * Limit for retained messages, of all origins together. The oldest go first, but each origin's last batch stays.
+   * Default: 100,000.
+   */
   readonly retainedMax: number;
-  /** Limit for the retained messages of one publishing process. The lowest numbers are dropped first. */
+  /**
+   * Limit for the retained messages of one publishing process. The lowest numbers are dropped first. Default: 10,000.
+   */
   readonly retainedPerOriginMax: number;
-  /** Size limit for all retained messages: their payloads, and some 100 bytes each. */
+  /** Size limit for all retained messages: their payloads, and some 100 bytes each. Default: 67,108,864 (64 MiB). */
   readonly retainedMaxBytes: number;
-  /** How long a message is retained after it entered the network, ±1 %. */
+  /** How long a message is retained after it entered the network, ±1 %. Default: 600,000. */
   readonly retainedMaxAgeMs: number;
   /**
    * Limit for messages buffered out of order. When it is exceeded, the oldest missing range of the publisher with the
-   * most buffered messages is declared lost.
+   * most buffered messages is declared lost. Default: 16,384.
    */
   readonly reorderMax: number;
-  /** Size limit for the messages that are buffered out of order. */
+  /** Size limit for the messages that are buffered out of order. Default: 16,777,216 (16 MiB). */
   readonly reorderMaxBytes: number;
 }
 
@@ -52,14 +57,19 @@ export interface HistoryLimits {
 
 /** How neighbors find and repair what one of them lacks. */
 export interface ReconcileConfig {
-  /** `retained` fetches all past messages that neighbors keep. `none` starts with messages published from now on. */
+  /**
+   * `retained` fetches all past messages that neighbors keep. `none` starts with messages published from now on, and
+   * may also skip new ones until `caughtUp()` or a subscription's `ready()` resolves. The option `history` overrides
+   * it. Default: `retained`.
+   */
   readonly history: "retained" | "none";
   /**
-   * Time between two anti-entropy rounds, ±25 %, each with another neighbor. Four times as long after 30 s without
-   * differences. A round without differences costs about 30 bytes.
+   * Time between two anti-entropy rounds, ±25 %, in which a peer compares its messages and member list with the next
+   * neighbor. Four times as long after 30 s without differences. A round without differences costs about 30 bytes.
+   * Default: 2,000.
    */
   readonly reconcileIntervalMs: number;
-  /** A missing message that no neighbor has is given up after this time without progress. */
+  /** A missing message that no neighbor has is given up after this time without progress. Default: 30,000. */
   readonly holeAfterMs: number;
 }
 
@@ -67,66 +77,77 @@ export interface ReconcileConfig {
 export interface DirectoryConfig {
   /**
    * `full`: each peer knows all others, at some 350 bytes each. `neighbors`: each peer knows its neighbors only, for
-   * huge networks. All peers of a network must use the same value.
+   * huge networks. All peers of a network must use the same value. The option `directory` overrides it. Default:
+   * `full`.
    */
   readonly directory: "full" | "neighbors";
-  /** Limit for peers in the member list. Further peers are ignored. */
+  /** Limit for peers in the member list. Further peers are ignored. Default: 100,000. */
   readonly entriesMax: number;
-  /** How long member list gossip is batched in a network of 32 peers. The first change is forwarded at once. */
+  /**
+   * How long member list gossip is batched in a network of 32 peers. The first change is forwarded at once. Default:
+   * 50.
+   */
   readonly newsHoldMs: number;
-  /** Timeout for the dial to a checked peer, and then for its hello. */
+  /** Timeout for the dial to a checked peer, and then for its hello. Default: 1,200. */
   readonly checkTimeoutMs: number;
   /**
    * Time between two health checks of a random peer, ±25 %. These checks find deaths that no neighbor has seen. The
    * time is four times as long after 30 s without changes, and in networks of more than 13 peers. In such networks,
    * only one check in four may open a connection. A peer that witnesses a death runs a few checks at a faster rate.
+   * Default: 2,000.
    */
   readonly sweepIntervalMs: number;
   /**
    * How long a peer has to refute the accusation that it refuses connections. The accusation must reach the peer, and
-   * its refutation return, within this time. Up to four times as long if neighbors are far away.
+   * its refutation return, within this time. Up to four times as long if neighbors are far away. Default: 400.
    */
   readonly refusedGraceMs: number;
   /**
    * How long a peer has to refute an accusation of silence. To tolerate longer silences, raise this on all peers. A
    * silent neighbor is dead after about `probeIntervalMs` + `probeTimeoutMs` + `checkTimeoutMs` + this: 3.6 s by
-   * default.
+   * default. Default: 800.
    */
   readonly silentGraceMs: number;
   /**
    * How long an unresponsive peer must answer probes before it counts as alive again. Applies from its second death on,
-   * and doubles with each further one.
+   * and doubles with each further one. Default: 30,000.
    */
   readonly flapDampingMs: number;
 }
 
 /** When neighbors are probed, and when they are given up. */
 export interface LinkConfig {
-  /** A neighbor that is silent for this long is probed; up to a fifth sooner if this peer is awake anyway. */
+  /**
+   * A neighbor that is silent for this long is probed; up to a fifth sooner if this peer is awake anyway. Default:
+   * 1,000.
+   */
   readonly probeIntervalMs: number;
-  /** How long an ack may take. After that the next probe is sent. */
+  /** How long an ack may take. After that the next probe is sent. Default: 600. */
   readonly probeTimeoutMs: number;
   /**
    * The link to a neighbor is dropped after this many unanswered probes in a row. The first unanswered probe already
-   * starts a health check.
+   * starts a health check. Default: 3.
    */
   readonly silencesMax: number;
-  /** How long a neighbor may send messages but answer no probe. Busy links get a probe every 3 × `probeIntervalMs`. */
+  /**
+   * How long a neighbor may send messages but answer no probe. Busy links get a probe every 3 × `probeIntervalMs`.
+   * Default: 6,000.
+   */
   readonly unresponsiveMaxMs: number;
   /**
    * How long the link to a neighbor may be congested without progress before the neighbor is replaced. This does not
-   * apply if all neighbors are slow, because this peer's own network is then the cause.
+   * apply if all neighbors are slow, because this peer's own network is then the cause. Default: 10,000.
    */
   readonly slowMaxMs: number;
 }
 
 /** How messages spread. */
 export interface BroadcastConfig {
-  /** Message ids are announced to neighbors once this many are queued, ±25 % from peer to peer. */
+  /** Message ids are announced to neighbors once this many are queued, ±25 % from peer to peer. Default: 15. */
   readonly ihaveBatchCount: number;
   /**
-   * Publishers use direct fan-out in networks of up to this many peers. Broadcast trees reach unconnected peers, and
-   * all peers in larger networks.
+   * Publishers connect to each subscriber (direct fan-out) in networks of up to this many peers. Broadcast trees reach
+   * unconnected peers, and all peers in larger networks. Default: 256.
    */
   readonly straightPeersMax: number;
 }
@@ -134,32 +155,48 @@ export interface BroadcastConfig {
 /** Tunables of publishing. */
 export interface PublishConfig {
   /**
-   * The timeout from a publish call to its first acknowledgement, including the time in the queue. It is four
-   * times as long under overload.
+   * The timeout from a publish call to its first acknowledgement, including the time in the queue. It is four times as
+   * long under overload. Default: 5,000.
    */
   readonly publishTimeoutMs: number;
-  /** Limit for payload bytes that are sent but not acknowledged. Further messages are queued. */
+  /**
+   * Limit for payload bytes that are sent but not acknowledged. Further messages are queued. Default: 4,194,304 (4
+   * MiB).
+   */
   readonly windowMaxBytes: number;
-  /** Limit for batches that are sent but not acknowledged. Further messages are queued. */
+  /**
+   * Limit for batches that are sent but not acknowledged. A batch holds the messages of one turn of the event loop.
+   * Further messages are queued. Default: 4,096.
+   */
   readonly windowMax: number;
-  /** Limit for messages that wait to be sent. Further ones are rejected as `busy`. */
+  /** Limit for messages that wait to be sent. Further ones are rejected as `busy`. Default: 10,000. */
   readonly waitingMax: number;
 }
 
 /** How a peer behaves. The type of each part describes its settings. */
 export interface PeerConfig {
+  /** How a peer chooses its neighbors. */
   readonly overlay: OverlayConfig;
+  /** How messages spread. */
   readonly broadcast: BroadcastConfig;
+  /** How many messages a peer retains, and for how long. */
   readonly history: HistoryConfig;
+  /** How neighbors find and repair what one of them lacks (anti-entropy). */
   readonly reconcile: ReconcileConfig;
+  /** When neighbors are probed, and when they are given up. */
   readonly links: LinkConfig;
+  /** How a peer keeps its member list, and when it declares others dead. */
   readonly directory: DirectoryConfig;
+  /** The timeout and flow control of `publish`. */
   readonly publish: PublishConfig;
-  /** The largest payload in bytes. All peers of a network must use the same value. */
+  /** The largest payload in bytes. All peers of a network must use the same value. Default: 1,048,576 (1 MiB). */
   readonly maxPayloadBytes: number;
 }
 
-/** Some of the settings. The others keep their defaults. */
+/**
+ * Some of the settings. The others keep their defaults. Many intervals and timeouts grow with the network's size,
+ * latency and load. Values are checked one by one, but not against each other.
+ */
 export type PeerTuning = {
   readonly [Part in keyof PeerConfig]?: PeerConfig[Part] extends number ? number : Partial<PeerConfig[Part]>;
 } & RetiredTuning;

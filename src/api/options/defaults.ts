@@ -16,7 +16,10 @@ export type SeedConfig = SeedNow & Partial<typeof retiredOfSeed>;
 /** How a classic peer behaves. The optional settings are deprecated. */
 export type ClassicPeerConfig = ClassicNow & Partial<typeof retiredOfClassicPeer>;
 
-/** The default settings, which suit machines near each other. `docs/performance.md` lists the tested network sizes. */
+/**
+ * The default settings, which suit machines near each other. `docs/performance.md` lists the tested network sizes.
+ * Deprecated settings can be read here and on the other defaults, but are not enumerable.
+ */
 export const peerDefaults: PeerNow & typeof retiredOfPeer = withHidden(peerNow, retiredOfPeer);
 
 /** The settings of a seed without `config`. */
@@ -34,7 +37,14 @@ const retiredOfPresets = {
   classic: { links: { deafMaxMs: 120_000 }, directory: { sweepMinIntervalMs: 1_000 } },
 };
 
-/** Settings for kinds of networks, as changes to the defaults. They differ mainly in how long an answer may take. */
+/**
+ * Settings for kinds of networks, as changes to the defaults. They differ mainly in how long an answer may take.
+ *
+ * - `lan`: a local network or data center. It changes nothing.
+ * - `wan`: machines anywhere on Earth, or lossy links.
+ * - `local`: a single machine.
+ * - `classic`: the timing of classic peers, which probe every 13 s and give up after three misses.
+ */
 export const presets: typeof presetsNow & typeof retiredOfPresets = withHidden(presetsNow, retiredOfPresets);
 
 function withHidden<Shown extends object, Hidden extends object>(shown: Shown, hidden: Hidden): Shown & Hidden {
