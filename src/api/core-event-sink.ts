@@ -44,7 +44,7 @@ export interface EventConsumers {
  * Routes messages to subscriptions, acknowledgements and replies to their promises, and other events to listeners.
  *
  * The core calls these methods in the middle of an input. They must therefore neither call the core nor run application
- * code, and only queue work for later: see docs/internals/scheduling.md, "Handler order".
+ * code, and only queue work for later: see `scheduling/handler-queue.ts`.
  */
 export class CoreEventSink {
   readonly #services: EventConsumers;

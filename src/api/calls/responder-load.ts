@@ -1,8 +1,6 @@
 /**
  * How busy one responder is, judged only by this peer's own requests. Every {@link onSent} is followed by exactly one
  * {@link onEnded}. Times come from the wall clock.
- *
- * See docs/internals/scheduling.md, "Choosing a responder".
  */
 export class ResponderLoad {
   #inFlight = 0;

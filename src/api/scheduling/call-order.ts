@@ -9,6 +9,10 @@
  *
  * Each kind gets half of the time, and the senders of passing calls take turns of one slice. Alternating by count would
  * slow a stream of cheap calls down to the rate of an expensive one.
+ *
+ * Slow requests can still delay all later messages in two cases. A message waits for its own sender's earlier requests.
+ * And a call without a sender waits for all earlier ones: a local event such as `handler-error`, or the acknowledgement
+ * of a `publish` if this peer listens to that topic.
  */
 import { Queue } from "../../core/collections/queue.js";
 import { sliceMs } from "./handler-slices.js";
@@ -47,8 +51,6 @@ export interface QueueEntry<Call> {
 /**
  * The queued calls of one peer. An entry can be in several queues, so a finished one is only marked, and is removed
  * when it reaches the front. The first entry of each queue is always unfinished.
- *
- * Specification: docs/internals/scheduling.md, "Handler order".
  */
 export class CallOrder<Call extends OrderedCall> {
   /** All entries, in arrival order. */

@@ -13,8 +13,6 @@ const callsPerCheck = 4;
 /**
  * Delays the promises of one peer's API calls when the slice is used up, without changing the order in which they
  * settle.
- *
- * Specification: docs/internals/scheduling.md, "Time slices".
  */
 export class CallPacing {
   readonly #slices: HandlerSlices;

@@ -45,8 +45,6 @@ const catchUpMaxMs = 100;
  *
  * The public counters are read for each message, so they have no getters. Other modules can't change them, because they
  * hold a `Readonly<HandlerQueue>`.
- *
- * Specification: docs/internals/scheduling.md, "Handler order".
  */
 export class HandlerQueue {
   /** The time that all calls have taken so far. */

@@ -4,6 +4,9 @@
  *
  * Detecting a turn takes a `setImmediate`, which is too costly for each message. So a slice is started only once
  * handlers have accumulated `untimedMs` of running time.
+ *
+ * Slices can't make room for reads when other code blocks the event loop. Each turn then reads one socket receive
+ * buffer per sender, which on Linux starts at 128 KiB (`net.ipv4.tcp_rmem`).
  */
 import { Queue } from "../../core/collections/queue.js";
 import type { PeerRunner } from "../runner.js";
@@ -34,8 +37,6 @@ const stallMs = 100;
  * Runs one peer's tasks in FIFO order, and yields to the event loop when a slice is used up. It is `idle` without
  * tasks, `stepping` through them, or `paused` until the next turn. In virtual time there is no clock, and a slice never
  * ends.
- *
- * Specification: docs/internals/scheduling.md, "Time slices".
  */
 export class HandlerSlices {
   readonly #host: { readonly runner: PeerRunner | undefined };

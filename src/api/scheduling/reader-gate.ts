@@ -2,6 +2,11 @@
  * Delivers an async iterator's items in order with all other handler calls. An item becomes readable when the
  * `HandlerQueue` reaches it, and the queue then waits while the application's `for await` loop keeps calling `next`. If
  * the loop awaits I/O, the queue moves on.
+ *
+ * So an idle loop loses nothing because of other handlers, however many items pile up meanwhile. A loop that awaits I/O
+ * reads at most one item per turn of the event loop. If long handlers make that too slow, it skips ahead with
+ * `drop-oldest`, and otherwise catches up afterwards. Items that arrive together after code outside of the handlers has
+ * blocked count toward the buffer's limits like any burst.
  */
 import { type QueuedCall, resumeMicrotasks } from "./handler-queue.js";
 import { sliceMs } from "./handler-slices.js";
@@ -39,8 +44,6 @@ const ioSlicesMax = 4;
  * and then open until the loop has read it or goes off to await something else. Only then does it leave the backlog.
  *
  * The gate also tracks whether the loop or other handlers are to blame for a backlog: see {@link delayCause}.
- *
- * Specification: docs/internals/scheduling.md, "Time slices".
  */
 export class ReaderGate {
   readonly #schedule: Schedule;

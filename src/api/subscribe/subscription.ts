@@ -131,8 +131,6 @@ type Reader = Wait<Next>;
 /**
  * Implements {@link Subscription}. It receives messages until it ends, and its buffer can still be read afterwards.
  * `return`, an abort or an overflow error also discards the buffer. An error is thrown by exactly one call of `next`.
- *
- * Specification: docs/internals/scheduling.md, "Handler order".
  */
 export class LiveSubscription implements Subscription, TopicReader {
   readonly filter: TopicFilter;

@@ -3,6 +3,9 @@
  *
  * Other peers see a peer join while its `createPeer` is still pending, and a sharded service hands it state at that
  * moment. The core acknowledges those messages, so dropping them would lose what `send` has reported as delivered.
+ *
+ * Every matching reader *claims* a message, except the subscription of an admin endpoint, and the Redis server's
+ * listener while no client subscribes to that channel. A multipart message is kept once it is whole.
  */
 
 import { lruSet } from "../../core/collections/lru.js";
@@ -46,8 +49,6 @@ interface Waiting {
 /**
  * The direct messages that no reader has claimed yet. Each ends in one of three ways: new readers get it, it expires by
  * its own `expiresInMs`, or an `unclaimed` event reports it.
- *
- * Specification: docs/internals/scheduling.md, "Direct messages without a reader".
  */
 export class UnclaimedMessages {
   readonly #sources: UnclaimedSources;

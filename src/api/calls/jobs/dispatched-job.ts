@@ -44,6 +44,11 @@ export interface JobQueues {
  * or recovering the result of an earlier attempt. No new attempt starts while a result is being recovered, and the
  * first result wins.
  *
+ * A dispatcher cannot tell which job has crashed a worker. So a job is *isolated* after {@link deathsBeforeIsolation}
+ * deaths, or on its last attempt after one, and a death fails it only if it was isolated or has `attempts: 1`. It can
+ * therefore start more than `attempts` times. A peer runs one isolated job at a time, which with `attempts: 2` slows
+ * down every job from a worker that has died.
+ *
  * Specification: docs/internals/protocol/calls.md, "Late results".
  */
 export class DispatchedJob extends Call<Answer> implements WaitingJob {

@@ -26,8 +26,6 @@ const probeIntervalMaxMs = 600_000;
 /**
  * The circuit breaker for one worker of one queue. It is closed until a retry probes the worker, and closes again at
  * any success. In between, each failed probe doubles the wait for the next.
- *
- * Specification: docs/internals/scheduling.md, "Retrying a dispatched job".
  */
 export class RetryBreaker {
   #failedProbes = 0;

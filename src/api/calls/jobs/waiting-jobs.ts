@@ -29,8 +29,6 @@ interface JobGroup extends Pick<WaitingJob, "failedAt" | "isLastAttempt"> {
 
 /**
  * The waiting jobs of one queue, each in exactly one group. In all methods, `workers` are the topic's live workers.
- *
- * Specification: docs/internals/scheduling.md, "Retrying a dispatched job".
  */
 export class WaitingJobs {
   #size = 0;

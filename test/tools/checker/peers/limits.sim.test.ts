@@ -1,5 +1,5 @@
 /**
- * A plan in which a publisher mistakes a delay for a slow link: see "Messages" in docs/internals/limits.md. Messages are
+ * A plan in which a publisher mistakes a delay for a slow link: see `src/core/timing/ack-delay.ts`. Messages are
  * then later than the checker's bound, which stays as strict for all other plans. No other guarantee may suffer.
  */
 import { readFileSync } from "node:fs";
