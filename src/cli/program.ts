@@ -17,6 +17,7 @@ import { subscribeCommand } from "./commands/subscribe-command.js";
 import { topCommand } from "./commands/top-command.js";
 import { topicsCommand } from "./commands/topics-command.js";
 import { upCommand } from "./commands/up-command.js";
+import { helpLayout } from "./help.js";
 import { keptFlagsWarning } from "./options/npm-flags.js";
 import { printWarning, writeNow } from "./terminal/output.js";
 
@@ -49,8 +50,9 @@ export function makeProgram(): Command {
     .version(version, "--version", "print the version")
     .helpOption("-h, --help", "print this help")
     .helpCommand(false)
+    .configureHelp(helpLayout)
     .option("--no-color", "print without colors, as with the variable NO_COLOR")
-    .addHelpText("after", rootExamples)
+    .addHelpText("after", rootHelp)
     // Options after a command's name belong to that command, because `sim` and `sim replay` share some option names.
     .enablePositionalOptions()
     // The value of a flag that npm has kept is a stray argument. So this warning must precede the usage error.
@@ -75,30 +77,44 @@ export function makeProgram(): Command {
   return program;
 }
 
-const rootExamples = `
-Examples:
-  hearsay up                                     runs 3 seeds and 8 peers on this machine, and shows them
-  hearsay seed --port 5001                       runs a seed
-  hearsay peer --seed 127.0.0.1:5001 --chat      runs a peer that publishes each line you type
-  hearsay peers 127.0.0.1:5001                   lists the peers that this seed or peer knows
-  hearsay doctor                                 diagnoses why a service can't join its network
-  hearsay subscribe news --seed 127.0.0.1:5001   prints the messages of a topic
-  hearsay publish news hello --seed 127.0.0.1:5001
+const rootHelp = `
+Each command has its own --help. docs/cli/README.md in the package lists the
+exit codes, the JSON events and the keys.
 
 Peers on several machines need the same secret: see hearsay secret --help.
 
-Durations need a unit: 250ms, 5s, 2m, 1h.
+Durations need a unit: 250ms, 5s, 1.5m, 1m30s, 2h or 1d. An address is ip:port,
+[ipv6]:port or name:port.
 
-Environment variables. An option on the command line takes precedence:
-  HEARSAY_DATA_DIR                 directory that the processes of one machine share
-  HEARSAY_SEEDS, HEARSAY_PEERS     addresses, separated by commas
-  HEARSAY_LISTEN                   port, ip or ip:port to listen on
-  HEARSAY_ADVERTISE                IP or hostname at which others reach a peer, with or without a port
-  HEARSAY_NETWORK                  name of the network
-  HEARSAY_SERVICE                  name of the application that a peer or replica belongs to
-  HEARSAY_STABLE_NAME              name by which a peer owns keys, also after a restart
-  HEARSAY_MAX_PAUSE_MS             longest tolerated event-loop stall, in milliseconds
-  HEARSAY_SECRET                   the network's secret: see hearsay secret --help
-  HEARSAY_SECRET_FILE              file with that secret, read again when it changes
+Environment variables. Options take precedence, and empty variables are ignored:
+  HEARSAY_DATA_DIR         directory that the processes of one machine share
+  HEARSAY_SEEDS, HEARSAY_PEERS
+                           addresses, separated by commas or spaces
+  HEARSAY_NETWORK          name of the network
+  HEARSAY_LISTEN           port, ip or ip:port to listen on
+  HEARSAY_ADVERTISE        --advertise of peer and queue replica
+  HEARSAY_SERVICE          --service of peer and queue replica
+  HEARSAY_MAX_PAUSE_MS     longest tolerated event-loop stall of those two
+  HEARSAY_STABLE_NAME      --stable-name of peer
   HEARSAY_TLS_CERT, HEARSAY_TLS_KEY, HEARSAY_TLS_CA
-                                   files with certificates, instead of a secret`;
+                           files with certificates, instead of a secret
+  HEARSAY_SECRET_FILE, HEARSAY_HTTP_TOKEN_FILE, HEARSAY_METRICS_TOKEN_FILE,
+  HEARSAY_REDIS_PASSWORD_FILE
+                           the files of the options with those names
+  HEARSAY_SECRET, HEARSAY_HTTP_TOKEN, HEARSAY_METRICS_TOKEN,
+  HEARSAY_REDIS_PASSWORD   the contents of those files. They have no options,
+                           because other users can read a command line
+
+Only seed, peer and queue replica bind to HEARSAY_LISTEN, so other commands can
+run in the same environment. With a data directory, the other commands use only
+its IP, so that they can reach other containers. up also reads the network's
+name and credentials.
+
+Examples:
+  hearsay up                          # run 3 seeds and 8 peers, and watch them
+  hearsay seed --port 5001
+  hearsay peer --seed 127.0.0.1:5001 --chat
+  hearsay peers 127.0.0.1:5001        # list the peers that this seed knows
+  hearsay subscribe news --seed 127.0.0.1:5001
+  hearsay publish news hello --seed 127.0.0.1:5001
+  hearsay doctor                      # find out why a service can't join`;

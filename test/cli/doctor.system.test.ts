@@ -6,8 +6,10 @@ import { join } from "node:path";
 import { createServer as createTlsServer } from "node:tls";
 import { pathToFileURL } from "node:url";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { makeProgram } from "../../src/cli/program.js";
 import { createSeed, type PeerOptions, type TlsOptions } from "../../src/index.js";
 import { createSecret } from "../../src/net/security/secret.js";
+import { helpOf } from "../../tools/build/help.js";
 import { TestAuthority } from "../net/security/test-authority.js";
 import { startTestPeer } from "../support/api/loopback.js";
 import { closedAtEnd } from "../support/cleanup.js";
@@ -158,10 +160,10 @@ test("doctor names misspelled variables, and lines that programs read differentl
   expect(inShell.text).toContain("HEARSAY_PEER use HEARSAY_PEERS");
 });
 
-test("doctor knows each variable that the manual lists", async () => {
-  const pages = ["api/create-peer", "cli/README"].map((name) => readFileSync(`docs/${name}.md`, "utf8"));
-  const rows = pages.flatMap((page) => page.match(/^\| `HEARSAY_[^|]*/gm) ?? []);
-  const names = rows.join().match(/HEARSAY_\w+/g)!;
+test("doctor knows each variable that the manual or the help lists", async () => {
+  const rows = readFileSync("docs/api/create-peer.md", "utf8").match(/^\| `HEARSAY_[^|]*/gm)!;
+  const names = [...rows, helpOf(makeProgram())].join().match(/HEARSAY_\w+/g)!;
+  expect(names).toContain("HEARSAY_REDIS_PASSWORD_FILE");
   writeFileSync(join(workshop.folder, "all.env"), names.map((name) => `${name}=\n`).join(""));
   expect((await doctor({}, "--env-file", "all.env")).causes).toEqual(["warning settings no-contacts"]);
 });

@@ -28,7 +28,7 @@ export function askCommand(): Command {
     .argument("[text]", "payload of the request (default: empty)")
     .addOption(portOption())
     .addOption(secondsOption("--timeout <time>", "timeout for joining, and then for the answers", 10))
-    .addHelpText("after", askExamples)
+    .addHelpText("after", askHelp)
     .action(action(runAsk));
 }
 
@@ -51,7 +51,10 @@ async function runAsk(topic: string, text: string | undefined, options: Observer
   });
 }
 
-const askExamples = `
+const askHelp = `
+If a peer does not answer in time, a warning gives the reason, and the exit code
+is 8.
+
 Examples:
   hearsay ask version --seed 127.0.0.1:5001
-  hearsay ask load --json | jq .text            reads the seeds from config.txt`;
+  hearsay ask load --json | jq .text    # reads the seeds from config.txt`;

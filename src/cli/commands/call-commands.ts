@@ -29,10 +29,10 @@ export function requestCommand(): Command {
   return callCommand("request", "request")
     .summary("send a request to one responder, and print its answer")
     .description("Joins the network, asks one peer whose program calls peer.answer() for this topic, and leaves.")
-    .option("--key <key>", "requests with the same key go to the same responder")
+    .option("--key <key>", "requests with the same key go to the same responder (default: any responder)")
     .option("--retry", "retry on another responder if the first one dies or leaves; the handler must be idempotent")
     .addOption(secondsOption("--timeout <time>", "timeout for joining, and then for the answer", 10))
-    .addHelpText("after", requestExamples)
+    .addHelpText("after", requestHelp)
     .action(action(runRequest));
 }
 
@@ -52,7 +52,7 @@ export function dispatchCommand(): Command {
       ).argParser(durationValue(1, day)),
     )
     .addOption(secondsOption("--timeout <time>", "timeout for joining the network", 10))
-    .addHelpText("after", dispatchExamples)
+    .addHelpText("after", dispatchHelp)
     .action(action(runDispatch));
 }
 
@@ -98,12 +98,18 @@ async function call(
   });
 }
 
-const requestExamples = `
+const requestHelp = `
+The exit code is 7 if the topic has no responder, and 1 if the handler failed or
+its peer is gone.
+
 Examples:
   hearsay request price '{"item":"tea"}' --seed 127.0.0.1:5001
-  hearsay request render - --key ann < page.md   reads the seeds from config.txt`;
+  hearsay request render - --key ann < page.md`;
 
-const dispatchExamples = `
+const dispatchHelp = `
+Without a worker, the command warns and keeps waiting. The exit code is 1 if the
+handler failed or its peer is gone. For durable jobs, see hearsay queue --help.
+
 Examples:
   hearsay dispatch resize photo-17.jpg --seed 127.0.0.1:5001
   hearsay dispatch report - --job-timeout 10m < query.json`;

@@ -20,12 +20,12 @@ export function getCommand(): Command {
     new Command("get")
       .summary("print values of a shared map")
       .description(
-        "Joins the network, prints one value of a shared map, or all of them, and leaves. All peers can read and change shared maps.",
+        "Joins the network, prints one value of a shared map, or all of them, and leaves. The exit code is 1 if the key has no value.",
       ),
   )
     .argument("<map>", "name of the map, such as config", mapValue)
     .argument("[key]", "key of the value (default: all keys)", keyValue)
-    .addHelpText("after", latestExamples)
+    .addHelpText("after", latestHelp)
     .action(action(runGet));
 }
 
@@ -35,15 +35,15 @@ export function setCommand(): Command {
     new Command("set")
       .summary("set or delete a value in a shared map")
       .description(
-        "Joins the network, changes a value of a shared map for all peers, and leaves. If several peers change the same key, the last " +
+        "Joins the network, changes a value of a shared map for all peers, and leaves when another peer has the change. If several peers change the same key, the last " +
           "change wins.",
       ),
   )
     .argument("<map>", "name of the map, such as config", mapValue)
     .argument("<key>", "key of the value", keyValue)
-    .argument("[text]", "new value, unless --delete is given")
+    .argument("[text]", "new value (default: none, which needs --delete)")
     .option("--delete", "delete the key and its value")
-    .addHelpText("after", latestExamples)
+    .addHelpText("after", latestHelp)
     .action(action(runSet));
 }
 
@@ -101,8 +101,8 @@ async function withMap(
   });
 }
 
-const latestExamples = `
+const latestHelp = `
 Examples:
   hearsay set config color green --seed 127.0.0.1:5001
   hearsay get config color --seed 127.0.0.1:5001
-  hearsay get config --json                     prints all values; reads the seeds from config.txt`;
+  hearsay get config --json    # all values; reads the seeds from config.txt`;

@@ -34,7 +34,10 @@ export function peerCommand(): Command {
           "over these links from peer to peer.",
       ),
   )
-    .argument("[port]", `the same as --port${classic}answers the prompt for the port, so the peer writes its log`)
+    .argument(
+      "[port]",
+      `the same as --port${classic}answers the prompt for the port, so the peer writes its log (default: see --port)`,
+    )
     .option(
       "--port <number>",
       `port to listen on; 0 picks a free port (default: 0${classic}prompts on standard input)`,
@@ -42,17 +45,20 @@ export function peerCommand(): Command {
     )
     .option(
       "--messages <count>",
-      `number of test messages to publish (default: 0${classic}10)`,
+      `number of test messages to publish; a native peer uses the topic demo, and subscribes to it (default: 0${classic}10)`,
       countValue(0, messagesMax),
     )
     .addOption(everyOption("interval between test messages (default: 5s)"))
-    .option("--chat", "publish each line that you type, and print the lines of other peers")
+    .option(
+      "--chat",
+      "publish each line that you type, and print the lines of other peers; a native peer uses the topic chat",
+    )
     .option("--subscribe <topic>", "print the messages of this topic; can be repeated", topicValues)
     .addOption(historyOption())
     .addOption(serviceOption())
     .option(
       "--stable-name <name>",
-      "name by which this peer owns keys, so that they return to it after a restart (default: none)",
+      "name by which this peer owns keys, so that they return to it after a restart (default: the variable HEARSAY_STABLE_NAME)",
     )
     .option("--tag <name=value>", "tag that other peers can see, such as role=worker; can be repeated", tagValues)
     .option(
@@ -61,12 +67,12 @@ export function peerCommand(): Command {
     )
     .option(
       "--max-pause <time>",
-      "longest event-loop stall before other peers may declare this one dead (default: set by --preset)",
+      "longest event-loop stall before other peers may declare this one dead, up to 2m (default: set by --preset)",
       durationValue(0, maxPauseLimitMs),
     )
     .option(
       "--identity <file>",
-      "file with the key of this peer, created if it does not exist; with it, others recognize this peer after a restart (default: a new key at each start)",
+      "file with the key of this peer, created with mode 600 if it does not exist; with it, others recognize this peer after a restart; each peer needs its own (default: a new key at each start)",
     )
     .addOption(presetOption())
     .addOption(logLevelOption())
@@ -83,7 +89,7 @@ export function peerCommand(): Command {
     .addOption(httpOption("no dashboard"))
     .addOption(tokenOption())
     .addOption(metricsTokenOption());
-  return withRedisFlags(command).addHelpText("after", peerExamples).action(action(runPeer));
+  return withRedisFlags(command).addHelpText("after", peerHelp).action(action(runPeer));
 }
 
 async function runPeer(word: string | undefined, options: PeerCommandOptions): Promise<number> {
@@ -126,11 +132,22 @@ function checkDialect(options: PeerCommandOptions): void {
   throw usageFailure(`${flagOf(wrong)} works only with --dialect ${other}; see hearsay peer --help`);
 }
 
-const peerExamples = `
+const peerHelp = `
+With no seed or peer to join, a native peer starts a new network, and prints the
+address for others to use. If all its seeds are down, it keeps retrying.
+
+It prints the messages of others on stdout, as "ip:port: text" for chat, and
+otherwise as "[topic] ip:port: text". Its log goes to stderr. Observers appear
+there only when they join. "Linked" and "Unlinked" lines are routine, and don't
+imply a join or a failure.
+
+A classic peer treats a wrong port, and options that npm keeps for itself, as a
+seed does: see hearsay seed --help.
+
 Examples:
   hearsay peer --seed 127.0.0.1:5001 --chat
   hearsay peer --seed 10.0.0.1:5001 --secret-file secret.txt
-  hearsay peer --port 6001 --subscribe news     reads the seeds from config.txt, if it exists
-  hearsay peer --peer 127.0.0.1:6001 --json     joins without a seed
-  hearsay peer --redis 6379                     serves the Redis clients of this machine
-  hearsay peer --dialect classic 6002           uses the protocol of the original programs`;
+  hearsay peer --port 6001 --subscribe news   # reads config.txt, if it exists
+  hearsay peer --peer 127.0.0.1:6001 --json   # joins without a seed
+  hearsay peer --redis 6379                   # serves local Redis clients
+  hearsay peer --dialect classic 6002         # speaks the original protocol`;

@@ -2,7 +2,7 @@
 
 import { Command } from "commander";
 import { lazyAction } from "../action.js";
-import { dataDirOption, networkOption, secondsOption, secretOptions } from "../options/flags.js";
+import { configText, dataDirOption, networkOption, secondsOption, secretOptions } from "../options/flags.js";
 import { addressValue, addressValues } from "../options/values.js";
 
 /** Defines `hearsay peers`. It does not join the network, so it has no flags for an address of its own. */
@@ -20,18 +20,30 @@ export function peersCommand(): Command {
     )
     .option("--peer <address>", "address of a peer to ask, as ip:port; can be repeated", addressValues)
     .option("--seed <address>", "address of a seed to ask, as ip:port; can be repeated", addressValues)
-    .option("--config <file>", "file with a list of seeds, one ip:port per line (default: config.txt, if it exists)")
+    .option("--config <file>", configText)
     .addOption(dataDirOption())
     .addOption(networkOption())
-    .option("--watch", "poll until stopped, and print changes")
+    .option(
+      "--watch",
+      "poll until stopped, even if a query fails; a terminal shows a live table, and otherwise changes follow the list",
+    )
     .addOption(secondsOption("--every <time>", "with --watch: polling interval", 1))
     .addOption(secondsOption("--timeout <time>", "timeout for a response", 5))
-    .addHelpText("after", peersExamples)
+    .addHelpText("after", peersHelp)
     .action(lazyAction(async () => (await import("./peers/run-peers.js")).runPeers));
 }
 
-const peersExamples = `
+const peersHelp = `
+RTT and SEEN are the last round trip and contact, as measured by the queried
+peer, so they can be missing. At a seed, SEEN is the last registration. For a
+peer that is gone, it is the time of its exit. "(can't be dialed)" marks a peer
+behind NAT. The tags show a stable name as hearsay.stableName, and a drain as
+hearsay.isDraining.
+
+If the queried peer has a secret, the last lines group the members by the
+fingerprints of their secrets. Use them to follow a rotation.
+
 Examples:
   hearsay peers 127.0.0.1:6001
   hearsay peers --seed 10.0.0.1:5001 --secret-file secret.txt --watch
-  hearsay peers 127.0.0.1:6001 --json | jq -r 'select(.status == "alive") | .address'`;
+  hearsay peers 127.0.0.1:6001 --json | jq 'select(.status == "alive")'`;

@@ -22,6 +22,7 @@ export function playgroundCommand(): Command {
     .summary("run the simulator in a browser")
     .description("Serves a page with the simulator to browsers on this machine, and prints its address.")
     .option("--port <number>", "port to listen on; 0 picks a free port", portValue, 0)
+    .addHelpText("after", playgroundHelp)
     .action(action(runPlayground));
 }
 
@@ -50,3 +51,15 @@ async function runPlayground(options: PlaygroundCommandOptions): Promise<number>
   output.event("left");
   return exitFine;
 }
+
+const playgroundHelp = `
+The protocol's code runs in the page, with up to 5,000 peers. story.html at the
+same address is a ten-minute tutorial. The dashboards of hearsay up, peer and
+seed serve both too.
+
+To host the playground yourself, copy lib/playground from the package. Its files
+work under any path, and load no external resources.
+
+Examples:
+  hearsay playground
+  hearsay playground --port 8080`;

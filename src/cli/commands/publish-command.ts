@@ -29,11 +29,14 @@ export function publishCommand(): Command {
       ),
   )
     .argument("<topic>", "topic of the message, 1 to 255 bytes", topicValue)
-    .argument("[text]", "text of the message, or - to read it from standard input")
+    .argument(
+      "[text]",
+      "text of the message, or - to send all of standard input unchanged, up to 1 MiB (default: none, which needs --lines)",
+    )
     .option("--lines", "publish each line of standard input as a message")
     .addOption(portOption())
     .addOption(secondsOption("--timeout <time>", "timeout for joining, and then for each acknowledgement", 10))
-    .addHelpText("after", publishExamples)
+    .addHelpText("after", publishHelp)
     .action(action(runPublish));
 }
 
@@ -76,8 +79,13 @@ async function runPublish(topic: string, text: string | undefined, options: Publ
   throw new Failure(unfinished, exitInterrupted);
 }
 
-const publishExamples = `
+const publishHelp = `
+After a timeout, the message may still have arrived.
+
+--lines publishes each line as it arrives, and stops at the first that fails.
+Invalid UTF-8 becomes U+FFFD. Ctrl-C waits for the messages in flight.
+
 Examples:
   hearsay publish news "all is well" --seed 127.0.0.1:5001
-  hearsay publish config - --seed 10.0.0.1:5001 --secret-file secret.txt < config.json
+  hearsay publish config - --data-dir data < config.json
   tail -f app.log | hearsay publish log --lines --peer 127.0.0.1:6001`;

@@ -14,6 +14,7 @@ import {
   tokenOption,
 } from "../options/flags.js";
 import { countValue, durationValue, tagValues } from "../options/values.js";
+import { queueHelp, subcommandHelp } from "./queue-help.js";
 
 const inspect = () => import("./queue/inspect.js");
 const browse = () => import("./queue/browse.js");
@@ -23,7 +24,9 @@ const positive = countValue(1, 1e12);
 /** Defines `hearsay queue` with all its subcommands. Each loads its code from `queue/` only when it runs. */
 export function queueCommand(): Command {
   const commands = [
-    clientCommand("list", "list the queues of a network").action(lazyAction(async () => (await inspect()).runList)),
+    clientCommand("list", "list the queues that have a replica or a worker").action(
+      lazyAction(async () => (await inspect()).runList),
+    ),
     namedCommand("status", "print a queue's job counts, oldest job, replicas, voters and settings")
       .alias("counts")
       .action(lazyAction(async () => (await inspect()).runStatus)),
@@ -35,13 +38,13 @@ export function queueCommand(): Command {
     namedCommand("show", "print one job with its options, last error, worker, progress, result and log")
       .argument("<job>", "key or id of the job")
       .action(lazyAction(async () => (await browse()).runShow)),
-    namedCommand("schedules", "list the schedules with their next runs").action(
+    namedCommand("schedules", "list the schedules with their next runs, also BullMQ's job schedulers").action(
       lazyAction(async () => (await browse()).runSchedules),
     ),
     scheduleCommand("run-schedule", "add an extra run of a schedule, and print its id").action(
       lazyAction(async () => (await change()).runExtraRun),
     ),
-    scheduleCommand("unschedule", "delete a schedule and its next run").action(
+    scheduleCommand("unschedule", "delete a schedule and its next run, until the application sets it again").action(
       lazyAction(async () => (await change()).runUnschedule),
     ),
     namedCommand("failed", "list the failed jobs with their last errors, oldest first")
@@ -52,7 +55,7 @@ export function queueCommand(): Command {
     namedCommand("promote", "run delayed or waiting jobs now, ahead of the others of their priority")
       .argument("<ids...>", "keys or ids of the jobs")
       .action(lazyAction(async () => (await change()).runJobs.bind(undefined, "promote"))),
-    namedCommand("update", "replace the payload of a job")
+    namedCommand("update", "replace the payload of a job, for its next attempts")
       .argument("<job>", "key or id of the job")
       .argument("<text>", "the new payload, or - to read it from standard input")
       .action(lazyAction(async () => (await change()).runUpdate)),
@@ -60,7 +63,7 @@ export function queueCommand(): Command {
     stateCommand("purge", "delete the jobs in one state, and print their number")
       .option(
         "--older-than <time>",
-        "only jobs that finished, or else were added, this long ago",
+        "only jobs that finished, or else were added, this long ago (default: all)",
         durationValue(0, 3_650 * day),
       )
       .option("--limit <count>", "delete at most this many jobs (default: all)", positive)
@@ -85,7 +88,7 @@ export function queueCommand(): Command {
       .action(lazyAction(async () => (await import("./queue/run-import.js")).runImport)),
     clientCommand("recover", "continue without voters that are gone for good; what only they had is lost")
       .argument("[queue]", "name of the queue (default: all that wait for their voters)")
-      .option("--copies <count>", "copies from now on; 1 continues on one machine", positive)
+      .option("--copies <count>", "copies from now on; 1 continues on one machine (default: as before)", positive)
       .option("--yes", "do not ask for confirmation in a terminal")
       .action(lazyAction(async () => (await import("./queue/run-recover.js")).runRecover)),
     retireCommand(),
@@ -95,8 +98,11 @@ export function queueCommand(): Command {
     .summary("inspect and manage durable job queues, or run a replica")
     .description("Inspects and manages the queues that programs open with hearsay/queue.")
     .helpCommand(false)
-    .addHelpText("after", queueExamples);
-  for (const command of commands) queue.addCommand(command);
+    .addHelpText("after", queueHelp);
+  for (const command of commands) {
+    const help = subcommandHelp[command.name()];
+    queue.addCommand(help === undefined ? command : command.addHelpText("after", help));
+  }
   return queue;
 }
 
@@ -107,7 +113,7 @@ function clientCommand(name: string, summary: string): Command {
 }
 
 function namedCommand(name: string, summary: string): Command {
-  return clientCommand(name, summary).argument("<queue>", "name of the queue");
+  return clientCommand(name, summary).argument("<queue>", "name of the queue; BullMQ's queue mail is bull:mail");
 }
 
 function stateCommand(name: string, summary: string): Command {
@@ -122,11 +128,17 @@ function scheduleCommand(name: string, summary: string): Command {
 function addCommand(): Command {
   return namedCommand("add", "add a job, and print its id once the replicas have it")
     .argument("[text]", "payload of the job, or - to read it from standard input (default: empty)")
-    .option("--key <key>", "name the job for other commands, and add nothing while a job with this key is stored")
-    .option("--name <name>", "add a BullMQ job with this name, whose payload must be JSON")
+    .option(
+      "--key <key>",
+      "name the job for other commands, and add nothing while a job with this key is stored (default: none)",
+    )
+    .option("--name <name>", "add a BullMQ job with this name, whose payload must be JSON (default: a native job)")
     .option("--delay <time>", "earliest start, from now (default: at once)", durationValue(0, 3_650 * day))
     .option("--priority <number>", "the lowest number starts first (default: 0)", priorityValue)
-    .option("--dedupe-key <key>", "add nothing while a job with this key is waiting, delayed or running")
+    .option(
+      "--dedupe-key <key>",
+      "add nothing while a job with this key is waiting, delayed or running (default: none)",
+    )
     .option("--attempts <count>", "maximum number of attempts (default: 20)", countValue(1, 1_000_000))
     .option("--backoff <time>", "delay before the first retry (default: 1s)", durationValue(1, day))
     .option("--max-backoff <time>", "longest delay between attempts (default: 1m)", durationValue(1, day))
@@ -136,7 +148,7 @@ function addCommand(): Command {
 
 function jobsCommand(name: "retry" | "remove", summary: string): Command {
   return namedCommand(name, summary)
-    .argument("[ids...]", "keys or ids of the jobs")
+    .argument("[ids...]", "keys or ids of the jobs (default: none, which needs --all-failed or --all-doubtful)")
     .option("--all-failed", `${name} all failed jobs`)
     .option("--all-doubtful", `${name} all doubtful jobs, which may be duplicates or already have run`)
     .action(lazyAction(async () => (await change()).runJobs.bind(undefined, name)));
@@ -156,7 +168,7 @@ function retireCommand(): Command {
 
 function replicaCommand(): Command {
   const dataDirText =
-    "deprecated: a plain folder, whose queues survive less than those of a data directory; set HEARSAY_DATA_DIR instead";
+    "deprecated: a plain folder, whose queues survive less than those of a data directory; set HEARSAY_DATA_DIR instead (default: none)";
   return contactOptions(new Command("replica"), dataDirText)
     .summary("run a dedicated replica, which stores jobs and runs none")
     .description(
@@ -166,11 +178,28 @@ function replicaCommand(): Command {
     .argument("<queues...>", "names of the queues")
     .addOption(portOption())
     .addOption(serviceOption())
-    .option("--adopt-from <network>", "accept files that were written in this other network, after renaming it")
+    .option(
+      "--adopt-from <network>",
+      "accept files that were written in this other network, after renaming it (default: none)",
+    )
     .option("--copies <count>", "replicas that must have a job before it is accepted (default: 2)", positive)
-    .option("--max-jobs <count>", "limit for the stored jobs of each queue (default: 100000)", positive)
-    .option("--max-bytes <count>", "limit for their size (default: 67108864)", positive)
-    .addOption(secondsOption("--drain-timeout <time>", "timeout for the handover at shutdown", 25))
+    .option(
+      "--max-jobs <count>",
+      "limit for the stored jobs of each queue, including failed ones (default: 100000, or with a data directory a share of the heap)",
+      positive,
+    )
+    .option(
+      "--max-bytes <count>",
+      "limit for their size (default: 67108864, or with a data directory a share of the heap)",
+      positive,
+    )
+    .addOption(
+      secondsOption(
+        "--drain-timeout <time>",
+        "timeout for the handover at shutdown; keep it below your supervisor's grace period",
+        25,
+      ),
+    )
     .option("--tag <name=value>", "tag that other peers can see, such as name=store-1; can be repeated", tagValues)
     .addOption(presetOption())
     .addOption(logLevelOption())
@@ -185,20 +214,3 @@ function priorityValue(text: string): number {
   if (/^-?\d+$/.test(text) && priority === (priority | 0)) return priority;
   throw new InvalidArgumentError("A priority is a 32-bit integer.");
 }
-
-const queueExamples = `
-Examples:
-  hearsay queue list --data-dir data
-  hearsay queue list --seed 127.0.0.1:5001
-  hearsay queue add mail '{"to":"ann"}' --delay 10m
-  hearsay queue failed mail --json | jq .error
-  hearsay queue retry mail --all-failed
-  hearsay queue jobs mail delayed --limit 10
-  hearsay queue show mail order-42
-  hearsay queue promote mail order-42
-  hearsay queue purge mail completed --older-than 24h
-  hearsay queue export mail mail.jsonl
-  hearsay queue import newsletter mail.jsonl
-  hearsay queue retire --data-dir data
-  hearsay queue recover --copies 1 --data-dir data
-  HEARSAY_DATA_DIR=/var/lib/hearsay hearsay queue replica mail reports`;

@@ -11,7 +11,7 @@ export function secretCommand(): Command {
     .description(
       "Prints a new secret. Give it to all seeds and peers of a network. They encrypt their links, and refuse programs without it.",
     )
-    .addHelpText("after", secretExamples)
+    .addHelpText("after", secretHelp)
     .action(action(runSecret));
 }
 
@@ -29,7 +29,11 @@ async function runSecret(options: OutputOptions): Promise<number> {
   return exitFine;
 }
 
-const secretExamples = `
+const secretHelp = `
+The secret goes to stdout, and its fingerprint to stderr. Seeds and peers print
+the first digits of the fingerprint at startup, and hearsay peers shows which
+secrets each peer has.
+
 Examples:
   (umask 077; hearsay secret > secret.txt)
   hearsay seed --port 5001 --secret-file secret.txt

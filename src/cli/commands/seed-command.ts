@@ -21,7 +21,10 @@ export function seedCommand(): Command {
       "Runs a seed until you stop it. A seed keeps a list of the peers, and tells new peers the addresses of others. It removes dead " +
         "peers from its list. Native and classic peers can use the same seed: see --dialect in hearsay peer --help.",
     )
-    .argument("[port]", "answers the prompt for the port: without a secret, anyone can connect; logs to ./seedlog.txt")
+    .argument(
+      "[port]",
+      "answers the prompt for the port: without a secret, anyone can connect; logs to ./seedlog.txt (default: see --port)",
+    )
     .option("--port <number>", "port to listen on; 0 picks a free port (default: prompts on standard input)", portValue)
     .addOption(interfaceOption())
     .addOption(networkOption())
@@ -34,12 +37,29 @@ export function seedCommand(): Command {
     .addOption(httpOption("no dashboard"))
     .addOption(tokenOption())
     .addOption(metricsTokenOption())
-    .addHelpText("after", seedExamples)
+    .addHelpText("after", seedHelp)
     .action(lazyAction(async () => (await import("./seed/run-seed.js")).runSeed));
 }
 
-const seedExamples = `
+const seedHelp = `
+A seed prints "Seed is listening on port 5001" when it is ready, and then its
+log. It tests a peer that is reported dead, and removes it if it is silent.
+Classic peers have no network name, so --network applies only to native ones.
+
+A seed whose port is typed, at the prompt or as the argument, behaves like the
+original program. It listens on all interfaces, warns that anyone can connect
+unless it has a secret, and logs to seedlog.txt. Seeds in one directory share
+that file, so each line ends with a label such as [seed 5001]. The argument
+overrides the port of HEARSAY_LISTEN, and can't be combined with --port.
+
+In a terminal, the seed asks again if the port is mistyped, taken or not
+permitted. Otherwise, as in "echo 5001 | hearsay seed", it exits.
+
+npm passes options on only after --, as in "npm run seed -- 5001 --host
+127.0.0.1". Without it, --port counts as a typed port, and any other option
+causes a warning.
+
 Examples:
-  hearsay seed --port 5001                      only this machine can reach it
+  hearsay seed --port 5001    # only this machine can reach it
   hearsay seed --port 5001 --secret-file secret.txt
-  hearsay seed 5001                             like the original program, after typing 5001`;
+  hearsay seed 5001           # like the original program, after typing 5001`;

@@ -21,10 +21,10 @@ export function simCommand(): Command {
         "checks the guarantees of the protocol, such as that no message is lost. If one is violated, the exit code is 1. The same " +
         "--random-seed gives the same run.\n\n" +
         "A <fault> has a number of peers and a time: 3@10s means 3 peers after 10 seconds, 50%@10s means half of all peers. Some " +
-        "faults have a duration: 2@10s+5s lasts 5 seconds. Options with a <fault> can be repeated.",
+        "faults have a duration: 2@10s+5s lasts 5 seconds. Options with a <fault> can be repeated. If two of the same kind overlap, the later one wins.",
     )
     .option("--peers <count>", "number of peers at the start", countValue(1, 1_000_000), 100)
-    .option("--seeds <count>", "number of seeds", countValue(0, 50), 3)
+    .option("--seeds <count>", "number of seeds; with 0, each peer joins through another", countValue(0, 50), 3)
     .addOption(
       new Option("--for <time>", "virtual time with messages and faults")
         .argParser(durationValue(1_000, 30 * day))
@@ -48,7 +48,7 @@ export function simCommand(): Command {
     .addOption(everyOption("interval between messages in the whole network (default: 1s)"))
     .option(
       "--messages <count>",
-      "number of messages; without --every, they are spread over --for",
+      "number of messages; without --every, they are spread over --for (default: as many as fit)",
       countValue(0, messagesMax),
     )
     .option("--bytes <count>", "payload bytes of each message", countValue(0, 1_048_576), 64)
@@ -76,7 +76,11 @@ export function simCommand(): Command {
     )
     .option("--kill <fault>", "crash peers, as with SIGKILL", faultValues.kill)
     .option("--freeze <fault>", "pause peers, as with SIGSTOP (default duration: 5s)", faultValues.freeze)
-    .option("--restart <fault>", "restart stopped peers, with the same identity", faultValues.restart)
+    .option(
+      "--restart <fault>",
+      "restart stopped peers, with the same identity and address, but no message history",
+      faultValues.restart,
+    )
     .option("--join <fault>", "start new peers", faultValues.join)
     .option("--leave <fault>", "shut peers down gracefully", faultValues.leave)
     .option(
@@ -92,7 +96,7 @@ export function simCommand(): Command {
     )
     .option(
       "--clog <fault>",
-      "delay all packets from and to these peers until the end of the fault (default duration: 5s)",
+      "delay all packets from and to these peers until the end of the fault, for up to 120s (default duration: 5s)",
       faultValues.clog,
     )
     .option(
@@ -112,16 +116,20 @@ export function simCommand(): Command {
       "make peers malicious, for example flooder:1@5s; kinds: silent-relay, false-accuser, garbage, flooder, forger, impostor, replayer, number-grabber",
       faultValues.corrupt,
     )
-    .option("--scenario <file>", "read the whole scenario from a JSON file")
+    .option("--scenario <file>", "read the whole scenario from a JSON file (default: the other options describe it)")
     .option(
       "--swarm <count>",
-      "run this number of random scenarios, instead of the one that the options describe",
+      "run this number of random scenarios, with consecutive random seeds (default: the one that the options describe)",
       countValue(1, 10_000_000),
     )
-    .option("--swarm-time <time>", "with --swarm: start no further scenario after this time", durationValue(1_000, day))
+    .option(
+      "--swarm-time <time>",
+      "with --swarm: start no further scenario after this much real time (default: no limit)",
+      durationValue(1_000, day),
+    )
     .option(
       "--without <name>",
-      "with --swarm: leave out a kind of fault, such as restart; can be repeated",
+      "with --swarm: leave out a kind of fault, such as restart or false-accuser; calls is deprecated, and has no effect; can be repeated",
       withoutValue,
     )
     .option(
@@ -129,8 +137,14 @@ export function simCommand(): Command {
       "seed of the random generator; the same value reproduces the run (default: 1, or the number in --scenario)",
       countValue(0, randomSeedMax),
     )
-    .option("--trace <file>", "write all events to this file, one JSON object per line")
-    .option("--spacetime <file>", "write an SVG diagram of the messages between peers to this file; for small runs")
+    .option(
+      "--trace <file>",
+      "write all events to this file, one JSON object per line, for sim replay (default: no file)",
+    )
+    .option(
+      "--spacetime <file>",
+      "write an SVG diagram of the messages between peers to this file, for up to 30 peers and 4,000 arrows (default: no file)",
+    )
     .option(
       "--window <range>",
       "with --spacetime: time range to draw, such as 9.5s..11s (default: one second around the highlighted message)",
@@ -138,13 +152,13 @@ export function simCommand(): Command {
     )
     .option(
       "--highlight <name>",
-      "with --spacetime: message to highlight, such as 3#12, which is message 12 of peer 3",
+      "with --spacetime: message to highlight, such as 3#12, which is message 12 of peer 3 (default: the first in the window, or after all peers have joined)",
       messageValue,
     )
     .option("--shrink", "if a guarantee is violated, search for a smaller scenario that reproduces it")
     .addCommand(experimentCommand(), { hidden: true })
     .addCommand(replayCommand())
-    .addHelpText("after", simExamples)
+    .addHelpText("after", simHelp)
     .hook("preAction", (sim, called) => (called === sim ? checkSimOptions(sim) : refuseStray(sim, called)))
     .action(lazyAction(async () => (await import("./sim/run-sim.js")).runSim));
 }
@@ -207,10 +221,39 @@ function checkSimOptions(called: Command): void {
   }
 }
 
-const simExamples = `
+const simHelp = `
+If a guarantee is violated, the command prints its name, the two conflicting
+lines of the trace, and a command that reproduces the run. The simulator tests
+Hearsay's protocol. To test your application, use createTestNetwork.
+
+Bandwidth counts the protocol's bytes, without TCP and IP headers. Excess data
+waits at the sender, whose links are served in turn. As with real sockets, a
+link is congested at 1 MiB of waiting data, and dropped at 17 MiB. Downloads are
+not limited.
+
+The file of --scenario has the fields of the type Scenario of hearsay/sim, all
+of which are optional:
+  {
+    "peers": 20,
+    "forMs": 60000,
+    "network": { "lossRate": 0.01 },
+    "steps": [
+      { "atMs": 10000, "do": "partition", "who": { "share": 0.5 } },
+      { "atMs": 30000, "do": "heal" },
+      { "atMs": 40000, "do": "freeze", "who": { "count": 2 }, "forMs": 8000 }
+    ]
+  }
+
+A run needs about 60 kB per peer, plus 100 bytes per entry in each peer's member
+list. That is 0.5 GB for 2,000 peers and 11 GB for 10,000, or with --directory
+neighbors 6.5 GB for 100,000. A network that does not fit in the heap is refused
+with exit code 2. NODE_OPTIONS=--max-old-space-size=8192 raises the limit to 8
+GB.
+
 Examples:
   hearsay sim --peers 1000 --loss 5% --kill 50%@10s --random-seed 42
   hearsay sim --peers 20 --partition 50%@10s+20s --trace run.ndjson
+  hearsay sim --peers 12 --kill 2@9.3s --spacetime run.svg --window 9s..10s
   hearsay sim --peers 32 --cores 2 --overload 64:100%@10s+10s
   hearsay sim --swarm 100 --shrink
   hearsay sim --scenario split.json --json

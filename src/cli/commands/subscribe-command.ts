@@ -34,10 +34,10 @@ export function subscribeCommand(): Command {
   )
     .argument("[topics...]", "topics to print, 1 to 255 bytes each (default: all topics)", topicValues)
     .addOption(historyOption())
-    .option("--count <count>", "exit after this number of messages", countValue(1, messagesMax))
-    .option("--for <time>", "exit after this time", durationValue(100, day))
+    .option("--count <count>", "exit after this number of messages (default: no limit)", countValue(1, messagesMax))
+    .option("--for <time>", "exit this long after the start (default: no limit)", durationValue(100, day))
     .addOption(portOption())
-    .addHelpText("after", subscribeExamples)
+    .addHelpText("after", subscribeHelp)
     .action(action(runSubscribe));
 }
 
@@ -112,8 +112,12 @@ function print(message: ReceivedMessage, output: Output): void {
   }
 }
 
-const subscribeExamples = `
+const subscribeHelp = `
+Each payload ends in a newline. A warning reports lost messages: a gap if no
+peer retains them, and an overflow if stdout falls 10,000 messages or 16 MiB
+behind. After an overflow, --count and --for end with exit code 1.
+
 Examples:
   hearsay subscribe news --seed 127.0.0.1:5001
-  hearsay subscribe --json | jq .text           prints all topics; reads the seeds from config.txt
-  hearsay subscribe news --count 1 --for 10s    exits with code 8 if no message arrives`;
+  hearsay subscribe --json | jq .text          # all topics; reads config.txt
+  hearsay subscribe news --count 1 --for 10s   # exits with 8 if none arrives`;

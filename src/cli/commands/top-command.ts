@@ -18,14 +18,18 @@ export function topCommand(): Command {
       endpointValue,
     )
     .addOption(secondsOption("--every <time>", "refresh interval", 1))
-    .option("--count <count>", "exit after this number of updates", countValue(1, messagesMax))
+    .option("--count <count>", "exit after this number of updates (default: no limit)", countValue(1, messagesMax))
     .addOption(tokenOption())
-    .addHelpText("after", topExamples)
+    .addHelpText("after", topHelp)
     .action(lazyAction(async () => (await import("./top/run-top.js")).runTop));
 }
 
-const topExamples = `
+const topHelp = `
+Press q to quit. If the endpoint can't be reached at startup, the exit code is
+1. Later failures are reported and retried.
+
 Examples:
-  hearsay top 8080                         a peer on this machine that runs with --http 8080
-  hearsay top http://10.0.0.1:8080/        on another machine, with the token in HEARSAY_HTTP_TOKEN
-  hearsay top 8080 --json --count 1        prints one update as JSON`;
+  hearsay top 8080                    # a local peer that runs with --http 8080
+  hearsay top 3000/hearsay            # an endpoint that is mounted under a path
+  hearsay top http://10.0.0.1:8080/ --http-token-file token
+  hearsay top 8080 --json --count 1   # prints one update as JSON`;

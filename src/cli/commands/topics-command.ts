@@ -37,7 +37,7 @@ export function topicsCommand(): Command {
     .argument("[topic]", "only this topic, or with orders/* those that begin with orders/ (default: all)", topicValue)
     .addOption(portOption())
     .addOption(secondsOption("--timeout <time>", "timeout for joining, and then for the answers", 10))
-    .addHelpText("after", topicsExamples)
+    .addHelpText("after", topicsHelp)
     .action(action(runTopics));
 }
 
@@ -79,7 +79,14 @@ function tableOf(states: readonly TopicState[]): string[] {
   return tableLines([[...Object.keys(columns), "topic"], ...rows]);
 }
 
-const topicsExamples = `
+const topicsHelp = `
+The columns subscribers, responders and workers count peers. published, handled
+and failed are the totals of the live peers since each started. waiting counts
+jobs that wait for a worker, and messages that wait for a subscriber.
+
+Each peer reports up to 1,000 topics. If one does not answer in time, the
+command warns, and the exit code is 8.
+
 Examples:
   hearsay topics --seed 127.0.0.1:5001
   hearsay topics "orders/*" --json | jq 'select(.works) | .peer'`;

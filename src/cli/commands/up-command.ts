@@ -23,12 +23,12 @@ export function upCommand(): Command {
       "--demo",
       "also run requests, and a queue with a schedule and with jobs in every state, on the native peers",
     )
-    .option("--seeds <count>", "number of seeds (default: 3)", countValue(1, upSeedsMax))
+    .option("--seeds <count>", "number of seeds, up to 50 (default: 3)", countValue(1, upSeedsMax))
     .option(
       "--config <file>",
-      "run the seeds of this list, if they are on 127.0.0.1 and their ports are free; --seeds and --base-port override it",
+      "run the seeds of this list, if they are on 127.0.0.1 and their ports are free; --seeds and --base-port override it (default: seeds on free ports)",
     )
-    .option("--peers <count>", "number of peers", countValue(1, 500), 8)
+    .option("--peers <count>", "number of peers, up to 500", countValue(1, 500), 8)
     .option(
       "--base-port <number>",
       "first port to listen on; seeds and then peers use consecutive ports (default: any free ports)",
@@ -46,16 +46,25 @@ export function upCommand(): Command {
     )
     .addOption(everyOption("interval between messages of a peer (default: 5s, or less if --for is short)"))
     .addOption(
-      new Option("--dialect <name>", "protocol of the peers; with mixed, every second peer is classic")
+      new Option(
+        "--dialect <name>",
+        "protocol of the peers; with mixed, every second peer is classic, and native peers bridge the two",
+      )
         .choices(["native", "classic", "mixed"])
         .default("native"),
     )
     .addOption(livenessOption(" (default: 1s; with --dialect classic: 13s)"))
-    .option("--log-dir <folder>", "directory for the log files (default: no log files)")
-    .option("--overlay <file>", "at the end, write the peers and their links to a .dot or .json file")
+    .option(
+      "--log-dir <folder>",
+      "directory for seedlog_<port>.txt and peerlog_<port>.txt, which are appended to (default: no log files)",
+    )
+    .option(
+      "--overlay <file>",
+      "at the end, write the peers and their links to a .dot, .gv or .json file (default: no file)",
+    )
     .option(
       "--random-seed <number>",
-      "seed of the random generator; the same value reproduces its choices",
+      "seed of the random generator; the same value reproduces its choices, but not the timing of sockets (default: random)",
       countValue(0, 2 ** 32 - 1),
     )
     .addOption(
@@ -70,15 +79,35 @@ export function upCommand(): Command {
     .option("--no-http", "disable the dashboard")
     .addOption(tokenOption())
     .addOption(metricsTokenOption())
-    .addHelpText("after", upExamples)
+    .addHelpText("after", upHelp)
     .action(lazyAction(async () => (await import("./up/run-up.js")).runUp));
 }
 
-const upExamples = `
+const upHelp = `
+Publishing starts once all peers are connected. Each message is expected at
+every other peer that had joined by then, except killed ones. At the end, the
+command waits for late deliveries, and prints a summary. The exit code is 1 if a
+delivery is missing, or the peers don't connect within five minutes. Classic
+peers don't repair losses, so killing several at once can lose messages.
+
+In a terminal, each row shows a peer's neighbors, messages and liveness. The
+liveness is its slowest round trip, "suspect", or "dead 5/7" if five of seven
+peers consider it dead. For a classic peer, it is the result of the latest test.
+Without a terminal, the command prints plain lines.
+
+With --demo, the peers also send requests to the topic price, and run the queue
+mail with delayed, failing and scheduled jobs. In the dashboard's Queues tab,
+click "Kill the leader": another replica takes over, and the charts mark the
+failover.
+
+The file of --overlay has the peers, and the links that both sides know when the
+run ends. Killed peers are dashed. A peer in another process is named by its
+address.
+
 Examples:
   hearsay up
-  hearsay up --demo                             kill the leader in the dashboard's Queues tab
+  hearsay up --demo
   hearsay up --peers 20 --for 60s
   hearsay up --for 10s --json
-  hearsay up --for 10s --overlay overlay.dot    then: dot -Tpng -O overlay.dot
-  hearsay up --dialect classic --liveness 2s    press k to kill a peer, and see how the others notice`;
+  hearsay up --for 10s --overlay overlay.dot   # then: dot -Tpng -O overlay.dot
+  hearsay up --dialect classic --liveness 2s   # press k to kill a peer`;

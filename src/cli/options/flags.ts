@@ -2,6 +2,7 @@
 import { type Command, Option } from "commander";
 import { presetNames } from "../../core/config.js";
 import { defaultNetwork } from "../../runtime/environment.js";
+import { networkGroup } from "../help.js";
 import { logLevels } from "../terminal/output.js";
 import {
   addressValues,
@@ -22,6 +23,10 @@ export const messagesMax = 1_000_000;
 /** Limit for the seeds of `hearsay up`. */
 export const upSeedsMax = 50;
 
+/** The help of `--config`, for commands that look for a network. */
+export const configText =
+  "file with a list of seeds, one ip:port per line (default: config.txt, if it exists and no seed, peer or data directory is given)";
+
 /** The flag behind a key of commander's options, such as `--data-dir` for `dataDir`. */
 export function flagOf(key: string): string {
   return `--${key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
@@ -29,18 +34,21 @@ export function flagOf(key: string): string {
 
 /** Adds the flags for joining a network: contacts, credentials, and the command's own address. */
 export function contactOptions(command: Command, dataDirText?: string): Command {
-  return secretOptions(command)
+  const ownCount = command.options.length;
+  command
     .addOption(dataDirOption(dataDirText))
     .option("--seed <address>", "address of a seed, as ip:port; can be repeated", addressValues)
     .option("--peer <address>", "address of a peer to join through, as ip:port; can be repeated", addressValues)
-    .option("--config <file>", "file with a list of seeds, one ip:port per line (default: config.txt, if it exists)")
+    .option("--config <file>", configText)
     .addOption(networkOption())
     .addOption(interfaceOption())
     .option(
       "--advertise <address>",
-      "IP or hostname at which others reach this peer, with a port if it differs from --port (default: detected automatically)",
+      "IP or hostname at which others reach this peer, with a port if it differs from --port (default: the IP of --host; otherwise detected, or loopback without encryption)",
       advertiseValue,
     );
+  for (const option of secretOptions(command).options.slice(ownCount)) option.helpGroup(networkGroup);
+  return command;
 }
 
 /** Adds the flags for a secret, for certificates, and `--insecure`. */
@@ -50,11 +58,14 @@ export function secretOptions(command: Command): Command {
       "--secret-file <file>",
       "file with the network's secret (default: the variable HEARSAY_SECRET_FILE, or the secret in HEARSAY_SECRET)",
     )
-    .option("--tls-cert <file>", "PEM file with a certificate from your own CA; use it instead of a secret")
-    .option("--tls-key <file>", "file with the private key of this certificate")
+    .option(
+      "--tls-cert <file>",
+      "PEM file with a certificate from your own CA, instead of a secret (default: the variable HEARSAY_TLS_CERT)",
+    )
+    .option("--tls-key <file>", "file with the private key of this certificate (default: the variable HEARSAY_TLS_KEY)")
     .option(
       "--tls-ca <file>",
-      "PEM file with the trusted CA certificates; other peers need a certificate from one of them",
+      "PEM file with the trusted CA certificates; other peers need a certificate from one of them (default: the variable HEARSAY_TLS_CA)",
     )
     .option(
       "--insecure",
@@ -64,7 +75,7 @@ export function secretOptions(command: Command): Command {
 
 /** `--data-dir`. A command for which the directory means something else passes its own help text. */
 export function dataDirOption(
-  text = "data directory of the application, which replaces addresses and a secret (default: the variable HEARSAY_DATA_DIR)",
+  text = "data directory of the application, which supplies the addresses of its processes, the network's name and the secret (default: the variable HEARSAY_DATA_DIR)",
 ): Option {
   return new Option("--data-dir <folder>", text);
 }
@@ -83,7 +94,10 @@ export function interfaceOption(): Option {
 
 /** `--network`. It has no default value here, so that HEARSAY_NETWORK applies if the flag is missing. */
 export function networkOption(): Option {
-  return new Option("--network <name>", `name of the network (default: ${defaultNetwork})`).argParser(networkValue);
+  return new Option(
+    "--network <name>",
+    `name of the network, up to 255 bytes; peers of different networks ignore each other (default: ${defaultNetwork})`,
+  ).argParser(networkValue);
 }
 
 /** `--service`, for the commands that keep running. */
@@ -95,14 +109,14 @@ export function serviceOption(): Option {
 /** `--http`, the address of the admin endpoint. `defaultText` tells the help what happens without the flag. */
 export function httpOption(defaultText: string): Option {
   const text =
-    "serve the dashboard and its API at this port or ip:port; without an IP, only this machine can reach them; 0 picks a free port";
+    "serve the dashboard and its API at this port or ip:port; without an IP, only this machine can reach them, and any other IP needs a token; 0 picks a free port";
   return new Option("--http <place>", `${text} (default: ${defaultText})`).argParser(httpValue);
 }
 
 /** `--http-token-file`, for commands that serve an admin endpoint and for those that read one. */
 export function tokenOption(): Option {
   const text =
-    "file with the authentication token for the dashboard and its API (default: the variable HEARSAY_HTTP_TOKEN_FILE, or the token in HEARSAY_HTTP_TOKEN)";
+    "file with the authentication token for the dashboard and its API, at least 16 characters (default: the variable HEARSAY_HTTP_TOKEN_FILE, or the token in HEARSAY_HTTP_TOKEN)";
   return new Option("--http-token-file <file>", text);
 }
 
@@ -131,7 +145,8 @@ export function presetOption(): Option {
 
 /** `--log-level`. Its default depends on `--json`, so `Output` applies it. */
 export function logLevelOption(): Option {
-  const text = "minimum log level (default: info; with --json: debug)";
+  const text =
+    "minimum log level; error has only fatal errors, and debug also frequent events (default: info; with --json: debug)";
   return new Option("--log-level <name>", text).choices([...logLevels]);
 }
 

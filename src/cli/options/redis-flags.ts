@@ -27,7 +27,7 @@ export function withRedisFlags(command: Command): Command {
     .addOption(
       new Option(
         "--redis <[ip:]port|path>",
-        "serve Redis pub/sub clients on this port, by default on loopback, or on a Unix socket such as ./redis.sock; --history then defaults to none",
+        "serve Redis pub/sub clients on this port, by default on loopback, or on a Unix socket such as ./redis.sock; --history then defaults to none (default: no Redis port)",
       )
         .argParser(redisValue)
         // Redis clients never get retained messages, and a replay of those would only delay the first new ones.
@@ -37,8 +37,8 @@ export function withRedisFlags(command: Command): Command {
       "--redis-password-file <file>",
       "file with the password of Redis clients (default: the variable HEARSAY_REDIS_PASSWORD_FILE, or the password in HEARSAY_REDIS_PASSWORD, else none)",
     )
-    .option("--redis-tls-cert <file>", "certificate of the Redis port, which then requires TLS")
-    .option("--redis-tls-key <file>", "private key of that certificate")
+    .option("--redis-tls-cert <file>", "certificate of the Redis port, which then requires TLS (default: no TLS)")
+    .option("--redis-tls-key <file>", "private key of that certificate (default: none)")
     .option("--redis-insecure", "allow remote Redis clients without a password, or without TLS")
     .option(
       "--redis-max-clients <count>",

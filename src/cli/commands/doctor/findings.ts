@@ -16,7 +16,7 @@ export type Check =
   | "clock"
   | "queues";
 
-/** The causes of problems and warnings, for programs. `docs/cli/doctor.md` explains them. */
+/** The causes of problems and warnings, for programs. `docs/cli/README.md` explains them. */
 export type Cause =
   | "bad-setting"
   | "unknown-variable"
