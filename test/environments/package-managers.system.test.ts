@@ -142,7 +142,9 @@ describe.skipIf(hasNoOthers)("with the package managers in HEARSAY_RUNTIMES", ()
     expect(isBuiltIn(built)).toBe(true);
 
     const broken = await cloneWith(run, 'test -n "$IS_LOCKING"');
-    await expect(run(project(), `${install} git+file://${broken}`)).rejects.toThrow(/build:changed/);
+    const failure = await run(project(), `${install} git+file://${broken}`).catch((error) => error);
+    expect(failure.code).toBe(1);
+    expect(failure.stdout + failure.stderr).toContain("build:changed");
   });
 
   // These layouts keep the package outside of the project, so it finds only the libraries that are linked to it.
