@@ -2,7 +2,7 @@
 // the peers go to the parent, with the time of the machine's monotonic clock.
 import { subscribe } from "node:diagnostics_channel";
 import { Socket } from "node:net";
-import { startPeer } from "../../dist/runtime/create-peer.js";
+import { startPeer } from "../../dist/runtime/start/start-peer.js";
 
 const types = ["join", "suspect", "alive", "dead", "leave"];
 const started = new Map();

@@ -6,7 +6,7 @@ import type { Peer } from "../api/peer.js";
 import type { PeerTuning } from "../core/config.js";
 import { now } from "../net/platform/clock.js";
 import { journalOf } from "../observe/peer-journal.js";
-import type { StartedPeer } from "../runtime/create-peer.js";
+import type { StartedPeer } from "../runtime/start/start-peer.js";
 import { exitAlone, exitInterrupted } from "./exit-codes.js";
 import { Failure } from "./failure.js";
 import { type ContactOptions, type Contacts, contactsText, type VisitorContacts } from "./options/contacts.js";

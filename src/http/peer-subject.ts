@@ -8,7 +8,7 @@ import { now } from "../net/platform/clock.js";
 import { customMetricsOf, readMetric } from "../observe/custom-metrics.js";
 import { shownStatusOf } from "../observe/observers.js";
 import { type ReportRequest, reportTopic } from "../observe/peer-report.js";
-import type { StartedPeer } from "../runtime/create-peer.js";
+import type { StartedPeer } from "../runtime/start/start-peer.js";
 import { fieldsOf } from "./map-pages.js";
 import { peerEvents, peerMessages } from "./peer-events.js";
 import { countsOf, type NameOf, pagesOf, peerRefOf } from "./peer-pages.js";

@@ -16,7 +16,7 @@ import type { LoggedEvent } from "../observe/events.js";
 import { textOf } from "../observe/format.js";
 import { journalOf } from "../observe/peer-journal.js";
 import { type ClassicNeighbor, ClassicPeer } from "../runtime/classic-peer.js";
-import { type StartedPeer, startPeer } from "../runtime/create-peer.js";
+import { type StartedPeer, startPeer } from "../runtime/start/start-peer.js";
 
 /** All seeds and peers of a local network listen here. */
 export const loopback = "127.0.0.1";

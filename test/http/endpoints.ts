@@ -9,8 +9,8 @@ import type { Subject } from "../../src/http/subject.js";
 import { LocalNetwork, type NetworkDialect } from "../../src/local-network/local-network.js";
 import { NetworkSubject } from "../../src/local-network/subject.js";
 import type { SecurityOptions } from "../../src/net/security/security-options.js";
-import { type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";
 import { createSeed } from "../../src/runtime/create-seed.js";
+import { type StartedPeer, startPeer } from "../../src/runtime/start/start-peer.js";
 import { closedAtEnd } from "../support/cleanup.js";
 import { patienceMs, until } from "../support/patience.js";
 

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { type OverviewAnswer, overviewSchema } from "../../src/http/schemas.js";
 import { journalOf } from "../../src/observe/peer-journal.js";
-import { startPeer } from "../../src/runtime/create-peer.js";
+import { startPeer } from "../../src/runtime/start/start-peer.js";
 import { atEnd } from "../support/cleanup.js";
 import { freePort } from "../support/ports.js";
 import { json, peerScene } from "./endpoints.js";

@@ -10,8 +10,8 @@ import type { Peer } from "../../src/api/peer.js";
 import type { SubscribeOptions, Subscription } from "../../src/api/subscribe/subscription.js";
 import type { PeerState } from "../../src/core/model/record.js";
 import type { Gap, NeighborState } from "../../src/core/peer-events.js";
-import { type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";
 import type { PeerOptions } from "../../src/runtime/peer-options.js";
+import { type StartedPeer, startPeer } from "../../src/runtime/start/start-peer.js";
 
 /** The options of an actor's peer and subscription. */
 export interface ActorStart {

@@ -1,7 +1,7 @@
 /** A peer behind a proxy that accepts connections, and closes them if it can't pass them on. */
 import { connect, createServer, type Socket } from "node:net";
 import { expect, test } from "vitest";
-import { startPeer } from "../../src/runtime/create-peer.js";
+import { startPeer } from "../../src/runtime/start/start-peer.js";
 import { linkedPeers } from "../support/api/loopback.js";
 import { atEnd } from "../support/cleanup.js";
 import { until } from "../support/patience.js";

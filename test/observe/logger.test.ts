@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { AnswerError, createPeer, type Logger } from "../../src/index.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { openQueue } from "../../src/queue/index.js";
-import { startPeer } from "../../src/runtime/create-peer.js";
+import { startPeer } from "../../src/runtime/start/start-peer.js";
 import { startTestPeer } from "../support/api/loopback.js";
 import { closedAtEnd } from "../support/cleanup.js";
 import { until } from "../support/patience.js";

@@ -7,7 +7,7 @@ import { splitAddress } from "../../src/core/model/address.js";
 import { peerSubject } from "../../src/http/peer-subject.js";
 import { type Endpoint, startEndpoint } from "../../src/http/server.js";
 import { Wires } from "../../src/net/faults/wires.js";
-import { type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";
+import { type StartedPeer, startPeer } from "../../src/runtime/start/start-peer.js";
 import { until } from "../cli/running.js";
 import { freePort } from "../support/ports.js";
 import { hasBrowser, launchBrowser, watchedPage } from "./browser.js";

@@ -2,11 +2,11 @@
 
 import type { PresetName } from "../../core/config.js";
 import type { Tags } from "../../core/model/record.js";
-import { type StartedPeer, startPeer } from "../../runtime/create-peer.js";
 import { environment } from "../../runtime/environment.js";
 import { given } from "../../runtime/option-checks.js";
 import type { PeerOptions } from "../../runtime/peer-options.js";
 import { warnOfMisspelledVariables } from "../../runtime/setup-warnings.js";
+import { type StartedPeer, startPeer } from "../../runtime/start/start-peer.js";
 import type { VisitorContacts } from "./contacts.js";
 import { type SecretOptions, secretOf } from "./security.js";
 

@@ -8,7 +8,7 @@ import { startEndpoint } from "../../../src/http/server.js";
 import { createPeer, createSeed, type Peer, type PeerOptions } from "../../../src/index.js";
 import { fingerprintOf } from "../../../src/net/security/secret.js";
 import type { TlsOptions } from "../../../src/net/security/security-options.js";
-import { startPeer } from "../../../src/runtime/create-peer.js";
+import { startPeer } from "../../../src/runtime/start/start-peer.js";
 import { countHeard, startTestPeer } from "../../support/api/loopback.js";
 import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
 import { patienceMs, until } from "../../support/patience.js";

@@ -8,8 +8,8 @@ import { queryDirectory } from "../../../src/net/diagnostics/directory-query.js"
 import { createIdentity } from "../../../src/net/security/keys.js";
 import { securityOf } from "../../../src/net/security/options.js";
 import { authorityOf, createSecret } from "../../../src/net/security/secret.js";
-import { startPeer } from "../../../src/runtime/create-peer.js";
 import { environment } from "../../../src/runtime/environment.js";
+import { startPeer } from "../../../src/runtime/start/start-peer.js";
 import { countHeard, startTestPeer } from "../../support/api/loopback.js";
 import { atEnd, closedAtEnd, tempFolder } from "../../support/cleanup.js";
 import { patienceMs, until } from "../../support/patience.js";

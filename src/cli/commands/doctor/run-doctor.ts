@@ -8,8 +8,8 @@
 import { HearsayError } from "../../../api/errors.js";
 import { type Address, splitAddress } from "../../../core/model/address.js";
 import type { Contact } from "../../../core/model/identity.js";
-import { type StartedPeer, startPeer } from "../../../runtime/create-peer.js";
 import { given } from "../../../runtime/option-checks.js";
+import { type StartedPeer, startPeer } from "../../../runtime/start/start-peer.js";
 import { exitFailed, exitFine, exitInterrupted } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import { secretOf } from "../../options/security.js";

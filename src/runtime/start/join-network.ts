@@ -1,0 +1,63 @@
+/** The steps of a peer's first contact with its network and with the other processes of its data directory. */
+
+import { queueStorage } from "../../api/data-directory.js";
+import type { Peer } from "../../api/peer.js";
+import type { PeerServices } from "../../api/peer-services.js";
+import { inNextTurn } from "../../net/platform/next-turn.js";
+import type { DirectoryPeers } from "../directory-peers.js";
+import { hasContacts } from "../peer-options.js";
+import type { Placeholder } from "../placeholder.js";
+import type { PeerNetwork } from "./peer-network.js";
+import type { PeerSetup } from "./peer-setup.js";
+
+/** The parts of a peer that listens, but has not contacted any other. */
+export interface JoiningPeer {
+  readonly peer: Peer;
+  readonly setup: PeerSetup;
+  readonly network: PeerNetwork;
+  readonly services: PeerServices;
+  readonly directoryPeers: DirectoryPeers | undefined;
+  readonly placeholder: Placeholder | undefined;
+  /** Whether the process was starved of CPU while it constructed the peer. */
+  readonly isOverloaded: boolean;
+}
+
+/** Waits until the peer has joined, or knows that it is alone. Closes the peer if that fails. */
+export async function joinNetwork(parts: JoiningPeer): Promise<void> {
+  const { peer, services, directoryPeers, placeholder, isOverloaded } = parts;
+  const { options, holdsQueues } = parts.setup;
+  const { seeds, peers, joinTimeoutMs, signal } = parts.setup.settings;
+  const { driver, joining, discovery } = parts.network;
+  const begunAt = performance.now();
+  const resumeUnclaimed = services.unclaimed.pause();
+  try {
+    if (directoryPeers !== undefined) await directoryPeers.directory.listen();
+    const contacts = directoryPeers && { contacts: directoryPeers.enter(placeholder !== undefined) };
+    const outcome = joining.wait(joinTimeoutMs, signal);
+    driver.core.topics.hold();
+    const awaitsDiscovery = discovery !== undefined;
+    driver.call((core, at) => core.start(at, { seeds, peers, isOverloaded, awaitsDiscovery, ...contacts }));
+    discovery?.start();
+    await (directoryPeers === undefined ? outcome : Promise.all([outcome, directoryPeers.refuseOtherMachines()]));
+    const hasBusyElders =
+      directoryPeers !== undefined && !hasContacts(options) && (await directoryPeers.hasBusyElders());
+    if (hasBusyElders && options.joinTimeoutMs === undefined) {
+      // Start the queue storage first, so that the following wait counts toward the timeout after which a stalled
+      // holder of the directory's lock is replaced.
+      if (holdsQueues) queueStorage.start?.(peer);
+      await directoryPeers.awaitBusyElders();
+    }
+    if (directoryPeers !== undefined) await directoryPeers.awaitPlaceholders(begunAt);
+    driver.callLater((core, at) => {
+      core.topics.release(at);
+      // An unretained message goes only to known subscribers, so the placeholder stays until they are known.
+      if (placeholder !== undefined) core.fanout.propagateInterest(at, () => inNextTurn(placeholder.withdraw));
+    });
+    if (holdsQueues) queueStorage.start?.(peer);
+  } catch (error) {
+    await peer.close();
+    throw error;
+  } finally {
+    resumeUnclaimed();
+  }
+}

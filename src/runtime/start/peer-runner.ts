@@ -1,0 +1,54 @@
+/** Gives the API its access to the core, the clock and the disk of a real process. */
+
+import { setTimeout as pause } from "node:timers/promises";
+import type { PeerServices } from "../../api/peer-services.js";
+import type { PeerRunner } from "../../api/runner.js";
+import { batchPace } from "../../net/pacing/batch-pace.js";
+import { isolated } from "../../net/platform/async-context.js";
+import { nextTurn } from "../../net/platform/next-turn.js";
+import type { DiskDirectory } from "../../storage/data-directory/directory.js";
+import { SnapshotFile } from "../../storage/snapshot-file.js";
+import type { PeerNetwork } from "./peer-network.js";
+
+/** Longest time that a leaving peer waits for its seeds. */
+const partingMaxMs = 500;
+const partingStepMs = 10;
+
+/** The runner of a peer on real sockets. Its `close` also closes the data directory. */
+export function runnerOf(
+  { driver, brokenInvariant }: PeerNetwork,
+  services: PeerServices,
+  dataDirectory: DiskDirectory | undefined,
+): PeerRunner {
+  const runner: PeerRunner = {
+    get address() {
+      return driver.core.self.contact.address;
+    },
+    call: (input) => driver.call((core, at) => input(core, at, Date.now())),
+    soon: batchPace(driver.publishLoop),
+    warn: (message) => services.warn(message),
+    async settle(isSettled, limitMs) {
+      const start = performance.now();
+      while (!isSettled() && performance.now() - start < limitMs) await pause(partingStepMs);
+      return performance.now() - start;
+    },
+    isolated,
+    nextTurn,
+    readBreak: (blockedMs) => driver.readBreak.take(blockedMs),
+    monotonicMs: () => performance.now(),
+    brokenInvariant,
+    cpuMs() {
+      const { user, system } = process.cpuUsage();
+      return (user + system) / 1_000;
+    },
+    snapshot: (path, map) => new SnapshotFile(path, map),
+    unref: () => driver.unref(),
+    async close() {
+      dataDirectory?.close();
+      // Give the peer a moment to dial its seeds and unregister.
+      await runner.settle(() => !driver.core.isParting, partingMaxMs);
+      await driver.close();
+    },
+  };
+  return runner;
+}

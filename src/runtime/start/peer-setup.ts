@@ -1,0 +1,55 @@
+/** Gathers what a peer needs before it can listen: its directory, settings, identity, credentials and epoch. */
+
+import { HearsayError } from "../../api/errors.js";
+import { isEverywhere, likelyIp } from "../../net/addresses/socket-address.js";
+import { now } from "../../net/platform/clock.js";
+import { warnOfFakeTimers } from "../../net/platform/fake-timers.js";
+import { createIdentity, type Identity } from "../../net/security/keys.js";
+import { securityOf } from "../../net/security/options.js";
+import type { Security } from "../../net/security/security.js";
+import { nextEpoch } from "../../storage/epoch.js";
+import { loadIdentity } from "../../storage/identity-file.js";
+import type { OpenDirectory } from "../directory-options.js";
+import { openDirectory } from "../directory-options.js";
+import { loadQueues } from "../load-queues.js";
+import type { PeerSettings } from "../peer-options.js";
+import { type PeerStartOptions, settingsOf } from "../peer-options.js";
+
+/** The checked options of a peer, and what was read from its files. */
+export interface PeerSetup {
+  /** The given options, with the defaults of the data directory. */
+  readonly options: PeerStartOptions;
+  readonly settings: PeerSettings;
+  readonly open: OpenDirectory | undefined;
+  /** Whether the peer stores the queues of its directory. Tools open the queues only when they need them. */
+  readonly holdsQueues: boolean;
+  readonly identity: Identity;
+  readonly security: Security | undefined;
+  readonly epoch: number;
+  /** The IP that the peer advertises if it listens on all interfaces, and `advertise` names none. */
+  readonly guessedIp: string | undefined;
+}
+
+/** @throws HearsayError `bad-option`; {@link IdentityError} */
+export async function setupOf(given: PeerStartOptions, isResident: boolean): Promise<PeerSetup> {
+  const open = given.dataDir === undefined ? undefined : await openDirectory(given.dataDir, given, isResident);
+  const options = open?.options ?? given;
+  const holdsQueues = open !== undefined && !options.observer;
+  if (holdsQueues) await loadQueues();
+  const settings = settingsOf(options);
+  const { host, seeds, peers, network, signal } = settings;
+  warnOfFakeTimers();
+  const identity = await identityOf(options.identity);
+  const security = await securityOf(options, identity);
+  const witnesses = { id: identity.id, network, addresses: [...seeds, ...peers], signal, security };
+  const epoch = options.identity === undefined ? now() : await nextEpoch(options.identity, witnesses);
+  const guessedIp = options.advertise === undefined && isEverywhere(host) ? likelyIp() : undefined;
+  return { options, settings, open, holdsQueues, identity, security, epoch, guessedIp };
+}
+
+async function identityOf(path: string | undefined): Promise<Identity> {
+  if (path === undefined) return createIdentity();
+  if (typeof path !== "string" || path === "")
+    throw new HearsayError("bad-option", "identity must be the path of a file");
+  return loadIdentity(path);
+}
