@@ -42,6 +42,7 @@ export type HearsayErrorCode =
 
 /** An error of the public API. Compare its `code`, not its class: a process can hold two copies of the package. */
 export class HearsayError extends Error {
+  /** Why the call failed. `docs/api/errors.md` says what to do about each code. */
   readonly code: HearsayErrorCode;
   /** With `failed`: the code and data of the {@link AnswerError} that the handler has thrown. */
   declare readonly detail?: ErrorDetail;
@@ -61,7 +62,9 @@ export class HearsayError extends Error {
 
 /** What a caller learns of an {@link AnswerError}, in addition to its message. */
 export interface ErrorDetail {
+  /** The code that the handler has chosen, such as `unknown-item`. */
   readonly code: string;
+  /** The JSON value that the handler has attached, if any. */
   readonly data?: unknown;
 }
 
@@ -75,7 +78,9 @@ const detailMaxBytes = 8_192;
  * code and data as `detail`. It is not treated as a bug: no event is emitted, and a job is not retried.
  */
 export class AnswerError extends Error {
+  /** The application's name for the failure, such as `unknown-item`. */
   readonly code: string;
+  /** A JSON value for the caller. Undefined if there is none. */
   readonly data: unknown;
 
   /**

@@ -9,8 +9,11 @@ import { outgoingPayloads } from "./messages/redaction.js";
 export interface OutgoingCall {
   /** The method that was called. `requestStream` counts as `request`, until its first chunk has arrived. */
   readonly kind: "publish" | "send" | "enqueue" | "ask" | "request" | "dispatch";
+  /** The topic of the call, or the name of the queue. */
   readonly topic: string;
+  /** The size of the payload. */
   readonly payloadBytes: number;
+  /** The headers that the caller, or an outer interceptor, has set. */
   readonly headers: MessageHeaders;
 }
 
@@ -18,6 +21,7 @@ export interface OutgoingCall {
 export interface IncomingCall {
   /** The method that has registered the handler. */
   readonly kind: "listen" | "answer" | "work";
+  /** The message, request or job that the handler gets. */
   readonly message: ReceivedMessage;
 }
 
@@ -25,7 +29,7 @@ export interface IncomingCall {
 export interface Interceptor {
   /** Calls `next` with the headers to send, and returns its result. */
   sending?(call: OutgoingCall, next: (headers: MessageHeaders) => Promise<unknown>): Promise<unknown>;
-  /** Calls `next`, and returns its result, which may be a promise. */
+  /** Calls `next`, and returns its result, which may be a promise or a stream. */
   handling?(call: IncomingCall, next: () => unknown): unknown;
 }
 

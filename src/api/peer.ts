@@ -161,13 +161,14 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /**
    * Sends a message to all peers. Resolves when at least one other peer has it, so that it outlives this process.
    *
-   * Messages go out in the order of the calls, awaited or not. This peer also receives its own messages.
+   * Messages go out in the order of the calls, awaited or not. Those of one turn of the event loop share a batch, so
+   * awaiting many calls together is cheaper than awaiting each one. This peer also receives its own messages.
    *
-   * @param topic - 1 to 255 bytes of UTF-8
+   * @param topic - 1 to 255 bytes of UTF-8. `classic` is reserved for classic peers
    * @param payload - bytes, which are copied, or text. For other values, use `json`
    * @throws HearsayError as a rejection: `alone` (see `allowAlone`); `busy` if too many messages already wait;
-   *   `timeout` if no neighbor has acknowledged the message in time (it may still spread); `bad-topic`, `bad-payload`,
-   *   `too-large`, `bad-option`, `aborted`, `closed`
+   *   `timeout` if no neighbor has acknowledged the message in time, which is 5 s by default (it may still spread);
+   *   `bad-topic`, `bad-payload`, `too-large`, `bad-option`, `aborted`, `closed`
    */
   publish<Topic extends TopicOf<Topics>>(
     topic: Topic,
@@ -191,6 +192,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * Adds a message to the send buffer, with backpressure: it resolves once less than 16 MiB are ahead of the message.
    * So a loop that awaits each call runs as fast as the network allows. The message is published with `allowAlone`, or
    * sent to the peer `to`. If it fails later, the peer emits `unsent`.
+   *
+   * `drain` and `close` flush the buffer, but a crash loses it. The method has nothing to do with job queues.
    *
    * @throws HearsayError as a rejection: `busy` if 256 MiB already wait; `bad-topic`, `bad-payload`, `too-large`,
    *   `bad-option`, `aborted`, `closed`
@@ -238,17 +241,18 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /**
    * Asks one live peer that answers the topic, which may be this one. The request moves to another peer only if the
-   * first has certainly not started it, or with `retry`.
+   * first has certainly not started it, or with `retry`. The topic `hearsay/calls` is reserved.
    *
    * ```ts
    * const price = await peer.request("price", json({ item: "tea" }));
    * ```
    *
    * @param payload - the request's body. Default: empty
-   * @returns the answer. The chunks of a stream are concatenated, up to 64 MiB
-   * @throws HearsayError as a rejection: `no-responder`; `failed` with the message of the responder's error; `gone` if
-   *   it has died or left; `timeout`, `expired`, `busy`, `bad-topic`, `bad-payload`, `too-large`, `bad-option`,
-   *   `aborted`, `closed`
+   * @returns the answer. The chunks of a stream are concatenated, up to 64 MiB, with the headers of the first.
+   *   Concatenated JSON chunks are not valid JSON
+   * @throws HearsayError as a rejection: `no-responder`, which can take a few hundred milliseconds, because the caller
+   *   first looks for new responders; `failed` with the message of the responder's error; `gone` if it has died or
+   *   left; `timeout`, `expired`, `busy`, `bad-topic`, `bad-payload`, `too-large`, `bad-option`, `aborted`, `closed`
    */
   request<Topic extends TopicOf<Topics>>(
     topic: Topic,
@@ -264,7 +268,14 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /**
    * Like {@link request}, but yields each chunk of a streamed answer as it comes. A plain answer is one chunk. The
-   * request goes out with the first read. `break` fires the responder's signal.
+   * request goes out with the first read. `timeoutMs` applies to each chunk, and `retry` only until the first has
+   * arrived.
+   *
+   * `break` fires the responder's signal and ends its iterator or stream, whose errors can't crash its process. A
+   * generator stops only at its next `yield`, so it should pass the signal to anything that it awaits.
+   *
+   * @throws HearsayError from the iteration, as for {@link request}. If the responder throws or dies, the earlier
+   *   chunks come first, and then `failed` or `gone`
    */
   requestStream<Topic extends TopicOf<Topics>>(
     topic: Topic,
@@ -300,6 +311,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * worker dies, leaves or throws, the job is tried again. So it runs **at least once, but only while this process
    * lives**.
    *
+   * Jobs wait in this process, and go in call order to the least busy worker with a free slot. They reach only
+   * {@link work}, never {@link answer}.
+   *
    * @returns what the worker has returned, when it has finished the job
    * @throws HearsayError as a rejection: `failed` or `gone` after the last attempt; `busy` if 100,000 jobs or 256 MiB
    *   are unfinished; `timeout`, `expired`, `bad-topic`, `bad-payload`, `too-large`, `bad-option`, `aborted`, `closed`
@@ -317,8 +331,10 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
-   * Does the jobs that peers {@link dispatch} on a topic.
+   * Does the jobs that peers {@link dispatch} on a topic, which can't be a pattern.
    *
+   * @param worker - returns its result like a responder of {@link answer}. A stream or an unsupported value gives an
+   *   empty result, and one warning. A result over 1 MiB fails the job without a retry
    * @returns a function that removes the worker. Running jobs still finish
    * @throws HearsayError `bad-topic`; `bad-option`, also if this peer already has a worker for the topic; `closed`
    */
@@ -344,7 +360,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * ```
    *
    * @param payload - the request's body. Default: empty
-   * @returns the answers, and the peers that did not answer, each with a reason
+   * @returns the answers, and the peers that did not answer, each with a reason. The chunks of a stream are
+   *   concatenated, up to 1 MiB
    * @throws HearsayError as a rejection: `gone` if an id in `to` is unknown; `bad-topic`, `bad-payload`, `too-large`,
    *   `bad-option`, `aborted`, `closed`. A missing answer is not an error
    */
@@ -377,7 +394,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /**
    * The live peers that subscribe to a topic, answer it, or work on it, this one included. It waits for changes that
-   * are on their way, so the list is up to date.
+   * are on their way, so the list is up to date. That takes a round trip through the network, so don't call it for
+   * every message.
    *
    * ```ts
    * const readers = await peer.findPeers({ subscribes: "orders" });
@@ -397,7 +415,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /**
    * The live peers that may answer a topic, this one included, as far as gossip has told this peer. It sends nothing,
-   * so it may be called for each request. Peers whose responders are not known are listed too.
+   * so it may be called for each request. Peers whose responders are not known are listed too. A responder that was
+   * just added may be missed.
    *
    * ```ts
    * const loads = peer.mayAnswer("load").map(({ id }) => peer.ask("load", "", { to: id }));
@@ -436,6 +455,12 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /**
    * Wraps all calls that send something, and all handlers of `listen`, `answer` and `work`. `hearsay/otel` uses this.
+   * The first interceptor is the outermost, and an exception in it fails the call or handler. A queue's jobs appear as
+   * `dispatch` and `work`, with its name as the topic. `subscribe` loops and shared maps are not intercepted.
+   *
+   * ```ts
+   * peer.intercept({ sending: (call, next) => next({ ...call.headers, service: "shop" }) });
+   * ```
    *
    * @returns a function that removes the interceptor
    */
@@ -448,8 +473,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /**
    * The one live peer that owns a key; undefined if no peer can own it. All peers with the same member list name the
-   * same owner, without exchanging messages. Observers own nothing. Until this peer has joined, no key has an owner.
-   * A peer that drains keeps its keys until it has left: see {@link owners}.
+   * same owner, without exchanging messages. Observers own nothing. Until this peer has joined, no key has an owner. A
+   * suspect keeps its keys until it is dead, and a peer that drains until it has left: see {@link owners}. Each call
+   * hashes the key once for each eligible peer.
    *
    * **For a moment, two peers may both own a key**: after a death, until all peers know of it; while the network is
    * split; and while a frozen process does not know that it counts as dead. If something must never happen twice, also
@@ -470,7 +496,11 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /**
    * The owner of a key and its successors, in order, for keeping several copies. Unlike {@link owner}, it leaves out
-   * peers that drain, as a request with a `key` does. The event `ownership` says when the result may have changed.
+   * peers that drain; with `where: { isDraining: false }`, the two agree. It is empty until this peer has joined. The
+   * event `ownership` says when the result may have changed.
+   *
+   * A request with a `key` goes to the first owner, if all eligible peers answer its topic. But a draining process that
+   * has never called `owners` keeps getting its own keyed requests.
    *
    * ```ts
    * const [primary, backup] = peer.owners("user:7", 2, { where: { tags: { role: "cache" } } });
@@ -509,7 +539,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /**
    * Runs a task in one of the processes that have called `elect` with this name. That process keeps the role, even if
-   * the task returns, until it drains, closes, dies or withdraws, or the task throws. Then another one takes over.
+   * the task returns, until it drains, closes, dies or withdraws, or the task throws. Then another one takes over. The
+   * task is called once each time that this process is elected, and never before it has joined.
    *
    * ```ts
    * peer.elect("cleanup", (signal) => {
@@ -518,13 +549,19 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * });
    * ```
    *
-   * **This is no lock.** While the network is split, or a frozen process counts as dead, the task runs twice.
+   * A task that fails has its signal aborted, and its process stays out of the election for 1 s, doubling up to 30 s. A
+   * rejection that the signal has caused is no failure. {@link drain} waits for the task up to its timeout and then
+   * warns, so the task must not await the drain. {@link close} waits for it as for a responder.
+   *
+   * **This is no lock.** While the network is split, or a frozen process counts as dead, the task runs twice. When the
+   * two meet, the earlier run is aborted.
    *
    * @param name - 1 to 255 bytes of UTF-8
-   * @param task - must stop when its signal is aborted. The successor waits up to 10 s for its promise
+   * @param task - must stop when its signal is aborted. The successor waits for its promise, or until this process has
+   *   left. After 10 s it starts anyway, with a warning
    * @returns a function that withdraws this process, and aborts its task
-   * @throws HearsayError `bad-topic`; `bad-option`, also if this peer already has a task of this name; `busy` if it has
-   *   1,024 tasks; `closed`
+   * @throws HearsayError `bad-topic`; `bad-option`, also if this peer is an observer or already has a task of this
+   *   name; `busy` if it has 1,024 tasks; `closed`
    */
   elect(name: string, task: ElectedTask, options: ElectOptions = {}): () => void {
     this.#requireFullDirectory("elect");
@@ -536,8 +573,12 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * Answers `ask` and `request` on a topic, or with `cache/*` on all topics that begin with `cache/`. If several
    * responders match, the one with the longest topic answers.
    *
+   * Each responder is announced to all peers, so prefer one pattern to many topics. Like workers and listeners, it
+   * inherits no `AsyncLocalStorage` context, except in a test network. Use `AsyncLocalStorage.bind` to give it one.
+   *
    * @param responder - gets the request, and returns the answer, a promise of it, or an async iterable of its chunks.
-   *   If it throws an error, the asking peer gets the error's message, and for an `AnswerError` also its code and data
+   *   An answer or chunk has up to 1 MiB. Return `{ payload, headers, expiresInMs }` to add headers or an expiry. If it
+   *   throws an error, the asking peer gets the error's message, and for an `AnswerError` also its code and data
    * @returns a function that removes the responder
    * @throws HearsayError `bad-topic`; `bad-option` if this peer already has a responder for the topic; `closed`
    */
@@ -571,7 +612,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * A shared list of things that are present, and at which peer: users in a room, connections, running jobs. The
    * entries of a peer disappear when it leaves or dies.
    *
-   * @param name - 1 to 255 bytes of UTF-8, the same at all peers. `room:*` shows all lists that begin with `room:`
+   * @param name - 1 to 255 bytes of UTF-8, the same at all peers. `room:*` shows all lists that begin with `room:`, and
+   *   each entry's `map` then names its list
    * @throws HearsayError `bad-topic`; `bad-option` if peers know only their neighbors; `closed`
    */
   presence(name: string): Presence;
@@ -608,7 +650,12 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /**
    * Calls the handler with each new message on these topics. Each publisher's order holds across all topics and
-   * listeners. The next call does not wait for a promise that the handler returns.
+   * listeners. The next call does not wait for a promise that the handler returns. So async handlers run concurrently,
+   * without a limit. To handle one message at a time, use {@link subscribe}.
+   *
+   * The listener gets each message once, even if several of its topics match, and may start with messages that were
+   * already in transit. Once it has had a message from a publisher, it gets every later one or a `gap`. That holds for
+   * retained and unretained messages separately.
    *
    * @param topics - one or several. `config/*` means all topics that begin with `config/`
    * @returns a function that removes the listener

@@ -16,6 +16,7 @@ import { noCounts, type TopicState } from "./topics/topic-counts.js";
 
 /** What one peer does with topics. */
 export interface PeerTopics {
+  /** The peer that has answered. */
   readonly peer: NativePeerState;
   /** At most 1,000 topics: first those with waiting or lost messages or jobs, then the most used. */
   readonly topics: readonly TopicState[];

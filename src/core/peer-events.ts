@@ -12,7 +12,9 @@ import type { Signatures } from "./model/signatures.js";
 export interface NeighborState {
   /** Undefined for a neighbor of the classic dialect, which has no ids. */
   readonly id: PeerId | undefined;
+  /** The address that other peers connect to. */
   readonly address: Address;
+  /** The protocol that the neighbor speaks. */
   readonly dialect: Dialect;
   /** The URIs in the neighbor's certificate, such as SPIFFE ids. Empty without `tls`. */
   readonly names: readonly string[];
@@ -29,6 +31,7 @@ export interface NeighborState {
  * where the messages would have been delivered.
  */
 export interface Gap {
+  /** Id of the publisher. */
   readonly origin: PeerId;
   /** The origin's epoch: when its process started, in milliseconds since 1970. */
   readonly epoch: number;

@@ -5,8 +5,12 @@
  * loggers get a single line, and no `debug` output. Errors thrown by the logger are ignored.
  */
 export interface Logger {
+  /** Gets details for debugging. Called only on a pino logger. */
   debug(line: string): unknown;
+  /** Gets normal events. */
   info(line: string): unknown;
+  /** Gets problems that may need attention. */
   warn(line: string): unknown;
+  /** Gets failures. */
   error(line: string): unknown;
 }

@@ -36,12 +36,12 @@ export interface PeerOptions extends SecurityOptions {
   readonly stableName?: string | undefined;
   /**
    * Addresses of seeds: `ip:port` or `name:port`. The peer registers with more than half of them, and gets the
-   * addresses of other peers there.
+   * addresses of other peers there. Default: `HEARSAY_SEEDS`, or none.
    */
   readonly seeds?: readonly string[];
   /**
    * Addresses of other peers, to join without seeds. With neither, this peer waits for others to connect. `createPeer`
-   * also takes a function: see {@link PeerStartOptions}.
+   * also takes a function: see {@link PeerStartOptions}. Default: `HEARSAY_PEERS`, or none.
    */
   readonly peers?: readonly string[];
   /**
@@ -70,7 +70,7 @@ export interface PeerOptions extends SecurityOptions {
   readonly classic?: boolean;
   /** Earlier messages to get: all that other peers still retain (default), or none. Overrides `config`. */
   readonly history?: "retained" | "none";
-  /** Tags that all other peers see: short strings by name, at most 64, and 1,024 bytes in all. */
+  /** Tags that all other peers see: short strings by name, at most 64, and 1,024 bytes in all. Default: none. */
   readonly tags?: Tags;
   /**
    * For tools: this peer never owns a key, gets no requests that go to all peers, and its exit is not reported as an
@@ -98,7 +98,7 @@ export interface PeerOptions extends SecurityOptions {
    * Processes that run at the same time need different files. Default: a new identity at each start.
    */
   readonly identity?: string;
-  /** Changes to the tunables. They override the preset. */
+  /** Changes to the tunables. They override the preset. Default: none. */
   readonly config?: PeerTuning;
   /**
    * The longest wait for a neighbor and its member list. After that, the peer is returned anyway, and keeps trying.
@@ -110,7 +110,7 @@ export interface PeerOptions extends SecurityOptions {
   readonly logger?: Logger | undefined;
   /** Aborts the start. */
   readonly signal?: AbortSignal;
-  /** Makes the peer's random choices repeatable. */
+  /** Makes the peer's random choices repeatable. Default: a random one. */
   readonly randomSeed?: number;
 }
 
@@ -123,9 +123,9 @@ export interface PeerOptions extends SecurityOptions {
  */
 export interface PeerStartOptions<Compat extends string = "both"> extends Omit<PeerOptions, "peers"> {
   /**
-   * Addresses of other peers, or a function that looks them up, as in ECS, Consul or a table. It is called at the start,
-   * every few seconds while this peer is alone, and otherwise now and then to find partitions. If it throws or hangs,
-   * the peer warns and keeps running.
+   * Addresses of other peers, or a function that looks them up, as in ECS, Consul or a table. It is called at the
+   * start, every few seconds while this peer is alone, and otherwise now and then to find partitions. If it throws or
+   * hangs, the peer warns and keeps running. Default: `HEARSAY_PEERS`, or none.
    */
   readonly peers?: Compat extends unknown
     ? string extends Compat

@@ -21,6 +21,7 @@ export type SimulationErrorCode =
 
 /** A mistake in a test or in a core. Simulated faults never cause it. */
 export class SimulationError extends Error {
+  /** The kind of mistake, such as `out-of-time`. */
   readonly code: SimulationErrorCode;
 
   constructor(code: SimulationErrorCode, message: string) {

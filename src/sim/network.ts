@@ -29,12 +29,15 @@ import type { VirtualFiles } from "./virtual-file.js";
 
 /** A message that has arrived. Times are milliseconds since 1970. */
 export interface Travel<Message> {
+  /** Address of the sender. */
   readonly from: Address;
+  /** Address of the receiver. */
   readonly to: Address;
   /** When the sending core sent the message. */
   readonly sentAt: number;
   /** When the receiving core got the message. */
   readonly at: number;
+  /** The message of the protocol, before it is encoded. */
   readonly message: Message;
 }
 
@@ -75,6 +78,7 @@ export interface NetworkCounters {
   readonly dials: number;
   /** Messages sent on open links, whether they arrived or not. */
   readonly messages: number;
+  /** Packets that TCP has sent again. */
   readonly retransmissions: number;
 }
 

@@ -48,11 +48,21 @@ import { WaitCondition } from "./wait-condition.js";
 
 /** Options of a test network. */
 export interface TestNetworkOptions {
-  /** Number of peers at the start. Default: 3, or one for each directory if `dataDir` is a list. */
+  /** Number of peers at the start, from 0 to 10,000. Default: 3, or one for each directory if `dataDir` is a list. */
   readonly peers?: number | undefined;
   /**
    * The name of a virtual data directory that all peers share, as on one machine. A list names one directory for each
    * machine, and the peers use them in turn. Default: none.
+   *
+   * Peers with the same directory share its queues as real processes do. A directory lasts as long as its network, so
+   * `addPeer` after `crash` is a restart.
+   *
+   * If the first peer has a directory, and the network has no seeds or other directories, it models one machine: one
+   * copy confirms a job, and `addPeer` accepts no other directory. Otherwise each directory is a replica, and two must
+   * confirm a job.
+   *
+   * The virtual disk is never slow, full or damaged. Latency and `partition` also apply within a directory, so put all
+   * peers of a machine in one group.
    */
   readonly dataDir?: string | readonly string[] | undefined;
   /** The service of the peers that name none, as for `createPeer`. Default: none. */
@@ -64,13 +74,15 @@ export interface TestNetworkOptions {
   readonly seeds?: number | undefined;
   /** An integer that determines all random choices. Default: 1. */
   readonly randomSeed?: number | undefined;
-  /** One-way latency in milliseconds, drawn for each packet. Default: 10 to 50. */
+  /**
+   * One-way latency in milliseconds, drawn for each packet from a range of integers of at least 1. Default: 10 to 50.
+   */
   readonly latencyMs?: LatencyRange | undefined;
   /** Probability, 0 to 1, that a packet is lost. TCP sends it again, so that it is late. Default: 0. */
   readonly lossRate?: number | undefined;
   /** Makes handshakes, signatures and frames take CPU time. Default: peers compute in no time. */
   readonly processors?: ProcessorModel | undefined;
-  /** Configuration of the peers. */
+  /** Changes to the peers' tunables. To use a preset, pass it here, as in `presets.wan`. Default: none. */
   readonly config?: PeerTuning | undefined;
 }
 
@@ -287,8 +299,9 @@ export class TestNetwork implements AsyncDisposable {
   }
 
   /**
-   * Advances virtual time, including the events due at the end. Throws a RangeError unless `forMs` is a non-negative
-   * integer.
+   * Advances virtual time, including the events due at the end.
+   *
+   * @throws RangeError as a rejection, unless `forMs` is a non-negative integer
    */
   async advance(forMs: number): Promise<void> {
     const end = this.#endOf(forMs);
@@ -365,7 +378,8 @@ export class TestNetwork implements AsyncDisposable {
 
   /**
    * Stops a peer's process without ending it, like a debugger or a long computation. Calls to the peer then throw a
-   * SimulationError, `process-frozen`, because its application could not run either.
+   * SimulationError, `process-frozen`, because its application could not run either. A `drain` or `close` in progress
+   * waits for {@link thaw}.
    */
   freeze(peer: Peer): void {
     this.#virtualOf(peer).process.freeze();

@@ -25,7 +25,10 @@ export interface Question<Value = unknown> extends ReceivedMessage<Value>, WithD
   readonly signal: AbortSignal;
 }
 
-/** A job, as a worker gets it. */
+/**
+ * A job, as a worker gets it. Its `id` changes with each attempt. It holds its slot until the worker finishes, even
+ * after `signal` has fired.
+ */
 export interface Job<Value = unknown> extends Question<Value> {
   /** The attempt number, from 1. Above 1, an earlier worker may have done all or part of the job. */
   readonly attempt: number;
@@ -39,6 +42,7 @@ export interface AnswerOptions {
 
 /** An answer with headers or an expiry. */
 export interface Reply<Payload = Uint8Array | string> extends NoteOptions {
+  /** The answer: bytes, a string or `json(value)`. */
   readonly payload: Payload;
 }
 

@@ -24,7 +24,9 @@ export interface HandlerErrorEvent {
 /** Jobs of this peer have waited five seconds on a topic without workers. Emitted once, until a worker appears. */
 export interface NoWorkerEvent {
   readonly type: "no-worker";
+  /** The topic that has no worker. */
   readonly topic: string;
+  /** Number of this peer's jobs that wait on the topic. */
   readonly waitingJobs: number;
   /** A human-readable summary. */
   readonly message: string;

@@ -10,6 +10,7 @@ export interface OwnershipEvent {
 /** Another live process has had this peer's stable name for 30 seconds. Emitted once for each such process. */
 export interface DuplicateNameEvent {
   readonly type: "duplicate-name";
+  /** The name that both processes have. */
   readonly stableName: string;
   /** The id of the other process. */
   readonly id: PeerId;

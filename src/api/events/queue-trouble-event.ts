@@ -8,6 +8,7 @@ export interface QueueTroubleEvent {
   readonly type: "queue-trouble";
   /** Name of the queue. */
   readonly queue: string;
+  /** The kind of trouble. Match this rather than `message`. */
   readonly cause: QueueTroubleCause;
   /**
    * Set for a trouble that begins and ends independently of others with the same cause. `differing-copies`, with the

@@ -11,9 +11,11 @@ export type UnicastEvent = Extract<PeerEvent, { readonly type: "answered" | "una
  */
 export interface UnsentEvent {
   readonly type: "unsent";
+  /** The topic of the messages. */
   readonly topic: string;
   /** The receiver. Undefined for a published message. */
   readonly to: string | undefined;
+  /** Number of messages that failed. */
   readonly count: number;
   /** The error of the first message that failed. */
   readonly error: HearsayError;

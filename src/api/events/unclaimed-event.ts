@@ -6,6 +6,7 @@ import type { PeerId } from "../../core/model/identity.js";
  */
 export interface UnclaimedEvent {
   readonly type: "unclaimed";
+  /** The topic that had no reader. */
   readonly topic: string;
   /** Id of the sender. */
   readonly origin: PeerId;

@@ -7,6 +7,7 @@ import type { Schedule } from "../scheduling/schedule.js";
 export interface Change<Value> {
   /** Name of the map. */
   readonly map: string;
+  /** The key that has changed. */
   readonly key: string;
   /** The new value; undefined if the key was deleted or is gone. */
   readonly value: Value | undefined;

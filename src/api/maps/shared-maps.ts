@@ -28,8 +28,14 @@ type Kind = Entry["kind"];
 export interface LatestOptions {
   /**
    * Path of a file that keeps the map while no peer runs. Each map of each peer needs its own. It is read at the start.
-   * Changes are saved within a second, and by `flush` and `close`. If the file can't be used, the event `storage` says
-   * why, and the map works without it.
+   * Changes are saved within a second, and by `flush` and `close`. Default: none.
+   *
+   * If the file can't be used, the event `storage` says why, and the map keeps working in memory:
+   *
+   * - A corrupt file is renamed with the suffix `.damaged`, and a new one is created.
+   * - A file that can't be read or written, belongs to another map or has a newer format is left untouched. `flush`
+   *   rejects with `storage`, and the peer tries again every ten seconds.
+   * - If the file was replaced while the peer ran, its values are merged before the next save.
    */
   readonly file?: string | undefined;
 }

@@ -49,6 +49,7 @@ function bytesOf({ stored, bytes }: Held): Uint8Array {
 export class SharedValue extends WithPayload {
   /** Name of the map. */
   readonly map: string;
+  /** The key under which the value is stored. */
   readonly key: string;
   /** A copy for this application. Writing into it does not change what other peers get. */
   declare readonly payload: Bytes;

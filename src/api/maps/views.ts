@@ -55,6 +55,7 @@ abstract class SharedMap<Value extends SharedValue> {
 
   /**
    * Resolves when this peer's earlier writes are at another peer, if there is one, and on disk, if the map has a file.
+   * An observer does not count as another peer.
    *
    * @throws HearsayError as a rejection: `timeout` if no other peer has acknowledged anything for 5 s; `storage` if the
    *   file can't be written; `aborted`; `closed`. The peer still tries to deliver the writes
@@ -82,7 +83,12 @@ abstract class SharedMap<Value extends SharedValue> {
   }
 }
 
-/** A map with one value for each key. The last write wins at all peers. */
+/**
+ * A map with one value for each key. The last write wins at all peers. That holds even if their clocks differ.
+ *
+ * The last 10,000 deletions are remembered, and up to a million for seven days. After that, an old file or a peer that
+ * was disconnected for long can bring a deleted key back.
+ */
 export class Latest extends SharedMap<SharedValue> {
   /** See {@link Peer.latest}. */
   constructor(maps: MapSource, name: string) {

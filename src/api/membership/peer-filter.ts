@@ -21,12 +21,16 @@ export interface NativePeerState extends PeerState {
 }
 
 /** The options of `owner` and `owners`. */
-export type OwnerOptions = { readonly where?: PeersWhere | undefined };
+export type OwnerOptions = {
+  /** Only peers that match this filter can own a key. It must be the same at all peers. Default: all but observers. */
+  readonly where?: PeersWhere | undefined;
+};
 
 /** A filter for peers. All given properties must match. */
 export interface PeerTraitsWanted {
   /** One status, or a list of accepted ones. */
   readonly status?: PeerStatus | readonly PeerStatus[] | undefined;
+  /** The protocol that the peer speaks: `native` or `classic`. */
   readonly dialect?: Dialect | undefined;
   /** Tags with their values. The peer may have more tags. */
   readonly tags?: Tags | undefined;

@@ -10,9 +10,21 @@ export type MessageHeaders = Readonly<Record<string, string>>;
 
 /** Options for everything that is sent: messages, requests, jobs and replies. */
 export interface NoteOptions {
-  /** At most 8 KiB as JSON, where a character outside ASCII takes six bytes. Undefined values are left out. */
+  /**
+   * A plain object with case-sensitive names and string values. Undefined values are left out. Convert a `Map` or Fetch
+   * `Headers` with `Object.fromEntries`. At most 8 KiB as JSON, where a character outside ASCII takes six bytes.
+   * Default: none.
+   */
   readonly headers?: Readonly<Record<string, string | undefined>> | undefined;
-  /** The time to live. An expired message is not delivered, judged by the receiver's clock. Default: no limit. */
+  /**
+   * The time to live, judged by the receiver's clock, so **choose a value well above your clock skew**. It never
+   * interrupts a handler that has started. Default: no limit.
+   *
+   * - An expired message is silently skipped, also in a replay or a buffer. It is retained like any other, and
+   *   `publish` and `send` still resolve.
+   * - If a request, a job or its reply expires, the call rejects with `expired`. A job gets no further attempt.
+   * - For `ask`, the peer is listed in `missing` with the reason `timeout`.
+   */
   readonly expiresInMs?: number | undefined;
 }
 

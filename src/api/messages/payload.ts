@@ -218,6 +218,7 @@ function nameOf(value: unknown): string {
 
 /** Has a payload that can be read as text or JSON. */
 export abstract class WithPayload<Value = unknown> {
+  /** The bytes of the payload. */
   abstract readonly payload: Bytes;
 
   /**

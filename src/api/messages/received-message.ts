@@ -48,21 +48,32 @@ function sharedCopier(messages: readonly Envelope[]): (payload: Uint8Array) => B
   };
 }
 
-/** A message as a subscriber gets it. `Value`: the type of its JSON. */
+/**
+ * A message as a subscriber gets it. `Value`: the type of its JSON.
+ *
+ * `console.log` and `JSON.stringify` show the `id` of a message, request or job, and its payload: as `data` if it is
+ * JSON, or as `text` if it is other text or is nested more than 100 levels deep. `JSON.stringify` also keeps the bytes
+ * of `payload`. So **a log that gets a whole message shows its content**.
+ */
 export class ReceivedMessage<Value = unknown> extends WithPayload<Value> {
   /** Id of the publisher. */
   declare readonly origin: PeerId;
   /** Start of the publisher's process, in milliseconds since 1970. A restarted publisher has a higher epoch. */
   declare readonly epoch: number;
-  /** A number from 1 that counts all messages of that process, on all topics. */
+  /**
+   * A number from 1 that counts all messages of that process, on all topics. Messages with `retain: false` are counted
+   * separately, from 10¹⁵ + 1.
+   */
   declare readonly seq: number;
   /** Address of the publisher at that time. */
   declare readonly address: Address;
   /** Milliseconds since 1970, by the publisher's clock. */
   declare readonly publishedAt: number;
+  /** The topic that the message was published or sent on. */
   declare readonly topic: string;
   /**
-   * True if the message was sent to this peer only. `seq` then counts the messages from that publisher to this peer.
+   * True if the message was sent to this peer only. `seq` then counts the messages from that publisher to this peer,
+   * and may skip numbers. Also true for a message with `retain: false` whose publisher can't connect to this peer.
    */
   declare readonly isDirect: boolean;
   /**

@@ -6,9 +6,15 @@ import { checkNames } from "./option-names.js";
 
 /** Exponential backoff between the attempts of a job. Jitter shortens each delay by up to a quarter. */
 export interface BackoffOptions {
-  /** The delay before the first retry, in milliseconds. It doubles with each further retry. */
+  /**
+   * The delay before the first retry, in milliseconds. It doubles with each further retry. Default: 100 for `dispatch`,
+   * and 1,000 in a queue.
+   */
   readonly initialMs?: number | undefined;
-  /** The longest delay, in milliseconds. Set it to `initialMs` for a delay that does not grow. */
+  /**
+   * The longest delay, in milliseconds. Set it to `initialMs` for a delay that does not grow. Default: 5,000 for
+   * `dispatch`, and 60,000 in a queue.
+   */
   readonly maxMs?: number | undefined;
 }
 

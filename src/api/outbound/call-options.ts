@@ -10,8 +10,9 @@ import type { Abilities } from "../topics/topic.js";
 /** Options of `Peer.send`. */
 export interface SendOptions extends NoteOptions {
   /**
-   * Allows a payload of up to 64 MiB. Above 900,000 bytes it is split into parts, which the receiver reassembles.
-   * Default: false.
+   * Allows a payload of up to 64 MiB. Above 900,000 bytes it is split into parts, which the receiver reassembles. If
+   * one part is lost, so is the message. Requests and jobs can't be split; stream a large reply instead. Default:
+   * false.
    */
   readonly inParts?: boolean | undefined;
   /** Ends the wait with `aborted`. The message may still arrive, unless the signal had fired before the call. */
@@ -20,7 +21,10 @@ export interface SendOptions extends NoteOptions {
 
 /** Options of `Peer.enqueue`. */
 export interface EnqueueOptions extends SendOptions, Pick<PublishOptions, "retain" | "ack"> {
-  /** Id of the one peer that gets the message, as with `send`. Default: it is published. */
+  /**
+   * Id of the one peer that gets the message, as with `send`. Default: the message is published to everyone, **also if
+   * `to` is `undefined`**.
+   */
   readonly to?: string | undefined;
   /** Aborts the wait for capacity in the send buffer. The message is then not sent. */
   readonly signal?: AbortSignal | undefined;
@@ -29,8 +33,8 @@ export interface EnqueueOptions extends SendOptions, Pick<PublishOptions, "retai
 /** Options of `Peer.request` and `Peer.requestStream`. */
 export interface RequestOptions extends NoteOptions {
   /**
-   * Requests with the same key go to the same responder, from all peers. Default: the less busy of two random
-   * responders.
+   * Requests with the same key go to the same responder, from all peers. When a responder exits, only its keys move,
+   * and two peers may briefly serve the same key. Default: the less busy of two random responders.
    */
   readonly key?: string | undefined;
   /**
@@ -53,9 +57,16 @@ export interface WorkOptions {
 
 /** Options of `Peer.dispatch`. */
 export interface DispatchOptions extends NoteOptions {
-  /** Maximum number of attempts. An attempt ends when its worker dies, leaves or throws. Default: 5. */
+  /**
+   * Maximum number of attempts, from 1 (the job never starts twice) to `Infinity`. An attempt ends when its worker
+   * dies, leaves or throws. A crash that another job may have caused does not always count, so above 1, a job can start
+   * more often than this. Default: 5.
+   */
   readonly attempts?: number | undefined;
-  /** The delays before retries after the handler has thrown. Default: from 100 ms to 5 s, without jitter. */
+  /**
+   * The delays before retries after the handler has thrown. If a worker dies, its job returns to the front of the
+   * backlog instead. Default: from 100 ms to 5 s, without jitter, so that five attempts span only 1.5 s.
+   */
   readonly backoff?: BackoffOptions | undefined;
   /** Timeout for the whole job, including queueing and retries, in milliseconds. Default: no limit. */
   readonly timeoutMs?: number | undefined;

@@ -32,7 +32,7 @@ import type { Unicast } from "./unicast.js";
 export interface Queued {
   /**
    * Settles like the promise of `publish` with `allowAlone`, or of `send`. If you don't read this property, a failure
-   * is reported as an `unsent` event.
+   * is reported as an `unsent` event. If you read it, you must handle its rejection.
    */
   readonly sent: Promise<void>;
 }

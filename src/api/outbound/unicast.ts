@@ -31,6 +31,7 @@ import { controlTopic } from "../topics/topic.js";
 export class Answer<Value = unknown> extends WithPayload<Value> {
   /** State of the peer when it was asked. */
   readonly peer: PeerState;
+  /** The bytes of the answer. Empty if the responder has returned nothing. */
   readonly payload: Bytes;
   /** Empty if the responder has set none. */
   declare readonly headers: MessageHeaders;
@@ -75,6 +76,7 @@ export interface MissingAnswer {
 export interface Answers<Value = unknown> {
   /** The answers, in order of arrival. */
   readonly answers: readonly Answer<Value>[];
+  /** The peers that did not answer, each with the reason. */
   readonly missing: readonly MissingAnswer[];
 }
 

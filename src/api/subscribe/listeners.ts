@@ -52,15 +52,19 @@ export interface MessageListenOptions {
 type WithDrain = Added<{
   /**
    * Ends the listener after the messages that have already arrived. Resolves when the handler has been called with
-   * them. It does not wait for the handler's promises, so a handler may await it.
+   * them. It does not wait for the handler's promises, so a handler may await it. It never rejects.
    */
   drain?: () => Promise<void>;
 }>;
 
-/** A function that ends a listener. The handler is not called afterwards. */
+/** A function that ends a listener, and discards its queued messages. The handler is not called afterwards. */
 export interface Listening extends WithDrain {
   (): void;
-  /** See `Subscription.ready`. */
+  /**
+   * Resolves when all live peers know of this listener. See `Subscription.ready`.
+   *
+   * @throws HearsayError as a rejection: `aborted` by the listener's signal; `closed` if it ends first
+   */
   ready(): Promise<void>;
 }
 

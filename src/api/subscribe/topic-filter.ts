@@ -7,8 +7,10 @@ import { GlobIndex } from "./glob-index.js";
 /**
  * How a subscribed name is matched against topics:
  *
- * - `prefix`: a `*` at the end stands for any text, as in `config/*`.
- * - `glob`: the patterns of Redis, with `*`, `?`, `[a-z]` and `\` anywhere, as in `user:*:updated`.
+ * - `prefix`: a `*` at the end stands for any text, as in `config/*`. Anywhere else, it is literal.
+ * - `glob`: the patterns of Redis, with `*`, `?`, `[a-z]` and `\` anywhere, as in `user:*:updated`. `?` and a set match
+ *   one byte. Start with a literal prefix: other peers know only that part, and send everything under it. A glob
+ *   without any literal part is tested against every message.
  * - `exact`: no character has a special meaning. For names that come from users.
  */
 export type TopicMatch = "prefix" | "glob" | "exact";

@@ -16,31 +16,36 @@ interface JobOutcomes {
   readonly failedJobs?: number;
 }
 
-/** What a peer does with one topic, or with one pattern. Totals count from the start of the peer. */
+/**
+ * What a peer does with one topic, or with one pattern. Totals count from the start of the peer. Beyond 1,000 topics,
+ * those of the less used ones reset to 0.
+ */
 export interface TopicState extends Added<JobOutcomes> {
+  /** The topic or pattern. */
   readonly topic: string;
-  /**
-   * Total of messages that the peer has published, and of their payload bytes. Each part of a multipart message counts
-   * as one.
-   */
+  /** Total of messages that the peer has published. Each part of a multipart message counts as one. */
   readonly published: number;
+  /** Total of the payload bytes of these messages. */
   readonly publishedBytes: number;
   /** Total of the peer's calls of `ask`, `request` and `dispatch`. */
   readonly requested: number;
-  /** Total of requests and jobs that the peer's handlers have finished, and of those that ended in an error. */
+  /** Total of requests and jobs that the peer's handlers have finished. */
   readonly handled: number;
+  /** How many of the handled requests and jobs ended in an error. */
   readonly failed: number;
   /** Requests and jobs that the peer's handlers are running now. */
   readonly running: number;
   /** The peer's own jobs that wait for a worker. */
   readonly waitingJobs: number;
-  /** Whether the peer has a responder, and whether it has a worker. */
+  /** Whether the peer has a responder. */
   readonly answers: boolean;
+  /** Whether the peer has a worker. */
   readonly works: boolean;
   /** The number of the peer's subscriptions and listeners. */
   readonly subscriptions: number;
-  /** Messages that wait in these subscriptions, and those that they have lost because they were full. */
+  /** Messages that wait in these subscriptions. */
   readonly buffered: number;
+  /** Messages that these subscriptions have lost because they were full. */
   readonly dropped: number;
 }
 

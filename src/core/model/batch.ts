@@ -8,12 +8,15 @@ import type { PeerId } from "./identity.js";
 
 /** One run of a publisher's process: the publisher (origin), and the start time of that process (epoch). */
 export interface EpochId {
+  /** Id of the publisher. */
   readonly origin: PeerId;
+  /** Start of the publisher's process, in milliseconds since 1970. */
   readonly epoch: number;
 }
 
 /** Identifies a message: its epoch, and a number from 1. */
 export interface MessageId extends EpochId {
+  /** The message's number within its publisher's process, from 1. */
   readonly seq: number;
 }
 

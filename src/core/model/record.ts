@@ -23,6 +23,7 @@ export type Tags = Readonly<Record<string, string>>;
  * record. A reserved tag needs no such change: see `reserved-tags.ts`.
  */
 export interface PeerProfile {
+  /** The labels that the peer has set with the option `tags` or with `setTags`. */
   readonly tags: Tags;
   /**
    * The secrets that the peer accepts, each as the first 8 digits of its fingerprint. There are at most 4, with the
@@ -82,25 +83,38 @@ export type PeerStatus = "alive" | "suspect" | "dead" | "left";
 export interface PeerState extends PeerProfile {
   /** Undefined for a peer of the classic dialect, which has no id. */
   readonly id: PeerId | undefined;
+  /** The address that other peers connect to. */
   readonly address: Address;
+  /** The protocol that the peer speaks. */
   readonly dialect: Dialect;
+  /** Whether the peer is alive, suspect, dead or has left, as far as the local peer knows. */
   readonly status: PeerStatus;
-  /** When its process started, in milliseconds since 1970, by its own clock; 0 for a classic peer. */
+  /**
+   * When its process started, in milliseconds since 1970, by its own clock; 0 for a classic peer. It grows with each
+   * restart.
+   */
   readonly epoch: number;
   /** Grows whenever the peer renews its record. The state with the higher incarnation is the newer one. */
   readonly incarnation: number;
   /** Since when the peer is in this state, in milliseconds since 1970. For an alive peer: the start of its process. */
   readonly since: number;
-  /** When the local peer last heard from this peer directly. Undefined if it is known only through gossip. */
+  /**
+   * When the local peer last heard from this peer directly, in milliseconds since 1970. Undefined if it is known only
+   * through gossip.
+   */
   readonly seenAt: number | undefined;
   /** The last round-trip time to the peer, in milliseconds. Undefined unless it is a neighbor or had a health check. */
   readonly rttMs: number | undefined;
+  /** Whether this is the local peer. */
   readonly isSelf: boolean;
   /** Whether it was started with `observer: true`, as tools are. Such a peer never owns a key. */
   readonly isObserver?: AddedBoolean;
   /** False if the peer has found that others can't dial its address, as behind a NAT. It is still a full member. */
   readonly isDialable?: AddedBoolean;
-  /** Whether the peer has begun to drain, and so takes no more requests. Its status stays `alive` until it leaves. */
+  /**
+   * Whether the peer has begun to drain, and so takes no more requests. Its status stays `alive` until it leaves or
+   * dies.
+   */
   readonly isDraining?: AddedBoolean;
   /** The peer's option `stableName`. Missing if it has none. */
   readonly stableName?: string | undefined;

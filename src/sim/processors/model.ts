@@ -3,27 +3,40 @@ import { warnOfUnknown } from "../../api/options/unknown-options.js";
 
 /** CPU time of each kind of work, in milliseconds. */
 export interface WorkCosts {
-  /** A TLS handshake, for both sides together. With 0, links skip the handshake, as in a network without a secret. */
+  /**
+   * A TLS handshake, for both sides together. With 0, links skip the handshake, as in a network without a secret.
+   * Default: 2.7.
+   */
   readonly handshakeMs: number;
-  /** Making a signature. */
+  /** Making a signature. Default: 0.04. */
   readonly signMs: number;
-  /** Checking a signature. */
+  /** Checking a signature. Default: 0.1. */
   readonly verifyMs: number;
-  /** Waking a process that was idle. A busy process does not pay this. */
+  /** Waking a process that was idle. A busy process does not pay this. Default: 0.15. */
   readonly wakeMs: number;
-  /** One read or write of a socket, for any number of frames. Also a dial or a close. */
+  /** One read or write of a socket, for any number of frames. Also a dial or a close. Default: 0.08. */
   readonly socketCallMs: number;
-  /** Sending or receiving a frame, or running the timers that are due. */
+  /** Sending or receiving a frame, or running the timers that are due. Default: 0.1. */
   readonly frameMs: number;
-  /** Sending or receiving a million bytes. */
+  /** Sending or receiving a million bytes. Default: 2. */
   readonly megabyteMs: number;
 }
 
-/** Simulates the CPU time that peers use. */
+/**
+ * Simulates the CPU time that peers use. Without it, peers compute in no time.
+ *
+ * - Every runnable process, including competing programs, gets an equal share of the CPU, up to one core.
+ * - A process runs in turns of its event loop. A turn runs any due timer, and reads up to 64 KiB from one socket. Its
+ *   output is sent when it ends, and other inputs and timers wait until then.
+ * - Encryption and signing are included, as if the network had a secret. A handshake adds a round trip and uses CPU on
+ *   both sides, even if the client has timed out. Further dials to that address wait for it.
+ * - Your own code takes no time, and neither do garbage collection and the start of a process. A busy peer accepts
+ *   calls at once, and sends the resulting frames in its next turn.
+ */
 export interface ProcessorModel {
   /** Cores that all peers and seeds share, from 1. `each` gives each of them a core of its own. */
   readonly cores: number | "each";
-  /** Changes to {@link workCosts}. */
+  /** Changes to {@link workCosts}, each from 0 to 10,000 ms. Default: none. */
   readonly costs?: Partial<WorkCosts> | undefined;
 }
 

@@ -16,7 +16,16 @@ import { forgeryMarker } from "./forgeries.js";
 import { type OverloadMonitor, recoveryGraceMs } from "./overload-monitor.js";
 import { type ProcessKey, processKeyOf, type SimulatedPeer } from "./simulated-peer.js";
 
-/** The name of a guarantee that is checked in a scenario. */
+/**
+ * The name of a guarantee that is checked in a scenario.
+ *
+ * - Messages: `once`, `in order`, `all of it, or told`, `own name only`.
+ * - Membership: `alive means alive`, `everyone agrees`, `overlay connected`, `bounded`.
+ * - Shared maps: `latest is the same`, `presence is true`.
+ * - Requests: `questions are answered`. Every request settles, answers match their requests, and none times out between
+ *   healthy peers.
+ * - Overload: `calm again`, which is checked only with `processors`.
+ */
 export type PromiseName =
   | "once"
   | "in order"
@@ -33,7 +42,9 @@ export type PromiseName =
 
 /** A violated guarantee, with its evidence from the trace. */
 export interface Violation {
+  /** The guarantee that was violated. */
   readonly promise: PromiseName;
+  /** What went wrong, in words. */
   readonly message: string;
   /** The two contradicting lines of the trace. A line shows an event, or a state that the monitor has read. */
   readonly lines: readonly [TraceLine, TraceLine];

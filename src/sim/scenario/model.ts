@@ -17,22 +17,26 @@ export type LatencyModel =
 
 /** Latency, loss and bandwidth of the network. */
 export interface NetworkModel {
+  /** How long a packet takes. Default: uniform, from 10 to 50 ms. */
   readonly latency: LatencyModel;
-  /** Probability, 0 to 1, that a packet is lost. TCP sends it again, so it is late. */
+  /** Probability, 0 to 1, that a packet is lost. TCP sends it again, so it is late. Default: 0. */
   readonly lossRate: number;
   /** Upload limits. Default: none. */
   readonly bandwidth?: Bandwidth;
-  /** Share of the peers that can't be dialed, 0 to 0.9, as behind NATs. The first peer always can. Default: 0. */
+  /**
+   * Share of the peers that can't be dialed, 0 to 0.9, as behind NATs. The first peer always can, and a new one joins
+   * if none remains that can. Default: 0.
+   */
   readonly undialableShare?: number;
 }
 
 /** The messages that peers publish. */
 export interface Workload {
-  /** The interval between messages, across all peers. 0 turns publishing off. */
+  /** The interval between messages, across all peers. 0 turns publishing off. Default: 1,000. */
   readonly everyMs: number;
-  /** Payload size. */
+  /** Payload size. Default: 64. */
   readonly bytes: number;
-  /** `random`: each message comes from a random peer. `one`: all come from the first peer. */
+  /** `random`: each message comes from a random peer. `one`: all come from the first peer. Default: `random`. */
   readonly from: "random" | "one";
   /** Maximum number of messages in the run. Default: no limit. */
   readonly messagesMax?: number;
@@ -72,7 +76,10 @@ export const misdeeds = [
   "number-grabber",
 ] as const;
 
-/** The name of one kind of hostile behavior. {@link misdeeds} describes each. */
+/**
+ * The name of one kind of hostile behavior. {@link misdeeds} describes each. Signatures are simulated, and verification
+ * detects every forged message and record.
+ */
 export type Misdeed = (typeof misdeeds)[number];
 
 /**
@@ -149,23 +156,31 @@ export type Step = Fault & { readonly atMs: number };
 
 /** A whole scenario. Times are virtual milliseconds. */
 export interface Scenario {
+  /** A label for reports. Default: `scenario`. */
   readonly name: string;
-  /** Determines all random choices. */
+  /** Determines all random choices, from 0 to 4,294,967,295. Default: 1. */
   readonly randomSeed: number;
+  /** Number of peers at the start, from 1 to 1,000,000. Default: 10. */
   readonly peers: number;
-  /** Number of seeds. With 0, each peer joins through another peer. */
+  /** Number of seeds, from 0 to 50. With 0, each peer joins through another peer. Default: 3. */
   readonly seeds: number;
-  /** Time between the starts of two peers. 0 starts all at once. */
+  /** Time between the starts of two peers. 0 starts all at once. Default: 50. */
   readonly joinEveryMs: number;
-  /** Time until all faults end. */
+  /** Time until all faults end. Default: 60,000. */
   readonly forMs: number;
-  /** Time without faults after `forMs`, before the final checks. */
+  /**
+   * Time without faults after `forMs`, before the final checks. The run continues for some minutes more while a backoff
+   * of the protocol, or a slow link, explains what is still wrong. Default: 20,000.
+   */
   readonly calmMs: number;
+  /** Latency, loss and bandwidth between the peers. */
   readonly network: NetworkModel;
   /** Makes handshakes, signatures and frames take CPU time. Default: peers compute in no time. */
   readonly processors?: ProcessorModel | undefined;
+  /** The messages that peers publish. */
   readonly workload: Workload;
-  /** Configuration of the peers. */
+  /** Changes to the peers' tunables. Default: none. */
   readonly config: PeerTuning;
+  /** The faults and other actions, each with its time. Default: none. */
   readonly steps: readonly Step[];
 }

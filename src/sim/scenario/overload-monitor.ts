@@ -31,6 +31,7 @@ export interface OverloadWorld {
 export interface WorkReport {
   /** CPU time, in milliseconds. */
   readonly busyMs: number;
+  /** Number of TLS handshakes. */
   readonly handshakes: number;
   /** The longest that an input or a timer of an undisturbed process has waited for the CPU, in milliseconds. */
   readonly worstLagMs: number;

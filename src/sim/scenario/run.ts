@@ -27,28 +27,35 @@ import { UnretainedWorkload } from "./unretained-workload.js";
 export interface Coverage {
   /** Virtual milliseconds since the start of the run. */
   readonly publishedAt: number;
+  /** Number of the peer that published the message. */
   readonly by: number;
   /** Number of peers at the time of publication. */
   readonly peers: number;
   /** Time until each peer had the message, including the publisher, in milliseconds and ascending. */
   readonly reachedMs: number[];
+  /** The most hops that the message took to reach a peer. */
   lastHop: number;
 }
 
 /** The result of a run. */
 export interface ScenarioReport {
+  /** The scenario that has run. */
   readonly scenario: Scenario;
+  /** The guarantees that were violated. Empty if the run has passed. */
   readonly violations: readonly Violation[];
   /** A hash of all inputs of all cores. Equal hashes mean equal runs. */
   readonly hash: string;
   /** How long the run has lasted, in virtual milliseconds. */
   readonly lastedMs: number;
+  /** Totals of the virtual network. */
   readonly counters: NetworkCounters;
   /** The published messages, without those of flooders. */
   readonly coverage: readonly Coverage[];
   /** Messages published by flooders. */
   readonly flooded: number;
+  /** Total of the peers' counter `delivered`. */
   readonly delivered: number;
+  /** Total of the peers' counter `duplicates`. */
   readonly duplicates: number;
   /** Number of peers that run at the end. */
   readonly peers: number;
@@ -82,7 +89,11 @@ const graceStepMs = 5_000;
 const stepMs = 100;
 const originMs = 1_704_067_200_000;
 
-/** Runs a scenario to its end. Throws a RangeError if it is invalid. */
+/**
+ * Runs a scenario to its end, or until a guarantee is violated.
+ *
+ * @throws RangeError if the scenario is invalid
+ */
 export function runScenario(scenario: Scenario, options: RunOptions = {}): ScenarioReport {
   warnOfUnknown("runScenario", options, {
     trace: true,

@@ -37,7 +37,9 @@ export const scenarioDefaults: Scenario = {
 
 /** A scenario with optional fields, also within the network and the workload. */
 export type ScenarioParts = Partial<Omit<Scenario, "network" | "workload">> & {
+  /** Changes to the default network. */
   readonly network?: Partial<NetworkModel>;
+  /** Changes to the default workload. */
   readonly workload?: Partial<Workload>;
 };
 
@@ -82,7 +84,7 @@ export function crash(who: Who): Fault {
   return { do: "crash", who };
 }
 
-/** Ended peers start again. By default, they keep their identity and address. */
+/** Ended peers start again. By default, they keep their identity and address. They have lost their history. */
 export function restart(
   number: number,
   how: Partial<Omit<Extract<Fault, { do: "restart" }>, "do" | "count">> = {},
@@ -132,7 +134,10 @@ export function heal(): Fault {
   return { do: "heal" };
 }
 
-/** Paths hold their packets back for some time: all paths to and from these peers, or only those from `who` to `to`. */
+/**
+ * Paths hold their packets back for some time: all paths to and from these peers, or only those from `who` to `to`.
+ * That time is at most two minutes.
+ */
 export function clog(who: Who, forMs: number, to?: Who): Fault {
   return to === undefined ? { do: "clog", who, forMs } : { do: "clog", who, to, forMs };
 }

@@ -18,7 +18,10 @@ export interface ShrinkOptions {
 const tailMs = 1_000;
 
 /**
- * Returns the smallest scenario found. `fails` runs a scenario, and returns whether it still violates the guarantee.
+ * Returns the smallest scenario found. `fails` runs a scenario, and returns whether it still violates the guarantee. It
+ * may be async.
+ *
+ * @throws what `fails` throws, as a rejection
  */
 export async function shrinkScenario(
   first: Scenario,

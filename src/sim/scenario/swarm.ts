@@ -98,7 +98,10 @@ const corruptShare = 6;
 /** One in this many scenarios simulates CPU time. These take longer to run. */
 const overloadShare = 5;
 
-/** Draws a scenario. The same random seed always gives the same one. */
+/**
+ * Draws a scenario. Within one version of the package, the same random seed always gives the same one. One in five
+ * simulates CPU time and overload. `without` also takes the names of hostile behaviors.
+ */
 export function swarmScenario(randomSeed: number, limits: SwarmLimits = {}): Scenario {
   warnOfUnknown("swarmScenario", limits, { peersMax: true, without: true });
   const { peersMax = 24, without = [] } = limits;

@@ -9,6 +9,7 @@ export interface TraceLine {
   readonly at: number;
   /** Number of the peer. 0 means the network itself. */
   readonly peer: number;
+  /** What has happened. The other fields depend on it. */
   readonly event: string;
   readonly [field: string]: unknown;
 }
