@@ -4,6 +4,8 @@
  * Replicas remember each name for a day, to recognize its resends. An application that opens a queue for each request
  * would leave one name per request. So a queue that is opened again continues under its last name, as if it had stayed
  * open.
+ *
+ * A name is not reused if its process was a member of the queue, or while one of its changes is unanswered.
  */
 import type { Peer } from "../../api/peer.js";
 import { lruSet } from "../../core/collections/lru.js";

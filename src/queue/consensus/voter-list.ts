@@ -39,7 +39,7 @@ export interface BindingMark {
    * have a later `since`, as has the list from a recovery, so the mark does not apply to them.
    */
   readonly since?: number | undefined;
-  /** Replaces `since` in a provisional list, so that release 0.9 takes that list as open. */
+  /** Replaces `since` in a provisional list (see `small-services.ts`), so that release 0.9 takes that list as open. */
   readonly provisionalSince?: number | undefined;
   /** In a provisional list: the ID of the last own voter that has lost its seat. */
   readonly unseated?: string | undefined;

@@ -19,7 +19,7 @@ import { canContinueWithout, isReportedStalled } from "./stalled-replicas.js";
 const tickMs = 250;
 /** Each time that a call has waited for this many ticks, the replicas are checked. */
 const callTicks = 4;
-/** A replica that is silent for this many ticks after a ping is stalled. */
+/** A replica that is silent for this many ticks after a ping is reported as stalled. */
 const pingTicks = 8;
 
 /** What a detector needs of its group. */

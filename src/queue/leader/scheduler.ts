@@ -392,7 +392,12 @@ export class Scheduler implements Work {
     }
   }
 
-  /** Makes the stored states agree with what the workers say they run. */
+  /**
+   * Makes the stored states agree with what the workers say they run.
+   *
+   * Only a crash should cost a job an attempt. A worker that stops gracefully reports its running jobs as handed back.
+   * If that report does not arrive, the leader counts a crash only if the worker's process is dead.
+   */
   #audit(now: number): void {
     const { store } = this.#term.copy;
     for (const link of this.links.values()) {

@@ -7,6 +7,8 @@
  *
  * Jobs that were stored under a higher limit can exceed the share from the start. A script with a small heap would
  * delete them merely by reading. So loading evicts nothing, and failed jobs are later evicted only as new jobs arrive.
+ *
+ * Each process and thread assumes that it has its container to itself.
  */
 import type { Schedule } from "../../api/scheduling/schedule.js";
 import type { MemoryLimit } from "./memory-limit.js";
@@ -52,7 +54,13 @@ const virtualHeapBytes = 2_147_483_648;
  */
 const shareKey = Symbol.for("hearsay.queues.heap.2");
 
-/** How many bytes of a replica's heap one queue may take, by tier. History has a limit only while it must shrink. */
+/**
+ * How many bytes of a replica's heap one queue may take, by tier. Evictable jobs have a limit only while they must
+ * shrink.
+ *
+ * A follower can't refuse a job. So it sends its allowance with each reply to `append`, and asks its leader to call
+ * when the allowance has changed. The leader admits and evicts jobs by the lowest allowance.
+ */
 export interface Allowance {
   /** The size of the share for all queues in the replica's heap. */
   readonly share: number;

@@ -1,4 +1,8 @@
-/** A schedule as it is stored. It describes its next run completely, so any leader creates the same job from it. */
+/**
+ * A schedule as it is stored. Two leaders must not create two jobs for one time. So the entry describes its next run
+ * completely, including the job's ID, and any leader creates the same job from it. One completion record then covers
+ * the job on both sides of a partition.
+ */
 import type { JobKey, JobRecord } from "./records.js";
 
 /** A cron expression names times of day, so it uses the clock of the leader's machine. */

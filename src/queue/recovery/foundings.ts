@@ -4,6 +4,12 @@
  * A copy assumes that an unknown job from before its horizon has been completed and forgotten. That is wrong if new
  * machines have started the queue without the old machine, and have never seen its jobs. So each copy lists the
  * *foundings* (independent starts of the queue) whose jobs it has, and its horizon applies only to their jobs.
+ *
+ * A leader founds a queue if no merged copy has ever had a job or a founding. A merge may be interrupted, so it marks
+ * the other copy's foundings as partial before it fetches a job, and unites the two lists at its end.
+ *
+ * Release 0.7 records no foundings. A copy that it has written is unrelated to a founding only if its history reaches
+ * back to that term and lacks it. In any other case, the horizon applies to it in full.
  */
 import { type History, isPartial } from "../model/history.js";
 import type { Founding } from "../model/records.js";
@@ -68,8 +74,10 @@ export function isStranger(own: Origin, other: Origin): boolean {
 }
 
 /**
- * The part of a copy's horizon that applies to the jobs of another. A job does not name its founding, but can't belong
- * to one that came after it.
+ * The part of a copy's horizon that applies to the jobs of another copy. A horizon says nothing about the jobs of a
+ * founding that its copy has not seen. A job does not name its founding, but can't belong to a later one. So if the
+ * copy has seen only some of the other's foundings, its horizon applies only to jobs that are older than the unseen
+ * ones.
  */
 export function horizonFor(own: Origin, other: Origin): number {
   if (own.horizon < 0 || hasSeenNone(own, other)) return -1;

@@ -22,7 +22,8 @@ export const tooLate: CommandResult = {
 };
 
 /**
- * Whether a command may have run without leaving a trace.
+ * Whether a command may have run without leaving a trace. For an `add`, the horizon says up to when jobs have been
+ * forgotten. For other commands, `CallResults.forgottenUntil` says up to when results have been dropped.
  *
  * @param resentForMs - the time since the first try whose outcome is unknown
  * @param isSenderKnown - whether the store has results of the command's sender and lane
