@@ -4,9 +4,12 @@
  * The tool can't start its peer there, because it would have to choose the folder's network and secret. But if it only
  * polled, a short script would be gone before the tool had joined. So the tool lists a placeholder, whose port accepts
  * connections and never answers. A starting process waits for its dials to all listed processes, so its join lasts
- * until the tool's peer has joined it and closes that port. Releases 0.7 and 0.8 join in the same way.
+ * until the tool's peer has joined it and closes that port.
  *
- * Specification: docs/internals/protocol/data-directory.md#waiting-for-the-first-process
+ * The tool starts its peer once a process is listed, and withdraws the placeholder when its subscriptions are known, or
+ * its join has failed.
+ *
+ * Specification: docs/internals/protocol/formats.md, "Finding the other processes".
  */
 import { once } from "node:events";
 import { mkdirSync, rmdirSync } from "node:fs";

@@ -3,6 +3,8 @@
  *
  * Changes are appended. The file is rewritten at the start, and when it has doubled. It is replaced only if this
  * process has written it, or has just merged all its entries.
+ *
+ * A symbolic link is preserved, and its target is written.
  */
 import { randomBytes } from "node:crypto";
 import { type FileHandle, open, readFile, rename, stat } from "node:fs/promises";

@@ -1,5 +1,5 @@
 /**
- * The bytes of a map file. `docs/internals/map-files.md` describes them.
+ * The bytes of a map file. `docs/internals/protocol/formats.md` describes them.
  *
  * A file reads like a connection: the preamble, then `entries` frames. Version 2 begins with a head, in a frame that
  * release 0.2 skips. The head says how many bytes count, so a crash while more are appended damages nothing.

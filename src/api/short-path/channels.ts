@@ -5,7 +5,12 @@
  * by itself. It is opened with a ticket that has come over the peer's connection, and is used only while the peer has
  * such a connection to that process.
  *
- * Specification: docs/internals/protocol/short-path.md, "Opening a channel".
+ * The holder needs no proof, because whoever can replace its socket can also replace the queues' files.
+ *
+ * A channel stays open when the lock moves on, or the directory is deleted, because closing it would leave its calls in
+ * doubt. It closes when either peer ends, or declares the other dead.
+ *
+ * Specification: docs/internals/protocol/formats.md, "The short path".
  */
 import type { PeerId } from "../../core/model/identity.js";
 import { type DataDirectory, type Pipe, processName } from "../data-directory.js";

@@ -1,7 +1,7 @@
 /**
  * The frames of the short path.
  *
- * Specification: docs/internals/protocol/short-path.md, "Frames".
+ * Specification: docs/internals/protocol/formats.md, "The short path".
  */
 import { type Bytes, joined, viewOf } from "../messages/payload.js";
 

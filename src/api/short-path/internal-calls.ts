@@ -4,7 +4,13 @@
  * acknowledgements and timers of a session, which cost as much as the rest of a job. Whatever it can't carry takes the
  * peer's connection.
  *
- * Specification: docs/internals/protocol/short-path.md, "Calls".
+ * A process may send a result or an event, and end while its receiver is stalled. The receiver then finds both the call
+ * and the news of that end, and reads them in either order. If the call were refused, a completed job would run again,
+ * or a listener would miss it. So three things wait for one turn of the event loop, in which the socket is read:
+ * declining calls for lack of a connection, closing the channel of a dead peer, and a queue's removal of a member that
+ * has a channel.
+ *
+ * Specification: docs/internals/protocol/formats.md, "The short path".
  */
 import type { PeerId } from "../../core/model/identity.js";
 import { divertedTopic } from "../calls/control.js";

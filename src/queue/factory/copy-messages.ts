@@ -2,7 +2,7 @@
  * The messages by which factories pass closed files to each other. They don't use the queue's own protocol, because a
  * replica can be made the leader at any moment, and a dormant copy must never serve.
  *
- * Specification: docs/internals/protocol/data-directory.md, "Dormant copies".
+ * Specification: docs/internals/protocol/formats.md, "Factories".
  */
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { CopySummary } from "../file/closed-file.js";

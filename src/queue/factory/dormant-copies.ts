@@ -9,7 +9,18 @@
  * A copy without jobs says only that those of earlier copies are finished. That becomes a tombstone, so the file need not
  * outlast its folder, and holds up no client.
  *
- * Specification: docs/internals/protocol/data-directory.md, "Dormant copies".
+ * These rules keep dormant copies current:
+ *
+ * - Before a factory becomes a queue's first replica, it waits for a draining factory that is passing the queue on, and
+ *   then asks each factory with a copy to `send` it.
+ * - When a queue gets a replica of its own, each factory checks its copy. A copy that is not obsolete joins as a
+ *   volunteer, and is merged. That also covers diverged copies, and owners in memory.
+ * - A factory that knows a `finished` tombstone of a queue asks each factory that it sees with a copy to check it. One
+ *   that was down would otherwise restore the jobs.
+ * - With `copies: 1`, a copy with jobs is obsolete only by the owner's horizon or by a tombstone, because the owner may
+ *   crash and never return with its disk.
+ *
+ * Specification: docs/internals/protocol/formats.md, "Factories".
  */
 import { type CopySummary, isNeeded, storeOf, summaryOf, withClosedFile } from "../file/closed-file.js";
 import { asFileBytes } from "../file/file-bytes.js";

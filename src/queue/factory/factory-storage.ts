@@ -19,6 +19,12 @@
  *
  * Service names replace the guesses about who belongs to an application. Factories with equal names inherit and create
  * each other's queues, and those with different names never do.
+ *
+ * A factory with a different name gets no dormant copy, and does not join a queue that has only volunteers. It treats
+ * the queue as foreign, but still lends it a copy, because naming two services would otherwise stop the queues that
+ * need each other's copies. If either side has no name, the guesses apply. So a deployment that introduces or removes
+ * names behaves like one without them, and an unnamed storage process serves clients of any name. A dormant copy does
+ * not record whose it is, so an equal name on a client does not wake it.
  */
 
 import type { ExtensionHooks } from "../../api/extension.js";

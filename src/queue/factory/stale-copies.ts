@@ -5,7 +5,9 @@
  * Setting its jobs aside would stop them after each restart of a holder, although the queue has rarely run meanwhile. So
  * they run, as after any automatic recovery, and the operator is told.
  *
- * Specification: docs/internals/protocol/data-directory.md, "Dormant copies".
+ * A copy stops being stale when its factory is offered an equal or later copy that can't be stale.
+ *
+ * Specification: docs/internals/protocol/formats.md, "Factories".
  */
 import type { ExtensionHooks } from "../../api/extension.js";
 import { wasHandedOver } from "../consensus/voter-list.js";

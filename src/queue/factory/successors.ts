@@ -2,6 +2,10 @@
  * The last step of a factory's drain. A deployment deletes the folder next, perhaps before the new processes have opened
  * every queue. So each queue that no staying replica has is left with other factories as a dormant copy, and the drain
  * reports the jobs that none of them could take.
+ *
+ * Only a closed file has the last results, so the files are offered after the replicas have ended. Dormant copies with
+ * jobs are passed on too, or the second deployment would lose them. Those without jobs would pile up, so only their
+ * tombstones are.
  */
 import { hasContent, isNeeded, storeOf, withClosedFile } from "../file/closed-file.js";
 import { inUseMessage, type QueueFolder } from "../file/queue-folder.js";

@@ -23,7 +23,10 @@ export class Damage {
   readonly #report: StorageReport;
   /** What was recovered. Set until the file is set aside, which a full disk can delay. */
   #outcome: string | undefined;
-  /** A custom storage can't list its copies, so only those that this replica has made are known. */
+  /**
+   * A custom storage can't list its damaged copies. So only those that this replica has made are known, until it
+   * closes.
+   */
   readonly #ownCopies = new Set<string>();
 
   constructor(storage: OwnStorage, report: StorageReport) {

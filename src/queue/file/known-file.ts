@@ -1,6 +1,8 @@
 /**
  * Tells whether a path still leads to the file that this process has left there. The lock keeps out other replicas, but
  * not an operator or a backup tool that moves, replaces or overwrites the file.
+ *
+ * A difference counts as a failed write. The other file then gets a second name, and the journal rewrites its own.
  */
 import { closeSync, openSync, readSync, statSync } from "node:fs";
 

@@ -1,7 +1,7 @@
 /**
  * Decides when a folder may delete the file of an obliterated queue, and tells the other folders that it has.
  *
- * Specification: docs/internals/protocol/data-directory.md, "Deleting files".
+ * Specification: docs/internals/protocol/formats.md, "Deleting files".
  */
 import { deletionOf } from "../model/deletion.js";
 import { erasedLabel } from "../model/entries.js";

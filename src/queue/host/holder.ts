@@ -2,7 +2,11 @@
  * Decides which process of a data directory holds its files. The directory's lock is the only authority: gossip merely
  * says who should try first, and whether to ask for the lock.
  *
- * Specification: docs/internals/protocol/data-directory.md.
+ * A process that starts in a deleted directory can't know of the earlier holder. Until that holder's next check, it
+ * serves empty queues, like one side of a partition. No job is lost to that, but one may be repeated, and a read or a
+ * `remove` may miss it.
+ *
+ * Specification: docs/internals/protocol/formats.md, "The directory's lock".
  */
 import type { DataDirectory, DirectoryLock } from "../../api/data-directory.js";
 import type { ExtensionHooks } from "../../api/extension.js";

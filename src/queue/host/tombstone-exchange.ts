@@ -2,7 +2,7 @@
  * Keeps the tombstones of all folders equal, because a deployment may replace every folder that has seen one. Each folder
  * publishes the digest of its list, and fetches the list behind each digest that is new to it.
  *
- * Specification: docs/internals/protocol/data-directory.md, "Tombstones".
+ * Specification: docs/internals/protocol/formats.md, "Tombstones".
  */
 import { json, readJson } from "../../api/messages/payload.js";
 import { Condition } from "../group/condition.js";

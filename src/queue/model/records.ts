@@ -1,4 +1,8 @@
-/** The records of which messages and files consist. Times are on the queue's clock. See `docs/internals/protocol/queue-formats.md`. */
+/**
+ * The records of which messages and files consist. Times are on the queue's clock.
+ *
+ * Specification: docs/internals/protocol/formats.md, "Records".
+ */
 import type { MessageHeaders } from "../../api/messages/message-note.js";
 import type { Backoff } from "../../api/options/retry-backoff.js";
 import type { PeerId } from "../../core/model/identity.js";

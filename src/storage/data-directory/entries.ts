@@ -24,7 +24,10 @@ export interface ProcessEntry extends Contact {
   readonly namespace: string;
   /** See `machineId`. Only release 0.7 leaves it out. */
   readonly machine?: string;
-  /** All IPs at which it listens, if its address is a guess among them. */
+  /**
+   * All IPs at which the process listens, if its address is a guess among them. If that address is on none of a
+   * dialer's subnets, the dialer uses one of these that is.
+   */
   readonly ips?: readonly string[];
   /** Whether the process is a tool, such as a CLI command. Release 0.7 leaves this out. */
   readonly isObserver?: boolean;

@@ -4,6 +4,8 @@
  * Release 0.7 treats the leading dot of a hidden entry as part of the process's name. A second socket under that name
  * lets it join through the entry, but it would never match the name to a member or to the lock. So the entry gets its
  * plain name once a process of 0.7 is listed, or connects to that socket.
+ *
+ * From then on, nodemon needs `--ignore` for the directory.
  */
 import { existsSync, utimesSync } from "node:fs";
 import { join } from "node:path";

@@ -93,6 +93,9 @@ export class ProcessList {
    * look like those of another machine. Only a new heartbeat tells the two cases apart, so this waits for one if the
    * last heartbeat is recent. If none comes, the entry is removed.
    *
+   * This misses a machine whose processes all stall for 10 s, whose runtime hides /proc, as Deno does, or that runs
+   * release 0.7.
+   *
    * @throws Error as a rejection, if another machine uses the directory; the errors of Node.js
    */
   async refuseOtherMachines(signal?: AbortSignal): Promise<void> {

@@ -1,6 +1,6 @@
 /**
  * The lines of an export: a header, the entries and jobs, and a trailer that counts them. This is a stored format,
- * described in `docs/internals/export-format.md`.
+ * described in `docs/internals/protocol/formats.md`.
  * Every later release must read the files `test/cli/queue-export-*.jsonl`.
  */
 import { type Item, isJob } from "../../../queue/internal.js";
