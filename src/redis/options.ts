@@ -6,14 +6,16 @@ export interface RedisOptions {
   readonly port?: number | undefined;
   /** Default: 127.0.0.1. A host that other machines can reach needs `password` and `tls`, or `insecure`. */
   readonly host?: string | undefined;
-  /** A Unix socket to listen on, instead of a port. The permissions of its file decide who may connect. */
+  /**
+   * A Unix socket to listen on, instead of a port. The permissions of its file decide who may connect. Default: none.
+   */
   readonly path?: string | undefined;
   /**
-   * What clients must give to `AUTH`: a string, or a file with one line. Default: `HEARSAY_REDIS_PASSWORD` or the file
-   * in `HEARSAY_REDIS_PASSWORD_FILE`, else none.
+   * What clients must give to `AUTH`: a string, or a file with one line, which is read at the start. The username is
+   * `default`. Default: `HEARSAY_REDIS_PASSWORD` or the file in `HEARSAY_REDIS_PASSWORD_FILE`, else none.
    */
   readonly password?: string | { readonly file: string } | undefined;
-  /** Makes the port speak only TLS, for `rediss://`. */
+  /** Makes the port speak only TLS, for `rediss://`. Changed files are read again within ten seconds. Default: none. */
   readonly tls?: RedisTlsOptions | undefined;
   /** Allows other machines to connect without a password, or without TLS. Default: false. */
   readonly insecure?: boolean | undefined;
