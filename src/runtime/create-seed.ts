@@ -65,7 +65,8 @@ export interface CreateSeedOptions extends Omit<SeedOptions, "port" | "host" | "
  * Starts a seed, which tells peers the addresses of other peers. Without a secret or certificate, it speaks both
  * dialects on one port. It writes nothing to the disk, except a log if `logDir` is set.
  *
- * @throws {@link ListenError} if it can't listen there; HearsayError `bad-option` for an unknown or invalid option
+ * @throws {@link ListenError} if it can't listen there; HearsayError `bad-option` for an unknown or invalid option, or
+ *   for an interface that other machines can reach without `secret`, `tls` or `insecure`
  */
 export async function createSeed(options: CreateSeedOptions = {}): Promise<Seed> {
   checkNames(options, optionNames);
@@ -127,7 +128,8 @@ export class Seed {
   }
 
   /**
-   * Starts to listen.
+   * Like {@link createSeed}, but takes `port` and `host` instead of `listen`, ignores `HEARSAY_LISTEN`, and lets you
+   * choose the `dialects`.
    *
    * @throws {@link ListenError} if it can't listen there; HearsayError `bad-option` for an invalid option
    */
@@ -183,10 +185,12 @@ export class Seed {
     return new Seed(driver, journal, security, refusals);
   }
 
+  /** The name of the seed's network. */
   get network(): string {
     return this.#driver.core.self.network;
   }
 
+  /** The port that the seed listens on. */
   get port(): number {
     return this.#driver.port;
   }
@@ -263,7 +267,7 @@ export class Seed {
     return this.close();
   }
 
-  /** Ends like a killed process. */
+  /** Ends like a killed process, for tests. */
   crash(): void {
     this.#driver.crash();
     void this.#journal.close();

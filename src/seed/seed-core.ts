@@ -28,17 +28,20 @@ export type { RegisteredView } from "./registry.js";
 
 /** Tunables of a seed. Times are milliseconds. */
 export interface SeedConfig {
-  /** How long a registration lasts without renewal. Then the seed tests the peer, since original peers never renew. */
+  /**
+   * How long a registration lasts without renewal. Then the seed tests the peer, since original peers never renew. A
+   * classic peer that fails the test is kept for two more leases, unless a neighbor reports it dead. Default: 25,000.
+   */
   readonly leaseMs: number;
-  /** Timeout for one test of a peer. */
+  /** Timeout for one test of a peer. Default: 2,000. */
   readonly checkTimeoutMs: number;
-  /** The pause between two tests of a silent peer at the end of its lease. */
+  /** The pause between two tests of a silent peer at the end of its lease. Default: 5,000. */
   readonly recheckMs: number;
-  /** Maximum number of registrations. More are refused with an event. */
+  /** Maximum number of registrations. More are refused with an event. Default: 200,000. */
   readonly registrationsMax: number;
-  /** How long an exchange with a peer may take, from its first bytes to its end. */
+  /** How long an exchange with a peer may take, from its first bytes to its end. Default: 5,000. */
   readonly conversationTimeoutMs: number;
-  /** Limit for simultaneous exchanges with peers. Further connections are closed. */
+  /** Limit for simultaneous exchanges with peers. Further connections are closed. Default: 4,096. */
   readonly conversationsMax: number;
 }
 

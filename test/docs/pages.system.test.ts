@@ -50,9 +50,11 @@ describe("the programs on each page run, and print what the page says", () => {
     .filter((name) => name.endsWith(".md"))
     .sort()
     .map((name) => `docs/${name}`)
-    // Their programs run until they are stopped, or need each other: readme.system.test.ts runs them.
-    .filter((path) => path !== "docs/start.md" && path !== "docs/operate/network.md")
+    // Its programs run until they are stopped: readme.system.test.ts runs them.
+    .filter((path) => path !== "docs/start.md")
     .map((path) => ({ path, programs: programsOf(readFileSync(path, "utf8")) }))
+    // Its first two programs need each other, and run there too.
+    .map(({ path, programs }) => ({ path, programs: programs.slice(path === "docs/operate/network.md" ? 2 : 0) }))
     // Their second programs run until SIGTERM, which readme.system.test.ts and register.system.test.ts send.
     .map(({ path, programs }) => ({
       path,
