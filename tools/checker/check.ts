@@ -1,4 +1,4 @@
-/** `npm run checker` without `--compare`: checks each run against the guarantees. */
+/** `npm run checker` for plans: checks each run against the guarantees. */
 import type { Plan } from "./common/plan.js";
 import { type Options, plansOf } from "./options.js";
 import { plantedBugs } from "./planted-bugs.js";

@@ -5,8 +5,7 @@ import { join } from "node:path";
 import { exitFailed, exitFine } from "../../src/cli/exit-codes.js";
 import { bundle } from "./bundle.js";
 import { runChecks } from "./check.js";
-import { buildBase } from "./compare/base.js";
-import { runComparison } from "./compare/command.js";
+import { bundleRelease } from "./machines/release-library.js";
 import { parseOptions, refuse } from "./options.js";
 import { plantedBugs } from "./planted-bugs.js";
 import { SimulatorPool } from "./simulator-pool.js";
@@ -22,17 +21,10 @@ async function runPlans(): Promise<boolean> {
   const script = join(folder, "thread.mjs");
   const limits = await bundle("tools/checker/thread.ts", script, plantedBugs[options.plant ?? ""]?.edits);
   const release = options.release ?? options.upgradeFrom;
-  const names = ["DirectoryStorage", "VirtualDirectory", ...(release === "0.7" ? [] : ["recoverQueue"])];
-  if (release !== "0.7" && release !== "0.8") names.push("deleteQueue");
-  const base =
-    release === undefined
-      ? undefined
-      : await buildBase(release, folder, names).catch((error: Error) => refuse(error.message));
-  const library = base && { url: base.url, release, isUpgraded: options.upgradeFrom !== undefined };
+  const url = release && (await bundleRelease(release, folder).catch((error: Error) => refuse(error.message)));
+  const library = url ? { url, release, isUpgraded: options.upgradeFrom !== undefined } : undefined;
   const pool = new SimulatorPool(script, options.threads);
-  const isFine = await (options.compare === undefined
-    ? runChecks(options, pool, limits, library)
-    : runComparison(options, pool, folder));
+  const isFine = await runChecks(options, pool, limits, library);
   await pool.close();
   return isFine;
 }

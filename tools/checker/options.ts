@@ -5,9 +5,7 @@ import { Command, Option } from "commander";
 import { exitFine, exitUsage } from "../../src/cli/exit-codes.js";
 import { countValue } from "../../src/cli/options/values.js";
 import { releasesSince } from "../build/release.js";
-import { isBullPlan } from "./bullmq/plan.js";
 import type { Plan } from "./common/plan.js";
-import { isDirectoryPlan } from "./directories/plan.js";
 import { isMachinePlan } from "./machines/plan.js";
 import { plantedBugs } from "./planted-bugs.js";
 import { simulatedWorkloadOption, type Workload, workloads } from "./workloads.js";
@@ -48,9 +46,7 @@ export function parseOptions(): Options {
     .addOption(new Option("--plan <file>", "run this plan, as printed by --shrink").implies({ runs: 1 }))
     .addOption(new Option("--trace <file>", "make one run, and write its history").implies({ runs: 1 }))
     .addOption(new Option("--plant <bug>", "plant a bug, and stop when it is found").choices(Object.keys(plantedBugs)))
-    .addOption(
-      new Option("--compare <commit>", "also run the plans on this commit or release, and compare").conflicts("shrink"),
-    )
+    .option("--compare <commit>", "for stories: the commit or release to compare with (default: the last release)")
     .addOption(
       new Option("--release <version>", "for machines and stories: run this release instead of the working tree"),
     )
@@ -68,14 +64,16 @@ export function parseOptions(): Options {
   const options = command.opts<Options>();
   checkWorkload(options);
   // A search finds the first seed that shows its bug only if it runs one plan at a time.
-  const isSearch = options.plant !== undefined && options.compare === undefined && options.workload !== "stories";
+  const isSearch = options.plant !== undefined && options.workload !== "stories";
   return isSearch && command.getOptionValueSource("threads") === "default" ? { ...options, threads: 1 } : options;
 }
 
 /** Refuses the flags that the workload would ignore. */
-function checkWorkload({ workload, plan, trace, shrink, upgradeFrom, release, plant, verbose }: Options): void {
+function checkWorkload(options: Options): void {
+  const { workload, plan, trace, shrink, upgradeFrom, release, plant, verbose, compare } = options;
   if (workload !== "stories") {
     if (verbose) refuse("--verbose needs the workload stories");
+    if (compare !== undefined) refuse("--compare needs the workload stories");
     if (release !== undefined && !machineReleases.includes(release))
       refuse(`--release must be one of ${machineReleases.join(", ")}, except for the workload stories`);
     return;
@@ -100,16 +98,13 @@ export function refuse(message: string): never {
 
 /** One plan for each run, except those that can't show the planted bug. A saved plan gets another seed in each run. */
 export function* plansOf(options: Options): Iterable<Plan> {
-  const { plan: file, plant, workload, runs, randomSeed, compare, release, upgradeFrom } = options;
+  const { plan: file, plant, workload, runs, randomSeed, release, upgradeFrom } = options;
   if (workload === "stories") throw new Error("a story is not a plan");
   const bug = plantedBugs[plant ?? ""];
   const saved = file === undefined ? undefined : readPlan(file);
   const firstSeed = randomSeed ?? saved?.randomSeed ?? 1;
   for (let seed = firstSeed; seed < firstSeed + runs; seed++) {
     const plan = saved ? { ...saved, randomSeed: seed } : workloads[bug?.workload ?? workload](seed);
-    if (compare !== undefined && isBullPlan(plan)) refuse("--compare does not support the workload bullmq");
-    if (compare !== undefined && isDirectoryPlan(plan)) refuse("--compare does not support the workload directories");
-    if (compare !== undefined && isMachinePlan(plan)) refuse("--compare does not support the workload machines");
     if ((release ?? upgradeFrom) && !isMachinePlan(plan))
       refuse("--release and --upgrade-from need the workload machines");
     if (saved !== undefined || bug?.needs?.(plan) !== false) yield plan;

@@ -4,7 +4,6 @@ import type { Violation } from "./common/checks/violation.js";
 import type { History } from "./common/history.js";
 import type { Plan } from "./common/plan.js";
 import type { PeerTally } from "./common/run.js";
-import type { Harm } from "./compare/harm.js";
 import type { JobTally } from "./queues/durability.js";
 import type { Coverage } from "./queues/model/single-server.js";
 import type { QueueTally } from "./queues/phases.js";
@@ -25,8 +24,6 @@ export interface Outcome {
   readonly coverage?: Coverage | undefined;
   /** With machines: which of the sizes 1 and 2 a binding list of voters has had. */
   readonly shortLists?: readonly number[] | undefined;
-  /** Undefined if the run did not reach its end. */
-  readonly harm?: Harm | undefined;
   /** For a story, unless it has hung or crashed its thread. */
   readonly ending?: Ending;
 }

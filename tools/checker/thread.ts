@@ -4,7 +4,6 @@ import { isBullPlan } from "./bullmq/plan.js";
 import { simulateBullmq } from "./bullmq/simulate.js";
 import type { Plan } from "./common/plan.js";
 import type { SimulatedReport } from "./common/virtual-cluster.js";
-import { harmOf } from "./compare/harm.js";
 import { isDirectoryPlan } from "./directories/plan.js";
 import { simulateDirectories } from "./directories/simulate.js";
 import { isMachinePlan } from "./machines/plan.js";
@@ -29,8 +28,9 @@ async function run(
 ): Promise<Pick<SimulatedReport, "violations" | "history"> & Tally & Pick<Outcome, "shortLists">> {
   if (isBullPlan(plan)) return simulateBullmq(plan);
   if (isDirectoryPlan(plan)) return simulateDirectories(plan);
+  if (!isMachinePlan(plan)) return simulate(plan);
   const other = library && { ...(await import(library.url)), release: library.release };
-  return isMachinePlan(plan) ? simulateMachines(plan, other, library?.isUpgraded) : simulate(plan, other);
+  return simulateMachines(plan, other, library?.isUpgraded);
 }
 
 parentPort!.on("message", async ({ plan, trace, library }: Task) => {
@@ -43,7 +43,6 @@ parentPort!.on("message", async ({ plan, trace, library }: Task) => {
     coverage,
     shortLists,
     excusedCalls,
-    harm: isBullPlan(plan) || isDirectoryPlan(plan) || isMachinePlan(plan) ? undefined : harmOf(history),
     calls: history.calls.size,
     exhausted: [...exhausted],
   } satisfies Outcome);

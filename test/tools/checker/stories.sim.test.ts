@@ -48,3 +48,10 @@ test.each([
     stderr: expect.stringContaining(message),
   });
 });
+
+test("--compare is refused for plans, which it would otherwise run without comparing", async () => {
+  expect(await runChecker("--workload", "queues", "--compare", "0.9")).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining("--compare needs the workload stories"),
+  });
+});

@@ -52,7 +52,7 @@ export function startHandoffs(peer: Peer, host: Host, { messages, listenMs }: No
   else if (listenMs !== undefined) void host.sleep(listenMs).then(listen);
 }
 
-/** Adds a listener for an event that the code under test may not have yet, as with `--compare` and `--release`. */
+/** Adds a listener for an event that the code under test may not have yet, as with `--release`. */
 export function onNewEvent(addListener: () => void): void {
   try {
     addListener();

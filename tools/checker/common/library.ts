@@ -8,7 +8,7 @@ import { messageBytes } from "../../../src/sim/message-bytes.js";
 import { trustingSignatures } from "../../../src/sim/trusting-signatures.js";
 import { VirtualPeer } from "../../../src/sim/virtual-peer.js";
 
-/** What a simulated run takes from the version that it checks. `--compare` finds the same names in another commit. */
+/** What a simulated run takes from the version that it checks. `--release` finds the same names in an earlier one. */
 export interface Library {
   /** Set for an earlier release, to which the application and the checks must adapt. */
   readonly release?: string | undefined;

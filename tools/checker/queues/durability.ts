@@ -39,7 +39,7 @@ function isLost(history: History, job: JobRecord): boolean {
 }
 
 /** The accepted jobs that are gone without a result, whatever the cause. */
-export function lostJobsOf(history: History): JobRecord[] {
+function lostJobsOf(history: History): JobRecord[] {
   return acceptedJobs(history).filter((job) => isLost(history, job));
 }
 
