@@ -1,4 +1,5 @@
-/** Reduces a failing plan to one that a person can read, by delta debugging (Zeller and Hildebrandt, 2002). */
+/** Reduces a failing plan to one that a person can read. */
+import { droppingItems, reduce, tryingVariants } from "../../src/sim/scenario/delta-debugging.js";
 import type { Call, Plan, Stages, Step } from "./common/plan.js";
 import { isMachinePlan, type MachinePlan, type Operation } from "./machines/plan.js";
 
@@ -20,27 +21,12 @@ const requiredFields: readonly string[] = [
 ];
 
 /** Returns the smallest plan that it finds for which `fails` is true, in at most `runsMax` runs. */
-export async function shrinkPlan(plan: Plan, fails: (plan: Plan) => Promise<boolean>, runsMax = 600): Promise<Plan> {
-  let best = plan;
-  let runs = 0;
-  const accepts = async (candidate: Plan): Promise<boolean> => {
-    if (runs++ >= runsMax || !(await fails(candidate))) return false;
-    best = candidate;
-    return true;
-  };
-  for (let before: Plan | undefined; before !== best; ) {
-    before = best;
-    for (let size = Math.ceil(best.steps.length / 2); size >= 1; size = Math.floor(size / 2)) {
-      for (let end = best.steps.length; end > 0; end -= size) {
-        await accepts({ ...best, steps: best.steps.filter((_step, index) => index < end - size || index >= end) });
-      }
-    }
-    for (let index = 0, candidates = simplerPlans(best); index < candidates.length; ) {
-      if (await accepts(candidates[index]!)) candidates = simplerPlans(best);
-      else index++;
-    }
-  }
-  return best;
+export function shrinkPlan(plan: Plan, fails: (plan: Plan) => Promise<boolean>, runsMax = 600): Promise<Plan> {
+  const fewerSteps = droppingItems(
+    (one: Plan) => one.steps,
+    (one, steps) => ({ ...one, steps }),
+  );
+  return reduce(plan, { fails, passes: [fewerSteps, tryingVariants(simplerPlans)], runsMax });
 }
 
 function simplerMachinePlans(plan: MachinePlan): MachinePlan[] {

@@ -1,4 +1,5 @@
 /** Makes a plan as small as it can be while it shows the same difference. */
+import { droppingItems, reduce, tryingVariants } from "../../src/sim/scenario/delta-debugging.js";
 import type { Difference } from "./compare.js";
 import type { Plan } from "./plan.js";
 
@@ -8,7 +9,7 @@ export interface Finding {
   readonly difference: Difference;
 }
 
-const triesMax = 300;
+const runsMax = 300;
 /** A call stays valid without any of these fields, and without the fields within the first two. */
 const optionalFields = [
   "opts",
@@ -65,26 +66,18 @@ function* simplerArguments(plan: Plan): Iterable<Plan> {
 
 /** Drops calls, and then fields of their arguments. */
 export async function shrink(first: Finding, run: (plan: Plan) => Promise<Difference | undefined>): Promise<Finding> {
-  let best = first;
-  let tries = 0;
-  async function attempt(plan: Plan): Promise<boolean> {
-    const difference = tries++ < triesMax ? await run(plan) : undefined;
-    if (difference?.after !== first.difference.after || difference.where !== first.difference.where) return false;
-    best = { plan, difference };
+  let { difference } = first;
+  async function fails(plan: Plan): Promise<boolean> {
+    const found = await run(plan);
+    if (found?.after !== difference.after || found.where !== difference.where) return false;
+    difference = found;
     return true;
   }
-  async function attemptAll(candidatesOf: (plan: Plan) => Iterable<Plan>): Promise<void> {
-    for (let failed = 0; failed < [...candidatesOf(best.plan)].length; )
-      if (!(await attempt([...candidatesOf(best.plan)][failed]!))) failed++;
-  }
-
-  await attemptAll(simplerMoves);
-  for (const parts of [2, 4, 8, 16, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]) {
-    const size = Math.max(1, Math.floor(best.plan.program.length / parts));
-    for (let end = best.plan.program.length; end >= size; end -= size)
-      await attempt({ ...best.plan, program: best.plan.program.toSpliced(end - size, size) });
-  }
-  await attemptAll(simplerMoves);
-  await attemptAll(simplerArguments);
-  return best;
+  const fewerCalls = droppingItems(
+    (plan: Plan) => plan.program,
+    (plan, program) => ({ ...plan, program }),
+  );
+  const passes = [tryingVariants(simplerMoves), fewerCalls, tryingVariants(simplerArguments)];
+  const plan = await reduce(first.plan, { fails, passes, runsMax });
+  return { plan, difference };
 }

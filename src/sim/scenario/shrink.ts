@@ -1,9 +1,7 @@
-/**
- * Reduces a scenario that violates a guarantee, while preserving the violation. This is delta debugging (Zeller,
- * Hildebrandt, *Simplifying and isolating failure-inducing input*, 2002).
- */
+/** Reduces a scenario that violates a guarantee, while preserving the violation. */
 
 import { warnOfUnknown } from "../../api/options/unknown-options.js";
+import { droppingItems, reduce, tryingVariants } from "./delta-debugging.js";
 import type { Scenario } from "./scenario.js";
 
 /** Options of the search. */
@@ -30,29 +28,14 @@ export async function shrinkScenario(
 ): Promise<Scenario> {
   warnOfUnknown("shrinkScenario", options, { runsMax: true, progress: true });
   const { runsMax, progress } = options;
-  let smallest = first;
-  let runs = 0;
-  const attempt = async (smaller: Scenario | undefined): Promise<boolean> => {
-    if (smaller === undefined || runs >= runsMax) return false;
-    runs++;
-    if (!(await fails(smaller))) return false;
-    smallest = smaller;
-    progress?.(smaller, runs);
-    return true;
-  };
-  for (let isSmaller = true; isSmaller && runs < runsMax; ) {
-    isSmaller = false;
-    // Each simplification is repeated as long as it succeeds.
-    for (const simpler of simplifications) while (await attempt(simpler(smallest))) isSmaller = true;
-    for (let size = Math.ceil(smallest.steps.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
-      for (let from = 0; from < smallest.steps.length; ) {
-        const steps = smallest.steps.filter((_, index) => index < from || index >= from + size);
-        if (await attempt({ ...smallest, steps })) isSmaller = true;
-        else from += size;
-      }
-    }
-  }
-  return smallest;
+  const passes = [
+    tryingVariants((one: Scenario) => simplifications.map((simpler) => simpler(one))),
+    droppingItems(
+      (one: Scenario) => one.steps,
+      (one, steps) => ({ ...one, steps }),
+    ),
+  ];
+  return reduce(first, { fails, passes, runsMax, progress });
 }
 
 /**
