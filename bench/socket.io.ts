@@ -17,7 +17,7 @@ import { machineMs } from "./clock.js";
 import { type Figure, figure } from "./figures.js";
 import { freePorts } from "./harness/ports.js";
 import { missingProgram } from "./systems/install.js";
-import { createCertificate, redisCommand } from "./systems/setup.js";
+import { createCertificate, redisBroker } from "./systems/setup.js";
 
 /** Options of the benchmark. */
 export interface SocketIoBenchOptions {
@@ -43,7 +43,7 @@ export async function benchSocketIo({ rounds }: SocketIoBenchOptions): Promise<F
   try {
     const [port] = (await freePorts(1)) as [number];
     const tls = createCertificate(folder, "127.0.0.1");
-    children.push(startBroker([...redisCommand("127.0.0.1", port, tls), "--dir", folder]));
+    children.push(startBroker(redisBroker("127.0.0.1", port, tls, folder)));
     const redis = { port, cert: tls.cert };
     const secret = randomBytes(32).toString("base64url");
     const systems = [];

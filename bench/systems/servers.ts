@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { delimiter, join, resolve } from "node:path";
+import { startRedisServer } from "../../tools/redis-server.js";
 import { freePorts } from "../harness/ports.js";
 import { killWithParent } from "../harness/watchdog.js";
 import { BenchError } from "../harness/workspace.js";
@@ -26,10 +27,11 @@ const host = "127.0.0.1";
  * @throws BenchError if it exits
  */
 export function startRedis(parent: string, appendfsync?: "everysec" | "always"): Promise<Server> {
-  return startServer("redis-server", parent, (folder, port) => {
-    const appending = appendfsync === undefined ? [] : ["--appendonly", "yes", "--appendfsync", appendfsync];
-    const persistence = ["--dir", folder, "--save", "", ...appending];
-    const child = spawn("redis-server", ["--bind", host, "--port", `${port}`, ...persistence]);
+  return startServer("redis-server", parent, async (folder, port) => {
+    const flags = appendfsync === undefined ? [] : ["--appendonly", "yes", "--appendfsync", appendfsync];
+    const { child } = await startRedisServer({ folder, port, flags }, killWithParent).catch((error: Error) => {
+      throw new BenchError(error.message);
+    });
     return { child, connection: { host, port } };
   });
 }
@@ -44,7 +46,7 @@ export function findPostgres(folder: string | undefined): string | undefined {
 
 /** Starts PostgreSQL with its default durability, in a new folder under `parent`. @throws BenchError if it exits */
 export function startPostgres(parent: string, programs: string): Promise<Server> {
-  return startServer("postgres", parent, (folder, port) => {
+  return startServer("postgres", parent, async (folder, port) => {
     // PostgreSQL refuses to run as root.
     const idOf = (flag: string): number => Number(execFileSync("id", [flag, "nobody"], { encoding: "utf8" }));
     const owner = process.getuid?.() === 0 ? { uid: idOf("-u"), gid: idOf("-g") } : undefined;
@@ -55,6 +57,8 @@ export function startPostgres(parent: string, programs: string): Promise<Server>
     const access = ["--username", user, "--pwfile", "password", "--auth", "scram-sha-256"];
     execFileSync(resolve(programs, "initdb"), ["-D", "data", "-E", "UTF8", "--no-sync", ...access], options);
     const child = spawn(resolve(programs, "postgres"), ["-D", "data", "-h", host, "-p", `${port}`, "-k", ""], options);
+    killWithParent(child);
+    await untilAccepting(child);
     return { child, connection: { host, port, user, password, database: "postgres", migrate: true } };
   });
 }
@@ -62,14 +66,12 @@ export function startPostgres(parent: string, programs: string): Promise<Server>
 async function startServer(
   name: string,
   parent: string,
-  launch: (folder: string, port: number) => { child: ChildProcess; connection: object },
+  launch: (folder: string, port: number) => Promise<{ child: ChildProcess; connection: object }>,
 ): Promise<Server> {
   const [port] = (await freePorts(1)) as [number];
   const folder = mkdtempSync(resolve(parent, `hearsay-bench-${name}-`));
   try {
-    const { child, connection } = launch(folder, port);
-    killWithParent(child);
-    await untilAccepting(name, child);
+    const { child, connection } = await launch(folder, port);
     const stop = async (): Promise<void> => {
       if (child.kill("SIGINT")) await once(child, "exit");
       rmSync(folder, { recursive: true });
@@ -81,7 +83,7 @@ async function startServer(
   }
 }
 
-function untilAccepting(name: string, child: ChildProcess): Promise<void> {
+function untilAccepting(child: ChildProcess): Promise<void> {
   return new Promise((resolve, reject) => {
     let log = "";
     const read = (chunk: Buffer): void => {
@@ -90,6 +92,6 @@ function untilAccepting(name: string, child: ChildProcess): Promise<void> {
     };
     child.stdout!.on("data", read);
     child.stderr!.on("data", read);
-    child.once("error", reject).once("close", () => reject(new BenchError(`${name} did not start:\n${log.trim()}`)));
+    child.once("error", reject).once("close", () => reject(new BenchError(`postgres did not start:\n${log.trim()}`)));
   });
 }

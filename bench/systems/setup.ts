@@ -6,6 +6,7 @@ import { join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { createSecret } from "../../src/net/security/secret.js";
 import { buildRelease, lastRelease } from "../../tools/build/release.js";
+import { redisCommand } from "../../tools/redis-server.js";
 import { isThirdParty, type System } from "./catalog.js";
 import { installRivals } from "./install.js";
 
@@ -47,7 +48,7 @@ export async function prepare(
       const tls = createCertificate(dir, host);
       const server = (port: number): string[] =>
         system.adapter === "redis"
-          ? [...redisCommand(host, port, tls), "--dir", dir]
+          ? redisBroker(host, port, tls, dir)
           : [...natsCommand(host, port, tls), ...(system.adapter === "jetstream" ? ["-js", "-sd", dir] : [])];
       return { adapter, options: { ...tls, connection: system.connection }, server };
     }
@@ -74,11 +75,7 @@ function natsCommand(host: string, port: number, tls: Certificate): string[] {
   return ["nats-server", "--addr", host, "--port", `${port}`, ...security];
 }
 
-/** The command of a Redis server that writes no snapshots, and keeps slow subscribers. */
-export function redisCommand(host: string, port: number, tls: Certificate | undefined): string[] {
-  return [
-    ...["redis-server", "--bind", host, "--save", "", "--client-output-buffer-limit", "pubsub 0 0 0"],
-    ...(tls ? ["--port", "0", "--tls-port", `${port}`] : ["--port", `${port}`]),
-    ...(tls ? ["--tls-cert-file", tls.cert, "--tls-key-file", tls.key, "--tls-auth-clients", "no"] : []),
-  ];
+/** The command of a Redis server that keeps slow subscribers. */
+export function redisBroker(host: string, port: number, tls: Certificate | undefined, folder: string): string[] {
+  return redisCommand({ host, port }, { folder, tls, flags: ["--client-output-buffer-limit", "pubsub 0 0 0"] });
 }

@@ -1,7 +1,8 @@
 /** A real `redis-server` of a test's own. */
-import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
+import { type RedisSettings, startRedisServer as startServer } from "../../tools/redis-server.js";
 import { killedAtEnd, tempFolder } from "../support/cleanup.js";
 import { freePort } from "../support/ports.js";
 
@@ -27,14 +28,10 @@ export function selfSignedCertificate(): { cert: string; key: string } {
   return { cert, key };
 }
 
-export interface RedisServerOptions {
+/** For `tls`, see {@link selfSignedCertificate}. */
+export interface RedisServerOptions extends Omit<RedisSettings, "folder"> {
   /** Default: a free one. */
   readonly port?: number;
-  readonly password?: string;
-  /** The port then speaks only TLS. See {@link selfSignedCertificate}. */
-  readonly tls?: { readonly cert: string; readonly key: string };
-  /** Further arguments, such as `["--maxclients", "2"]`. */
-  readonly flags?: readonly string[];
 }
 
 export interface RealRedis {
@@ -48,20 +45,8 @@ export interface RealRedis {
 
 /** Starts a server on loopback that saves nothing. It ends with the test, or with the file if no test runs. */
 export async function startRedisServer(options: RedisServerOptions = {}): Promise<RealRedis> {
-  const { port = await freePort(), password, tls, flags = [] } = options;
-  const words = ["--bind", "127.0.0.1", "--save", "", "--dir", tempFolder(), "--port", tls ? "0" : `${port}`];
-  if (tls) words.push("--tls-port", `${port}`, "--tls-auth-clients", "no");
-  if (tls) words.push("--tls-cert-file", tls.cert, "--tls-key-file", tls.key);
-  if (password !== undefined) words.push("--requirepass", password);
-  const child = killedAtEnd(spawn("redis-server", [...words, ...flags], { stdio: ["ignore", "pipe", "inherit"] }));
-  await new Promise<void>((resolve, reject) => {
-    let log = "";
-    child.stdout.on("data", (chunk) => {
-      log += chunk;
-      if (log.includes("Ready to accept connections")) resolve();
-    });
-    child.once("error", reject).once("exit", () => reject(new Error(`redis-server did not start:\n${log}`)));
-  });
+  const { port = await freePort(), password, tls } = options;
+  const { child } = await startServer({ ...options, port, folder: tempFolder() }, killedAtEnd);
   const user = password === undefined ? "" : `:${encodeURIComponent(password)}@`;
   return {
     port,

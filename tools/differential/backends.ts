@@ -6,7 +6,7 @@ import { createBackendFactory } from "../../src/bullmq/index.js";
 import { createTestBackendFactory } from "../../src/bullmq/test/index.js";
 import { createPeer } from "../../src/index.js";
 import { Clock } from "./clock.js";
-import { type RedisAddress, startRedisServer } from "./redis-server.js";
+import { type RedisAddress, startRedisServer } from "../redis-server.js";
 
 /** What BullMQ's objects need to reach a backend. */
 export interface Backend {
@@ -32,7 +32,8 @@ export type Store = (typeof stores)[number];
 
 /** Starts Redis and Hearsay with their files in `folder`. Both run until the process exits. */
 export async function startWorld(store: Store, folder: string): Promise<World> {
-  const address = await startRedisServer(folder);
+  const { host, port } = await startRedisServer({ folder }, (child) => process.on("exit", () => child.kill("SIGKILL")));
+  const address = { host, port };
   const client = new Redis(address);
   const clock = new Clock(client);
   const redis = { address, factory: createRedisBackend };
