@@ -13,21 +13,25 @@ import { registerMetrics } from "./register-metrics.js";
 
 /** An admin endpoint to mount under any path. Its functions need no `this`. */
 export interface Admin {
-  /** For Express and `node:http`: `app.use("/hearsay", admin.handler)`. */
+  /** For Express and `node:http`: `app.use("/hearsay", admin.handler)`, before or after `express.json()`. */
   readonly handler: (request: object, response: object) => void;
   /** For Fastify: `app.register(admin.fastify, { prefix: "/hearsay" })`. */
   readonly fastify: (app: object) => Promise<void>;
-  /** For Hono and other servers of the Fetch standard: `app.mount("/hearsay", admin.fetch)`. */
+  /**
+   * For Hono and other servers of the Fetch standard: `app.mount("/hearsay", admin.fetch)`. It takes a request without
+   * the prefix. With Hono on Bun or Deno, the dashboard's URL needs its last slash.
+   */
   readonly fetch: (request: Request, bindings?: unknown) => Promise<Response>;
   /**
-   * Ends the event streams of open dashboards, which a closing server of Bun or Deno would wait for. Afterwards, only
-   * the health checks are served. This also happens when the peer closes.
+   * Ends the event streams of open dashboards, which a closing server of Bun or Deno would wait for, and removes the
+   * metrics from `registry`. Afterwards, only the health checks are served. This also happens when the peer closes.
    */
   readonly close: () => Promise<void>;
 }
 
 /**
- * Makes the dashboard, the health checks, the metrics and the HTTP API of a peer, for a server of your own.
+ * Makes the dashboard, the health checks, the metrics and the HTTP API of a peer, for a server of your own. It
+ * handles every path under its prefix, within your server's limits and timeouts. The peer must come from `createPeer`.
  *
  * It needs a token, or `auth: "application"`. It can't restrict access to local clients instead, because behind a
  * proxy, all requests come from this machine.

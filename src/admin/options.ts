@@ -14,17 +14,26 @@ export interface AdminOptions {
    * variable `HEARSAY_METRICS_TOKEN`, or the file in `HEARSAY_METRICS_TOKEN_FILE`.
    */
   readonly metricsToken?: string | undefined;
-  /** A prom-client registry. The peer's metrics are added to it, and `/metrics` serves the whole registry. */
+  /**
+   * A prom-client registry. The peer's metrics are added to it, and `/metrics` serves the whole registry. Default: a
+   * new one, with the metrics of the peer and the process.
+   */
   readonly registry?: MetricsRegistry | undefined;
-  /** Called with errors inside the endpoint. By default they become peer warnings, which go to the peer's `logger`. */
+  /**
+   * Called with errors inside the endpoint. By default they become peer warnings, which go to the peer's `logger`. If it
+   * throws, the process emits one warning.
+   */
   readonly onError?: ((error: unknown) => void) | undefined;
 }
 
 /** Options of `serveAdmin`. */
 export interface ServeAdminOptions extends AdminOptions {
-  /** Default: any free port. */
+  /** The port to listen on. Default: any free port. */
   readonly port?: number | undefined;
-  /** IP or name to listen on. Default: loopback. Any other host needs a token. */
+  /**
+   * IP or name to listen on. Default: loopback. Any other host needs a token. `::` is every interface, with IPv4 and,
+   * where the host has it, IPv6.
+   */
   readonly host?: string | undefined;
 }
 

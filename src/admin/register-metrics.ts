@@ -15,6 +15,13 @@ import { watchOf } from "./checks.js";
  * registerMetrics(peer, register);
  * ```
  *
+ * The metrics of the process and of the event stream are not included. A registry holds one peer, so give each peer its
+ * own, with distinct default labels.
+ *
+ * With `node:cluster`, prom-client's `AggregatorRegistry` sums most metrics. It takes the minimum of readiness, neighbors
+ * and certificate expiry, and the maximum of start time, event-loop delay and the sizes of the member list, history, maps
+ * and trees.
+ *
  * @returns a function that removes them earlier
  * @throws HearsayError `bad-option`, also if the registry has the metrics of a peer already; `closed`
  */

@@ -18,13 +18,15 @@ export interface AdminServer extends AsyncDisposable {
    * The endpoint's URL, such as `http://127.0.0.1:9090/`. It uses loopback if the endpoint listens on all interfaces.
    */
   readonly url: string;
+  /** The port that the endpoint listens on. */
   readonly port: number;
   /** Closes the port and all its connections. This also happens when the peer closes. */
   close(): Promise<void>;
 }
 
 /**
- * Serves the dashboard, the health checks, the metrics and the HTTP API of a peer, until the peer closes.
+ * Serves the dashboard, the health checks, the metrics and the HTTP API of a peer, until the peer closes. The
+ * server keeps the process running. The peer must come from `createPeer`, and not from a test network.
  *
  * ```ts
  * const { url } = await serveAdmin(peer, { port: 9090 });

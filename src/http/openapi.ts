@@ -6,6 +6,21 @@ import { errorSchema, streamEventSchema } from "./schemas.js";
 
 type Json = Readonly<Record<string, unknown>>;
 
+/** What holds for all routes, in paragraphs of Markdown. */
+const conventions = [
+  "Times are milliseconds since 1970. Unknown values are null. Rates need an earlier request within the last minute.",
+  "Lists come in pages, with `limit` and `after`, or with `offset` for jobs and schedules.",
+  "A POST needs `Content-Type: application/json`. Its body can have up to 1 MiB, within the limits for JSON in " +
+    "docs/api/limits.md. A payload goes in `text` or `base64`.",
+  "Errors have the schema Error, and the status 400, 401, 403, 404, 405, 409, 413, 415, 421 or 503.",
+  "The routes under `/api/v1/queues` work on any peer, and name a job by its id or key. They answer 404 with the code " +
+    "`no-job` or `no-schedule` for an unknown name, and `no-responder` if the queue has no running replica. They " +
+    "answer 503 with `busy` if the queue is full, and with `timeout` if the replicas have not responded within 8 s. " +
+    "The request may then still take effect.",
+  "In `hearsay up`, peers and seeds have names such as p1 and s1. Queries read the first live peer, unless you add " +
+    "`peer=p2`.",
+];
+
 /** Describes these routes. */
 export function describeRoutes(routes: readonly Route[], version: string): Json {
   const components = new Map<string, Json>();
@@ -19,7 +34,7 @@ export function describeRoutes(routes: readonly Route[], version: string): Json 
     info: {
       title: "Hearsay admin endpoint",
       version,
-      description: "Times are milliseconds since 1970. Unknown values are null. Errors have the schema Error.",
+      description: conventions.join("\n\n"),
     },
     // Relative to this description, because an application may mount the endpoint under any path.
     servers: [{ url: "../.." }],
@@ -33,7 +48,7 @@ export function describeRoutes(routes: readonly Route[], version: string): Json 
 }
 
 function operationOf(route: Route, components: Map<string, Json>): Json {
-  const { path, summary, query, body, answer, statuses } = route;
+  const { path, summary, description, query, body, answer, statuses } = route;
   const schemaOf = (schema: z.ZodType, io: "input" | "output") => jsonSchema(schema, io, components);
   const failure = {
     description: "an error",
@@ -44,6 +59,7 @@ function operationOf(route: Route, components: Map<string, Json>): Json {
   for (const status of statuses) responses[status] = { ...success, description: "not ready" };
   return {
     summary,
+    ...(description === undefined ? {} : { description }),
     operationId: `${route.method.toLowerCase()}${path.replace(/[^A-Za-z]+(\w?)/g, (_all, first: string) => first.toUpperCase())}`,
     parameters: [...pathParameters(path), ...queryParameters(query, schemaOf)],
     ...(body === undefined

@@ -20,7 +20,7 @@ const leaderGauges: readonly (readonly [name: string, help: string, read: (statu
     "How long the oldest waiting job has been due.",
     (status) => status.oldestWaitingMs / 1_000,
   ],
-  ["usage_ratio", "The share of the capacity that no eviction can free.", usageOf],
+  ["usage_ratio", "The share of the capacity that no eviction can free, including what other queues take.", usageOf],
   [
     "own_usage_ratio",
     "The share of the capacity that this queue alone takes.",
@@ -38,8 +38,14 @@ const votingGauges: readonly (readonly [name: string, help: string, read: (votin
   ["voters", "Copies whose votes count, including missing ones.", ({ voters }) => voters.length],
   ["missing_voters", "Voters that are absent, or cannot store the queue.", (voting) => missingVoters(voting).length],
   ["needs_majority", "1 if the queue waits without a majority, else 0.", (voting) => Number(voting.needsMajority)],
-  ["failures_tolerated", "Further replicas that can fail at once.", ({ failuresTolerated }) => failuresTolerated],
+  [
+    "failures_tolerated",
+    "Further replicas that can fail at once without stopping the queue.",
+    ({ failuresTolerated }) => failuresTolerated,
+  ],
 ];
+
+const ofLeader = (help: string): string => `${help} Only the leader reports it.`;
 
 /** The metrics by name, in no registry yet. `read` is called at each scrape. */
 export function queueMetrics(read: () => readonly LocalQueue[]): Map<string, Metric> {
@@ -77,23 +83,33 @@ export function queueMetrics(read: () => readonly LocalQueue[]): Map<string, Met
     metrics.set(name, metric);
   };
 
-  gauge("jobs", "Stored jobs, by state.", "max", (metric, { name: queue, status }) => {
-    if (status === undefined) return;
-    for (const [state, count] of Object.entries(status.counts)) metric.set({ queue, state }, count);
-  });
+  gauge(
+    "jobs",
+    ofLeader("Stored jobs, by state: waiting, delayed, running or failed."),
+    "max",
+    (metric, { name: queue, status }) => {
+      if (status === undefined) return;
+      for (const [state, count] of Object.entries(status.counts)) metric.set({ queue, state }, count);
+    },
+  );
   for (const [suffix, help, valueFor] of leaderGauges) {
-    gauge(suffix, help, "max", (metric, { name: queue, status }) => {
+    gauge(suffix, ofLeader(help), "max", (metric, { name: queue, status }) => {
       if (status !== undefined) metric.set({ queue }, valueFor(status));
     });
   }
   for (const [suffix, help, valueFor] of votingGauges) {
-    gauge(suffix, help, "max", (metric, { name: queue, status }) => {
+    gauge(suffix, ofLeader(help), "max", (metric, { name: queue, status }) => {
       if (status?.voting !== undefined) metric.set({ queue }, valueFor(status.voting));
     });
   }
-  gauge("has_leader", "1 if this process knows a leader, else 0.", "min", (metric, { name: queue, leader }) => {
-    metric.set({ queue }, Number(leader !== undefined));
-  });
+  gauge(
+    "has_leader",
+    "1 if this process knows a leader, else 0. Processes without a replica report it too.",
+    "min",
+    (metric, { name: queue, leader }) => {
+      metric.set({ queue }, Number(leader !== undefined));
+    },
+  );
   gauge("file_failing", "1 if this replica cannot write its file, else 0.", "max", (metric, local) => {
     if (local.role !== "client") metric.set({ queue: local.name }, Number(local.fileError !== undefined));
   });

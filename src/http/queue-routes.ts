@@ -38,12 +38,15 @@ export const queueRoutes: readonly Route[] = [
   get("/api/v1/queues", {
     kinds,
     summary: "The durable queues of the whole network: depth, oldest job, throughput and replicas.",
+    description:
+      "It lists up to 500 queues, and is cached for about 2 s. A trouble is listed once it has lasted 4 to 6 s. A first request takes 4 s longer if it must confirm one itself, such as a missing leader or voter.",
     answer: schemas.queuesSchema,
     run: ({ services }) => onPeer(services, (pages) => services.queues.read(pages)),
   }),
   get("/api/v1/queues/failed", {
     kinds,
     summary: "The failed jobs of a queue; in pages.",
+    description: "Later pages cost more, so use `/api/v1/queues/jobs` for long lists.",
     query: schemas.failedJobsQuerySchema,
     answer: schemas.failedJobsSchema,
     run: ({ services, query }) =>
@@ -52,6 +55,7 @@ export const queueRoutes: readonly Route[] = [
   get("/api/v1/queues/jobs", {
     kinds,
     summary: "The jobs of a queue in one state, and their number; in pages.",
+    description: "Payloads are shortened. `/api/v1/queues/payload` has a whole one.",
     query: schemas.jobsQuerySchema,
     answer: schemas.jobsSchema,
     run: ({ services, query }) =>
@@ -169,6 +173,7 @@ export const queueRoutes: readonly Route[] = [
   post("/api/v1/queues/delete", {
     kinds,
     summary: "Deletes a queue without workers, with all its jobs, schedules and settings.",
+    description: "It answers 503 with the code `busy` if the queue has workers.",
     body: schemas.deleteQueueRequestSchema,
     answer: schemas.deletedQueueSchema,
     run: ({ services, body }) =>

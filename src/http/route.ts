@@ -48,6 +48,8 @@ export interface Route {
   /** The kinds of endpoints that have this route. */
   readonly kinds: readonly SelfAnswer["kind"][];
   readonly summary: string;
+  /** Limits and errors that the summary and the schemas leave out. */
+  readonly description?: string;
   readonly query: z.ZodType;
   /** The schema of the request body. Only POST routes have one. */
   readonly body: z.ZodType | undefined;
@@ -60,7 +62,7 @@ export interface Route {
 }
 
 /** A route that still knows the types of its query and body. `run` gets values that these schemas have validated. */
-interface TypedRoute<Query, Body> extends Pick<Route, "kinds" | "summary" | "answer"> {
+interface TypedRoute<Query, Body> extends Pick<Route, "kinds" | "summary" | "description" | "answer"> {
   /** Default: no parameters. */
   readonly query?: z.ZodType<Query>;
   readonly body?: z.ZodType<Body>;

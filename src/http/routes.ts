@@ -62,7 +62,7 @@ const readings: readonly Route[] = [
   }),
   get("/api/v1/directory", {
     kinds: peers,
-    summary: "The peers that one peer knows; in pages.",
+    summary: "The member list of one peer; in pages.",
     query: schemas.directoryQuerySchema,
     answer: schemas.directorySchema,
     run({ services, query }) {
@@ -78,7 +78,7 @@ const readings: readonly Route[] = [
   }),
   get("/api/v1/neighbors", {
     kinds: peers,
-    summary: "The neighbors of one peer, and its links to them.",
+    summary: "The neighbors of one peer, and the encryption, round-trip time and congestion of its links to them.",
     query: schemas.peerQuerySchema,
     answer: schemas.neighborsSchema,
     run({ services, query }) {
@@ -89,6 +89,7 @@ const readings: readonly Route[] = [
   get("/api/v1/trees", {
     kinds: peers,
     summary: "The broadcast trees of one peer, the last used first.",
+    description: "With direct fan-out (`sendsStraight`), trees are rarely used.",
     query: schemas.peerQuerySchema,
     answer: schemas.treesSchema,
     run({ services, query }) {
@@ -98,7 +99,7 @@ const readings: readonly Route[] = [
   }),
   get("/api/v1/history", {
     kinds: peers,
-    summary: "The message history of one peer, by publisher; in pages.",
+    summary: "The latest, missing and retained messages of each publisher, at one peer; in pages.",
     query: schemas.historyQuerySchema,
     answer: schemas.historySchema,
     run({ services, query }) {
@@ -134,7 +135,7 @@ const readings: readonly Route[] = [
   }),
   get("/api/v1/counters", {
     kinds: everybody,
-    summary: "Counts since the start.",
+    summary: "Counts since the start, and custom metrics.",
     answer: schemas.countersSchema,
     run: ({ services }) => services.subject.counters(),
   }),
@@ -164,6 +165,7 @@ const readings: readonly Route[] = [
   get("/api/v1/network", {
     kinds: network,
     summary: "All peers and seeds of this process, the links between them, and the paths of the latest messages.",
+    description: "It includes each seed's list, and the tests that classic peers are missing.",
     query: schemas.networkQuerySchema,
     answer: schemas.networkSchema,
     run: ({ services, query }) => services.subject.network?.(query.messages) ?? unreachableRoute(),
@@ -182,18 +184,23 @@ const readings: readonly Route[] = [
     kinds: peers,
     summary:
       "The whole network: what all peers report about themselves and each other. Peers are asked at most every few seconds.",
+    description:
+      "It includes their disagreements, and recent failures and stalls. They need no admin endpoint of their own.",
     answer: schemas.overviewSchema,
     run: ({ services }) => services.overview.read(peerOf(services.subject, undefined)),
   }),
   get("/api/v1/topics", {
     kinds: peers,
     summary: "The topics of the whole network: who publishes, reads and answers, rates, and slow subscribers.",
+    description: "It lists up to 500 topics. All peers are asked, and need no admin endpoint of their own.",
     answer: schemas.topicsSchema,
     run: ({ services }) => services.topics.read(peerOf(services.subject, undefined)),
   }),
   get("/api/v1/events", {
     kinds: everybody,
     summary: "The event stream, as server-sent events. With Last-Event-ID, it continues an earlier connection.",
+    description:
+      "Each event is a StreamEvent. A client that reconnects within a minute, as browsers do, receives what it missed, or else `dropped`. Up to 256 clients can connect.",
     query: schemas.eventsQuerySchema,
     answer: "text/event-stream",
   }),

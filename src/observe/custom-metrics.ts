@@ -6,8 +6,8 @@ import type { Peer } from "../api/peer.js";
 /** A metric to show next to the peer's own. */
 export interface CustomMetric {
   /**
-   * The metric's name, such as `redis_clients`. Prometheus sees it with the prefix `hearsay_`. A counter's name must
-   * end with `_total`.
+   * The metric's name, such as `redis_clients`: up to 100 lowercase letters, digits and underscores. Prometheus sees it
+   * with the prefix `hearsay_`. A counter's name must end with `_total`. Labels are not supported.
    */
   readonly name: string;
   /** What the metric counts, in a few words. The dashboard shows it as the number's title. */
@@ -16,7 +16,10 @@ export interface CustomMetric {
   readonly type: "counter" | "gauge";
   /** How prom-client's cluster mode joins the values of a gauge in several processes. Default: `sum`. */
   readonly aggregator?: "sum" | "min" | "max" | "average" | undefined;
-  /** Returns the current value. Called at each scrape, and while a dashboard is open. */
+  /**
+   * Returns the current value. Called at each scrape, and while a dashboard is open. If it throws or returns no finite
+   * number, that scrape omits the value.
+   */
   readonly read: () => number;
 }
 

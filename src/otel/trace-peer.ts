@@ -15,11 +15,11 @@ import { runIn } from "./span-end.js";
 
 /** Options of {@link tracePeer}. */
 export interface TraceOptions {
-  /** Default: the global one. */
+  /** Creates the spans. Default: the global provider, which records nothing without an SDK. */
   readonly tracerProvider?: TracerProvider | undefined;
   /**
    * For topics with ids in them: returns a name such as `user:{id}`, which replaces the topic in the names of spans.
-   * Undefined keeps the topic.
+   * Tracing tools group spans by name, so this keeps their cardinality low. Undefined keeps the topic.
    */
   readonly template?: ((topic: string) => string | undefined) | undefined;
 }
@@ -48,6 +48,30 @@ const internal = "\u0001";
  * const tracing = tracePeer(peer);
  * for await (const message of peer.subscribe("orders")) await tracing.process(message, ship);
  * ```
+ *
+ * Spans follow version 1.45 of OpenTelemetry's messaging conventions, which are not yet stable. They are named after the
+ * operation and the topic. They include no payloads, and error messages are redacted as in the log. Shared maps and
+ * dashboard queries are not traced.
+ *
+ * - `publish`, `send`, `enqueue`, `ask`, `request` and `dispatch` are producer spans, which end when the call's promise
+ *   settles. `requestStream` is traced as a `request` that ends at the first chunk.
+ * - `process` (also for `listen`), `answer` and `work` are consumer spans, which end when the handler's promise settles
+ *   or its stream ends. Each attempt of a job has its own. A consumer span is a child of the producer span, and links
+ *   to it. If `process` is called inside another span, that one is the parent, and only the link points to the producer.
+ *
+ * | Attribute | Value |
+ * |---|---|
+ * | `messaging.system.name`, `messaging.system` | `hearsay` |
+ * | `messaging.operation.name` | The operation |
+ * | `messaging.operation.type` | `send` or `process` |
+ * | `messaging.destination.name`, `messaging.destination.template` | The topic, and the result of `template` |
+ * | `messaging.client.id` | The peer's id |
+ * | `messaging.message.id` | The id of a published message |
+ * | `error.type` | The code of a `HearsayError`, or the name of another error. The span's status is then an error |
+ *
+ * The global propagator injects the headers, by default `traceparent`, `tracestate` and `baggage`. A trace context that
+ * you put into the headers is kept; the span then has the client kind, and links to that context. Tracing never pushes
+ * headers over their limit of 8 KiB. It first drops `baggage`, then `tracestate`, and then the other trace headers.
  *
  * @throws TypeError for an invalid argument
  */

@@ -15,14 +15,6 @@ test("every alert is explained", () => {
   expect([...alerts].filter(([, alert]) => !page.includes(`| \`${alert}\` |`))).toEqual([]);
 });
 
-test("alerts use only metrics that exist", () => {
-  const rules = readFileSync("deploy/prometheus-rules.yaml", "utf8");
-  const figures = readFileSync("docs/http.md", "utf8");
-  const names = [...rules.matchAll(/hearsay_\w+/g)].map(([name]) => name);
-  expect(names.length).toBeGreaterThan(5);
-  expect(names.filter((name) => !figures.includes(`\`${name}\``))).toEqual([]);
-});
-
 test("the runbook quotes what programs print when they are alone, refused, or want a port that is taken", async () => {
   const withoutAddresses = (text: string) => text.replaceAll(/127\.0\.0\.1:\d+/g, "<address>");
   const runbook = withoutAddresses(readFileSync(join(folder, "troubleshooting.md"), "utf8"));

@@ -6,23 +6,33 @@ import { routesFor } from "../../src/http/routes.js";
 import { streamEventTypes } from "../../src/http/schemas.js";
 import { type NetworkScene, networkScene } from "./endpoints.js";
 
-const page = readFileSync("docs/http.md", "utf8");
+/** The parts of the OpenAPI document that people read. */
+interface Description {
+  paths: Record<string, Record<string, { summary: string; description?: string }>>;
+  components: {
+    schemas: { StreamEvent: { oneOf: { description?: string; properties: { type: { const: string } } }[] } };
+  };
+}
+
+const page = readFileSync("docs/operate/monitoring.md", "utf8");
 const run = promisify(execFile);
 let scene: NetworkScene;
 beforeAll(async () => {
   scene = await networkScene(4);
 });
 
-test("docs/http.md lists every path, event and limit correctly", () => {
-  const paths = (["peer", "seed", "network"] as const).flatMap((kind) => routesFor(kind));
-  const missing = paths.filter(({ method, path }) => !page.includes(`\`${method} ${path}\``));
-  expect(missing.map(({ path }) => path)).toEqual([]);
-  expect(streamEventTypes.filter((type) => !page.includes(`\`${type}\``))).toEqual([]);
+test("the endpoint describes each of its routes and events", async () => {
+  const { paths, components } = (await (await scene.get("/api/v1/openapi.json")).json()) as Description;
+  for (const { method, path } of routesFor("network"))
+    expect(paths[path]?.[method.toLowerCase()]?.summary, path).toMatch(/^\S+ .+\.$/);
+  expect(paths["/api/v1/queues"]!.get!.description).toContain("500 queues");
+  const described = components.schemas.StreamEvent.oneOf.filter(({ description }) => description !== undefined);
+  expect(described.map(({ properties }) => properties.type.const)).toEqual(streamEventTypes);
 });
 
-test("the examples with curl on docs/http.md do what they say", async () => {
+test("the examples with curl in the manual do what they say", async () => {
   const lines = page.split("\n").filter((line) => line.startsWith("curl "));
-  expect(lines.length).toBeGreaterThan(10);
+  expect(lines.length).toBeGreaterThan(5);
   for (const line of lines) {
     const command = line.replaceAll("http://127.0.0.1:8080/", scene.endpoint.url);
     // 28: the time that --max-time gives is over.

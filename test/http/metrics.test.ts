@@ -4,6 +4,7 @@ import { queryDirectory } from "../../src/net/diagnostics/directory-query.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { openQueue } from "../../src/queue/index.js";
 import { environment } from "../../src/runtime/environment.js";
+import { allMetrics } from "../../tools/build/metrics.js";
 import { TestAuthority } from "../net/security/test-authority.js";
 import { tempFolder } from "../support/cleanup.js";
 import { patienceMs } from "../support/patience.js";
@@ -109,10 +110,21 @@ test("the Grafana dashboard queries only metrics that exist, and all of Hearsay'
   ]);
 });
 
-test("docs/http.md lists every Hearsay metric", () => {
-  const page = readFileSync("docs/http.md", "utf8");
-  const own = new Set(
-    Object.values(texts).flatMap((text) => [...text.matchAll(/^# TYPE (hearsay_\w+) /gm)].map(([, name]) => name!)),
-  );
-  expect([...own].filter((name) => !page.includes(`\`${name}\``))).toEqual([]);
+/** The help of each of Hearsay's metrics, as the endpoints serve it. */
+function served(): Map<string, string> {
+  const lines = Object.values(texts).flatMap((text) => [...text.matchAll(/^# HELP (hearsay_\w+) (.*)$/gm)]);
+  return new Map(lines.map(([, name, help]) => [name!, help!]));
+}
+
+test("the reference has every metric that an endpoint serves, with a sentence of help", () => {
+  expect(new Map(allMetrics().map(({ name, help }) => [name, help]))).toEqual(served());
+  expect([...served()].filter(([, help]) => !/^\S+ .+\.$/.test(help))).toEqual([]);
 });
+
+test.each(["deploy/prometheus-rules.yaml", "docs/operate/monitoring.md"])(
+  "%s names only metrics that exist",
+  (path) => {
+    const names = readFileSync(path, "utf8").match(/hearsay_\w+/g)!;
+    expect(names.filter((name) => !served().has(name))).toEqual([]);
+  },
+);

@@ -88,7 +88,7 @@ export const eventsQuerySchema = z.strictObject({
     .int()
     .min(0)
     .default(0)
-    .describe("number of earlier events to send first, without messages; the latest 1,000 are kept"),
+    .describe("number of earlier events to send first, without messages and updates; the latest 1,000 are kept"),
 });
 
 /** See {@link entriesQuerySchema}. */

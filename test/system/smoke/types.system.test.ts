@@ -101,7 +101,7 @@ const surroundings = `
 test("each block of code in the README and the guides is strict TypeScript", async () => {
   const references = ["messages", "peer", "requests"];
   const pages = [
-    ...["README.md", "docs/start.md", "docs/guarantees.md", "docs/http.md"],
+    ...["README.md", "docs/start.md", "docs/guarantees.md"],
     ...["deploy", "monitoring", "network", "shutdown"].map((name) => `docs/operate/${name}.md`),
     ...readdirSync("docs/guides").map((name) => `docs/guides/${name}`),
     ...references.map((name) => `docs/api/${name}.md`),
