@@ -67,6 +67,8 @@ check_sources_and_fixed_seeds() {
   } &
   step lint npm run -s lint
   step types npm run -s types
+  # Planted bugs quote the sources, and only the search runs them, so a refactoring would break them unnoticed.
+  step "planted bugs apply" npx vitest run test/search/planted/patches.test.ts
   step checker npm run -s checker -- --runs 60 --random-seed 1
   step "queue checker" npm run -s checker -- --workload queues --runs 100 --random-seed 1
   # Only plans from this seed on call `waitFor`.
