@@ -44,6 +44,7 @@ export class HearsayTransport implements BusDriver {
     this.#isForCache = isForCache;
   }
 
+  /** Sets the id by which this bus recognizes and skips its own messages. */
   setId(id: string): this {
     this.#id = id;
     return this;
@@ -60,6 +61,7 @@ export class HearsayTransport implements BusDriver {
     await this.#messenger.publish(prefix + channel, JSON.stringify({ busId: this.#id, payload }));
   };
 
+  /** Calls back with each message that another bus publishes on the channel. */
   readonly subscribe: BusDriver["subscribe"] = async (channel, callback) => {
     if (!this.#channels.has(channel)) this.#channels.set(channel, new AbortController());
     const { signal } = this.#channels.get(channel)!;
@@ -82,11 +84,13 @@ export class HearsayTransport implements BusDriver {
     if (this.#isForCache) this.#peer.on("gap", clear, { signal });
   };
 
+  /** Ends all subscriptions to the channel. */
   async unsubscribe(channel: string): Promise<void> {
     this.#channels.get(channel)?.abort();
     this.#channels.delete(channel);
   }
 
+  /** Ends all subscriptions, and sends queued messages. The peer stays open. */
   async disconnect(): Promise<void> {
     const channels = [...this.#channels.values()];
     this.#channels.clear();

@@ -89,10 +89,12 @@ export class HearsayTransporter extends Transporters.Base {
     holdTimedOutActions(this.#peer, (this as object as WithBroker).broker.registry.broker);
   }
 
+  /** Tells the broker that it is connected. The peer is already running. */
   override async connect(): Promise<void> {
     await this.onConnected();
   }
 
+  /** Stops receiving packets, and sends queued ones. The peer stays open. */
   override async disconnect(): Promise<void> {
     (this as { connected?: boolean }).connected = false;
     this.#roll?.end();
@@ -105,6 +107,7 @@ export class HearsayTransporter extends Transporters.Base {
     this.#roll = new Roll(this.#peer, this);
   }
 
+  /** Passes the packets of one command, for all nodes or for one, to the broker. */
   override async subscribe(command: string, target?: string): Promise<void> {
     this.#messenger.listen(this.getTopicName(command, target), (packet) => {
       const receive = () => this.receive(command, packet);
@@ -160,6 +163,7 @@ export class HearsayDiscoverer extends Discoverers.Local {
     this.#roll ??= new Roll(this.#peer, this);
   }
 
+  /** Stops the heartbeats, and no longer follows the other nodes. The peer stays open. */
   override async stop(): Promise<void> {
     this.#roll?.end();
     this.#roll = undefined;

@@ -19,7 +19,9 @@ export interface MQEmitterOptions extends LocalOptions {
 
 /** An emitter of the package `mqemitter`. */
 export interface MQEmitter extends localEmitter.MQEmitter {
+  /** Whether `close` has been called. */
   readonly closed: boolean;
+  /** Closes the emitter, and calls `done` when its queued messages are sent. The peer stays open. */
   close(done?: () => void): void;
 }
 

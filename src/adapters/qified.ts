@@ -19,7 +19,9 @@ export interface HearsayMessageProviderOptions {
 
 /** Carries qified's messages over a peer. The peer stays open when the provider disconnects. */
 export class HearsayMessageProvider implements MessageProvider {
+  /** The option `id`, which messages carry as `providerId`. */
   id: string;
+  /** The subscribers of each topic. */
   readonly subscriptions = new Map<string, TopicHandler[]>();
   readonly #peer: Peer;
   readonly #messenger: Messenger;
@@ -44,6 +46,7 @@ export class HearsayMessageProvider implements MessageProvider {
     await this.#messenger.publish(this.#prefix + topic, json, { headers });
   }
 
+  /** Adds a subscriber to a topic. */
   async subscribe(topic: string, subscriber: TopicHandler): Promise<void> {
     this.subscriptions.set(topic, [...(this.subscriptions.get(topic) ?? []), subscriber]);
     if (this.#stops.has(topic)) return;
@@ -69,6 +72,7 @@ export class HearsayMessageProvider implements MessageProvider {
     this.#stops.delete(topic);
   }
 
+  /** Ends all subscriptions after the messages that have arrived, and sends queued ones. The peer stays open. */
   async disconnect(): Promise<void> {
     await this.#messenger.delivered();
     for (const topic of this.#stops.keys()) void this.unsubscribe(topic);

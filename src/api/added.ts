@@ -15,8 +15,11 @@ export type Added<Members> = {
  * `any`, so that it conflicts with no `data` that a program declares itself.
  */
 export type AddedData<Value> = {
-  // biome-ignore lint/suspicious/noExplicitAny: see above.
-  readonly [Name in keyof { data?: unknown }]: (unknown extends Value ? any : LooselyCompared<Value>) | NoValue;
+  readonly [Name in keyof {
+    /** The payload, parsed as JSON. */
+    data?: unknown;
+    // biome-ignore lint/suspicious/noExplicitAny: see above.
+  }]: (unknown extends Value ? any : LooselyCompared<Value>) | NoValue;
 };
 
 /**
@@ -34,5 +37,6 @@ type NoValue = { readonly is: true } & { readonly is: false } & void;
 
 /** Intersected with a callback's type, so that a test double with an older, narrower callback still compiles. */
 export interface Bivariant {
+  /** The number of parameters, which every function has. */
   readonly length: number;
 }

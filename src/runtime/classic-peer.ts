@@ -23,6 +23,7 @@ import { ClassicReader, encodeClassic } from "../wire/classic.js";
 
 /** Options of a classic peer. Its log is `peerlog_<port>.txt`. */
 export interface ClassicPeerOptions extends Omit<DriverOptions, "localIp">, JournalOptions<ClassicPeerEvent> {
+  /** The addresses of all seeds. The peer registers with a majority of them. */
   readonly seeds: readonly Address[];
   /**
    * The IP where others reach this peer, or a name for it. Seeds list the IP that a connection comes from. So if the IP
@@ -55,6 +56,7 @@ const optionNames: OptionNames<ClassicPeerOptions> = {
 
 /** A neighbor of a classic peer. */
 export interface ClassicNeighbor {
+  /** The address at which the neighbor listens. */
   readonly address: Address;
   /** Liveness tests in a row that it has not answered. After the third, it is reported dead. */
   readonly misses: number;
@@ -64,6 +66,7 @@ export interface ClassicNeighbor {
 
 /** A message in the Message List of a classic peer. */
 export interface MessageListEntry {
+  /** The whole text of the gossip message. */
   readonly text: string;
   /** The SHA-256 of the text, in hex. */
   readonly hash: string;
@@ -112,6 +115,7 @@ export class ClassicPeer {
     return new ClassicPeer(driver, journal);
   }
 
+  /** The port that this peer listens on. */
   get port(): number {
     return this.#driver.port;
   }
@@ -121,6 +125,7 @@ export class ClassicPeer {
     return this.#driver.core.own;
   }
 
+  /** Whether this peer has joined the network. */
   get joined(): boolean {
     return this.#driver.core.joined;
   }
@@ -145,6 +150,7 @@ export class ClassicPeer {
     return { size: messageList.size, entries };
   }
 
+  /** Number of open connections. */
   get connections(): number {
     return this.#driver.connections;
   }

@@ -185,12 +185,12 @@ export class Seed {
     return new Seed(driver, journal, security, refusals);
   }
 
-  /** The name of the seed's network. */
+  /** Name of the network. */
   get network(): string {
     return this.#driver.core.self.network;
   }
 
-  /** The port that the seed listens on. */
+  /** The port that this seed listens on. */
   get port(): number {
     return this.#driver.port;
   }

@@ -20,7 +20,9 @@ interface Place {
 export interface RegisteredView {
   /** Undefined for a peer that is only known by classic messages. */
   readonly id: PeerId | undefined;
+  /** The address under which the peer is listed. */
   readonly address: Address;
+  /** When the peer's process started, in milliseconds since 1970. 0 for a classic peer. */
   readonly epoch: number;
   /** When the peer first registered. */
   readonly since: number;

@@ -16,8 +16,11 @@ import type { Contact, PeerId } from "../core/model/identity.js";
 /** Live peers register the same address, `peer`. */
 export interface SharedAddressEvent {
   readonly type: "duplicate-address";
+  /** The address that several peers advertise. */
   readonly peer: Address;
+  /** The ids of these peers. */
   readonly ids: readonly PeerId[];
+  /** What is wrong and what to do, in words. */
   readonly message: string;
 }
 

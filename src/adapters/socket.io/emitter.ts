@@ -56,6 +56,7 @@ export class Emitter<Events extends Record<keyof Events, (...args: never[]) => u
     return this.with({ flags: { ...this.opts.flags, volatile: true } });
   }
 
+  /** Sets whether the servers compress the event for their clients. */
   compress(compress: boolean): this {
     return this.with({ flags: { ...this.opts.flags, compress } });
   }
@@ -67,10 +68,12 @@ export class Emitter<Events extends Record<keyof Events, (...args: never[]) => u
     return true;
   }
 
+  /** Makes the selected sockets join these rooms. */
   socketsJoin(rooms: Rooms): void {
     this.tell(MessageType.SOCKETS_JOIN, { rooms: [rooms].flat() });
   }
 
+  /** Makes the selected sockets leave these rooms. */
   socketsLeave(rooms: Rooms): void {
     this.tell(MessageType.SOCKETS_LEAVE, { rooms: [rooms].flat() });
   }

@@ -49,10 +49,10 @@ export function isInternal(name: string): boolean {
 
 /** Selects peers by the topics that they handle. A peer must meet all of the given conditions. */
 export interface Abilities {
-  /** The peer has a subscription or listener that gets messages on this topic. */
+  /** The peer has a subscription or listener that gets messages on this topic. Default: any peer. */
   readonly subscribes?: string | undefined;
-  /** The peer has a responder for this topic, and is not draining. */
+  /** The peer has a responder for this topic, and is not draining. Default: any peer. */
   readonly answers?: string | undefined;
-  /** The peer has a worker for this topic, and is not draining. */
+  /** The peer has a worker for this topic, and is not draining. Default: any peer. */
   readonly works?: string | undefined;
 }

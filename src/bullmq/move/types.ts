@@ -3,6 +3,7 @@ import type { IQueueBackend, Queue } from "bullmq";
 
 /** A `Queue` of BullMQ, with any backend and any type of data. */
 export interface MovableQueue extends Pick<Queue, "name" | "waitUntilReady" | "getJobSchedulers"> {
+  /** The backend that stores the queue's jobs. */
   getBackend(): IQueueBackend;
 }
 
@@ -32,7 +33,9 @@ export interface MoveProgress {
 
 /** A job or job scheduler that could not be moved. One that only waits for a worker's lock is not listed. */
 export interface SkippedItem {
+  /** Whether it is a job or a job scheduler. */
   readonly kind: "job" | "scheduler";
+  /** Its ID in the source. */
   readonly id: string;
   /**
    * Why it stays in the source, and what to do:
@@ -46,6 +49,7 @@ export interface SkippedItem {
    * - `scheduler`: the job is the next run of a scheduler that stays. See that scheduler's `code`.
    */
   readonly code: "flow" | "id-taken" | "refused" | "started" | "no-next-run" | "scheduler";
+  /** The reason, in words. */
   readonly message: string;
 }
 
@@ -56,7 +60,9 @@ export type Skip = Omit<SkippedItem, "kind" | "id">;
 export interface DeduplicatedJob {
   /** The queue that had the job. */
   readonly queue: "source" | "target";
+  /** The job's ID in that queue. */
   readonly id: string;
+  /** The deduplication ID that both jobs have. */
   readonly deduplicationId: string;
   /** The ID in the target of the job that takes its place. */
   readonly keptId: string;

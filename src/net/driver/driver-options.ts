@@ -9,7 +9,7 @@ export interface DriverOptions {
   readonly host?: string | undefined;
   /** Local IP for outgoing connections, if the machine has several. Default: any. */
   readonly localIp?: string | undefined;
-  /** Paths to other drivers of this process. They can be cut: see wires.ts. */
+  /** Paths to other drivers of this process. They can be cut: see wires.ts. Default: none. */
   readonly wires?: Wires | undefined;
   /** Limit of open inbound connections. Further ones are closed at once. Default: 4,096. */
   readonly connectionsMax?: number;
