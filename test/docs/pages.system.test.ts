@@ -58,7 +58,7 @@ describe("the programs on each page run, and print what the page says", () => {
     // Their second programs run until SIGTERM, which readme.system.test.ts and register.system.test.ts send.
     .map(({ path, programs }) => ({
       path,
-      programs: programs.filter((_, index) => !/guides\/(migrating-from-redis|bullmq)\.md$/.test(path) || index !== 1),
+      programs: programs.filter((_, index) => !/guides\/(migrating|bullmq)\.md$/.test(path) || index !== 1),
     }))
     .filter(({ programs }) => programs.length > 0);
 

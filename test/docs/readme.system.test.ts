@@ -29,7 +29,7 @@ function variablesOf(commands: string, cwd: string): Record<string, string> {
 }
 
 const gettingStarted = readFileSync("docs/start.md", "utf8");
-const redisGuide = readFileSync("docs/guides/migrating-from-redis.md", "utf8");
+const redisGuide = readFileSync("docs/guides/migrating.md", "utf8");
 const [glance] = blocksOf(readme, "js");
 const [shop] = blocksOf(gettingStarted, "js");
 const firstStart = blocksOf(gettingStarted, "sh").find((block) => block.includes("curl"))!;
