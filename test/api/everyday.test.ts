@@ -7,7 +7,7 @@ test("caughtUp resolves once a late peer has the retained messages", async () =>
   await network.until(network.peers[0]!.publish("news", "early"));
   const late = network.addPeer();
   const heard: string[] = [];
-  late.listen("news", (message) => void heard.push(message.text()));
+  late.listen("news", (message) => void heard.push(message.text()), { history: "retained" });
   await network.until(late.caughtUp());
   await network.advance(1);
   expect(heard).toEqual(["early"]);
