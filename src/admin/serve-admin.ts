@@ -18,7 +18,7 @@ export interface AdminServer extends AsyncDisposable {
    * The endpoint's URL, such as `http://127.0.0.1:9090/`. It uses loopback if the endpoint listens on all interfaces.
    */
   readonly url: string;
-  /** The port that the endpoint listens on. */
+  /** The port that it listens on. */
   readonly port: number;
   /** Closes the port and all its connections. This also happens when the peer closes. */
   close(): Promise<void>;

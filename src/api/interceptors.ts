@@ -27,7 +27,7 @@ export interface IncomingCall {
 
 /** See `Peer.intercept`. Each function must call `next` before it awaits anything, or the order of messages changes. */
 export interface Interceptor {
-  /** Calls `next` with the headers to send, and returns its result. */
+  /** Calls `next` with the headers to send, and returns its result. If it throws or rejects, so does the call. */
   sending?(call: OutgoingCall, next: (headers: MessageHeaders) => Promise<unknown>): Promise<unknown>;
   /** Calls `next`, and returns its result, which may be a promise or a stream. */
   handling?(call: IncomingCall, next: () => unknown): unknown;

@@ -28,12 +28,12 @@ export interface ClassicPeerOptions extends Omit<DriverOptions, "localIp">, Jour
   /**
    * The IP where others reach this peer, or a name for it. Seeds list the IP that a connection comes from. So if the IP
    * belongs to this machine, connections are made from it. If it does not, seeds list another IP, and `onWarning` says
-   * so.
+   * so. Default: the IP that the seeds see.
    */
   readonly advertiseIp?: string | undefined;
   /** Overrides of {@link classicPeerDefaults}. */
   readonly config?: Partial<ClassicPeerConfig>;
-  /** Makes the peer's random choices repeatable. */
+  /** Makes the peer's random choices repeatable. Default: a random one. */
   readonly randomSeed?: number;
 }
 

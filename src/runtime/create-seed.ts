@@ -51,7 +51,7 @@ export interface SeedOptions extends DriverOptions, JournalOptions<SeedEvent>, S
   readonly dialects?: readonly Dialect[];
   /** Overrides of {@link seedDefaults}. */
   readonly config?: Partial<SeedConfig>;
-  /** Makes the seed's random choices repeatable. */
+  /** Makes the seed's random choices repeatable. Default: a random one. */
   readonly randomSeed?: number;
 }
 

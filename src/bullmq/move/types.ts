@@ -17,8 +17,8 @@ export interface MoveOptions {
   /** Called after each batch of up to 500 jobs. If it throws, the move ends with that error. */
   readonly onProgress?: ((progress: MoveProgress) => unknown) | undefined;
   /**
-   * The `maxStalledCount` of the target's workers. A stalled job that exceeds it fails in the target. Without it, such a
-   * job gets one more attempt on Redis and PostgreSQL. Workers on Hearsay apply their own.
+   * The `maxStalledCount` of the target's workers. A stalled job that exceeds it fails in the target. By default, such
+   * a job gets one more attempt on Redis and PostgreSQL. Workers on Hearsay apply their own.
    */
   readonly maxStalledCount?: number | undefined;
 }
