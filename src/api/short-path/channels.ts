@@ -20,9 +20,12 @@ import type { ReadFrame } from "./frames.js";
 
 /** What the channels need of their peer. It gets the frames of the open channels. */
 export interface ChannelOwner extends ChannelListener {
-  /** Only read, so that it needs no core input. */
+  /** The peer's core. It is only read here, so these calls need not be core inputs. */
   readonly core: Pick<PeerRequests, "peer" | "isLinkedTo">;
-  /** Resolves when the pipes have been read, as far as they were written before what the peer has just received. */
+  /**
+   * Resolves once the pipes have been read, including all that was written to them before the message that the peer has
+   * just received.
+   */
   afterReads(): Promise<void>;
   /** Asks a process for {@link Channels.ticketFor}. @returns undefined or an empty string if it has none */
   askForTicket(holder: PeerId): Promise<string | undefined>;
@@ -33,11 +36,17 @@ export class Channels implements ChannelListener {
   readonly #directory: DataDirectory;
   readonly #owner: ChannelOwner;
   readonly #all = new Set<Channel>();
-  /** The channel for new calls to each process. Two that have both been the holder may have a second one. */
+  /**
+   * The channel for new calls to each process. Two processes that have each been the holder may have a second channel
+   * between them.
+   */
   readonly #open = new Map<PeerId, Channel>();
   /** The unused tickets, of which each process has at most one. */
   readonly #tickets = new Map<string, Remote>();
-  /** The peers to which a channel was wanted since the directory's last check. Reading the lock is a system call. */
+  /**
+   * The peers to which this process has tried to open a channel since the directory's last check. It tries only once,
+   * because reading the lock is a system call.
+   */
   readonly #tried = new Set<PeerId>();
   /** The holders that have yet to answer the request for a ticket. */
   readonly #asked = new Set<PeerId>();
@@ -123,7 +132,10 @@ export class Channels implements ChannelListener {
     this.#owner.onClose(channel);
   }
 
-  /** Only the holder keeps the connections to its socket, and all frequent calls begin or end there. */
+  /**
+   * Opens a channel to a peer if that is the holder. Only the holder keeps the connections to its socket, and all
+   * frequent calls begin or end there.
+   */
   async #dial(id: PeerId): Promise<void> {
     this.#tried.add(id);
     const epoch = this.#owner.core.peer(id)?.epoch;
@@ -148,7 +160,10 @@ export class Channels implements ChannelListener {
     return channel;
   }
 
-  /** The peer drops its connections when a secret is revoked, or expires. */
+  /**
+   * Whether the peer still has a connection to the channel's process. It drops its connections when a secret is revoked
+   * or expires, which must end the channel's calls too.
+   */
   #isLinked({ remote }: Channel): boolean {
     return this.#owner.core.isLinkedTo(remote!.id);
   }

@@ -1,9 +1,9 @@
 /**
  * The open `waitFor` calls of one process.
  *
- * Each call asks the leader once. The leader wakes the process when a job has ended, and one command then fetches all
- * endings. That command is also sent to each new leader, and now and then in case a wake-up was lost. All commands share
- * the `read` lane, so their results are confirmed, and arrive in order.
+ * Each call asks the leader once. The leader wakes the process when a job has ended, and one `endings` command then
+ * fetches all outcomes. That command is also sent to each new leader, and every 30 s in case a wake-up was lost. All
+ * commands share the `read` lane, so their results are confirmed, and arrive in order.
  */
 
 import { type ErrorDetail, HearsayError } from "../../api/errors.js";
@@ -19,7 +19,7 @@ import { afterElapsed, type Client } from "./client.js";
 import { errorOf, queueClosedError } from "./errors.js";
 import type { JobNumbers } from "./job-numbers.js";
 
-/** How long a shutdown waits for the endings of jobs that have just finished. */
+/** How long a shutdown waits for the outcomes of jobs that have just finished. */
 const lastLookMs = 1_000;
 /** How long the replicas may leave a command unanswered, for a call without `waitMs`. */
 const silenceMs = waitMsOf({});
@@ -38,7 +38,10 @@ interface Call {
   job: ArgsOf<"watch">;
   /** How often in a row the answer has been `unmerged`. */
   unmerged: number;
-  /** Ends what the call is doing at present: its command, its pause, or its place among the watched jobs. */
+  /**
+   * Cancels the call's current step: its pending command, its pause before a retry, or its entry among the watched
+   * jobs.
+   */
   leave: () => void;
 }
 
@@ -51,7 +54,7 @@ export class JobWaits {
   /** The calls whose jobs the leader watches in {@link #session}, by job ID. */
   readonly #watched = new Map<string, Set<Call>>();
   #session: string | undefined;
-  /** How many endings of that session have arrived. */
+  /** How many outcomes have arrived in that session. */
   #confirmed = 0;
   #openCommands = 0;
   /** Set while `endings` is under way. */
@@ -90,7 +93,7 @@ export class JobWaits {
     });
   }
 
-  /** Fetches the endings that the leader has for this process. */
+  /** Fetches the outcomes that the leader has for this process. */
   fetch(): void {
     if (this.#calls.size === 0) return;
     this.#mustFetchAgain = this.#stopFetching !== undefined;
@@ -102,7 +105,7 @@ export class JobWaits {
       { session: this.#session, confirmed: this.#confirmed },
       () => [...this.#watched.values()].flatMap((calls) => [...calls]),
       ({ value, records = [] }) => {
-        // The last call to end would otherwise give up this command, which has just been answered.
+        // Clear this first. Settling the last `waitFor` cancels the pending fetch, and this fetch has already finished.
         this.#stopFetching = undefined;
         for (const ending of records as EndingRecord[])
           for (const call of [...(this.#watched.get(idOf(ending)) ?? [])]) this.#settle(call, ending);
@@ -178,7 +181,10 @@ export class JobWaits {
     this.#renewLater();
   }
 
-  /** Takes the leader's session. If it is another one, the leader does not watch the jobs of the earlier calls. */
+  /**
+   * Records the session that the leader has named. If it is a new one, the leader no longer watches the jobs of the
+   * earlier calls, so they must be watched again.
+   */
   #adopt(session: string | undefined): void {
     if (session === this.#session) return;
     this.#session = session;
@@ -191,7 +197,7 @@ export class JobWaits {
     this.#cancelRenewal ??= this.#group.schedule.after(watchRenewalMs, () => this.fetch());
   }
 
-  /** Without calls, a process has no timer and sends nothing. */
+  /** Stops the renewals once no call is open, so that an idle process has no timer and sends nothing. */
   #rest(): void {
     this.#cancelRenewal?.();
     this.#stopFetching?.();
@@ -249,7 +255,7 @@ export class JobWaits {
 
   #errorOf(call: Call, result: ResultOf<"watch">): HearsayError {
     const subject = this.#describe(call);
-    // A job that is not kept gives the same code before and after it has finished.
+    // A job whose result is not kept is `gone` after it has finished, so it gets the same error code before.
     if (result.refusal === "wrong-state")
       return new HearsayError("gone", `the result of ${subject} is not kept: ${keepRemedy}`);
     if (result.refusal === "missing" || result.refusal === "unmerged")
@@ -275,7 +281,7 @@ export class JobWaits {
   }
 }
 
-/** An import can have put any text there. */
+/** Parses the detail of a job's error. An import can have stored any text there, so it may be invalid. */
 function parsedDetail(text: string | undefined): ErrorDetail | undefined {
   try {
     const detail: Partial<ErrorDetail> | undefined = text === undefined ? undefined : JSON.parse(text);

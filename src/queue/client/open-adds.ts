@@ -16,7 +16,7 @@ export interface OpenAdd {
   /** When it was sent, by `schedule.now`. */
   sentAt: number;
   isOver: boolean;
-  /** Only a call that holds up an event has any. */
+  /** The functions to call when the `add` ends. Undefined unless an event is waiting for this call. */
   onEnd: (() => void)[] | undefined;
 }
 
@@ -87,7 +87,7 @@ export class OpenAdds {
   #forget(add: OpenAdd): void {
     const { job } = add;
     if (job === undefined) return;
-    // The number of a refused job is used again.
+    // The number of a refused job is used again, so the entry may belong to a later call by now.
     if (this.#bySeq.get(job.seq) === add) this.#bySeq.delete(job.seq);
     if (job.key) this.#byKey.delete(job.key, add);
     if (job.dedupeKey) this.#byDedupeKey.delete(job.dedupeKey, add);

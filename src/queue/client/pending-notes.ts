@@ -12,8 +12,8 @@ import { heapBudget } from "./heap-budget.js";
 /** The limit for the pending progress calls of one job. A burst from 0 to 100 percent still reaches listeners whole. */
 const progressCallsMax = 128;
 /**
- * The limit for the jobs with pending notes, once the heap is used up. A native job does not wait for its notes, so
- * they can pile up.
+ * The limit for the number of jobs with pending notes, which applies once the heap budget is used up. A job of
+ * `hearsay/queue` finishes without waiting for its notes, so they can pile up.
  */
 const jobsMax = 10_000;
 

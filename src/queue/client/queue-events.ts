@@ -55,12 +55,18 @@ export function deliverTo(
     }
   }
   const run = (event: QueueEvent): void => schedule.slices.run(() => schedule.runner.isolated(() => void call(event)));
-  /** The turn lets the callers of `add` continue, however many promises lie between. */
+  /**
+   * Waiting for a turn of the event loop lets the callers of `add` continue first, however many promises they are
+   * behind.
+   */
   const resumed = (adds: Iterable<OpenAdd>): Promise<void> =>
     openAdds.ended(adds).then(() => schedule.runner.nextTurn());
   /** By job ID: resolves when the last event that is held back has been passed on. */
   const held = new Map<string, Promise<void>>();
-  /** Those of the held events that end a job. `drained` follows them, because programs stop listening when it comes. */
+  /**
+   * The held-back events that end a job. `drained` must come after them, because programs stop listening when it
+   * arrives.
+   */
   const heldEnds = new Set<Promise<void>>();
 
   function hold(id: string, adds: readonly OpenAdd[], event: QueueEvent): void {

@@ -71,12 +71,14 @@ export class Consensus {
    */
   readonly revision: number = 0;
   #known: KnownList;
-  /** A binding list stays in force until the change that ends it is confirmed. */
+  /**
+   * A binding list that is being replaced by an open one. Its majority is still needed until that change is confirmed.
+   */
   #outgoing: VoterList | undefined;
   #others = new Map<string, Writable<Progress>>();
   readonly #leases = new Map<string, readonly OpenLease[]>();
   #quorum!: Quorum;
-  /** The positions of the term's first list, and of its last. */
+  /** The log positions at which the term's first and latest voter lists were written. */
   #begunAt = notYet;
   #changedAt = notYet;
   #awaitsLeases = false;
@@ -197,11 +199,12 @@ export class Consensus {
     const replica = this.#other(from);
     Object.assign(replica, { state: nextState(replica.state, "merging"), copyId, isDurable });
     if (this.phase === "voting") this.#leases.set(from, leases);
-    // Unless one of the lists is binding, the quorum does not depend on them, so a later list is no reason to resign.
+    // If neither list is binding, the quorum does not depend on the voters. An elected leader then need not resign
+    // because a vote carries a later list.
     const matters = this.phase === "voting" || this.needsMajority || isBinding(known.list);
     const isLater = matters && supersedes(known, this.#known);
     const [latest, other] = isLater ? [known, this.#known] : [this.#known, known];
-    // One voter speaks for its lineage, in whichever order the votes arrive.
+    // A list counts as read from a voter if any voter of its lineage has voted, whichever vote arrives first.
     const isFromVoter = latest.isFromVoter || (other.isFromVoter && other.list.lineage === latest.list.lineage);
     this.#known = { ...latest, isFromVoter };
     this.#revise();

@@ -12,11 +12,11 @@
  */
 export const leaseMs = 250;
 
-/** The last request that a follower has taken. */
+/** The last request that a follower has accepted, which grants the leader a lease. */
 export interface Grant {
   /** When the request was sent, by a clock that also counts the time in which a machine sleeps. */
   readonly sentAt: number;
-  /** `Consensus.round` at that time. */
+  /** The value of `Consensus.round` when the request was sent. */
   readonly round: number;
 }
 

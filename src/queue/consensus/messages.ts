@@ -23,7 +23,10 @@ export type Input =
   | { readonly type: "merged"; readonly replica: string }
   /** A session has entered a new state. `voting` means that the session has ended. */
   | { readonly type: "link"; readonly replica: string; readonly state: LinkState }
-  /** No further vote is awaited. `leases`: those that the leader's own replica has granted. */
+  /**
+   * The candidate has stopped waiting for votes, so they can be counted. `leases` are those that its own replica has
+   * granted.
+   */
   | { readonly type: "count"; readonly leases: readonly OpenLease[]; hasLeft(holder: string): boolean }
   /** The answer to the effect `wait`. */
   | { readonly type: "waited" }
@@ -31,7 +34,7 @@ export type Input =
   | { readonly type: "voted" }
   /** The answer to the effects `begin` and `store`: the list's position in the log. */
   | { readonly type: "stored"; readonly position: number }
-  /** A replica has taken a request. */
+  /** A replica has accepted a request. */
   | ({ readonly type: "reply"; readonly grant: Grant } & Answer)
   /** A follower has the log up to a position. */
   | { readonly type: "copied"; readonly replica: string; readonly position: number }

@@ -27,7 +27,9 @@ export interface Progress {
   readonly state: LinkState;
   /** The ID of its copy. Undefined until it has voted. */
   readonly copyId: string | undefined;
-  /** False while it can't write its file, so that a restart would make it forget what it has said. */
+  /**
+   * False while the replica can't write its file. A restart would then make it forget its votes and acknowledgements.
+   */
   readonly isDurable: boolean;
   /** Whether the leader has merged its copy in this session. */
   readonly isMerged: boolean;

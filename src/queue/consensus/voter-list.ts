@@ -22,9 +22,12 @@ export interface Voter {
   readonly kind: CopyKind | "lent";
   /** Where the copy was last seen. */
   readonly address: string;
-  /** Set if its absence needs no warning, because it has drained or has been reported. Never set in a list that binds for good. */
+  /**
+   * Set if the voter's absence needs no warning, because it has drained, or its absence has been reported. Never set in
+   * a list for which {@link bindsForGood} is true.
+   */
   readonly isExcused?: boolean | undefined;
-  /** When a leader first missed it, by the queue's clock. Only in a binding list. */
+  /** When a leader first found the voter absent, by the queue's clock. Only in a binding list. */
   readonly absentSince?: number | undefined;
   /** Set if it is a directory whose application has opened the queue, before or while it had this seat. */
   readonly hasOpened?: boolean | undefined;
@@ -41,7 +44,7 @@ export interface BindingMark {
   readonly since?: number | undefined;
   /** Replaces `since` in a provisional list (see `small-services.ts`), so that release 0.9 takes that list as open. */
   readonly provisionalSince?: number | undefined;
-  /** In a provisional list: the ID of the last own voter that has lost its seat. */
+  /** In a provisional list: the ID of the voter of the queue's own service that has most recently lost its seat. */
   readonly unseated?: string | undefined;
   /** In a list of fewer than three voters: since when a third is missing, by the queue's clock. */
   readonly shortSince?: number | undefined;
@@ -49,7 +52,7 @@ export interface BindingMark {
   readonly replaced?: Voter | undefined;
 }
 
-/** What a leader may change. */
+/** The parts of a voter list that a leader may change. */
 export interface Membership {
   /** Empty before the first election, and after a replica of release 0.7 has led or stored the queue. */
   readonly voters: readonly Voter[];
@@ -58,7 +61,7 @@ export interface Membership {
   readonly chosenBy?: "application" | "operator" | undefined;
   /** The services that have opened the queue, oldest first. */
   readonly services?: readonly string[] | undefined;
-  /** Read it with {@link markOf}. */
+  /** Read it with {@link markOf}, which checks whether the mark still applies. */
   readonly mark?: BindingMark | undefined;
 }
 
@@ -119,10 +122,11 @@ export function wasHandedOver({ voters }: Pick<Membership, "voters">, copyId: st
 }
 
 /**
- * The other voters, if together they have all that a copy with this list has confirmed. Otherwise none.
+ * The other voters of a list, if together they are sure to have all changes that the copy with this ID has confirmed.
+ * Otherwise none.
  *
- * An absent file keeps its seat without an excuse while the others are a majority. So once another voter is excused, those
- * that are left may all have missed changes. The voter of a queue with one copy has led it, and missed none.
+ * If another voter is excused, it may have been the only other one with a change, because the remaining voters may all
+ * have been absent. That can't happen with `copies: 1`, where the voter has led the queue, and so has every change.
  */
 export function keepersOf({ voters, copies }: Membership, copyId: string | undefined): readonly Voter[] {
   const others = voters.filter(({ id }) => id !== copyId);
@@ -140,12 +144,15 @@ export interface KnownList {
 }
 
 /**
- * Whether the first list replaces the second. Empty replicas may create a new queue before they meet a surviving voter
- * of the original queue. Their term is later, but that voter must keep waiting for its own majority. So a list of
- * another lineage replaces a binding one only if it descends from it.
+ * Whether the first list replaces the second.
  *
- * If both are binding, this protects the earlier one only on a voter's copy, or once it has prevailed. Any other copy
- * may be left over from a queue that was deleted on purpose, and must not stop one that works.
+ * Empty replicas may create a new queue before they meet a surviving voter of the original queue. Their term is later,
+ * but that voter must keep waiting for its own majority. So a list of another lineage replaces a binding one only if it
+ * descends from it.
+ *
+ * If both lists are binding, the earlier one is protected only if it was read from a voter's copy, or has already won
+ * against the other. A copy that is no voter may be left over from a queue that was deleted on purpose, and must not
+ * stop a queue that works.
  */
 export function supersedes(one: KnownList, other: KnownList): boolean {
   const [a, b] = [one.list, other.list];
@@ -159,7 +166,7 @@ export function supersedes(one: KnownList, other: KnownList): boolean {
   return isProtected && !rival.hasSeen(original.list.term) ? original === one : isLater;
 }
 
-/** The list that replaces another without a majority. */
+/** The list that replaces `list` without the consent of a majority, as in a recovery. */
 export function overruled(list: VoterList, term: number, change: Partial<Membership>): VoterList {
   return { ...list, ...change, since: Math.max(term, list.since + 1), term, index: list.index + 1 };
 }

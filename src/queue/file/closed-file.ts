@@ -24,7 +24,7 @@ export interface FileSummary extends CopySummary {
   /** See {@link hasContent}. */
   readonly hasContent: boolean;
   /**
-   * The bytes that a copy of the file must end with. They give up the file's ID, because a copy is not the voter that
+   * The trailer that a copy of the file must end with. It gives up the file's ID, because a copy is not the voter that
    * the original is. Undefined if the file is torn or damaged, so that nothing can be appended.
    */
   readonly ending: Uint8Array | undefined;
@@ -35,7 +35,7 @@ export function isNeeded(store: Store): boolean {
   return store.uncompleted > 0 || store.pause.isPaused || store.entries.values("setting").length > 0;
 }
 
-/** Whether a copy says anything about its queue. One without jobs may still say that they have been finished. */
+/** Whether a copy has any information about its queue. Even one without jobs may record that jobs have finished. */
 export function hasContent(store: Store, hasHadJobs = !store.isBlank): boolean {
   return !store.isCleared && (hasHadJobs || isNeeded(store));
 }
@@ -59,7 +59,10 @@ export async function withClosedFile<Result>(
   }
 }
 
-/** Follows the records of a file, which are those that its store has applied, and keeps only the numbers of jobs. */
+/**
+ * Tracks which jobs of a file are not completed, without keeping the jobs. It reads the file's records in order, and
+ * stores only sequence numbers.
+ */
 class UncompletedJobs {
   readonly #byProducer = new Map<string, Set<number>>();
 

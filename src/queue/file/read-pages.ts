@@ -57,8 +57,9 @@ export async function readPages(
 }
 
 /**
- * The block with the queue's name has no records, and is known by its place. Damage that inserts or removes bytes before
- * it moves it, but it still begins with a printable character, which is the code of no record.
+ * Whether a block's body is the queue's name, and not a page of records. That block is normally the first, but damage
+ * that inserts or removes bytes can move it. A name begins with a printable character, which is not the code of any
+ * record.
  */
 function isText(body: Buffer): boolean {
   return body[0]! >= 0x20;

@@ -1,6 +1,6 @@
 /**
- * Lets a process read only a few files at a time. Each needs a buffer, and briefly holds jobs that later records remove,
- * so hundreds at once would take more memory than the running process did.
+ * Lets a process read only a few files at a time. Each read needs a buffer, and briefly holds jobs that later records
+ * remove. So reading hundreds of files at once would take more memory than the process needed before its restart.
  *
  * A custom storage returns its whole content, and may spend most of its turn waiting for a server. So more of those are
  * read at a time, if the first ones have been small.

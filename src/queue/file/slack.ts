@@ -1,7 +1,8 @@
 /**
- * Decides when files are compacted. A file may be twice as large as its state, so that compactions cost no more than the
- * writes between them. What it has beyond that is its *slack*, which spares a busy but short queue constant compactions.
- * A restart reads the slack of all files, so they also have a common limit.
+ * Decides when files are compacted. A file may be twice as large as its state, so that compactions cost no more than
+ * the writes between them. The bytes beyond that are its *slack*. Some slack is allowed, because a busy queue with few
+ * jobs would otherwise be compacted constantly. A restart reads the slack of all files, so they also have a common
+ * limit.
  */
 import type { Schedule } from "../../api/scheduling/schedule.js";
 import { HeapShare } from "../model/heap-share.js";

@@ -9,14 +9,17 @@ import type { ReplicaMember, Standing } from "./members.js";
 import { isOutdated } from "./outdated-members.js";
 
 /**
- * Why a replica stores the queue. An outdated member may not say, so its file counts as the queue's own. Undefined for
- * a replica in memory that is not a volunteer.
+ * Why a replica stores the queue. A member of an outdated release may not announce that, and then counts as `opened` if
+ * it has a file. Undefined for a replica in memory that is not a volunteer.
  */
 export function standingOf(member: ReplicaMember): Standing | undefined {
   return member.replica.hasFile && isOutdated(member) ? "opened" : member.replica.standing;
 }
 
-/** Whether the copy at `other` can replace the file of `leaver`, so that this file may be emptied. */
+/**
+ * Whether the replica `other` can take the place of the draining replica `leaver`, so that the file of `leaver` may be
+ * emptied.
+ */
 export function mayReplace(other: ReplicaMember, leaver: ReplicaMember): boolean {
   if (!leaver.replica.hasFile || standingOf(leaver) === "volunteer") return true;
   return (standingOf(other) ?? "opened") === "opened";

@@ -61,9 +61,12 @@ export interface QueueRequest extends ReplicaOptions {
 
 /** What a process with a data directory says about itself. */
 export interface ProcessTraits {
-  /** Whether the process has ever had a worker. It stays set, so that the files don't move back and forth. */
+  /**
+   * Whether the process has ever had a worker. It stays set, so that the directory's lock does not move back and forth
+   * between processes.
+   */
   readonly hasWorked: boolean;
-  /** Whether the process has run for longer than a script does. */
+  /** Whether the process has run for so long that it is unlikely to be a short script. */
   readonly isSettled: boolean;
   /** Whether the process drains, or stores nothing. */
   readonly isLeaving: boolean;
@@ -73,11 +76,11 @@ export interface ProcessTraits {
   readonly replaced?: string | undefined;
 }
 
-/** What a factory that stores jobs says about itself. Releases before 0.9 say nothing. */
+/** What a factory that stores jobs publishes about itself. Releases before 0.9 publish nothing. */
 export interface FactoryTraits {
   /** The services that it belongs to. */
   readonly services?: readonly string[] | undefined;
-  /** Counts the factories of its peer from 1. */
+  /** The factory's number. The factories of one peer are numbered from 1. */
   readonly number: number;
   readonly hasFiles: boolean;
   /** Whether its peer drains. */
@@ -86,7 +89,7 @@ export interface FactoryTraits {
 
 /** What a folder says about its list of tombstones, unless that is empty. */
 export interface PublishedTombstones {
-  /** Tells the folders of one peer apart. */
+  /** The folder's number, which distinguishes the folders of one peer. */
   readonly number: number;
   readonly digest: number;
 }
@@ -94,7 +97,7 @@ export interface PublishedTombstones {
 /** A factory of any process. */
 export type PublishedFactory = Published<FactoryTraits>;
 
-/** Who has published a value: the id of its peer, and its name in a data directory. */
+/** A value with its publisher: the ID of the peer, and the name of its process in a data directory. */
 export type Published<Value> = Value & { readonly id: string; readonly process: string };
 
 /** Whether a queue's name has a prefix, as those of BullMQ's queues do. A native handle may open such a queue too. */
@@ -103,7 +106,8 @@ export function isBullmqName(queue: string): boolean {
 }
 
 /**
- * Takes the largest of each limit, because a smaller one would refuse jobs that one of the processes expects to fit.
+ * Combines the options that several processes ask for. The largest of each limit wins, because a smaller one would
+ * refuse jobs that one of the processes expects to fit.
  */
 export function mergedOptions(all: readonly ReplicaOptions[]): ReplicaOptions {
   const largest = (name: "copies" | "maxJobs" | "maxBytes"): number | undefined =>
@@ -118,15 +122,15 @@ export class Requests {
   /** Whether the requests from before this peer's start are known. */
   readonly isReady: boolean = false;
   readonly processes: readonly Published<ProcessTraits>[] = [];
-  /** By process and key, including this peer's. */
+  /** The factories of all peers, including this one, by process and presence key. */
   readonly #factories = new Map<string, PublishedFactory>();
   readonly #ownFactories = new Map<string, FactoryTraits>();
-  /** By process and key, including this peer's. */
+  /** The tombstone digests of all peers, including this one, by process and presence key. */
   readonly #tombstones = new Map<string, Published<PublishedTombstones>>();
   readonly #ownTombstones = new Map<string, PublishedTombstones>();
   #folders = 0;
   readonly #byQueue = new Map<string, readonly Published<QueueRequest>[]>();
-  /** By queue, including this peer's. */
+  /** The requests of all peers, including this one, by queue. */
   readonly byQueue: ReadonlyMap<string, readonly Published<QueueRequest>[]> = this.#byQueue;
   readonly #hooks: ExtensionHooks;
   readonly #presence: Presence;
@@ -313,7 +317,8 @@ export class Requests {
       for (const key of this.#unpublished) this.#publish(key);
       this.#failures = 0;
     } catch {
-      // Full shared maps refuse the entry. The queues' own announcements are refused too, and report the error.
+      // The entry is refused if the shared maps are full. It is retried silently, because the queues' own announcements
+      // are refused too, and they report the error.
       this.#hooks.schedule.after(repeatDelayMs(this.#failures++), this.#refreshSoon);
     }
     const changed = this.#changed;

@@ -9,7 +9,10 @@ export const repeatedCrashes = 2;
 /** `retry`: the first attempt has failed, and another follows. `failure`: the last one has. `crash`: workers keep dying. */
 type Kind = "retry" | "failure" | "crash";
 
-/** Retries are far more frequent than the other kinds. They have a limit of their own, so that they can't hide those. */
+/**
+ * The rate limits for warnings. Retries are far more frequent than the other kinds, so they have a separate limit, and
+ * can't crowd the others out.
+ */
 const limits = new WeakMap<ExtensionHooks, Record<"retries" | "others", WarningLimit>>();
 
 /** Whether some process listens to the queue's events. */
@@ -38,8 +41,9 @@ export function warnOfUnheard(
 }
 
 /**
- * Like {@link warnOfUnheard}, for what the event `attempt-failed` reports. A logger listens for that event too. A
- * listener of the queue gets only the last error, so it does not count for a retry.
+ * Like {@link warnOfUnheard}, for a failed attempt. It prints nothing if the event `attempt-failed` has a listener or a
+ * logger. A listener of the queue only hears of a job's last attempt, so it does not suppress the warning about a
+ * retry.
  */
 export function warnOfUnheardAttempt(group: Group, kind: Kind, message: string, frames?: () => string[]): void {
   if (group.hooks.hasListener("attempt-failed") || (kind !== "retry" && hasQueueListener(group))) return;

@@ -59,8 +59,8 @@ export class Admission {
    */
   add(records: readonly QueueRecord[], isResent: boolean): AddVerdicts | undefined {
     let verdicts: AddVerdicts | undefined;
-    // `busy` guarantees that the job will not run, but an unreachable replica may have a resent job. So a resent job is
-    // never refused as `busy`.
+    // A `busy` error guarantees that the job will not run, but an unreachable replica may already have a resent job. So
+    // a resent job is never refused as `busy`.
     for (const record of this.#unknown(records, isResent)) {
       const verdict = this.#admit(record, { isResent, mayOverfill: isResent, hasEvents: true });
       if (verdict === "added") continue;
@@ -173,9 +173,11 @@ export class Admission {
     if (replaced?.list !== undefined) writer.remove(replaced);
     if (holder !== undefined && dedupe.replaces) this.#emitDuplicate(record.dedupeKey, nameOf(record), holder.name);
     writer.add(record, settings, hasEvents);
-    // An earlier leader may add a resent job too, at another time. A merge compares only states, so the due time gets one.
+    // An earlier leader may have added this resent job too, with another due time. A merge compares only state records,
+    // so the job gets one, which carries its due time.
     if (isResent && dueAt > now) writer.term.write(amended(store.get(record)!, {}));
-    // Unless it extends the window, a replacement inherits it. If the replaced job had none, neither has this one.
+    // A job that replaces the holder inherits its deduplication window, unless it asks to extend it. So if the holder
+    // had no window, the new job gets none.
     const inheritsNoWindow =
       dedupe.replaces && !dedupe.extends && holder !== undefined && holder.expiresAt === undefined;
     if (dedupe.windowMs !== undefined && !inheritsNoWindow) {

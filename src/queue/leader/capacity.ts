@@ -17,7 +17,10 @@ import type { JobWriter } from "./job-writer.js";
 export const runningReserve = 1.25;
 /** The limit for the jobs that one call of `evictForHeap` evicts, so that it does not block the event loop. */
 const evictionsMax = 8_192;
-/** Up to this usage, completion records are kept for an absent replica. It is below the warning for a full queue. */
+/**
+ * While a replica is absent, no producer is forgotten early until the queue's usage exceeds this. It is below the usage
+ * at which the queue warns that it is nearly full.
+ */
 const absenceShare = 0.75;
 const history = ["completed", "failed"] as const;
 const unlimited = Number.POSITIVE_INFINITY;

@@ -12,7 +12,10 @@ import type { Term } from "../replication/term.js";
  * announced.
  */
 const announcementMs = 60_000;
-/** A listener that was taken for dead may come back, and must then find what it has missed. */
+/**
+ * Events are logged for this long after a listener was declared dead. It may come back, and must then find what it has
+ * missed.
+ */
 const absenceMs = 600_000;
 
 /**

@@ -41,7 +41,7 @@ export interface JobObserver {
   onKeyedJobTaken(job: JobRecord): void;
 }
 
-/** How a job has finished. */
+/** The outcome of a job, as the writer needs it. */
 export interface Ending {
   readonly type: "completed" | "failed";
   /** Undefined if the job is not retained. */
@@ -112,13 +112,13 @@ export class JobWriter {
     for (const job of earlier) this.discard(job);
   }
 
-  /** Makes the jobs that are parked behind these keys wait for a worker, unless they still have a job to follow. */
+  /** Releases the jobs that are parked behind these keys, unless the job that they wait for is still unfinished. */
   unpark(dedupeKeys: readonly string[]): void {
     const { store } = this.term.copy;
     const free = new Set(dedupeKeys.filter((key) => store.index.byDedupeKey.first(key) === undefined));
     if (free.size === 0) return;
-    // An application may have freed the key of the job that it follows, which must still end first. No index has such
-    // jobs, so all keys share one scan.
+    // An application may have freed the key of a running job, and the parked job must still wait for that job. No index
+    // finds such jobs, so one scan of all jobs serves all keys.
     store.visitJobs((job) => {
       if (job.record.dedupeKey === "" || job.list === undefined || isFinished(job.state)) return;
       if (extensionOf(job).claims > 0) free.delete(job.record.dedupeKey);
@@ -180,7 +180,7 @@ export class JobWriter {
     const { term, events } = this;
     const { index } = term.copy.store;
     const { record } = job;
-    // As on Redis, a follower's events come before the end of the job that it follows.
+    // As on Redis, the events of a parked job come before the last event of the job that it has waited for.
     const follower = record.dedupeKey === "" ? undefined : this.#announceFollower(record.dedupeKey, job);
     if (events.isOn) events.emit({ type, from: index.listStateOf(job), attempts }, record, data);
     if (state === undefined) this.#delete(record, now, true);

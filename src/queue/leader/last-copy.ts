@@ -11,7 +11,7 @@ export function hasCrashedWorker({ state }: StoredJob): boolean {
   return (state?.crashes ?? 0) > 0;
 }
 
-/** Whether every job that must not be lost is still to run, and has crashed a worker before. */
+/** Whether all jobs that must not be lost are still waiting to run, and each has crashed a worker before. */
 export function areOnlyCrashedLeft({ store, dispensableRuns }: LocalCopy): boolean {
   const { failed, parked, running, ready, overdue, delayed } = store.index;
   const mayBeRisked = (job: StoredJob): boolean => hasCrashedWorker(job) || dispensableRuns.has(job);

@@ -1,4 +1,7 @@
-/** The replica that orders a queue's changes. It joins replication with job semantics, and routes requests to them. */
+/**
+ * The replica that orders a queue's changes. It connects replication with the rules for jobs, and routes requests to
+ * both.
+ */
 
 import { Condition } from "../group/condition.js";
 import type { Group } from "../group/group.js";
@@ -179,8 +182,8 @@ export class Leader implements Term {
   }
 
   /**
-   * Whether a draining replica has voted for this leader with a copy that contains this history. One that stays does not
-   * count, because it may just have opened an equal copy.
+   * Whether a draining replica has voted for this leader with a copy that contains this history. A replica that is not
+   * draining does not count, because it may just have opened an equal copy.
    */
   inheritsAll(history: History): boolean {
     return this.#replication.links.some(

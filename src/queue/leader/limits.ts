@@ -5,7 +5,7 @@
 import type { RateLimit } from "../types.js";
 import type { JobWriter } from "./job-writer.js";
 
-/** The number of starts that marks a window which {@link Limits.throttle} has opened. */
+/** The count of starts in a window that {@link Limits.throttle} has opened. It exceeds any limit, so no job starts. */
 const exhausted = Number.MAX_SAFE_INTEGER;
 
 /** The current window of the rate limit. */
@@ -58,7 +58,7 @@ export class Limits {
     const window = this.window(now);
     const perMs = this.#rateLimit?.perMs ?? 0;
     if (window === undefined || window.starts === exhausted || perMs === before?.perMs) return;
-    // Without an earlier limit, the window is a worker's, and its length is unknown.
+    // If the queue had no limit before, the window belongs to a worker's own limit, whose length is unknown here.
     const leftMs =
       before === undefined ? Math.min(window.leftMs, perMs || window.leftMs) : window.leftMs - before.perMs + perMs;
     if (leftMs > 0) this.#writer.setEntry("rate", "", window.starts, now + leftMs);

@@ -121,7 +121,8 @@ export class Outcomes {
       totals.retried++;
     }
     if (isLast && tierOf(job) === "failed") this.#capacity.evictForFinished(job);
-    // A worker announces all other failures itself, because only it has the error with its stack.
+    // Only a crash is reported here. The worker emits `attempt-failed` for all other failures, because only it has the
+    // error with its stack.
     if (failure.kind !== "crash") return;
     const attempt = { queue: group.queue, jobId: idOf(state), attempt: state.attempts, isLast };
     const event = failureEventOf({ ...attempt, error: new HearsayError("gone", failure.error) }, failure.error);
@@ -177,9 +178,9 @@ export class Outcomes {
   /**
    * Completes a job that this leader lacks, so that neither a resend nor another replica's copy makes it run again.
    *
-   * A completion record would also delete the result from that copy. So a job that is to be kept is stored from the
-   * worker's record, unless it may have been deleted and forgotten, or its key is taken. It gets no event, because
-   * the leader that had the job may have logged one.
+   * A completion record would also delete the job's result from every copy. So if the result is to be kept, the job is
+   * stored as completed, from the record that the worker has sent. That is skipped if the job may have been deleted and
+   * forgotten, or if its key is taken. It gets no event, because the leader that had the job may have logged one.
    */
   #completeUnknown(result: ResultRecord & Completion, worker: string, record: JobRecord | undefined): void {
     const { term } = this.#writer;

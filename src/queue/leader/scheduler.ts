@@ -18,7 +18,10 @@ import { Outcomes } from "./outcomes.js";
 import type { Retainer } from "./retention.js";
 import { WorkerLink } from "./worker-link.js";
 
-/** How long a job stays with a worker that this leader has never seen. Its announcement may be on the way. */
+/**
+ * How long a running job stays assigned to a worker that this leader has never seen. The worker's announcement may
+ * still be on the way.
+ */
 const unknownWorkerMs = 3_000;
 /** The limit for the jobs that start in one turn of the event loop. The workers' replies start the next ones. */
 const startsMax = 2_048;
@@ -78,7 +81,10 @@ export class Scheduler implements Work {
   #hasTakenOver = false;
   #areJobsDetached = false;
   #auditAt = Number.NEGATIVE_INFINITY;
-  /** Set while an audit or a start waits until the leader knows that it still leads. */
+  /**
+   * Set while an audit or a start waits for confirmation that this leader still leads. It returns true once that has
+   * arrived.
+   */
   #leads: (() => boolean) | undefined;
   #timer: { readonly at: number; cancel(): void } | undefined;
   #turn = 0;
@@ -95,8 +101,9 @@ export class Scheduler implements Work {
   }
 
   /**
-   * Whether all replicas and workers have reported what they know. Only a new leader waits for workers. A worker that
-   * joins later may block its event loop at once, and its jobs from an earlier leader are kept for it anyway.
+   * Whether all replicas and workers have reported what they know. Only a new leader waits for workers. It does not
+   * wait for one that joins later, which may block its event loop at once. The jobs that such a worker got from an
+   * earlier leader stay assigned to it anyway.
    *
    * The worker of a stalled replica is not awaited either. A leader replicates each start before it runs the job in its
    * own process, so those jobs are known to be running there.
@@ -278,15 +285,15 @@ export class Scheduler implements Work {
       index.nextDueAt > now &&
       !pause.isPaused &&
       this.#replication.isReplicated &&
-      // A lone voter is a majority, but only its own disk would have the results.
+      // A lone voter is a majority, but starts no job, because only its own disk would have the results.
       !this.#replication.isShortOfCopies &&
       this.#auditAt > now
     );
   }
 
   /**
-   * While the replicas wind down, a job could finish when none is left to take its result. That can't happen to a worker
-   * which the leader's own drain has resumed, because the drain waits for its jobs.
+   * Whether a worker may be given jobs. While all replicas shut down, a job could finish when none is left to take its
+   * result. So only a worker that the leader's own drain has resumed gets jobs then, because that drain waits for them.
    */
   #mayGetJobs({ isLocal, member }: WorkerLink): boolean {
     if (!this.#parts.isWindingDown()) return true;

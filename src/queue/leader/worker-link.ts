@@ -26,7 +26,10 @@ import type { Term } from "../replication/term.js";
  */
 const stallMs = 1_000;
 
-/** How long the news that a kept result is settled waits for a page that is sent anyway. */
+/**
+ * How long the leader delays telling a worker that a kept result is replicated, in the hope of adding that to a page
+ * that it sends anyway.
+ */
 const settleMs = 1_000;
 
 /**
@@ -62,7 +65,10 @@ export class WorkerLink extends Link {
   readonly #unsettled = new Queue<{ readonly isReplicated: () => boolean; readonly results: ResultRecord[] }>();
   /** When the leases of its claims end, by job id. */
   readonly #leaseEnds = new Map<string, number>();
-  /** `waiting`: a claim has found no job. `due`: the next page tells the worker to try again. */
+  /**
+   * Whether the worker must be told to claim again. `waiting`: a claim has found no job. `due`: there is a job now, and
+   * the next page says so.
+   */
   #wakeUp: "none" | "waiting" | "due" = "none";
   /** `waiting`: the worker holds the job of a kept result. `due`: it gets a page as soon as a result is settled. */
   #settlement: "none" | "waiting" | "due" = "none";
@@ -156,8 +162,9 @@ export class WorkerLink extends Link {
   }
 
   /**
-   * Takes a worker's `report`. A stalled leader may find that a worker has ended, and so end its session, before it reads
-   * that worker's last report. So such a report is applied too, although a worker that lives must repeat it.
+   * Applies a worker's `report`. After a stall, the leader may learn that a worker has exited, and end its session,
+   * before it reads that worker's last report. So a report from the session that has just ended is applied too. A
+   * worker that is still alive must nevertheless repeat it.
    *
    * @returns whether the report is of the current session
    */
@@ -244,8 +251,8 @@ export class WorkerLink extends Link {
   };
 
   /**
-   * A worker offers the job of a kept result to each new leader until that result is settled. If an idle worker never
-   * heard of that, it could bring the job back long after its deletion.
+   * Makes sure that the worker learns that a kept result is replicated. Until then, the worker offers that job to each
+   * new leader. An idle worker that was never told could bring the job back long after its deletion.
    */
   #settleSoon(): void {
     if (this.#settlement !== "none") return;
@@ -303,7 +310,10 @@ export class WorkerLink extends Link {
     if (this.isLocal && !replication.holdsLease) await until(replication.mayStart());
   }
 
-  /** A timer for each page would cost too much, so one timer checks whether the same page is still unconfirmed. */
+  /**
+   * Detects a worker that does not answer a page. A timer for each page would cost too much, so one timer checks
+   * whether the same page is still unconfirmed.
+   */
   #watch(page: readonly QueueRecord[]): void {
     this.#isWatching = true;
     this.term.group.schedule.after(stallMs, () => {

@@ -22,7 +22,10 @@ export const logFloor = "logFloor";
 
 /** Even an empty attribute takes memory, so it must count toward `maxBytes`. */
 const overheadBytes = 32;
-/** Limit for the lines of one job's log, as {@link Attributes.bytes} counts them. The oldest ones are dropped. */
+/**
+ * The limit for the size of one job's log, as {@link Attributes.bytes} counts it. Beyond it, the oldest lines are
+ * dropped.
+ */
 export const logMaxBytes = 2_097_152;
 const none: readonly AttributeRecord[] = [];
 

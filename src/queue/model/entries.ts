@@ -67,7 +67,7 @@ const timed = (entry: EntryRecord): TimedSchedule => ({ entry, nextAt: JSON.pars
 /** The entries of one replica, indexed by name and by the time at which they can be dropped. */
 export class Entries {
   readonly #byName = new Map<string, EntryRecord>();
-  /** Each entry is in exactly one of these three lists. */
+  /** The entries that never expire. Each entry is in exactly one of this list and the next two. */
   readonly #lasting = new SortedList(compareNames);
   readonly #expiring = new SortedList<EntryRecord>(
     (one, other) => one.expiresAt - other.expiresAt || compareNames(one, other),

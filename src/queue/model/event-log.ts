@@ -41,7 +41,10 @@ export interface EventHead {
   readonly dueAt?: number;
   /** For `failed`: the number of attempts, if a claimed job has used all of its attempts. */
   readonly attempts?: number | undefined;
-  /** The job's, or the one that has caused `deduplicated`. Release 0.8 sets only the latter. */
+  /**
+   * The job's `dedupeKey`, or for `deduplicated` the key that has caused the event. Release 0.8 sets it only for
+   * `deduplicated`.
+   */
   readonly dedupeKey?: string;
   /** For `deduplicated`: the names of the job that stays and of the one that is dropped. */
   readonly kept?: string;

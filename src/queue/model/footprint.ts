@@ -13,8 +13,8 @@ const extensionHeapBytes = 240;
 const attributeHeapBytes = 160;
 
 /**
- * `pinned` jobs are never evicted. The others are the queue's *history*, of which the `completed` ones are evicted
- * first.
+ * Whether and when a job can be evicted. `pinned` jobs are never evicted. The other two tiers are the queue's *history*
+ * of finished jobs, and `completed` ones are evicted before `failed` ones.
  */
 export type Tier = "pinned" | "failed" | "completed";
 

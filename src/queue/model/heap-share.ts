@@ -120,8 +120,8 @@ function useOf({ store, sharesHeap, stagedBytes }: Tenant): Use {
 }
 
 /**
- * The largest amount that each queue may keep, so that all together have at most `total`. Undefined if they fit
- * already.
+ * The limit for each queue's amount that brings their sum down to `total`. Only the largest amounts exceed it.
+ * Undefined if the sum fits already.
  */
 function levelOf(amounts: number[], total: number): number | undefined {
   let left = Math.max(0, total);
@@ -148,7 +148,10 @@ export class HeapShare {
   #dividedAt = 0;
   /** Nothing is evicted until `usedBytes` exceeds this value. Loading sets it, and the first new job resets it to 0. */
   #toleratedBytes = 0;
-  /** What pinned and failed jobs took when they were loaded. 0 once they are within the share. */
+  /**
+   * The heap that pinned and failed jobs took when they were loaded. They may keep that much, even beyond the share. 0
+   * once they have fitted into the share.
+   */
   #inheritedBytes = 0;
   /** The lowest number of idle producers since their limit was last divided among the queues. */
   #producersDividedAt = 0;
@@ -169,8 +172,8 @@ export class HeapShare {
   }
 
   /**
-   * The limit for the jobs of all queues. A follower usually has all queues of this process, and learns of their growth
-   * too late to refuse it. So if a follower has a smaller heap, its share applies here too.
+   * The limit for the jobs of all queues. A follower usually stores all queues of this process, and learns of new jobs
+   * too late to refuse them. So if a follower has a smaller heap, its share is the limit here too.
    */
   get maxBytes(): number {
     return Math.min(this.ownBytes, this.#followerShare);

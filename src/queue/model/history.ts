@@ -83,8 +83,9 @@ export function shareOneLog(one: VoterList, other: VoterList): boolean {
 }
 
 /**
- * Whether two histories show by themselves that they are not of one log: both are whole, and have no term in common. A
- * list can't show that, because the copy of a queue that was founded again adopts the original's before it is merged.
+ * Whether two histories prove that their copies belong to different logs: neither has dropped a term, and they have no
+ * term in common. The voter lists can't prove that, because a queue that was founded again adopts the original queue's
+ * list before the two are merged.
  */
 export function areUnrelated(one: History, other: History): boolean {
   const isWhole = (history: History): boolean => history.length > 0 && history.length < spansMax && !isPartial(history);

@@ -1,4 +1,4 @@
-/** How a job has ended, as `waitFor` needs it. */
+/** The outcome of a job, as `waitFor` needs it. */
 
 import type { StoredJob } from "./job-index.js";
 import { failureOf, isFinished, type JobKey, type QueueRecord, resultOf } from "./records.js";
@@ -10,7 +10,10 @@ import { detailIn } from "./trace.js";
  */
 export const lostResultPrefix = "Result not stored: ";
 
-/** A result with the job's value or error, or a `cancel` if the job was deleted before it finished. */
+/**
+ * A job's outcome: a `result` record with its value or error, or a `cancel` record if the job was deleted before it
+ * finished.
+ */
 export type EndingRecord = Extract<QueueRecord, JobKey & { type: "result" | "key" | "cancel" }>;
 
 /** Whether a job has finished, or has been deleted. */
@@ -18,7 +21,7 @@ export function hasEnded(job: StoredJob): boolean {
   return job.list === undefined || isFinished(job.state);
 }
 
-/** The ending of a job that {@link hasEnded}. A deleted job still has its last state and attributes. */
+/** The outcome of a job for which {@link hasEnded} is true. A deleted job still has its last state and attributes. */
 export function endingOf(job: StoredJob): EndingRecord {
   const { record, state, attributes } = job;
   const { producer, seq } = record;

@@ -27,7 +27,9 @@ export interface StoredJob {
   attributes: Attributes | undefined;
   /** The order in which the jobs arrived at this replica. */
   readonly order: number;
-  /** Breaks ties between jobs that are due at the same time. Negative if the job was put first. */
+  /**
+   * Breaks ties between jobs that are due at the same time. Negative if the job was moved ahead of the waiting ones.
+   */
   turn: number;
   /** Set from the job's removal until its completion record. */
   removal: RemovalRecord | undefined;
@@ -60,7 +62,10 @@ export function priorityOf({ state, record }: StoredJob): number {
   return (state?.extension ?? record).priority;
 }
 
-/** Orders the jobs of one priority: those that were put first, latest first, and then the others by due time. */
+/**
+ * The sort key within one priority. Jobs that were moved to the front come first, the latest of them leading. The
+ * others follow by due time.
+ */
 export function rankOf(job: StoredJob): number {
   return job.turn < 0 ? -dueAtOf(job) : dueAtOf(job);
 }
@@ -92,8 +97,8 @@ export function isEvictableFailure({ record, state }: StoredJob): boolean {
 }
 
 /**
- * Whether a due job stays delayed until a worker asks for a job, as on Redis. Until then, BullMQ's applications can
- * still replace or postpone it.
+ * Whether a due job still counts as delayed until a worker asks for a job, as BullMQ's jobs do on Redis. Such a job is
+ * *overdue*. Until it is asked for, applications can still replace or postpone it.
  */
 export function waitsForClaim({ record, state }: StoredJob): boolean {
   if (isMarkedOverdue(state)) return true;
@@ -166,7 +171,8 @@ export class JobIndex {
   get oldestDueAt(): number {
     let oldest = this.overdue.size === 0 ? Number.POSITIVE_INFINITY : dueAtOf(this.overdue.first!);
     for (const block of [...this.ready.blocks, ...this.suspects.blocks]) {
-      // Each `counts` and `status` reads this, so it must not visit every job. Within a priority, the first is the oldest.
+      // Every call of `counts` and `status` reads this getter, so it must not visit every job. In a block whose jobs
+      // have one priority and are sorted by due time, the first job is the oldest.
       const isByTime = priorityOf(block[0]!) === priorityOf(block.at(-1)!) && block[0]!.turn > 0;
       for (const job of isByTime ? [block[0]!] : block) oldest = Math.min(oldest, dueAtOf(job));
     }

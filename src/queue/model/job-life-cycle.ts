@@ -28,11 +28,11 @@ export type JobState = "waiting" | "parked" | "running" | "detached" | "failed" 
 const unfinished = ["waiting", "parked", "running", "detached"] as const;
 
 const transitions = {
-  /** A new job is a duplicate of a running one, and will follow it. */
+  /** A new job is a duplicate of a running one, and will run after it. */
   park: { from: ["waiting"], to: "parked" },
   /** The job gets another due time or place. */
   requeue: { from: ["waiting", "parked"], to: "waiting" },
-  /** An attempt has succeeded. It may be one that the leader had given up. */
+  /** An attempt has succeeded, even one that the leader had already counted as lost. */
   complete: { from: [...unfinished, "failed", "doubtful"], to: "completed" },
   /** A worker is given the job. */
   start: { from: ["waiting"], to: "running" },

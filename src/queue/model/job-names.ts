@@ -1,4 +1,4 @@
-/** Thousands of jobs may be affected, so a message names only this many. */
+/** A message names at most this many jobs, because thousands may be affected. */
 const namesMax = 5;
 
 /** Lists the IDs or keys of jobs in a message. */

@@ -3,7 +3,10 @@
 /** The limit of the JavaScript heap, or the memory of the container. */
 export type MemoryLimit = "heap" | "container";
 
-/** What an operator must raise. Where the container decides, a larger heap would add no capacity. */
+/**
+ * The setting that an operator must raise to get more capacity. If the container's memory is the limit, a larger heap
+ * would not help.
+ */
 export function settingOf(limit: MemoryLimit | undefined): string {
   return limit === "container" ? "the container's memory limit" : "--max-old-space-size";
 }

@@ -12,8 +12,9 @@ import type { Store } from "./store.js";
  */
 export interface MissingJobs {
   readonly cause: "handed-over" | "outdated";
-  /** How many replicas run, and how many the queue has had. */
+  /** The number of replicas that are running. */
   readonly running: number;
+  /** The number of replicas that the queue has had. */
   readonly known: number;
 }
 

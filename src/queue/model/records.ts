@@ -14,7 +14,7 @@ export interface JobKey {
   readonly seq: number;
 }
 
-/** The part of a job that never changes. A producer sends its delay as `dueAt`. */
+/** The part of a job that never changes. Until the leader has admitted the job, `dueAt` holds its delay. */
 export interface JobRecord extends JobKey {
   readonly type: "job";
   readonly addedAt: number;
@@ -27,13 +27,16 @@ export interface JobRecord extends JobKey {
   /** One character per byte. A typed array would take about 250 bytes more. */
   readonly payload: string;
   /**
-   * The application's key for the job. It is an empty string, rather than undefined, if a job without a key uses
-   * settings that format 1 lacks (those listed after `keepResultMs` in {@link JobSettings}).
+   * The application's key for the job. A job without a key has an empty string here if it uses settings that format 1
+   * lacks (those after `keepResultMs` in {@link JobSettings}), and otherwise undefined.
    */
   readonly key?: string;
 }
 
-/** What happens to a job whose `dedupeKey` is taken, and how long it holds that key itself. */
+/**
+ * BullMQ's modes of deduplication. They say what happens to a new job whose `dedupeKey` is taken (a *duplicate*), and
+ * to the job that has the key (the *holder*).
+ */
 export interface DedupeMode {
   /** The key is held for this long, instead of until the job has finished. */
   readonly windowMs?: number | undefined;
@@ -47,7 +50,7 @@ export interface DedupeMode {
   readonly follows?: boolean | undefined;
 }
 
-/** The options of a job that no index needs. */
+/** The options of a job that are stored as JSON, because no index needs them. */
 export interface JobSettings {
   readonly attempts?: number | undefined;
   readonly maxCrashes?: number | undefined;
@@ -63,7 +66,7 @@ export interface JobSettings {
   readonly isFirst?: boolean | undefined;
   /** The name of the schedule whose run the job is. */
   readonly schedule?: string | undefined;
-  /** The kind of job, which its `added` event repeats. */
+  /** The kind of job, which is BullMQ's job name. The `added` event includes it. */
   readonly label?: string | undefined;
   /** When the job was created, by its producer's clock. */
   readonly createdAt?: number | undefined;
@@ -136,8 +139,9 @@ export interface StateExtension {
   /** How often the job was claimed, including the claims that used no attempt. */
   readonly claims: number;
   /**
-   * When the job was last claimed and finished, by the worker's clock, or -1. A finished job may also have the times of
-   * an assigned attempt, by the clock of the leader's machine.
+   * When the job was last claimed, by the worker's clock, or -1. `finishedAt` is the same for its end. If a finished
+   * job was assigned instead of claimed, the two may hold the start and end of that attempt, by the clock of the
+   * leader's machine.
    */
   readonly claimedAt: number;
   readonly finishedAt: number;
@@ -149,7 +153,10 @@ export interface StateExtension {
   readonly claimer: string;
   /** The lease of the last attempt. 0 unless that attempt was claimed. */
   readonly leaseMs: number;
-  /** Attempts that began up to this version are over, whatever a worker still reports. */
+  /**
+   * Attempts that began at this version or earlier have ended. The leader ignores a worker that still reports one as
+   * running.
+   */
   readonly endedVersion: number;
   /** Whether its last claim was lost, by a crash or an expired lease. */
   readonly isStalled: boolean;
@@ -226,11 +233,14 @@ export interface DoneRecord extends JobKey {
 export interface RemovalRecord extends JobKey {
   readonly type: "removal";
   readonly at: number;
-  /** Whether an attempt has ended the job, as opposed to a call or a limit. */
+  /**
+   * Whether the job is deleted because an attempt has completed or failed it, and not because of a call or a retention
+   * limit.
+   */
   readonly isOutcome: boolean;
 }
 
-/** The latest commands of one lane of a process, which a resend must not run again. */
+/** The results of the latest commands in one lane of a process. They keep a resent command from running again. */
 export interface CallsRecord {
   readonly type: "calls";
   readonly sender: string;

@@ -101,11 +101,14 @@ export class Store {
   readonly foundings: readonly Founding[] = [];
   /** The number of the queue's replicas, according to the last leader. See `replica-count.ts`. */
   readonly replicaCount: number = 0;
-  /** An unknown job that was added up to this time may have been completed and forgotten. */
+  /**
+   * The time up to which completion records may have been dropped. An unknown job that was added up to this time may
+   * have been completed and forgotten.
+   */
   readonly horizon: number = neverForgotten;
   /** Whether the store was emptied because other replicas had the jobs, and has had no copy since. */
   readonly isCleared: boolean = false;
-  /** The order of arrival of the next job. */
+  /** The `order` that the next job to arrive at this replica gets. */
   readonly arrivals: number = 0;
   /** When the latest of the jobs that came from a file was added. */
   readonly loadedUntil: number = Number.NEGATIVE_INFINITY;
@@ -214,7 +217,7 @@ export class Store {
     return record.type === "entry" ? this.entries.holds(record) : "seq" in record && !!this.getEvenRemoved(record);
   }
 
-  /** Whether the job is stored or done. */
+  /** Whether the job is stored, or has a completion record. */
   knows({ producer, seq }: JobKey): boolean {
     const known = this.#producers.get(producer);
     return known !== undefined && (known.jobs.has(seq) || known.done.has(seq));
@@ -269,7 +272,8 @@ export class Store {
         this.#writable.replicaCount = record.count;
         return true;
       case "vote":
-        // A leader of release 0.7 ignores the voters, so they no longer say where the confirmed changes are.
+        // This vote is for a leader of release 0.7, which ignores the voters. The list then no longer says which copies
+        // have the confirmed changes, so it is emptied.
         if (record.copyId === undefined && record.term > this.voters.term)
           this.#writable.voters = overruled(this.voters, record.term, { voters: [] });
         this.#writable.vote = record;

@@ -1,8 +1,9 @@
 /**
  * The `trace` attribute: a JSON array with the stacks of a job's failed attempts.
  *
- * The code and data of an `AnswerError` are one more string in that array. Release 0.8 can't import an unknown
- * attribute, and would keep one after a retry, when it belongs to an earlier failure. It does replace this one.
+ * The code and data of an `AnswerError` are stored as one more string in that array, and not as an attribute of their
+ * own. Release 0.8 can't import an unknown attribute, and would keep it after a retry, when it is outdated. That
+ * release does replace `trace`.
  */
 
 const detailPrefix = "AnswerError detail: ";

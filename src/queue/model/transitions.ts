@@ -39,8 +39,9 @@ export function extensionOf({ record, state }: Pick<StoredJob, "record" | "state
 }
 
 /**
- * The extension that a job's next state starts from. The times of an assigned attempt describe only the state in which
- * it has ended. An extension that holds nothing else is dropped with them, so that a retried job takes no more memory.
+ * The extension that a job's next state starts from. The start and end times of an assigned attempt belong only to the
+ * finished state, so they are dropped. If the extension holds nothing else, it is dropped too, so that a retried job
+ * takes no extra memory.
  */
 function inheritedExtension({ record, state }: StoredJob): StateExtension | undefined {
   const extension = state?.extension;
@@ -100,7 +101,10 @@ export function requeued(
   return next(job, "requeue", { at: now + delayMs }, { placement: "last", delayMs, ...extended });
 }
 
-/** Makes a waiting state without a delay count as delayed, until a worker asks for a job. Other states stay as they are. */
+/**
+ * Marks a waiting state without a delay as overdue, so that the job counts as delayed until a worker asks for a job.
+ * Other states are returned unchanged.
+ */
 export function keptDelayed(state: StateRecord): StateRecord {
   return state.extension?.delayMs === 0 ? { ...state, detail: overdueDetail } : state;
 }

@@ -22,7 +22,10 @@ export interface Selection {
 /** Where a listing continues. */
 export interface Cursor {
   readonly position: readonly (number | string)[];
-  /** The position of the last job when the listing began, so that a loop which retries or adds jobs ends. */
+  /**
+   * The position of the last job when the listing began. The listing stops there, so that a loop which retries or adds
+   * jobs comes to an end.
+   */
   readonly until: readonly (number | string)[];
   /**
    * The leader that made the cursor. Each replica breaks ties with its own numbers, so another leader must adjust it.
@@ -60,11 +63,14 @@ export interface ClaimTerms {
   readonly at: number;
   /** The worker's own limit, which applies if the queue has none. */
   readonly rateLimit?: RateLimit | undefined;
-  /** A job that has just exceeded this number of lost claims is granted only so that the worker fails it. */
+  /**
+   * How many claims of a job may be lost. A job that has just exceeded this is still granted, but only so that the
+   * worker can mark it as failed.
+   */
   readonly maxCrashes: number;
 }
 
-/** Where a worker sends a job that it has claimed. */
+/** The state that a worker asks for when it finishes a job that it has claimed. */
 export type Destination =
   | {
       readonly to: "waiting";
@@ -226,14 +232,16 @@ interface Signatures {
   /** `minutes` begins with the latest full minute. */
   history: [{ state: "completed" | "failed" }, History & { minutes: number[] }];
   /**
-   * Replies with the job's ending if it has one. Otherwise the leader watches the job for the sender, in the session
-   * that the value names. `wrong-state`: the job's result is not kept. `unmerged`: the leader has no record of the job,
-   * and another copy may have it. `wasSeen`: the sender has added or watched this job.
+   * Replies with the job's outcome if it has one. Otherwise the leader watches the job for the sender, in the session
+   * that the value names. `wasSeen` says that the sender has added or watched this job before.
+   *
+   * The refusal `wrong-state` means that the job's result is not kept. `unmerged` means that the leader has no record
+   * of the job, but another copy may have it.
    */
   watch: [OfJob & { wasSeen?: boolean }, { id: string; session: string }];
   /**
-   * Replies with a page of the endings of watched jobs, and renews the watch. `count` is the `confirmed` of the next
-   * command. `missing`: the leader watches nothing for the sender.
+   * Replies with a page of the outcomes of watched jobs, and renews the watch. The sender passes the reply's `count` as
+   * `confirmed` in its next command. The refusal `missing` means that the leader watches nothing for the sender.
    */
   endings: [{ session: string | undefined; confirmed: number }, { session: string; count: number; hasMore: boolean }];
   /** The value is the ID of the last event. */
@@ -260,9 +268,12 @@ interface Signatures {
   rerun: [
     OfJob & {
       from: "completed" | "failed";
-      /** The job goes first, unless it has a priority by now. */
+      /** Puts the job ahead of the waiting ones, unless it has a priority when the leader runs the command. */
       isLifo?: boolean;
-      /** The same, judged by the priority that the caller knows. It counts only without `isLifo`. */
+      /**
+       * Puts the job ahead of the waiting ones, as the caller has decided from the priority that it knows. Ignored if
+       * `isLifo` is set.
+       */
       isFirst: boolean;
       resetsAttempts: boolean;
       resetsClaims: boolean;
@@ -290,8 +301,8 @@ interface Signatures {
    */
   erase: [{ evenRunning: boolean }, boolean];
   /**
-   * This command and `planRun` carry a job as the template. `ifRun`, `ifPending`: what the caller has read of the next
-   * run.
+   * This command and `planRun` carry a job, which is the template of the runs. `ifRun` and `ifPending` are what the
+   * caller has read of the next run, for a compare-and-set.
    */
   setSchedule: [Named & { timing: Timing }, never];
   planRun: [
@@ -306,7 +317,10 @@ interface Signatures {
    * `limitedMs`.
    */
   claim: [{ session: string; terms: ClaimTerms }, { limitedMs?: number; isOverCrashLimit?: boolean }];
-  /** May carry attributes. `claim`: how the attempt began, if the sender has claimed it. Without a token, any claim ends. */
+  /**
+   * Ends a claim, and may carry attributes. `claim` says how the attempt began, if the sender has claimed the job
+   * itself. Without a token, the command ends whichever claim is open.
+   */
   finish: [
     OfJob & {
       token: string | undefined;
@@ -331,7 +345,7 @@ interface Signatures {
   trimEvents: [{ keep: number }, number];
 }
 
-/** How often a process that waits for jobs sends `endings` without being woken. */
+/** The interval at which a process that waits for jobs sends `endings`, in case a `wake` was lost. */
 export const watchRenewalMs = 30_000;
 
 /** The name of a command. A new one needs a signature above, an entry in {@link lanes}, and a handler. */

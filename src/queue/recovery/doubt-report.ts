@@ -2,7 +2,11 @@
 import type { Group } from "../group/group.js";
 import { shellWord } from "../model/shell-word.js";
 
-/** Emits `storage`, unless the count is 0. @param why - continues "2 jobs of the queue …" or "1 job of the queue …" */
+/**
+ * Emits `storage`, unless the count is 0.
+ *
+ * @param why - the rest of a sentence that begins with "2 jobs of the queue" or "1 job of the queue"
+ */
 export function reportDoubts({ queue, hooks }: Group, count: number, why: string): void {
   if (count === 0) return;
   const [jobs, theyAre, them] = count === 1 ? ["job", "it is", "it"] : ["jobs", "they are", "them"];

@@ -24,7 +24,9 @@ export interface Origin {
 
 const foundingsMax = 16;
 
-/** Stands for foundings of which there is no record. Release 0.7 writes none, and drops them from a file. */
+/**
+ * A placeholder for foundings that were not recorded. Release 0.7 records none, and drops them when it compacts a file.
+ */
 const unnamed: Founding = { term: 0, leader: "", at: 0 };
 
 const isSame = (one: Pick<Founding, "term" | "leader">, other: Founding): boolean =>
@@ -32,7 +34,7 @@ const isSame = (one: Pick<Founding, "term" | "leader">, other: Founding): boolea
 
 const foundingsOf = ({ foundings }: Origin): readonly Founding[] => (foundings.length > 0 ? foundings : [unnamed]);
 
-/** Whether a copy knows of any job, or has forgotten one. */
+/** Whether a copy has ever had a job: it has a job or a completion record, or has dropped such a record. */
 export function hasPast({ isBlank, horizon }: Origin): boolean {
   return !isBlank || horizon >= 0;
 }
@@ -67,7 +69,8 @@ function hasSeenNone(own: Origin, other: Origin): boolean {
 }
 
 /**
- * Whether two used copies are unrelated: `own` has seen none of `other`'s foundings, and has one that `other` lacks.
+ * Whether two copies that have both had jobs are unrelated: `own` has seen none of `other`'s foundings, and has one
+ * that `other` lacks.
  */
 export function isStranger(own: Origin, other: Origin): boolean {
   return hasPast(own) && hasPast(other) && hasSeenNone(own, other) && unseenBy(other, own).length > 0;
@@ -84,7 +87,11 @@ export function horizonFor(own: Origin, other: Origin): number {
   return Math.min(own.horizon, ...unseenBy(own, other).map(({ at }) => at - 1));
 }
 
-/** The foundings of a copy that has merged another. @param partialAt - the time, if that merge has only begun */
+/**
+ * The foundings of a copy that has merged another.
+ *
+ * @param partialAt - if the merge has not finished yet, the time at which it began
+ */
 export function unitedFoundings(own: Origin, other: Origin, partialAt?: number): readonly Founding[] {
   const marked = (one: Founding): Founding => (partialAt === undefined ? one : { ...one, partialAt });
   if (!hasPast(other)) return hasPast(own) || own.foundings.length > 0 ? own.foundings : other.foundings;

@@ -27,7 +27,8 @@ function compareAdds({ record: one }: StoredJob, { record: other }: StoredJob): 
 function maySetAside(job: StoredJob): boolean {
   // A lost claim counts as a crash, but not as an attempt.
   const hasStarted = job.state !== undefined && job.state.attempts + job.state.crashes > 0;
-  // A schedule would stop at a doubtful run, and removes its surplus runs itself.
+  // The run of a schedule is never set aside, because the schedule would stop at a doubtful run. A schedule removes its
+  // surplus runs itself.
   return !hasStarted && !isRetriedSince(job, 0) && scheduleOf(job.record) === undefined;
 }
 

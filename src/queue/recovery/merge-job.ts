@@ -1,4 +1,4 @@
-/** Decides what has become of a job on which two copies disagree. */
+/** Merges the two versions of a job on which two copies disagree. */
 import { Attributes, logPrefix } from "../model/attributes.js";
 import type { Relation } from "../model/history.js";
 import type { StoredJob } from "../model/job-index.js";
@@ -45,8 +45,9 @@ export function areSame(one: JobSummary, other: JobSummary): boolean {
 }
 
 /**
- * Whether the end of an attempt counts although its copy has lost the merge. The attempt has happened, and discarding
- * its end would repeat the job. But a later call may have asked for a repetition, by a retry, a delay or a new payload.
+ * Whether a job's outcome is kept although its copy has lost the merge. The attempt has really happened, and discarding
+ * its outcome would run the job again. The exception is a later call that has asked for another run, by a retry, a
+ * delay or a new payload.
  */
 function stands(finished: JobSummary, winner: JobSummary): boolean {
   const endedVersion = winner.state?.extension?.endedVersion ?? 0;
@@ -87,7 +88,7 @@ export function mergedJob(own: JobSummary, other: JobSummary, relation: Relation
       : winner.state;
   const attributes = new Attributes();
   for (const attribute of winner.attributes) attributes.apply(attribute);
-  // A resent line has another version, but the same name.
+  // Log lines are compared by name, because a line that was resent has the same name but another version.
   const names = new Set(winner.attributes.map(({ name }) => name));
   for (const attribute of loser.attributes) {
     const { name, version } = attribute;
@@ -102,9 +103,9 @@ export function mergedJob(own: JobSummary, other: JobSummary, relation: Relation
 }
 
 /**
- * What remains of a job that only a superseded copy has. The calls that have changed or removed it were not confirmed
- * either. Their callers have resent them to the next leader, so keeping them would make them take effect twice. A
- * parked state stays, because it is part of the `add`.
+ * What remains of a *late* job, which only a superseded copy has. The calls that have changed or removed the job were
+ * not confirmed either, and their callers have resent them to the next leader. Their effects are dropped here, or they
+ * would apply twice. A parked state stays, because it is part of the `add`.
  */
 export function lateJob(summary: JobSummary): JobSummary {
   const state = summary.state?.extension?.dedupeRole === "parked" ? summary.state : undefined;

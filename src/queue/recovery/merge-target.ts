@@ -5,7 +5,7 @@ import type { History } from "../model/history.js";
 import type { QueueRecord } from "../model/records.js";
 import type { Store } from "../model/store.js";
 
-/** The leader's copy, and its way to change it. */
+/** The leader's copy, and the methods that change it. */
 export interface MergeTarget {
   readonly group: Group;
   readonly copy: { readonly store: Store; readonly now: number };

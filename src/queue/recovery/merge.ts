@@ -57,7 +57,7 @@ function isFurtherRun(record: QueueRecord, other: QueueRecord | undefined): bool
 export class Merge {
   /** The other copy's list. */
   readonly voters: VoterList;
-  /** The jobs that the leader lacks, in the order of the listing. */
+  /** The jobs that the leader lacks and must fetch, in the order of the listing. */
   readonly wanted = new Queue<ListedJob>();
   /** The jobs on which the copies agree, each with the leader's revision at that time. */
   readonly agreed = new JobRevisions();
@@ -149,7 +149,7 @@ export class Merge {
       else if (record.type === "event") this.#mergeEvent(record);
       else if (record.type === "done") this.#mergeCompletion(record);
       else if (record.type === "replicaCount") this.#replicaCount = record.count;
-      // The voters and the foundings have come with the vote.
+      // The voters and the foundings are skipped here, because the vote has already brought them.
       else if (record.type !== "voters" && record.type !== "foundings") this.#values.push(record);
     }
   }
@@ -196,7 +196,8 @@ export class Merge {
       const horizon = horizonFor(this.#origin, store);
       term.write({ type: "foundings", list: unitedFoundings(store, this.#origin) });
       for (const [job, listed] of this.#differing) this.#decide(job, listed, relation);
-      // The absence of a job from the replica matters only if its copy is ahead, or has a horizon.
+      // A job that the replica lacks needs a decision only if the replica's copy is ahead, or has dropped completion
+      // records. Otherwise the job is simply new to it.
       const isTelling = relation === "ahead" || horizon >= 0;
       const unlisted = isTelling ? store.jobsWhere((job) => !this.#held.has(job)) : [];
       if (relation === "ahead") this.#resetLateJobs(unlisted, horizon);
@@ -220,7 +221,10 @@ export class Merge {
     reportDoubts(term.group, duplicates, `${were} added by a leader that was cut off, and may duplicate others`);
   }
 
-  /** Forgets what the copies have in common, once the replica's snapshot is computed. The session may last for months. */
+  /**
+   * Frees the record of what the two copies have in common, once the replica's snapshot is computed. The session, which
+   * refers to this merge, may last for months.
+   */
   release(): void {
     this.agreed.clear();
     this.sharedEvents.clear();
@@ -233,13 +237,15 @@ export class Merge {
   }
 
   /**
-   * Whether the older copy has been away for more terms than a history covers, and the later one contains the voters that
-   * had all of it. A copy keeps its ID only while it has lost nothing, so their IDs stand in for the dropped terms.
+   * Whether the later copy continues the older one, although the older one has been away for more terms than a history
+   * covers. That is so if the later copy contains the copies of the voters that had all changes of the older one. A
+   * copy keeps its ID only while it has lost nothing, so those IDs prove what the dropped terms no longer can.
    */
   get #isOutgrown(): boolean {
     const { history, firstList } = this.#log;
     const isBehind = hasOutgrown(history, this.#history);
-    // The leader's first list says nothing about a later copy that it has merged since.
+    // If the leader's copy is the older one, its first voter list is used. That is valid only while the leader has
+    // merged no later copy.
     if (!isBehind && !(hasOutgrown(this.#history, history) && history.at(-1)!.term <= firstList.term)) return false;
     const ownId = this.#term.copy.store.vote.copyId;
     const keepers = isBehind ? keepersOf(this.voters, this.#copyId) : keepersOf(firstList, ownId);
@@ -336,7 +342,8 @@ export class Merge {
       return;
     }
     const holders = [index.byKey.all(record.key ?? ""), index.byDedupeKey.all(record.dedupeKey)];
-    // The other effects of the job's `add`, such as opening a window, are discarded. Only a resend can repeat them.
+    // The merge has discarded the other effects of the job's `add`, such as opening a deduplication window. Only a
+    // resend of the `add` can restore them.
     const isIncomplete = Object.values(settingsOf(record).dedupe ?? {}).some(Boolean) && !isFinished(job.state);
     if (!isIncomplete && !holders.some((jobs) => jobs.length > 1 && jobs.includes(job))) return;
     if (stateOf(job) === "completed") this.#term.write(removal(record, copy.now));
@@ -356,10 +363,11 @@ export class Merge {
   }
 
   /**
-   * Whether the later copy has had all confirmed jobs of the older one: both are of one log, or the older one was handed
-   * over. A replica keeps its file when it drains, so such a copy may return long after those jobs have finished.
+   * Whether the later copy has had all confirmed jobs of the older one, so that a job which it no longer knows has
+   * finished. That is so if both belong to one log, or if the older one was handed over. A replica keeps its file when
+   * it drains, so such a file may return long after its jobs have finished.
    *
-   * @param relation - `behind` asks about the replica's copy, and `ahead` about the leader's
+   * @param relation - `behind` if the replica's copy is the older one, and `ahead` if the leader's is
    */
   #isSpent(relation: "behind" | "ahead"): boolean {
     if (this.relation !== relation) return false;

@@ -1,4 +1,7 @@
-/** Keeps the dates of delays and schedules when a leader merges a copy of another founding. */
+/**
+ * Keeps the remaining time of delays and schedules when a leader merges a copy of another founding, whose clock
+ * differs.
+ */
 import { dueAtOf, type StoredJob } from "../model/job-index.js";
 import { stateOf } from "../model/job-life-cycle.js";
 import type { EntryRecord } from "../model/records.js";
@@ -7,7 +10,9 @@ import { removal } from "../model/transitions.js";
 import { isAsPlanned, retimed } from "../schedules/schedule-runs.js";
 import type { MergeTarget } from "./merge-target.js";
 
-/** A smaller difference between two clocks may be the time that a reply has taken. */
+/**
+ * Two clocks that differ by less than this count as equal, because the difference may be only the latency of a reply.
+ */
 const toleranceMs = 1_000;
 
 /** The fields of a BullMQ scheduler that matter here. `ic` counts its runs, and `previousAt` is the time of the last. */
@@ -75,7 +80,8 @@ export class Union {
       .sort((a, b) => dueAtOf(a.run) - dueAtOf(b.run));
     if (!first || !second || first.run === second.run || definitionOf(first) !== definitionOf(second)) return;
     const [kept, dropped] = repeats(first, second) ? [second, first] : [first, second];
-    // A replica that is away may return with either entry, so this one outranks both.
+    // A replica that is away may return with either of the two entries. So the entry that is kept gets a later time
+    // than both.
     term.write({ ...kept.entry, at: Math.max(own.at, other.at) + 1 });
     if (isAsPlanned(dropped.run)) term.write(removal(dropped.run.record, term.copy.now));
   }

@@ -52,7 +52,7 @@ export class BootClocks {
     const times = [...others, ...(own ? [own.now] : [])].sort((one, other) => one - other);
     const now = clock.isFinal ? clock.now : times[(times.length - 1) >> 1]!;
     const agrees = (time: number): boolean => Math.abs(time - now) < toleranceMs;
-    // A job that has become due can't become delayed again by itself, so an elected leader's clock never goes back.
+    // An elected leader never sets its clock back, because jobs that have become due would not become delayed again.
     const stays = agrees(copy.now) || (now < copy.now && this.#consensus.phase === "elected");
     const isFinal = clock.isFinal || times.length >= votersMin || times.filter(agrees).length > 1;
     copy.setClock(stays ? copy.now : now, isFinal);

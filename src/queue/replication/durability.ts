@@ -18,7 +18,10 @@ export interface Followers {
   /** The followers whose confirmation counts for a commit. */
   readonly counted: readonly Follower[];
   readonly neededHealthy: number;
-  /** The follower that no job can crash, if the leader needs one. */
+  /**
+   * The replica that is kept free of jobs, so that no job can crash it, if the queue needs one. Every commit must
+   * include it.
+   */
   readonly safeFollower: Follower | undefined;
   /** How many followers must have the jobs in memory for jobs to run. */
   readonly neededHolders: number;
@@ -30,22 +33,28 @@ type Quorum = readonly [needed: number, among: readonly Follower[]];
 const all = (among: readonly Follower[]): Quorum => [among.length, among];
 
 const quorums = {
-  /** For attempts and results. A full disk must not stop the workers, which free it, so a copy in memory counts. */
+  /**
+   * The level for starts and results of jobs. A full disk must not stop the workers, because they free space. So a copy
+   * counts even if it is only in memory.
+   */
   recorded: ({ neededHolders, links }) => [[neededHolders, links]],
-  /** For replies to `add` and to operators. */
+  /** The level for replies to `add` and to operators. */
   committed: ({ neededHealthy, counted, safeFollower }) => [
     [neededHealthy, counted],
     all(safeFollower ? [safeFollower] : []),
   ],
   /**
-   * For a replica that leaves. A supervisor may not replace it until it has exited, so no more followers are required
-   * than exist.
+   * The level before a replica may leave. A supervisor may not start its replacement until it has exited, so no more
+   * followers are required than exist.
    */
   handedOver({ neededHolders, links }) {
     const staying = links.filter(({ isStaying }) => isStaying);
     return [[Math.min(neededHolders, staying.length), staying]];
   },
-  /** Before a shutdown of everything, after which any one of the files may be the first to return. */
+  /**
+   * The level before all replicas shut down. Any one of their files may be the first to return, so each needs the
+   * change.
+   */
   everywhere: ({ links }) => [all(links.filter(({ position }) => position >= 0))],
 } satisfies Record<string, (followers: Followers) => Quorum[]>;
 

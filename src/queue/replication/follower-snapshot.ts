@@ -19,7 +19,8 @@ export interface FollowerSnapshot {
  * Computes what a follower lacks of the leader's copy.
  *
  * @param held - the jobs that the follower has
- * @param merge - what the leader has learned of those jobs. Undefined if the follower has been a standby since
+ * @param merge - what the leader has learned of those jobs. Undefined if the follower has been a standby since its
+ *   merge
  */
 export function followerSnapshot(
   store: Store,
@@ -44,8 +45,8 @@ export function followerSnapshot(
   // If the leader's copy was emptied, the follower is marked as emptied too. Otherwise it would look like a complete
   // copy, and suppress the warning that jobs are missing.
   const first: QueueRecord[] = store.isCleared ? [store.pause, { type: "clear" }] : [];
-  // A new copy learns the voters before any job. If it stays half-filled, it then waits for them, instead of founding the
-  // queue again with the part that it has.
+  // A new copy gets the voter list before any job. If the snapshot is interrupted, the copy then waits for those
+  // voters, instead of founding the queue again with only some of the jobs.
   if (!hasCopy && store.history.length > 0 && !merge?.hadHistory)
     first.push({ type: "voters", list: store.voters }, { type: "history", spans: partialHistory });
   const events = [...store.events.after(0)].filter((event) => !merge?.sharedEvents.has(event));

@@ -13,7 +13,7 @@ export class Holding {
   isOnDisk = false;
   /** Whether the other replica has said that it can't write its file. Only a leader learns this and `isOnDisk`. */
   hasFileError = false;
-  /** The other replica has all jobs whose order of arrival is below this. */
+  /** The other replica has all jobs whose `StoredJob.order` is below this. */
   readonly below: number = 0;
   readonly #writable: Writable<Holding> = this;
   /** The further jobs that the other replica has, during a merge or a snapshot. */
@@ -40,7 +40,7 @@ export class Holdings {
   readonly #dispensable: () => ReadonlySet<StoredJob>;
   /** By member name. */
   readonly #holdings = new Map<string, Holding>();
-  /** All jobs whose order of arrival is below this are in the file of a replica that has drained. */
+  /** All jobs whose `StoredJob.order` is below this are in the file of a replica that has drained. */
   #filedBelow = 0;
   #leaderName: string | undefined;
 
@@ -61,8 +61,8 @@ export class Holdings {
   }
 
   /**
-   * Whether another replica keeps the changes so far. A draining one that can't write them counts only if it leads, as
-   * in {@link unsaved}.
+   * Whether another replica will keep the changes so far after this one has ended. A draining replica that can't write
+   * them to a file counts only if it is the leader: see {@link unsaved}.
    */
   hasKeeper(leader: ReplicaMember | undefined): boolean {
     return this.#keepers(leader).length > 0;
@@ -94,8 +94,9 @@ export class Holdings {
   }
 
   /**
-   * The jobs that end with this replica. If draining replicas relied on each other, none would report a loss, so a
-   * draining replica's copy in memory counts only if it leads.
+   * The jobs that would be lost if this replica ended now. If draining replicas relied on each other's memory, none
+   * would report the loss. So a draining replica's copy in memory counts only if that replica is the leader, which
+   * reports its own losses.
    */
   unsaved(leader: ReplicaMember | undefined): StoredJob[] {
     const keepers = this.#keepers(leader);

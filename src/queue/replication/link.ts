@@ -29,9 +29,9 @@ export abstract class Link<Remote extends Member = Member> {
   /** Whether the leader knows all that the member knows. */
   readonly isReconciled: boolean = false;
   /**
-   * Whether the queue waits until the member is reconciled, because the member may know that a job has run. It waits
-   * only once: a later session usually follows a timeout, and a member with a blocked event loop must not stall the
-   * others.
+   * Whether the queue still waits until the leader has learned what this member knows, such as that a job has run. The
+   * queue waits only in the first session: a later one usually follows a timeout, and a member with a blocked event
+   * loop must not stall the others.
    */
   readonly isAwaited: boolean = true;
   protected readonly term: Term;
@@ -67,10 +67,15 @@ export abstract class Link<Remote extends Member = Member> {
   /** Runs one session. @throws SessionEnded */
   protected abstract serve(): Promise<never>;
 
-  /** Forgets what was true only for the last session. */
+  /** Clears the state of the last session. */
   protected abstract reset(): void;
 
-  /** Calls the member, and passes the reply on while the session is sure to be valid. @throws SessionEnded */
+  /**
+   * Calls the member.
+   *
+   * @param take - gets the reply synchronously, before the session can end
+   * @throws SessionEnded
+   */
   protected async call<Name extends Exclude<Op, LeaderOp>>(
     op: Name,
     body: Omit<Body<Name>, keyof InSession>,
@@ -84,8 +89,8 @@ export abstract class Link<Remote extends Member = Member> {
     const reply = await group.call<Name>(this.member, request);
     if (this.#isClosed || reply === undefined) throw new SessionEnded();
     if (!reply.ok) throw new SessionEnded(reply as Refusal);
-    // A vote does not count as progress, or a replica that votes in each session and then refuses would be awaited for
-    // ever.
+    // Any reply except a vote counts as progress, and restarts the timeout. Otherwise the queue would wait for ever for
+    // a replica that votes in each session, and then refuses the next request.
     if (op !== "vote") {
       this.#cancelTimeout?.();
       this.#cancelTimeout = undefined;
@@ -96,7 +101,7 @@ export abstract class Link<Remote extends Member = Member> {
     return reply;
   }
 
-  /** @throws SessionEnded */
+  /** Waits until a condition holds. @throws SessionEnded */
   protected async until(isMet: () => boolean): Promise<void> {
     await this.term.changes.until(() => this.#isClosed || isMet());
     if (this.#isClosed) throw new SessionEnded();
@@ -113,7 +118,7 @@ export abstract class Link<Remote extends Member = Member> {
     this.term.merged();
   }
 
-  /** Called before the first session. @returns whether the member's release is too old to run any */
+  /** Called before the first session. @returns whether the member's release is too old for a session */
   protected refuses(): boolean {
     return isOutdated(this.member);
   }

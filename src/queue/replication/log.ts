@@ -50,8 +50,8 @@ export class Log {
   /** Set while a group is being written. */
   #group: QueueRecord[] | undefined;
   /**
-   * The marked positions that are on their way into the leader's own file. `#writtenAt` is the last that has arrived or
-   * failed.
+   * The marked positions that are being written to the leader's own file. `#writtenAt` is the last one whose write has
+   * finished or failed.
    */
   readonly #writes = new Queue<{ readonly position: number; readonly isWritten: () => boolean }>();
   #markedAt = 0;
@@ -154,10 +154,11 @@ export class Log {
   }
 
   /**
-   * The record that tells a follower that it has the log up to this position. Under an open quorum with 2 × `copies`
-   * replicas or more, the others could continue without any replica that has a change. The record then counts the
-   * position as confirmed at once, because a merge would otherwise discard the change if the power failed before the
-   * follower learned of its confirmation.
+   * The `mark` record, which tells a follower that it has the log up to this position.
+   *
+   * Under an open quorum with 2 × `copies` replicas or more, the others could continue without any replica that has a
+   * change. If the power failed before the follower learned that the change was confirmed, a merge would discard it. So
+   * in that case, the record declares the position confirmed at once.
    */
   markAt(position: number): QueueRecord {
     this.#assert(position <= this.#publishedAt, "a follower has only records that were published");
@@ -166,7 +167,9 @@ export class Log {
     return this.#markOf(position, !needsMajority && replicas.length + stalled.length >= 2 * copies);
   }
 
-  /** Notes the position in the leader's own copy, so that it shares the next write with the records before it. */
+  /**
+   * Writes the current position into the history of the leader's own copy, in the same write as the records before it.
+   */
   mark(): void {
     if (this.#group !== undefined) broken("no position lies within a group");
     const { position } = this;
@@ -187,7 +190,7 @@ export class Log {
     if (this.begunAt !== undefined) this.#term.copy.apply(this.#markOf(this.#markedAt, this.#consensus.isSolo));
   }
 
-  /** The last marked position that the leader's own file has, or has failed to take. */
+  /** The last marked position whose write to the leader's own file has finished or failed. */
   takeWritten(): number {
     while (this.#writes.first?.isWritten()) this.#writtenAt = this.#writes.shift()!.position;
     return this.#writtenAt;
@@ -206,7 +209,8 @@ export class Log {
         Math.max(position, this.begunAt ?? Number.POSITIVE_INFINITY) <= this.confirmed,
         "only a confirmed removal is completed",
       );
-      // A merge has discarded this removal, and the job may have an unconfirmed one by now.
+      // A merge has discarded this removal. If the job has been removed again since, that removal may not be confirmed
+      // yet.
       if (job.removal !== removal) continue;
       if (!byProducer.has(removal.producer)) byProducer.set(removal.producer, []);
       byProducer.get(removal.producer)!.push(removal.seq);

@@ -19,7 +19,7 @@ export class QueueClock {
   readonly #stepped: () => void;
   /** The queue's clock minus the peer's. */
   #offsetMs = 0;
-  /** The peer's clock minus the monotonic one, which only steps can raise. */
+  /** The peer's clock minus the monotonic one. It rises only when the machine's clock steps forward. */
   #stepsMs: number | undefined;
   #unconfirmedMs = 0;
   #isAlone = true;
@@ -34,7 +34,9 @@ export class QueueClock {
     return Math.floor(this.#peerNow() + this.#offsetMs);
   }
 
-  /** The time if the machine has really slept. Undefined without an unconfirmed step. */
+  /**
+   * What the queue's time would be if an unconfirmed step were real, as after a sleep. Undefined without such a step.
+   */
   get claimed(): number | undefined {
     const { now } = this;
     return this.#unconfirmedMs > 0 ? now + Math.floor(this.#unconfirmedMs) : undefined;
@@ -46,7 +48,10 @@ export class QueueClock {
     this.#offsetMs = offsetMs;
   }
 
-  /** Notes whether other replicas exist. Any step up to now is still judged by the earlier value. */
+  /**
+   * Records whether this is the only replica. A step that has happened before this call is judged by the previous
+   * value.
+   */
   setAlone(isAlone: boolean): void {
     this.#peerNow();
     this.#isAlone = isAlone;

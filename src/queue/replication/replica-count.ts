@@ -23,7 +23,10 @@ export class ReplicaCount {
   readonly #released = new Set<string>();
   /** When the last replica joined, by `schedule.now`. Undefined once all have answered since. */
   #joinedAt: number | undefined;
-  /** Set from a release until the number is lowered. `leads` is set once the replica has stayed away. */
+  /**
+   * Set from a replica's release until the number is lowered. `leads` is set once the replica has stayed away for
+   * {@link restartMs}, and checks that this leader still leads.
+   */
   #lowering: { cancel(): void; leads?: () => boolean } | undefined;
 
   constructor(term: Term, checkLead: () => () => boolean) {

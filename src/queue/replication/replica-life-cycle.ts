@@ -6,7 +6,7 @@ const successors = {
   opening: ["joining", "ended"],
   /** The replica waits until it knows the other members, because its rank must be above theirs. */
   joining: ["serving", "draining", "displaced", "ended"],
-  /** The replica is a member that stays. */
+  /** The replica is a member, and has not begun to leave. */
   serving: ["leaving", "draining", "displaced", "ended"],
   /**
    * The replica is about to drain, but keeps the lead until its successors have a copy. The others see it as serving.

@@ -57,8 +57,11 @@ const keyOf = ({ producer, seq }: JobKey): JobKey => ({ producer, seq });
 export class ReplicaLink extends Link<ReplicaMember> {
   readonly #writable: Writable<ReplicaLink> = this;
   /**
-   * `hold`: the replica should have a copy. `keep`: it is kept up to date only if it has one. `drop`: enough others
-   * have one.
+   * What the leader wants of this replica.
+   *
+   * - `hold`: it should have a copy.
+   * - `keep`: its copy is kept up to date if it has one, but it gets no new one.
+   * - `drop`: it should become a standby, because enough others have a copy.
    */
   copyPlan: "hold" | "keep" | "drop" = "keep";
   readonly progress: Progress;
@@ -106,7 +109,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
     return !this.member.replica.isDraining;
   }
 
-  /** Whether the replica has started recently and found jobs stored, as the replicas of a rollout do. */
+  /** Whether the replica has started recently, when the queue already had jobs, as the new replicas of a rollout do. */
   get isNewcomer(): boolean {
     return this.#hasJoinedBacklog === true && this.term.copy.now - this.member.replica.rank < newcomerMs;
   }
@@ -210,7 +213,10 @@ export class ReplicaLink extends Link<ReplicaMember> {
     }
   }
 
-  /** An outdated copy of the leader's own lineage is merged like any other, because that queue has continued. */
+  /**
+   * Whether the replica's copy belongs to a deleted queue, and must be emptied. A copy of the leader's own lineage is
+   * merged like any other instead, because that queue has continued after the deletion.
+   */
   #isOfDeletedQueue(vote: Vote): boolean {
     const { lineage } = vote.voters;
     const deletion = this.term.replica.deletionIn(lineage);
@@ -219,8 +225,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
   }
 
   /**
-   * Empties a replica that has not done so before its vote, because it has yet to learn of the deletion, or runs release
-   * 0.9. The next session finds a new copy.
+   * Empties a replica whose queue was deleted. Replicas normally do that themselves before they vote, but this one has
+   * not learned of the deletion, or runs release 0.9. The next session finds a new, empty copy.
    */
   async #empty({ copyId }: Vote): Promise<never> {
     await this.call("open", {});
@@ -321,7 +327,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
       if (this.#isDropped(backlog)) return;
       await this.#appendAdditions(additions);
     }
-    // The snapshot was read lazily, so its pages may show changes up to this position without the rest of their groups.
+    // The snapshot was read lazily from the live store, so its pages may contain parts of groups up to this position.
+    // The copy is complete only once it has the log up to here.
     const completeAt = log.position;
     let isOnePage = false;
     for (let records = replacements, sentBelow: number | undefined = arrivals; ; ) {
@@ -407,8 +414,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
       if (isNeeded()) return;
       if (this.hasCopy || needsMark()) {
         isMarked = hasHadJobs();
-        // The warning of missing jobs would be wrong before the queue's first job, so until then a `horizon` record
-        // cancels the mark.
+        // Before the queue's first job, no job can be missing, so the warning would be wrong. Until then, a `horizon`
+        // record cancels the `clear` mark.
         if (!isMarked) records.unshift({ type: "horizon", at: -1 });
         records.unshift({ type: "clear" });
         this.#holding.setBelow(0);
@@ -420,7 +427,10 @@ export class ReplicaLink extends Link<ReplicaMember> {
     }
   }
 
-  /** The order of arrival that follows the jobs of a page of changes. */
+  /**
+   * The new value for `Holding.below` once the replica has this page of changes: one more than the `order` of the
+   * page's last job.
+   */
   #orderAfter(page: readonly QueueRecord[]): number {
     const { store } = this.term.copy;
     const last = page.findLast((record): record is JobRecord => record.type === "job" && !!store.get(record));
@@ -428,8 +438,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
   }
 
   /**
-   * Holds this snapshot back while a leaving leader fills the next leader. If the handover times out, one whole copy
-   * saves the jobs, but two half copies do not.
+   * Delays this replica's snapshot while a leaving leader sends one to its successor. If the handover times out, one
+   * whole copy saves the jobs, but two half copies do not.
    */
   async #yieldToSuccessor(): Promise<void> {
     const { group, replica, changes } = this.term;
@@ -444,8 +454,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
   }
 
   /**
-   * Keeps the replica `unfit` until the cause is gone. Sending it a record that is too large would break the
-   * connection.
+   * Keeps the replica in the state `unfit` until the cause is gone. Sending it a record that is too large would break
+   * the connection.
    */
   async #waitOut(reason: string, isGone: () => boolean): Promise<never> {
     const { group } = this.term;
@@ -465,8 +475,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
     records: readonly QueueRecord[],
     { position, isStandby }: Pick<Body<"append">, "position" | "isStandby">,
   ): Promise<void> {
-    // Events make a caller's page of jobs larger than one page. A page takes at most half of a message, so a larger one
-    // still fits, and saves a round trip.
+    // With its events, a caller's page of jobs is larger than one page. A page takes at most half of a message, so 1.5
+    // pages still fit into one, which saves a round trip.
     const maxBytes = 1.5 * this.term.group.pageBytes;
     const source = sourceOf(records);
     do {

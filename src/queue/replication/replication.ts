@@ -19,7 +19,10 @@ import { startTogetherMs } from "./successor-wait.js";
 import type { Term } from "./term.js";
 import { Twins } from "./twins.js";
 
-/** Changes that no caller waits for are batched for this long: completions, and what an extra copy gets. */
+/**
+ * Changes that no caller waits for are batched for this long. Those are completions, and everything that goes to a
+ * follower beyond the quorum.
+ */
 const lazyFlushMs = 50;
 
 const always = (): boolean => true;
@@ -43,7 +46,7 @@ export class Replication implements Followers, LinkOwner {
   readonly #term: Term;
   readonly #safeFollower: () => ReplicaLink | undefined;
   readonly #twins = new Twins();
-  /** The position of the last call on which a start may depend. */
+  /** The log position of the last call that may affect whether or how a job starts. Jobs wait until it is confirmed. */
   #calledAt = 0;
   #hasMergedCopy = false;
   /** Set while the leader's vote for itself is on its way to the disk. */
@@ -107,9 +110,10 @@ export class Replication implements Followers, LinkOwner {
   }
 
   /**
-   * Whether too few other replicas exist to continue the queue without this leader, and those that it sees have voted
-   * for it. It is false for a new data directory that is still alone, which can't know how many other replicas exist,
-   * and for a half-filled copy, whose source has more jobs.
+   * Whether this leader can be sure that the queue has not continued elsewhere: the other replicas are too few for
+   * that, and those that it sees have voted for it. It is false for a new data directory that is still alone, which
+   * can't know how many other replicas exist. It is also false for a half-filled copy, because the replica that was
+   * filling it has more jobs.
    */
   get isOnlySide(): boolean {
     const { settings, copy } = this.#term;
@@ -131,7 +135,10 @@ export class Replication implements Followers, LinkOwner {
     return (this.isElected && this.consensus.missingFollowers <= 0) || this.#term.isStranded;
   }
 
-  /** Whether the last votes were passed to fewer voters than `copies`, and no other replica makes up for that yet. */
+  /**
+   * Whether draining voters have left the list with fewer voters than `copies`, and no other replica makes up for that
+   * yet.
+   */
   get isShortOfCopies(): boolean {
     const { needsMajority, list, copies } = this.consensus;
     return needsMajority && list.voters.length < copies && this.missingCopies > 0;
@@ -256,7 +263,9 @@ export class Replication implements Followers, LinkOwner {
     this.#calledAt = this.log.position;
   }
 
-  /** Calls all followers. @returns the round that their replies will grant */
+  /**
+   * Calls all followers, to check that this leader still leads. @returns the round to which their replies will belong
+   */
   ask(): number {
     this.step({ type: "ask" });
     this.#term.changed();
@@ -282,8 +291,8 @@ export class Replication implements Followers, LinkOwner {
   }
 
   /**
-   * Like {@link mayAnswer}, for the jobs that the leader has just started. A start needs no copy, because workers
-   * report it to the next leader. But a job must not run because of a call that may still be discarded.
+   * Like {@link mayAnswer}, for the jobs that the leader has just started. A start need not be replicated, because
+   * workers report it to the next leader. But a job must not run because of a call that may still be discarded.
    */
   mayStart(): () => boolean {
     return this.#confirmation(this.#calledAt);
@@ -299,8 +308,8 @@ export class Replication implements Followers, LinkOwner {
   }
 
   /**
-   * With one copy, makes the changes so far survive a crash of this process, without waiting for the disk. They are
-   * synced with the next call that needs them, or else soon.
+   * With `copies: 1`, writes the changes so far without syncing them, so that they survive a crash of this process.
+   * They are synced with the next call that needs that, or after a short delay.
    *
    * @returns false if they need {@link flush}, or may depend on a call that is not confirmed
    */
@@ -386,7 +395,10 @@ export class Replication implements Followers, LinkOwner {
     return this.reachable.map(({ progress }) => progress.copyId);
   }
 
-  /** A command that only reads the file runs no job, so it need not wait. */
+  /**
+   * Whether the election waits for the replicas that took over from this copy: see `successor-wait.ts`. A CLI command
+   * that only reads the file runs no job, so it does not wait.
+   */
   get #awaitsSuccessors(): boolean {
     const { copy, group, settings } = this.#term;
     const { list, needsMajority } = this.consensus;
@@ -421,8 +433,9 @@ export class Replication implements Followers, LinkOwner {
   }
 
   /**
-   * A replica that returns from a stall may begin the next one at once, and would hold up the queue each time. An
-   * elected leader need not wait for that replica, because the leader has every confirmed change.
+   * Creates the link to a replica. An elected leader does not wait for a replica that returns from a stall, because it
+   * may stall again at once, and would hold up the queue each time. That is safe, because the leader has every
+   * confirmed change.
    */
   #newLink(member: ReplicaMember): ReplicaLink {
     const link = new ReplicaLink(this.#term, member, this);
@@ -437,8 +450,9 @@ export class Replication implements Followers, LinkOwner {
   }
 
   /**
-   * Flushes after a short delay. The followers also learn what is confirmed, even if no record follows. If they later
-   * return to a queue that has continued without all of them, their last changes would otherwise be discarded.
+   * Flushes after a short delay, and tells the followers what is confirmed, even if no record follows. Without that,
+   * their last changes would look unconfirmed, and a merge would discard them if the queue had continued without these
+   * followers.
    */
   #flushSoon(): void {
     this.#cancelFlush ??= this.#term.group.schedule.after(lazyFlushMs, () => {

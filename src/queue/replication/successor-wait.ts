@@ -1,11 +1,12 @@
 /**
- * Holds back the election of a copy that was handed over, and now starts before its successors.
+ * Delays the election of a copy that was handed over, and now starts before its successors.
  *
- * A replica keeps its file when it drains, and the others may have finished those jobs since. Under an open list, that
- * file can continue the queue without them. So it first waits for as long as replicas take that start together.
+ * A replica keeps its file when it drains, and its successors may have finished those jobs since. Under an open list,
+ * that file could continue the queue without them, and run the jobs again. So it first waits a few seconds, in case the
+ * successors are starting too.
  *
- * That is worth a delay only if `copies` successors have files. One in memory never returns, and fewer files could not
- * have gone on by themselves, so this is an ordinary restart.
+ * The delay applies only if `copies` successors have files. A successor in memory never returns. And fewer files could
+ * not have continued the queue by themselves, so the start is then an ordinary restart.
  */
 import { type VoterList, wasHandedOver } from "../consensus/voter-list.js";
 import type { Store } from "../model/store.js";

@@ -21,11 +21,15 @@ export type Totals = { -readonly [Name in keyof QueueTotals]: number } & {
 export interface OwnReplica extends FollowerOwner {
   readonly state: ReplicaState;
   /**
-   * How long the replica can still wait for something that only makes its handover safer: until half of its timeout.
+   * How much longer a draining replica may wait for something that is not required, but makes its handover safer. Such
+   * waits end at half of the drain's timeout.
    */
   readonly waitLeftMs: number;
   readonly follower: Follower;
-  /** How many producers without stored jobs its heap allows. Set only while there are more. */
+  /**
+   * The number of producers without stored jobs that the replica's heap allows. Set only while the queue has more than
+   * that.
+   */
   readonly producersMax: number | undefined;
   /** Called as a merge ends, so that its jobs count as loaded, and not as new ones for which history is evicted. */
   merged(): void;
@@ -43,8 +47,8 @@ export interface Term {
   readonly totals: Totals;
   readonly replica: OwnReplica;
   /**
-   * Whether the jobs will end with this process unless a replica starts in time. Then they run without regard to
-   * `copies`, since that is their best chance.
+   * Whether the jobs will be lost with this process unless another replica starts in time. They then run even with
+   * fewer than `copies` replicas, so that as many as possible finish.
    */
   readonly isStranded: boolean;
   /** Whether the leader is elected and has enough followers, or is stranded. */
@@ -63,7 +67,7 @@ export interface Term {
   write(record: QueueRecord): boolean;
   /** Makes the records that `change` writes one group, which reaches a file or a follower whole or not at all. */
   atomically<Value>(change: () => Value): Value;
-  /** Soon starts the jobs that can start, and notifies {@link changes}. */
+  /** Schedules a run of the scheduler, which starts the jobs that can start, and notifies {@link changes}. */
   changed(): void;
   /**
    * Like {@link changed}, for when only the writing, sending or confirmation of the log has advanced, which lets no new

@@ -24,7 +24,7 @@ export class ClockWatch {
     return this.#skewMs !== undefined && this.#skewMs !== this.#writer.skewMs;
   }
 
-  /** Takes the present skew as the one that all runs are planned for. */
+  /** Records the current skew, for which all runs have just been planned, and starts watching it. */
   start(): void {
     this.#skewMs = this.#writer.skewMs;
     this.#setTimer();
@@ -42,7 +42,8 @@ export class ClockWatch {
   #setTimer(): void {
     const { term } = this.#writer;
     const { schedule } = term.group;
-    // A test network has a single clock, and must be able to skip months at once.
+    // A test network needs no timer, because it has a single clock. The timer would keep it from skipping months at
+    // once.
     if (this.#hasTimer || schedule.runner.monotonicMs === undefined) return;
     this.#hasTimer = true;
     schedule.after(checkIntervalMs, () => {

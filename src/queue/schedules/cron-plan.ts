@@ -1,10 +1,13 @@
 /**
- * Chooses the next time of a cron schedule on a clock that may have been set. All times are on the machine's clock.
+ * Chooses the next time of a cron schedule, although the machine's clock may have been changed. All times are on that
+ * clock.
  *
- * A next run that is far away has two possible causes. The runs before it were removed or promoted, and must not come
- * back. Or the clock was ahead when the run was planned, and the schedule must not wait for it. The time of planning
- * tells them apart: the times between the planning and the run are *taken*, which means that they get no further run.
- * Earlier times are free unless the history lists them.
+ * If the next run is far in the future, there are two possible causes. Either the runs before it were removed or
+ * promoted, and must not come back. Or the clock was ahead when the run was planned, and the schedule must not wait for
+ * that run.
+ *
+ * The time at which the run was planned distinguishes the two. The cron times from then until the run are *taken*,
+ * which means that they get no further run. Earlier cron times are free, unless the schedule's history lists them.
  */
 import type { CronSchedule, ScheduleEntry, Span } from "../model/schedule-entry.js";
 import { type CronTimes, cronTimesOf } from "./timing.js";
@@ -45,7 +48,8 @@ export function planForClock(schedule: CronSchedule, now: number, queueNow: numb
     const soonerAt = firstFreeTime(times, taken, now);
     return soonerAt < nextAt ? planOf(soonerAt, taken, displacedAt ?? nextAt) : undefined;
   }
-  // A machine may start in 1970 and learn the time a moment later. The run that was planned meanwhile is not overdue.
+  // A machine may boot with its clock in 1970, and learn the time a moment later. A run that was planned in between
+  // must not count as overdue.
   const leapMs = now - nextAt - (queueNow - run.dueAt);
   if (displacedAt === undefined || now < nextAt || leapMs <= correctionMaxMs) return undefined;
   return planOf(Math.min(displacedAt, firstFreeTime(cronTimesOf(schedule.timing), past, now)), past, displacedAt);
@@ -65,8 +69,8 @@ export function hasRunFor(schedule: CronSchedule, at: number): boolean {
 }
 
 /**
- * Like {@link hasRunFor}, but also true for the times from the next run on, and for those that a lost history may have
- * had.
+ * Like {@link hasRunFor}, but also true for all times from the next run on, and for earlier times if the history is
+ * lost.
  */
 export function mayHaveRunFor(schedule: CronSchedule, at: number): boolean {
   return at >= schedule.nextAt || hasRunFor(schedule, at) || historyOf(schedule).taken.some((span) => isIn(span, at));

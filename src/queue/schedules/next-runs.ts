@@ -1,6 +1,7 @@
 /**
- * A schedule always has a next run, so a drain that waited for that run would never end. Losing the run is harmless:
- * the application sets the schedule again when it starts, which creates the run again.
+ * Finds the future runs of schedules, which a drain need not wait for. A schedule always has a next run, so a drain
+ * that waited for it would never end. Losing the run is harmless, because the application sets the schedule again when
+ * it starts, which creates the run again.
  */
 import { dueAtOf, type StoredJob } from "../model/job-index.js";
 import { idOf, scheduleOf } from "../model/records.js";

@@ -21,8 +21,9 @@ export function isUntouched(job: StoredJob): boolean {
 }
 
 /**
- * The state of a waiting run that outlives its schedule. Once a schedule of that name exists again, an untouched run
- * would be taken for the leftover of a merge, and be removed. This state only raises the version.
+ * The state for a waiting run that must still happen although its schedule is deleted. It only raises the version.
+ * Otherwise, once a schedule of that name exists again, the untouched run would look like the leftover of a merge, and
+ * be removed.
  */
 export function spared(job: StoredJob): StateRecord {
   return { ...amended(job, {}), version: 2 };
@@ -48,8 +49,8 @@ export function isAsPlanned(job: StoredJob): boolean {
 }
 
 /**
- * Whether a run has been {@link retimed}, and can't have started. A run that a worker has handed back has the same
- * state, so the run's time must also lie ahead.
+ * Whether a run has been {@link retimed}, and is sure not to have started. A run that a worker has handed back has the
+ * same state, so the run's time must also be in the future.
  */
 export function isRetimedAhead(job: StoredJob, now: number): boolean {
   return keepsDelay(job) && timeOf(job) > now;
@@ -57,9 +58,9 @@ export function isRetimedAhead(job: StoredJob, now: number): boolean {
 
 /**
  * Whether a run may be removed after a merge has replaced the schedule definition that created it. A run that has
- * started before, or that an application has promoted, must be finished.
+ * already started once, or that an application has promoted, must be left to finish.
  *
- * @param winner - undefined if the schedule was removed
+ * @param winner - the definition that the merge has kept. Undefined if the schedule was removed
  */
 export function isUnused(job: StoredJob, winner: ScheduleEntry | undefined, now: number): boolean {
   if (isUntouched(job)) return true;

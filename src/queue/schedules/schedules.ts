@@ -130,7 +130,10 @@ export class Schedules {
     return state === "waiting" || (state === "doubtful" && old.nextAt > now) ? old : undefined;
   }
 
-  /** Sets or advances a schedule whose caller computes the times, unless it has changed since the caller read it. */
+  /**
+   * Sets or advances a BullMQ schedule, whose times the caller computes. It is a compare-and-set: nothing happens if
+   * the schedule has changed since the caller read it.
+   */
   plan({ name, ifRun, ifPending, nextAt, adapter, isAdvance }: ArgsOf<"planRun">, job: JobRecord): ResultOf<"planRun"> {
     const old = this.get(name);
     if ((old && idOf(old.run)) !== ifRun) return { value: "changed" };
@@ -269,7 +272,7 @@ export class Schedules {
         refusal: "too-large",
         reason: `the schedule takes ${bytes} bytes, and the limit is ${term.group.pageBytes}`,
       };
-    // The payload is stored in the entry and in the run.
+    // The payload needs space twice, because it is stored in the schedule's entry and in its next run.
     if (old === undefined && !this.#capacity.makeSpace({ ...footprintOfText(2 * bytes), jobs: 1 }))
       return { refusal: "busy", reason: this.#capacity.whyFull };
     const pending = this.pendingRunOf(old);

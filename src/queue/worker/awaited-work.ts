@@ -85,8 +85,9 @@ export class AwaitedWork {
     const { group, waits, others } = this.#parts;
     if (waits.isBusy() && group.hooks.runningHandlers > 0) return true;
     const lastWaitAt = Math.max(waits.lastBegunAt, ...this.#notedWaits.values());
-    // Under steady outside waits, two resumed workers would keep each other going. A job that really waits grows old,
-    // whereas the others end. So a job that began some time after the last original handler counts only after as long again.
+    // Waits may come from outside, as from HTTP requests. If those never stop, two resumed workers would keep each
+    // other going for ever. A job that really waits grows old, whereas the others end. So a job that began some time
+    // after the last handler from before the drain counts as waiting only once it has run for that much time.
     const halfwayAt = (this.#originalSeenAt + group.schedule.clockMs()) / 2;
     return others().some(({ busySince }) => busySince <= Math.min(lastWaitAt, halfwayAt));
   }

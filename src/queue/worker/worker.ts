@@ -373,7 +373,8 @@ export class Worker {
     const isLast = isLastAttempt(record, attempt.state, kind);
     const event = failureEventOf({ queue: topic, jobId: job.id, attempt: job.attempt, isLast, error }, reason);
     hooks.emit(event);
-    // By default, the last attempt comes twelve minutes after the first. An attempt that has crashed left no error.
+    // The first failure warns too, because by default the last attempt comes only twelve minutes later. Crashed
+    // attempts have left no error, so they don't count as the first.
     const isFirst = attempt.state.attempts - attempt.state.crashes <= 1;
     if ((isFirst || isLast) && (kind === "fatal" || !hooks.hasListener("handler-error")))
       warnOfUnheardAttempt(this.#group, isLast ? "failure" : "retry", event.message, () =>
@@ -426,7 +427,8 @@ export class Worker {
 
   /**
    * Takes the next page of results. A leader that has not assigned a job may lack it, and could then not keep its
-   * result. So such a result follows its job, unless a member has joined since whose limit is too low for the two.
+   * result. So a kept result is sent together with its job, unless the two exceed the payload limit of a member that
+   * has joined since.
    */
   #takePage(session: Session): { results: ResultRecord[]; records: QueueRecord[] } {
     const { jobMaxBytes, pageBytes } = this.#group;

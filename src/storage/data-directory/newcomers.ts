@@ -17,7 +17,10 @@ const lookIntervalMs = 100;
 /** A stall of this length may break connections. Other peers tolerate shorter ones. */
 const unlinkingMs = 1_000;
 const joinMaxMs = 2_000;
-/** The time for a newcomer's first calls, which are all that a script makes. */
+/**
+ * How long jobs stay paused after a new process has joined, so that it can make its first calls. A short script makes
+ * no others.
+ */
 const firstCallsMs = 500;
 const pollMs = 10;
 /** A process that can't be reached must not keep pausing the jobs. */

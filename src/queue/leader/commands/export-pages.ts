@@ -31,7 +31,10 @@ const compareStrings = (one: string, other: string): number => (one === other ? 
 const compareKeys = (one: JobKey, other: JobKey): number =>
   compareStrings(one.producer, other.producer) || one.seq - other.seq;
 
-/** Named attributes come first. Their versions can change between two pages, so only those of log lines count. */
+/**
+ * The order of a job's attributes in an export. Named attributes come first. Their versions can change between two
+ * pages, so only log lines are ordered by version.
+ */
 function compareAttributes(one: AttributePosition, other: AttributePosition): number {
   const rankOf = ({ name, version }: AttributePosition): number => (name.startsWith(logPrefix) ? version : -1);
   return rankOf(one) - rankOf(other) || compareStrings(one.name, other.name);

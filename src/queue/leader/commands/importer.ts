@@ -25,7 +25,7 @@ import { emptyImportCounts, type ImportCounts, type ResultOf } from "../../proto
 import type { LeaderParts } from "../leader-parts.js";
 import { isUnstarted, stateOnImport } from "./imported-state.js";
 
-/** What has become of a record. Undefined if it is not counted. */
+/** What the import has done with a record. Undefined if the record is not counted. */
 type Verdict = keyof ImportCounts | "full" | undefined;
 
 /** Answers `import`: adds the jobs, attributes and entries of a page that the queue does not have. */
@@ -137,7 +137,7 @@ export class Importer {
     const wasActive =
       lastJob !== undefined && idOf(lastJob.record) === idOf(run) && ["waiting", "running"].includes(stateOf(lastJob));
     if (needsWorker && wasActive) {
-      // The import has skipped this run, but such a schedule advances only when a worker takes a run. So the schedule
+      // The import has skipped this run, but a BullMQ schedule advances only when a worker takes a run. So the schedule
       // gets a new run with an unused key.
       while (isTaken(schedule.nextAt)) schedule.nextAt--;
       return { ...schedule, run: { ...run, producer: term.group.newProducer(), seq: 1 } };

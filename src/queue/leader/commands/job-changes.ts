@@ -62,7 +62,7 @@ export function jobChanges({
     if (job === undefined) return { refusal: "missing" };
     let attributes = records as readonly AttributeRecord[];
     let reason = whyViewTooLarge(job, attributes, group.jobMaxBytes);
-    // The stored last failure is deleted to make space for what the application stores.
+    // The job's last error and stack are deleted, to make space for the attributes that the application sets.
     if (reason !== undefined && !isOfBullmq(job.record)) {
       attributes = [...failureDeletions(job), ...attributes];
       reason = whyViewTooLarge(job, attributes, group.jobMaxBytes);

@@ -51,7 +51,8 @@ export class LeaderClaims {
     finish: (args, context) => {
       const result = this.#finish(args, context);
       if (result.refusal === undefined) return result;
-      // A worker drops a refused result, and the job would run again when the voters with its claim return.
+      // The voters that know of this claim may be absent. A worker drops a refused result, so the job would run again
+      // when they return. The command is deferred instead.
       if (this.#lacksMajority() && this.#hasMissed(args)) return { refusal: "deferred" };
       lruSet(this.#refusedTokens, args.token, true, refusedTokensMax);
       return result;
@@ -164,8 +165,9 @@ export class LeaderClaims {
     // a resend succeeds if its attempt is the last one that has ended. If a later attempt has ended, this one was
     // fenced.
     if (isResent && claim?.version === endedVersion && !isStalled) return {};
-    // A worker that was taken for dead gets its job back while that waits. An earlier leader may have applied a resent
-    // success, which a merge keeps unless a later attempt has ended. So that also takes the job from its next worker.
+    // A worker that was declared dead gets its job back if the job is still waiting. If it resends a success, it even
+    // takes the job from the next worker: an earlier leader may have applied that success, and a merge would keep it
+    // unless a later attempt has ended.
     const rival = isResent && destination.to === "completed" ? workerOf(job) : undefined;
     const isOpen = stateOf(job) === "waiting" || (rival !== undefined && whyFenced(job, token, member) !== undefined);
     if (claim !== undefined && claim.version > endedVersion && isOpen) {
@@ -186,7 +188,7 @@ export class LeaderClaims {
     return {};
   }
 
-  /** Whether this copy is older than the claim that a result ends. */
+  /** Whether this leader's copy is too old to know of the claim that a `finish` ends. */
   #hasMissed({ job: id, claim }: ArgsOf<"finish">): boolean {
     if (claim === undefined) return false;
     const { store } = this.#writer.term.copy;
@@ -268,7 +270,7 @@ function finishedAtOf(job: StoredJob): number {
   return finishedAt < 0 ? job.state!.at : finishedAt;
 }
 
-/** Why the sender of a token may not act for a job's worker. */
+/** Why a `finish` or a renewal with this token is refused. Undefined if the sender holds the job's claim. */
 function whyFenced(job: StoredJob, token: string | undefined, member: string): Refusal | undefined {
   const worker = workerOf(job);
   if (worker === undefined) return token === undefined ? "wrong-state" : "unclaimed";

@@ -1,6 +1,7 @@
 /**
  * Answers a {@link Range} in pages. Indexes shift whenever the list changes, so a later page could skip an item. A
- * range of several pages is therefore copied when its first page is read.
+ * range of several pages is therefore copied when its first page is read. If the leader no longer has that copy, the
+ * caller begins again.
  */
 
 import type { Range, RangePage } from "../../protocol/commands.js";

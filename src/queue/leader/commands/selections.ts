@@ -23,7 +23,7 @@ function listsOf(index: JobIndex, state: JobListState): SortedList<StoredJob>[] 
   if (state === "waiting") return [index.ready, index.suspects];
   if (state === "delayed") return [index.overdue, index.delayed];
   if (state !== "running") return [index[state]];
-  // Few jobs run at a time, and keeping them sorted would slow every start.
+  // The running jobs are sorted on demand. Few run at a time, and keeping them sorted would slow every start.
   const running = new SortedList<StoredJob>(
     (one, other) => claimedAtOf(one) - claimedAtOf(other) || compareStarts(one, other),
   );
@@ -55,8 +55,8 @@ function comparePositions(one: Position, other: Position): number {
 }
 
 /**
- * Adapts a cursor of another leader, whose tie-breakers mean nothing here. The jobs of that millisecond are repeated,
- * rather than skipped.
+ * Adapts a cursor that another leader has made. Its tie-breakers mean nothing at this replica, so the jobs of the
+ * cursor's millisecond are repeated, rather than skipped.
  */
 function localCursor(cursor: Cursor, state: JobListState, leader: string): Cursor {
   if (cursor.leader === leader || (state !== "waiting" && state !== "delayed" && state !== "running")) return cursor;

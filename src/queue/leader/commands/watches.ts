@@ -14,7 +14,10 @@ import type { Term } from "../../replication/term.js";
 
 /** A process that has missed this many renewals has no callers left, or is gone. */
 const renewalsMissedMax = 3;
-/** After this many failed calls, a process learns of its jobs with its next renewal. */
+/**
+ * After this many failed `wake` calls, the leader stops trying. The process then learns of its jobs with its next
+ * renewal.
+ */
 const wakeFailuresMax = 8;
 
 /** The jobs that one process waits for. */
@@ -55,7 +58,8 @@ export class Watches {
         return { refusal: mayArrive ? "unmerged" : "missing" };
       }
       const { record } = job;
-      // This is refused in every state. Otherwise the call would work or fail depending on how fast the worker is.
+      // A job whose result is not kept is refused in every state. Otherwise the call would succeed or fail depending on
+      // how fast the worker is.
       if (keepResultMsOf(record) === undefined && !store.entries.settings.keepCompleted && !isOfBullmq(record))
         return { refusal: "wrong-state" };
       if (hasEnded(job)) return { records: [endingOf(job)] };
@@ -79,7 +83,7 @@ export class Watches {
           bytes += recordBytes(ending);
           if (bytes > this.#term.group.pageBytes && records.length > 0) break;
           records.push(ending);
-          // The job has been retried since.
+          // The job has been retried since it ended, so it is watched again.
         } else watch.open.set(idOf(job.record), job);
         count++;
       }
@@ -88,7 +92,7 @@ export class Watches {
     },
   };
 
-  /** Looks at a record that the leader has just applied. */
+  /** Checks whether a record that the leader has just applied ends a watched job. */
   written(record: QueueRecord): void {
     if (this.#watches.size === 0 || (record.type !== "state" && record.type !== "removal" && record.type !== "done"))
       return;
@@ -96,7 +100,7 @@ export class Watches {
     for (const watch of this.#watches.values()) this.#check(watch, id);
   }
 
-  /** Looks at all jobs, because a merge may have ended any of them. */
+  /** Checks all watched jobs, because a merge may have ended any of them. */
   merged(): void {
     for (const watch of this.#watches.values()) for (const id of watch.open.keys()) this.#check(watch, id);
   }
@@ -149,7 +153,7 @@ export class Watches {
   async #wake(watch: Watch): Promise<void> {
     const { group, changes } = this.#term;
     watch.isWaking = true;
-    // The change that has ended the job may have more records, and may end more jobs.
+    // Waiting for a microtask lets the leader write the rest of the change, which may end more jobs.
     await undefined;
     for (let failures = 0; watch.hasNews && failures < wakeFailuresMax && !changes.isEnded; ) {
       watch.hasNews = false;
