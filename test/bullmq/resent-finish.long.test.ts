@@ -43,7 +43,7 @@ test("a resent success is accepted while another worker runs the job, because th
   await expect(until(again.moveToCompleted("second", again.token!, false))).rejects.toThrow();
 });
 
-test("a resent success that deletes its job is accepted too", async () => {
+test("a completion that is resent after a failover is accepted even if removeOnComplete deletes the job", async () => {
   const { heal } = await afterFailover("completed", { removeOnComplete: true });
   expect(await heal()).toEqual({ answer: "accepted", stored: undefined });
 });

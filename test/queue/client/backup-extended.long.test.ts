@@ -141,7 +141,7 @@ test("an import does not scan the queue for each parked job", async () => {
   );
 });
 
-test("an imported running job waits again, without its claim's token or ended version", async () => {
+test("a job that was running when it was exported is imported as waiting, without the fields of its claim", async () => {
   const { imported, exported } = await transferWorld();
   const { record, state } = (await storedItems()).filter(isJob).find((job) => job.state?.phase === "running")!;
   await imported([

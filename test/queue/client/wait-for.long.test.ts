@@ -92,7 +92,7 @@ test("without keepResultMs, the call fails in the same way whether the job waits
   expect(await errors()).toMatchObject(expected);
 });
 
-test("keepCompleted is enough, and a waiting caller gets a result that retention deletes at once", async () => {
+test("waitFor works with keepCompleted alone, and a waiting caller gets a result that retention deletes at once", async () => {
   const { client, until } = await service((_job, peer) => sleep(peer, 1_000).then(() => "done"));
   await until(client.configure({ keepCompleted: { count: 0 } }));
   expect(await until(client.waitFor(await until(client.add("a"))))).toBe("done");
@@ -162,7 +162,7 @@ test("kept results count toward the capacity, and callers that wait get theirs f
   expect((await until(errorOf(client.waitFor(ids[0]!)))).code).toBe("gone");
 });
 
-test("a thousand callers send one request every 30 s, and few when their jobs finish", async () => {
+test("a thousand waitFor calls together send one request every 30 s, and only a few when their jobs finish", async () => {
   const { client, worker, until, network } = await service();
   const ids = await until(Promise.all(numbers(1_000).map((one) => client.add(one, kept))));
   const ask = vi.spyOn(hooksOf(network.peers[0]!), "ask");
@@ -255,7 +255,7 @@ test.each([
   expect(handler).toHaveBeenCalledOnce();
 });
 
-test("a leader that lacks a job leaves its key with the job that has it there", async () => {
+test("a leader that gets the result of a job that it lacks leaves the job's key with the job that already has it", async () => {
   const { client, network, replace, doubtful } = await replaced(20_000, 100, { ...kept, key: "one" });
   await replace();
   await network.until(client.add("b", { key: "one", delayMs: 600_000 }));
@@ -272,7 +272,7 @@ test("an idle worker does not bring back a kept job that has been removed", asyn
   expect(await network.until(client.get(id))).toBeUndefined();
 });
 
-test("a job that outlasts its removal does not come back once the queue has forgotten it", async () => {
+test("a job whose handler keeps running after its removal does not come back once its completion record has expired", async () => {
   const { client, replica, start, network } = await queueWorld();
   const options = { copies: 1, file: new TestDisk() };
   const [first, worker] = [await replica(options), await start()];

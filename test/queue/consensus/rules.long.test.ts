@@ -111,7 +111,7 @@ test("a change that removes the need for a majority must itself be confirmed by 
   expect(register.of("A")!.needsMajority).toBe(false);
 });
 
-test("a recovery outranks the later terms of the voters that it has dropped", () => {
+test("the voter list of a recovery outranks the lists of the voters that it has dropped, even those of later terms", () => {
   const register = started();
   for (let count = 0; count < 5; count++) register.elect("A", "B");
   register.stand("C");

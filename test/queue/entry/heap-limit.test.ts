@@ -47,7 +47,7 @@ test.each([
   expect(memoryFacts((path) => files[path] ?? "").containerBytes).toBe(container * mebibyte);
 });
 
-test("a heap that Node.js has sized by a reservation has the young generation of that size", () => {
+test("if Node.js has sized its heap by a cgroup's reservation, the young generation is estimated from that reservation", () => {
   const [reportedBytes, containerBytes, assumedBytes] = [259, 2_048, 128].map((one) => one * mebibyte);
   expect(heapLimitOf({ runtime: "node", reportedBytes, givenBytes: 0, containerBytes, assumedBytes })).toEqual({
     heapBytes: 251 * mebibyte,

@@ -77,7 +77,7 @@ test("a bulk whose write was cut short, or ends in zeros, is discarded whole", a
   }
 });
 
-test("a reader that knows no sections sees a bulk as one block with the same records", () => {
+test("a reader that ignores section headers decodes a bulk as one block with the same records", () => {
   const jobs = jobsOf(1_000);
   expect(decodePage(bodyAt(blockOf(jobs, marker), 0)!)).toEqual(jobs);
 });

@@ -142,7 +142,7 @@ test("files are read in chunks, and a bad sector costs few jobs and is reported 
   await expect.poll(damagedFiles).toBeUndefined();
 });
 
-test("a file that lacks only the write that lost its lock is not mistaken for a backup", async () => {
+test("a file that lacks only the write during which its lock was lost is not mistaken for a restored backup", async () => {
   const file = newFile();
   const betweenWrites = watchWrites();
   const { queue } = await start(file);

@@ -220,9 +220,12 @@ test("a worker gets no job until a second disk has its claim", async () => {
   expect((await costsOf(1, () => work(0))).ms).toBeGreaterThanOrEqual(500);
 });
 
-test.each([0, 2])("the results that a worker has confirmed itself survive the loss of machine %i", async (lost) => {
-  const { world, processes, queues, work, fill } = await claimingWorld(3);
-  await fill(8);
-  await world.until(work(3).then(() => processes[lost].kill()));
-  expect(await world.until(queues[1].count("completed"))).toBe(3);
-});
+test.each([0, 2])(
+  "results whose second copy is the worker's own replica survive the loss of machine %i",
+  async (lost) => {
+    const { world, processes, queues, work, fill } = await claimingWorld(3);
+    await fill(8);
+    await world.until(work(3).then(() => processes[lost].kill()));
+    expect(await world.until(queues[1].count("completed"))).toBe(3);
+  },
+);

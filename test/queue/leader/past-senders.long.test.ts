@@ -128,7 +128,7 @@ test.each([
   expect(outcomes).toEqual([outcome, outcome]);
 });
 
-test("a copy of the call results keeps the time up to which senders were forgotten", () => {
+test("a snapshot of the stored command results keeps the time up to which senders were forgotten", () => {
   const [results, copy] = [new CallResults(), new CallResults()];
   results.apply({ type: "calls", sender: "change a", last: 1, results: "{}" });
   for (const minutes of [1, 11]) results.shrink(0, minutes * minuteMs);

@@ -369,7 +369,7 @@ describe("a file that was handed over", () => {
     expect([runs, await counts(), await doubtful()]).toEqual([["finished"], empty, []]);
   });
 
-  test("keeps a job that the only voter which has not drained has missed, after 40 terms", async () => {
+  test("keeps, after 40 terms, a job that the one remaining voter has missed", async () => {
     const { network, replica, add, doubtful } = await queueWorld();
     const [old, ...files] = [new TestDisk(), new TestDisk(), new TestDisk()];
     const drained = [await replica({ file: new TestDisk() }), await replica({ file: old })];
@@ -389,7 +389,7 @@ describe("a file that was handed over", () => {
     expect(await doubtful()).toEqual(["missed"]);
   });
 
-  test("keeps a job that an even older file has never had, however many terms that has led since", async () => {
+  test("keeps a job that an even older file has never had, however many terms that file has led since", async () => {
     const { network, replica, add, doubtful } = await queueWorld();
     const files = [new TestDisk(), new TestDisk(), new TestDisk()];
     const start = (index: number, skewMs = 0) => replica({ file: files[index], copies: 1 }, skewMs);

@@ -100,7 +100,7 @@ describe("two machines that once had a third", () => {
     expect((await status("e")).voting).toMatchObject({ needsMajority: true, failuresTolerated: 0 });
   });
 
-  test("remember since when it is missing through a restart of both", async () => {
+  test("remember since when the third is missing, even after both have restarted", async () => {
     const { network, start, drain, count } = await shrunk(300_000);
     await drain("ab");
     await start("ab");
@@ -110,7 +110,7 @@ describe("two machines that once had a third", () => {
     expect(await count("d")).toBe(1);
   });
 
-  test("pass the vote on even if both processes of a directory are signalled at once", async () => {
+  test("pass the seat on even if both processes of a directory are signalled at once", async () => {
     const { network, start, peersOf, count } = await shrunk();
     const sibling = network.addPeer({ dataDir: "b" });
     await network.advance(2_000);
@@ -119,7 +119,7 @@ describe("two machines that once had a third", () => {
     expect(await count("d")).toBe(1);
   });
 
-  test("keep the vote within ten minutes, and the drain says that the queue stops", async () => {
+  test("keep their seats if the third has been missing for less than ten minutes, and the drain says that the queue stops", async () => {
     const { start, drain, count, warnings } = await shrunk(540_000);
     await drain("b");
     expect(codesOf(warnings)).toEqual(["majority-lost"]);
@@ -128,7 +128,7 @@ describe("two machines that once had a third", () => {
     expect(await count("b")).toBe(1);
   });
 
-  test("need the one that stopped last after a hand-over, and say so", async () => {
+  test("need the machine that stopped last after a handover, and say so", async () => {
     const { start, drain, count, peersOf } = await shrunk();
     const [{ address }] = peersOf("a");
     for (const name of "ba") await drain(name);
@@ -384,7 +384,7 @@ describe("directories that offer their seats", () => {
     expect(await world.voters("a")).toBe("abc");
   });
 
-  test("pass on the vote of a deployment that has shrunk", async () => {
+  test("pass on the seat of a deployment that has shrunk", async () => {
     const world = await machines("abc");
     await world.add("a");
     await world.drain("c");

@@ -48,7 +48,7 @@ test.each([
   expect([await voters("d"), await count("d"), warnings]).toEqual(["def", 1, []]);
 });
 
-test("old machines hand over their votes even if all their processes are signalled at once", async () => {
+test("old machines hand over their seats even if all their processes are signalled at once", async () => {
   const { network, start, peersOf, voters } = await machines("abc");
   const siblings = [..."abc"].map((dataDir) => network.addPeer({ dataDir }));
   await start("def");

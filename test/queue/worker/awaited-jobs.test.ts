@@ -87,7 +87,7 @@ test("a resumed worker stops again when the awaited job has finished, and its ot
   ]);
 });
 
-test("a wait that is older than every running job resumes no worker", async () => {
+test("a waitFor that began before every running job does not make a drain resume a worker", async () => {
   const { network, app, orders, labels, done, work, drain } = await shop();
   work(labels);
   work(orders, () => sleep(app, 3_000));
@@ -168,7 +168,7 @@ test("an awaited job is left to the worker of a process that stays", async () =>
   expect(done).toEqual(["order"]);
 });
 
-test("a worker that the application has stopped stays so, and the timeout names the queues and jobs", async () => {
+test("a drain does not resume a worker that the application has stopped, and its timeout names the queues and jobs", async () => {
   const { network, orders, labels, work, drain } = await shop();
   work(labels)();
   const label = await network.until(labels.add("label", kept));

@@ -86,7 +86,7 @@ test("a broken handler warns at once, and not again until its last attempt", asy
   expect(warnings).toHaveLength(1);
 });
 
-test("a listener of the queue, which gets only the last error, leaves the first attempt's warning", async () => {
+test("a listener of the queue does not suppress the warning for a first attempt, because it gets only the last error", async () => {
   const { network, warnings, open, fail } = await world();
   const queue = await open();
   await network.until(queue.listen(() => {}));
