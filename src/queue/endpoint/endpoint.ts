@@ -32,7 +32,7 @@ interface WorkCall {
   readonly owner: object;
   readonly start: () => () => void;
   stop: () => void;
-  /** For how many reasons a shutdown has started it again. */
+  /** The number of reasons for which a shutdown has restarted the worker. It stops again when none is left. */
   resumes: number;
 }
 
@@ -266,7 +266,11 @@ export class Endpoint implements GroupListener {
     await handover;
   }
 
-  /** Starts a worker that a shutdown has stopped, unless the application has too. @returns a function that undoes it */
+  /**
+   * Restarts a worker that a shutdown has stopped, unless the application has stopped it too.
+   *
+   * @returns a function that stops it again
+   */
   #resume(call: WorkCall): () => void {
     if (call === this.#workCall && !this.worker.isActive) call.stop = call.start();
     call.resumes++;
@@ -275,7 +279,10 @@ export class Endpoint implements GroupListener {
     };
   }
 
-  /** A file that can't be read stays so until an operator repairs it, so no replica is expected after an error. */
+  /**
+   * Whether a process is about to serve the queue. None is expected after an error, because a file that can't be read
+   * stays unreadable until an operator repairs it.
+   */
   #expectsReplica(): boolean {
     const { queue, hooks } = this.group;
     const requests = Requests.of(this.#peer, hooks);

@@ -9,9 +9,10 @@ import type { HostedReplica } from "../replica/replica-slot.js";
 export function reportLostMajority(replica: HostedReplica, group: Group, requests: Requests, peerId: string): void {
   const { queue, hooks } = group;
   const { storage, needsHandover } = replica.settings;
-  // A small service's queue stops with its machines, as it would in a network of their own, and a new one continues it.
+  // A provisional list belongs to a service with one or two machines. Its queue is expected to stop with them, and a
+  // new machine continues it without a recovery, so there is nothing to report.
   if (isProvisional(replica.store.voters)) return;
-  // Another process of the directory continues as this voter.
+  // If the replica needs no handover, another process of the directory continues as this voter.
   if (!replica.isEndingMajority || needsHandover?.() === false) return;
   const isLeaving = (id: string): boolean =>
     id === peerId ||
