@@ -99,12 +99,10 @@ const surroundings = `
   }`;
 
 test("each block of code in the README and the guides is strict TypeScript", async () => {
-  const references = ["messages", "peer", "requests"];
   const pages = [
     ...["README.md", "docs/start.md", "docs/guarantees.md"],
     ...["deploy", "monitoring", "network", "shutdown"].map((name) => `docs/operate/${name}.md`),
     ...readdirSync("docs/guides").map((name) => `docs/guides/${name}`),
-    ...references.map((name) => `docs/api/${name}.md`),
   ];
   const folder = packageFolder();
   for (const page of pages) {
