@@ -24,7 +24,7 @@ const retirementWaitMs = 300_000;
  * await peer.drain();
  * ```
  *
- * The directory stays retiring across restarts, until {@link reinstateDirectory}.
+ * The directory stays retiring across restarts, and takes no seat until {@link reinstateDirectory}.
  *
  * @param options - `waitMs` limits the whole call. Default: five minutes
  * @throws HearsayError as a rejection: `failed` if a queue has had no machine to take its seat for 10 s, which leaves

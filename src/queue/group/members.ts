@@ -154,9 +154,9 @@ function namesIn(value: unknown): string[] | undefined {
   return names.length > 0 ? names : undefined;
 }
 
-/** Whether a replica has no seat in a binding list, and is of a kind that can take one. */
-export function isStandby({ kind, isVoter, standing }: ReplicaTraits): boolean {
-  return !isVoter && (kind === "directory" || (kind === "file" && standing === "opened"));
+/** Whether a replica has no seat in a binding list, and can take one. */
+export function isStandby({ kind, isVoter, isRetiring, standing }: ReplicaTraits): boolean {
+  return !isVoter && !isRetiring && (kind === "directory" || (kind === "file" && standing === "opened"));
 }
 
 /** Whether a replica neither drains nor retires. */

@@ -55,7 +55,7 @@ export class Retirement {
     this.#wasMarked = this.#directory.readRetiring();
     if (this.#wasMarked && !hooks.peer(peer.id)!.isObserver)
       hooks.warn(
-        `the data directory ${this.#directory.path} is retiring, so it votes only where no other machine can. If this machine stays, run: hearsay queue retire --undo`,
+        `the data directory ${this.#directory.path} is retiring, so it takes no seat in any queue. If this machine stays, run: hearsay queue retire --undo`,
       );
   }
 

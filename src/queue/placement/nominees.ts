@@ -10,7 +10,10 @@ const rememberedMax = 64;
 export interface Nominee {
   readonly voter: Voter;
   readonly isPresent: boolean;
-  /** Whether it can store the queue, and does not drain. */
+  /**
+   * Whether it can store the queue, and does not drain. A retiring directory is available only for a seat that it still
+   * has, because its operator may delete its disk as soon as it has none.
+   */
   readonly isAvailable: boolean;
   /** Whether it drains, or offers its seat because it is retiring or may be about to exit. */
   readonly isLeaving: boolean;
@@ -121,11 +124,11 @@ export function seatingOf(
     const isFilled = progress.state === "following" && progress.isDurable;
     // These can be chosen before they have a copy, and then get one. Any other replica must have a copy already.
     const isFit = isFilled || ((voter.kind === "directory" || isDedicated) && progress.state !== "unfit");
-    const { isDraining, isOffering = false } = member.replica;
+    const { isDraining, isOffering = false, isRetiring } = member.replica;
     return {
       voter,
       isPresent: true,
-      isAvailable: isFit && progress.isDurable && !isDraining,
+      isAvailable: isFit && progress.isDurable && !isDraining && (!isRetiring || has(seatedIn(list), voter)),
       isLeaving: isDraining || isOffering,
       isFilled,
       isLeader: progress === reachable[0]!.progress,

@@ -2,7 +2,7 @@ import { Queue, Worker } from "bullmq";
 import { describe, expect, it } from "vitest";
 import { createBackendFactory } from "../../../src/bullmq/index.js";
 import { createTestNetwork } from "../../../src/index.js";
-import { openQueue, reinstateDirectory, retireDirectory } from "../../../src/queue/index.js";
+import { openQueue, recoverQueue, reinstateDirectory, retireDirectory } from "../../../src/queue/index.js";
 import { machines } from "../support/machines.js";
 
 /** Machines that are named by letters, with two jobs, and with the older ones as the voters. */
@@ -138,12 +138,56 @@ describe("retireDirectory", () => {
     expect(await world.voters("b")).toBe("bcd");
   });
 
-  it("lets retired machines take over from those that drain, as in a rollback without an undo", async () => {
+  it.each([
+    ["drain together", "drain", ["def"]],
+    ["drain in turn", "drain", ["d", "e", "f"]],
+    ["crash in turn", "crash", ["d", "e", "f"]],
+  ] as const)("gives no seat back to retired machines while the new ones %s", async (_title, how, groups) => {
     const world = await deployment("abc", "def");
     await world.retire("abc");
-    await world.drain("def");
+    for (const group of groups) await world[how](group);
+    await world.network.advance(2_000);
+    expect(await world.voters("a")).toBe("DEF");
+    await world.crash("abc");
+    await world.start("def");
+    await world.add("d");
+    expect([await world.voters("d"), await world.count("d")]).toEqual(["def", 3]);
+  });
+
+  it("lets a retired machine stand in for a failed voter only after an undo", async () => {
+    const world = await deployment("abc", "d");
+    await world.retire("a");
+    await world.crash("b");
     await world.add("a");
+    expect(await world.voters("c")).toBe("Bcd");
+    await world.undo("a");
+    await world.network.advance(2_000);
+    expect(await world.voters("c")).toBe("acd");
+  });
+
+  it("lets an operator recover a queue on retired machines, whose successors are gone", async () => {
+    const world = await deployment("abc", "def");
+    await world.retire("abc");
+    await world.crash("def");
+    await world.undo("abc");
+    await world.network.until(recoverQueue(world.at("a")));
+    await world.add("a");
+    await world.network.advance(2_000);
     expect([await world.voters("a"), await world.count("a")]).toEqual(["abc", 3]);
+  });
+
+  it("gives no seat back to the retired machine of a named service while its successor restarts", async () => {
+    const world = await machines("");
+    await world.startOthers("xyz", "blog");
+    for (const name of "ab") await world.start(name, {}, "shop");
+    await world.add("a");
+    await world.network.until(retireDirectory(world.peersOf("a")[0]));
+    await world.drain("b");
+    await world.network.advance(15_000);
+    expect(await world.voters("a")).toBe("B");
+    await world.crash("a");
+    await world.start("b", {}, "shop");
+    expect(await world.count("b")).toBe(1);
   });
 });
 
