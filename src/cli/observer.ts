@@ -59,7 +59,8 @@ export async function observe<Result>(
   // While the application is stopped, the command reads the queue files itself, so it must warn about a damaged file:
   // its output may lack jobs. It also rewrites an empty file, which the application could then no longer report.
   observer.peer.on("storage", (event) => {
-    if (event.code === "file-damaged" || event.code === "file-empty") output.warning(storageText(event));
+    if (event.code === "file-damaged" || event.code === "file-empty" || event.code === "file-set-aside")
+      output.warning(storageText(event));
   });
   try {
     return await Promise.race([

@@ -49,6 +49,8 @@ export interface ReplicaSettings {
   readonly followsDeletion?: boolean | undefined;
   /** Reads the queue's deletions from the tombstones of its folder, oldest first. */
   readonly deletions?: (() => readonly Deletion[]) | undefined;
+  /** The deletions that its folder already knew of when it found the queue's file. */
+  readonly deletionsBeforeFile?: readonly Deletion[] | undefined;
   /** Waits for the tombstones that other folders have. Undefined if its folder lacks none. */
   readonly fetchDeletions?: (() => Promise<unknown> | undefined) | undefined;
   /**

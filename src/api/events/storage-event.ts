@@ -15,6 +15,8 @@ export type StorageCode =
   | "file-torn"
   /** A queue's file was replaced while it was in use. */
   | "file-replaced"
+  /** A file of a deleted queue still had jobs, and was set aside. The message says how to restore them. */
+  | "file-set-aside"
   /** A queue has two files in one folder, and uses only one. */
   | "file-duplicate"
   /** The data directory can't be read or written. */

@@ -16,6 +16,7 @@ import {
   writeAll,
   writeWhole,
 } from "../../storage/whole-file.js";
+import { type DeletedFileKind, makePlaceFor } from "./deleted-files.js";
 import { DiskBytes } from "./disk-bytes.js";
 import { asFileBytes, type FileBytes, wholeOf } from "./file-bytes.js";
 import { type Found, KnownFile } from "./known-file.js";
@@ -217,6 +218,13 @@ export class DiskFile implements LockedStorage, StoredFile {
     await this.#keepAs(aside);
     this.#damagedCopies.push(aside);
     return aside;
+  }
+
+  async keepDeleted(kind: DeletedFileKind): Promise<string> {
+    this.#lock!.check();
+    const kept = makePlaceFor(this.target, kind);
+    await this.#keepAs(kept);
+    return kept;
   }
 
   /** A step that fails skips none of the others, so every descriptor is closed, and a second call does nothing. */

@@ -12,10 +12,11 @@ import type { QueueRecord } from "../model/records.js";
 import { Store } from "../model/store.js";
 import type { QueueStorage } from "../types.js";
 import { Damage } from "./damage.js";
+import { type DeletedFileKind, keptFileMessage } from "./deleted-files.js";
 import { type FileBytes, inPieces } from "./file-bytes.js";
 import { FileReading, type Restored } from "./file-reading.js";
 import { blockOf, headOf, needsStamp, networkBlockOf, newMarker, stampOf, takeBlocks } from "./format.js";
-import { asLocked, goneMessage, type LockedStorage, lockLostMessage } from "./locked-storage.js";
+import { asLocked, goneMessage, type LockedStorage, lockLostMessage, type OwnStorage } from "./locked-storage.js";
 import { orderedSnapshot } from "./ordered-snapshot.js";
 import type { Reader } from "./read-turns.js";
 import { type Compactable, SharedSlack, slackMaxBytes, slackMinBytes } from "./slack.js";
@@ -54,7 +55,7 @@ export class Journal implements Compactable {
   readonly lock: "held" | "lost" | "taken" = "held";
   /** How far the queue's clock is ahead of the machine's, according to the last `clock` record. */
   readonly skewMs: number = 0;
-  readonly #storage: QueueStorage;
+  readonly #storage: OwnStorage;
   readonly #locked: LockedStorage | undefined;
   #lockCheckedAt = Number.NEGATIVE_INFINITY;
   readonly #watchdog: Watchdog;
@@ -91,6 +92,8 @@ export class Journal implements Compactable {
    * - `waiting`: a write has failed, and the file is rewritten after a backoff.
    */
   #state: "current" | "stale" | "waiting" | "closed" = "stale";
+  /** Set from {@link keepDeleted} until the file has been set aside. */
+  #toKeep: { readonly kind: DeletedFileKind; readonly jobs: number } | undefined;
   #writing: Promise<void> | undefined;
   #wasRead = false;
   #failures = 0;
@@ -218,6 +221,21 @@ export class Journal implements Compactable {
     if (this.#state === "current" && this.#writing === undefined && this.#locked?.isGone?.())
       this.#fail(new Error(this.#locked.isHeld() || this.#locked.isFree() ? goneMessage : lockLostMessage));
     if (this.damagedFiles !== undefined && this.#damage.refresh()) this.#owner.progressed();
+  }
+
+  /**
+   * Sets the file aside before any further change reaches it, because a tombstone is about to empty the store. If that
+   * fails, the file stays as it is, and the journal has an {@link error}.
+   */
+  keepDeleted(kind: DeletedFileKind): void {
+    if (this.#storage.isReadOnly || this.#state === "closed") return;
+    this.#toKeep ??= { kind, jobs: this.#owner.store.size };
+    if (this.#state === "current") this.#state = "stale";
+  }
+
+  /** Whether the file must not be deleted, because {@link keepDeleted} has yet to set it aside. */
+  get mustKeepFile(): boolean {
+    return this.#toKeep !== undefined;
   }
 
   /** Rewrites the file without its dead records. */
@@ -396,12 +414,23 @@ export class Journal implements Compactable {
   async #rewrite(): Promise<void> {
     if (this.lock !== "held") await this.#retake();
     if (this.#damage.isPending) await this.#damage.setAside();
+    if (this.#toKeep !== undefined) await this.#setAsideDeleted(this.#toKeep);
     this.#fileBytes = await this.#watchdog.replace(this.#compacted());
     this.#isCompactionDue = false;
     this.#unconfirmed.length = 0;
-    this.#state = "current";
+    this.#state = this.#toKeep === undefined ? "current" : "stale";
     if (this.#unsyncedBytes > 0 && this.error === undefined) this.#advance(this.appended - this.#pending.size);
     this.#unsyncedBytes = 0;
+  }
+
+  async #setAsideDeleted({ kind, jobs }: { kind: DeletedFileKind; jobs: number }): Promise<void> {
+    const { name, report } = this.#owner;
+    const kept = await (this.#storage.keepDeleted?.(kind) ?? this.#storage.setAside()).catch((error) => {
+      // An operator has removed the file meanwhile, so nothing is left to keep.
+      if (error?.code !== "ENOENT") throw error;
+    });
+    this.#toKeep = undefined;
+    if (kept !== undefined) report("file-set-aside", keptFileMessage(name, jobs, kept, kind));
   }
 
   /**
@@ -452,6 +481,8 @@ export class Journal implements Compactable {
     );
     this.#misjudgedBytes = Math.max(0, bytes - 2 * snapshotBytes);
     yield* inPieces([stampOf(name, network, this.#marker), blockOf([], this.#marker), ...committed]);
+    // A tombstone has emptied the store during this snapshot, so only the old file still has all jobs.
+    if (this.#toKeep !== undefined) await this.#setAsideDeleted(this.#toKeep);
   }
 
   /**

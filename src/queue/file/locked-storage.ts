@@ -1,5 +1,6 @@
 /** A file whose lock another process can take away. */
 import type { QueueStorage } from "../types.js";
+import type { DeletedFileKind } from "./deleted-files.js";
 import type { FileBytes } from "./file-bytes.js";
 
 /** What the storages of this package may add to {@link QueueStorage}. */
@@ -8,6 +9,8 @@ export interface OwnStorage extends QueueStorage {
   openInPieces?(): Promise<FileBytes>;
   /** The paths that `setAside` has returned, in this process or an earlier one, and that still exist. */
   damagedCopies?(): readonly string[];
+  /** Like `setAside`, for the intact file of a deleted queue. No `append` may follow before the next `replace`. */
+  keepDeleted?(kind: DeletedFileKind): Promise<string>;
   /** Whether all writes are discarded. */
   readonly isReadOnly?: boolean;
 }

@@ -3,7 +3,7 @@
  *
  * Specification: docs/internals/protocol/formats.md, "Deleting files".
  */
-import { deletionOf } from "../model/deletion.js";
+import { type Deletion, deletionOf } from "../model/deletion.js";
 import { erasedLabel } from "../model/entries.js";
 import { settleMs } from "./departure.js";
 import { Obliterations } from "./obliterations.js";
@@ -16,6 +16,7 @@ export class FileDeletions implements KnownDeletions {
   readonly #context: StorageContext;
   readonly #exchange: TombstoneExchange;
   readonly #onTombstones: (queues: ReadonlySet<string>) => void;
+  readonly #beforeFiles = new Map<string, readonly Deletion[]>();
   #obliterations = new Obliterations();
   #isRunning = false;
 
@@ -28,6 +29,16 @@ export class FileDeletions implements KnownDeletions {
 
   get obliterations(): Obliterations {
     return this.#obliterations;
+  }
+
+  beforeFileOf(queue: string): readonly Deletion[] | undefined {
+    return this.#beforeFiles.get(queue);
+  }
+
+  /** Notes that the folder has found a queue's file. If one of its tombstones covers that file, it is a backup. */
+  found(queue: string): void {
+    const deletions = this.#obliterations.tombstones.deletionsOf(queue);
+    if (deletions.length > 0) this.#beforeFiles.set(queue, deletions);
   }
 
   whenCurrent(): Promise<unknown> | undefined {
@@ -86,6 +97,7 @@ export class FileDeletions implements KnownDeletions {
   /** Notes and announces that a queue's file is about to be deleted. */
   record({ name, replica, mayHaveOtherFiles }: StoredQueue, hasOtherReplicas: boolean): void {
     const { requests, hooks, isBullmq } = this.#context;
+    this.#beforeFiles.delete(name);
     // A factory that has always been the only replica need not remember the deletion: no other replica will ask about
     // it, and no successor sees its requests.
     if (hasOtherReplicas || mayHaveOtherFiles || !isBullmq) {

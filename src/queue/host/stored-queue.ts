@@ -9,6 +9,7 @@ import { asLocked } from "../file/locked-storage.js";
 import { inUseMessage, type QueueFolder, type StoredFile } from "../file/queue-folder.js";
 import type { Standing } from "../group/members.js";
 import type { ReplicaOptions, Requests } from "../group/storage-requests.js";
+import type { Deletion } from "../model/deletion.js";
 import { HeapShare } from "../model/heap-share.js";
 import { checkName, type ReplicaSettings, replicaSettingsOf, sharedLimitsOf } from "../options.js";
 import type { HostedReplica, ReplicaHold } from "../replica/replica-slot.js";
@@ -37,6 +38,8 @@ export interface StorageContext extends Pick<ReplicaSettings, "directory" | "isI
 /** What a folder knows of deleted queues. */
 export interface KnownDeletions {
   readonly obliterations: Obliterations;
+  /** The deletions of a queue that the folder already knew of when it found the queue's file. */
+  beforeFileOf(queue: string): readonly Deletion[] | undefined;
   /** Waits a moment for the tombstones that other folders have. Undefined if this folder lacks none. */
   whenCurrent(): Promise<unknown> | undefined;
 }
@@ -259,7 +262,7 @@ export class StoredQueue {
 
   async #stop(deletesFile = false): Promise<void> {
     const running = this.#running;
-    if (deletesFile) running?.file?.deleteOnClose();
+    if (deletesFile && !running?.replica.copy.journal?.mustKeepFile) running?.file?.deleteOnClose();
     this.#running = this.#failure = undefined;
     this.publish();
     // No caller could take an error. Both calls emit `storage` for unsaved jobs or results before they throw.
@@ -291,6 +294,7 @@ export class StoredQueue {
       standing: this.standing,
       followsDeletion: this.#deletions.obliterations.has(this.name),
       deletions: () => this.#deletions.obliterations.tombstones.deletionsOf(this.name),
+      deletionsBeforeFile: this.#deletions.beforeFileOf(this.name),
       fetchDeletions: () => this.#deletions.whenCurrent(),
       needsHandover,
       isRetiring,

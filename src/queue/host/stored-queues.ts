@@ -81,6 +81,7 @@ export class StoredQueues {
     this.#isRunning = true;
     this.#deletions.start();
     for (const name of this.#context.folder?.queues() ?? []) {
+      this.#deletions.found(name);
       const standing = this.#policy.standingOfFile(name);
       if (standing === undefined) continue;
       this.#kept.add(name);
@@ -94,7 +95,10 @@ export class StoredQueues {
     const isNew = (name: string): boolean =>
       !this.#kept.has(name) && !this.#leaving.has(name) && this.#policy.interestIn(this.#factsOf(name)) !== "declined";
     const names = this.#context.folder?.queues().filter(isNew) ?? [];
-    for (const name of names) this.#kept.add(name);
+    for (const name of names) {
+      this.#deletions.found(name);
+      this.#kept.add(name);
+    }
     this.#review(names);
   }
 

@@ -35,6 +35,11 @@ export const emptyingRecords: readonly QueueRecord[] = [
   { type: "voters", list: noVoters },
 ];
 
+/** Whether these are the {@link emptyingRecords}. No other change leaves a copy without a lineage. */
+export function emptiesCopy(records: readonly QueueRecord[] = []): boolean {
+  return records[0]?.type === "clear" && records.some((one) => one.type === "voters" && one.list.lineage === "");
+}
+
 /** Undefined for a copy without a list or a history. */
 export function deletionOf({ voters: { lineage }, history }: CopyLog): Deletion | undefined {
   const last = history.at(-1);

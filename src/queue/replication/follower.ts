@@ -4,7 +4,7 @@ import { GrantedLeases } from "../consensus/leases.js";
 import { highestTermOf, judge } from "../consensus/votes.js";
 import type { Group } from "../group/group.js";
 import { fits, isSentTo, whyTooLarge } from "../group/members.js";
-import type { Deletion } from "../model/deletion.js";
+import { type Deletion, emptiesCopy } from "../model/deletion.js";
 import type { Allowance } from "../model/heap-share.js";
 import type { StoredJob } from "../model/job-index.js";
 import { type RecordSource, sourceOf, takeBulkPage } from "../model/pages.js";
@@ -239,6 +239,7 @@ export class Follower {
     session.listed = [];
     this.#leases.grant(leader!.name, copy.monotonicMs);
     const copyId = this.#losesId(request) ? copy.renewId() : undefined;
+    if (request.retiredId !== undefined && emptiesCopy(request.records)) copy.keepFile();
     this.#apply(session, request);
     copy.holdings.of(leader!).setBelow(copy.store.arrivals);
     const confirm = (isOpen: boolean): Reply<"append"> => {

@@ -5,7 +5,7 @@ import { isBinding, supersedes } from "../consensus/voter-list.js";
 import { Journal } from "../file/journal.js";
 import type { Group } from "../group/group.js";
 import { type Change, recordsIn } from "../model/backlog.js";
-import { type Deletion, emptyingRecords, recordsAfter } from "../model/deletion.js";
+import { covers, type Deletion, emptyingRecords, recordsAfter } from "../model/deletion.js";
 import { erasedLabel } from "../model/entries.js";
 import { knownListOf, unionOf } from "../model/history.js";
 import type { StoredJob } from "../model/job-index.js";
@@ -37,6 +37,7 @@ export class LocalCopy {
   readonly successorWait: SuccessorWait = new SuccessorWait();
   readonly journal: Journal | undefined;
   readonly #group: Group;
+  readonly #deletionsBeforeFile: readonly Deletion[];
   #isOpen = false;
   /**
    * - `own`: the clock comes from this replica's file and machine.
@@ -55,7 +56,7 @@ export class LocalCopy {
    */
   constructor(
     group: Group,
-    { storage, adoptFrom, isAwaited }: ReplicaSettings,
+    { storage, adoptFrom, isAwaited, deletionsBeforeFile = [] }: ReplicaSettings,
     progressed: () => void,
     stepped: () => void,
   ) {
@@ -63,6 +64,7 @@ export class LocalCopy {
     const report: StorageReport = (code, message) =>
       hooks.emit({ type: "storage", code, path: storage!.path, message });
     this.#group = group;
+    this.#deletionsBeforeFile = deletionsBeforeFile;
     this.clock = new QueueClock(
       schedule,
       schedule.once(() => {
@@ -133,11 +135,22 @@ export class LocalCopy {
    */
   empty(deletion: Deletion, leads: boolean): void {
     const { store, now } = this;
+    this.keepFile();
     const mark = leads ? [store.entries.change("label", erasedLabel, undefined, { now }, 0)] : [];
     const vote = { ...store.vote, copyId: this.#group.newCopyId() };
     this.applyAll([...emptyingRecords, ...recordsAfter(deletion, store), ...mark, vote]);
     this.successorWait.end();
     this.flush();
+  }
+
+  /** Has the file set aside if it has jobs or settings. Call it before a tombstone empties the copy. */
+  keepFile(): void {
+    const { store } = this;
+    if (store.size === 0 && (store.isCleared || store.entries.values("setting").length === 0)) return;
+    const wasRestored = this.#deletionsBeforeFile.some(
+      (one) => one.lineage === store.voters.lineage && covers(one, store),
+    );
+    this.journal?.keepDeleted(wasRestored ? "restored" : "stale");
   }
 
   /** Whether the replica has a file that can be written. */

@@ -110,6 +110,11 @@ class VirtualQueueFile implements LockedStorage, StoredFile {
     return `${this.path}.damaged`;
   }
 
+  /** Like {@link setAside}, this only names the copy, which no virtual process could read. */
+  async keepDeleted(kind: string): Promise<string> {
+    return `${this.path}.${kind}`;
+  }
+
   async close(): Promise<void> {
     if (this.#deletesOnClose && this.isHeld()) {
       await this.#user.systemCall(1);

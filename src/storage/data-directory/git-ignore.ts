@@ -21,6 +21,8 @@ export const gitIgnore: string = `# The files of Hearsay's data directory.
 /*.queue.lock
 /*.queue.damaged*
 /*.queue.replaced*
+/*.queue.restored*
+/*.queue.stale
 /*${draft}
 `;
 

@@ -1,5 +1,5 @@
 /** A disk that has missed the deletion of its queue brings nothing back, stops nothing, and loses nothing that came later. */
-import { afterEach, describe, expect, test, vi } from "vitest";
+import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Tombstones } from "../../../src/queue/host/tombstones.js";
 import { Replica } from "../../../src/queue/replica/replica.js";
 import type { QueueOptions } from "../../../src/queue/types.js";
@@ -40,7 +40,7 @@ test.each([
   ["leader", 0],
   ["follower", 2],
   ["standby", 3],
-])("a %s that was down while its queue was deleted and used again finds only the new job", async (_role, index) => {
+])("a %s that was down while its queue was deleted and used again finds only the new job", async (role, index) => {
   const { world, processes, obliterate, add, content } = await machines(4);
   processes[index]!.kill();
   await world.advance(15_000);
@@ -49,7 +49,21 @@ test.each([
   await add(processes[1]!, "new");
   const returned = await world.restart(processes[index]!);
   await world.advance(5_000);
-  expect([await content(returned), returned.warnings]).toEqual([["new"], []]);
+  expect(await content(returned)).toEqual(["new"]);
+  // A standby's file has no jobs.
+  const warnings =
+    role === "standby" ? [] : [expect.stringMatching(/with 2 jobs was set aside as \S+mail.queue.stale/)];
+  expect(returned.warnings).toEqual(warnings);
+});
+
+test("a deletion that no machine misses sets no file aside", async () => {
+  const { world, processes, obliterate, add } = await machines(4);
+  for (const round of ["first", "second"]) {
+    await obliterate(processes[1]!);
+    await world.advance(3_000);
+    await add(processes[1]!, round);
+  }
+  expect(processes.flatMap(({ warnings }) => warnings)).toEqual([]);
 });
 
 test("the file of a returning voter is deleted too if the name is not used again", async () => {
@@ -79,6 +93,7 @@ test.each([
   heal();
   await world.advance(40_000);
   expect(await content(processes[index]!)).toEqual(["round 4"]);
+  expect(processes[index]!.warnings).toEqual([expect.stringContaining("with 2 jobs was set aside")]);
 });
 
 test("a voter that returns after the other two were replaced finds the queue deleted", async () => {
@@ -180,4 +195,18 @@ describe("a job that the other side of a partition has accepted after the deleti
     await world.advance(20_000);
     expect(await content(processes[1]!)).toEqual(expect.arrayContaining(["later", "new"]));
   });
+});
+
+test("a follower that its leader empties sets its file aside too", async () => {
+  const { world, processes, obliterate, add, content } = await machines(4);
+  processes[2]!.kill();
+  await world.advance(15_000);
+  await obliterate(processes[1]!);
+  await world.advance(3_000);
+  await add(processes[1]!, "new");
+  const spy = vi.spyOn(Replica.prototype, "emptyIfDeleted").mockImplementation(() => {});
+  onTestFinished(() => spy.mockRestore());
+  const returned = await world.restart(processes[2]!);
+  await world.advance(5_000);
+  expect([await content(returned), returned.warnings]).toEqual([["new"], [expect.stringContaining("was set aside")]]);
 });

@@ -1,0 +1,56 @@
+/**
+ * Keeps the file of a deleted queue before a tombstone empties it. The file may be a backup that an operator has put back
+ * after a mistaken deletion, and may be the only one.
+ */
+import { readdirSync, statSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { removeFile } from "../../storage/remove-file.js";
+import { unusedPathOf } from "../../storage/whole-file.js";
+import { shellWord } from "../model/shell-word.js";
+import { fileNameOf } from "./file-names.js";
+
+/**
+ * How the file of a deleted queue has come to be in its folder. It is also the suffix of the kept file.
+ *
+ * - `restored`: the folder knew of the deletion before it found the file, so someone has put it there. It is kept until
+ *   an operator removes it.
+ * - `stale`: the replica has probably just missed the deletion, because it was down or cut off. That is routine, so a
+ *   folder keeps only the latest few of these.
+ */
+export type DeletedFileKind = "restored" | "stale";
+
+const staleFilesMax = 5;
+
+/** Returns a free path for keeping a file, and deletes the stale files that make way for it. */
+export function makePlaceFor(path: string, kind: DeletedFileKind): string {
+  if (kind === "restored") return unusedPathOf(`${path}.restored`);
+  const [folder, place] = [dirname(path), `${path}.stale`];
+  const others = readdirSync(folder)
+    .filter((name) => name.endsWith(".queue.stale") && name !== basename(place))
+    .map((name) => join(folder, name))
+    .map((other) => ({ other, keptAt: statSync(other, { throwIfNoEntry: false })?.ctimeMs ?? 0 }))
+    .sort((one, another) => another.keptAt - one.keptAt);
+  for (const { other } of others.slice(staleFilesMax - 1)) removeFile(other);
+  removeFile(place);
+  return place;
+}
+
+/**
+ * The warning for a kept file. The export must run without seeds and peers, or it would read the running queue of that
+ * name instead. It needs `--allow-incomplete` for a file that was one of several copies.
+ */
+export function keptFileMessage(queue: string, jobs: number, kept: string, kind: DeletedFileKind): string {
+  const name = shellWord(queue);
+  const content = jobs === 0 ? "its settings" : `${jobs} ${jobs === 1 ? "job" : "jobs"}`;
+  const routine =
+    kind === "stale"
+      ? ` That needs no action if the deletion was intended, and only the latest ${staleFilesMax} such files are kept.`
+      : "";
+  const steps = [
+    "mkdir -p -m 700 restore",
+    `cp ${shellWord(kept)} restore/${shellWord(fileNameOf(queue))}`,
+    `HEARSAY_SEEDS= HEARSAY_PEERS= hearsay queue export ${name} restore/jobs.jsonl --data-dir restore --allow-incomplete`,
+    `hearsay queue import ${name} restore/jobs.jsonl`,
+  ];
+  return `the queue ${JSON.stringify(queue)} was deleted, so an older file with ${content} was set aside as ${kept}.${routine} To restore it, run this with the application's variables: ${steps.join(" && ")}`;
+}
