@@ -23,11 +23,14 @@ export function provisionalVoters(seating: Seating): Voter[] {
 
 /**
  * Whether the service's directories may continue without a majority of a provisional list, as they could in a network of
- * their own. That takes a new directory, since two of the voters' own are a majority. The last one that has lost its
- * seat is not new: it may only be cut off from the voter that continues.
+ * their own. Otherwise machines that are replaced after they have stopped would strand the queue.
+ *
+ * The directory that lost its seat last can't do that alone, because it may only be cut off from a voter that still
+ * runs. That doubt ends once all voters have drained, so a service can return to its previous disk.
  */
 export function mayRecover({ list, nominees }: Seating): boolean {
   const own = nominees.filter((one) => one.isAvailable && one.isOwn && one.voter.kind !== "temporary");
   const isEnough = own.length >= Math.min(list.copies, list.voters.length);
-  return isProvisional(list) && isEnough && own.some(({ voter }) => voter.id !== markOf(list)?.unseated);
+  const barred = list.voters.every(({ isExcused }) => isExcused) ? undefined : markOf(list)?.unseated;
+  return isProvisional(list) && isEnough && own.some(({ voter }) => voter.id !== barred);
 }
