@@ -11,6 +11,7 @@ import {
   disagreementOf,
   listQueuesWithin,
   memberOf,
+  ownServicesOf,
   publishedForMs,
   queuePrefix,
   Requests,
@@ -92,11 +93,19 @@ export function withQueue<Result>(
   return visitQueue(peer, name, { waitMs }, use);
 }
 
-/** What is wrong with a queue at this moment. It may be a passing state of a rollout: see {@link confirmationMs}. */
-export function surveyedTroubles(peer: Peer, { name, replicas, status, error }: SurveyedQueue): SurveyedTrouble[] {
+/**
+ * What is wrong with a queue at this moment. It may be a passing state of a rollout: see {@link confirmationMs}.
+ *
+ * @param services - those whose operator reads the remedies. Default: the peer's
+ */
+export function surveyedTroubles(
+  peer: Peer,
+  { name, replicas, status, error }: SurveyedQueue,
+  services?: readonly string[],
+): SurveyedTrouble[] {
   const hooks: ExtensionHooks = Reflect.get(peer, extensionKey);
   if (status !== null) {
-    const troubles = troublesOf(status, () => hooks.hasTopicWorker(name));
+    const troubles = troublesOf(status, () => hooks.hasTopicWorker(name), services ?? ownServicesOf(hooks));
     const others = [missingVoterOf(status), damageOf(status)].filter((trouble) => trouble !== undefined);
     return [...withDisagreement(peer, name, troubles), ...others];
   }

@@ -1,8 +1,10 @@
 /** Formats a queue's voters for the command line and the admin endpoint. */
 
+import { extensionKey } from "../api/extension.js";
+import type { Peer } from "../api/peer.js";
 import { counted } from "../observe/format.js";
 import type { QueueStatus, VoterStatus, VotingStatus } from "../queue/index.js";
-import { describeShortage, type Trouble, voterShortageOf } from "../queue/internal.js";
+import { describeShortage, ownServicesOf, type Trouble, voterShortageOf } from "../queue/internal.js";
 
 /** The voters that are absent, or can't store the queue. */
 export function missingVoters({ voters }: VotingStatus): VoterStatus[] {
@@ -31,11 +33,11 @@ export function toleranceText({ failuresTolerated }: VotingStatus): string {
   return failuresTolerated === 0 ? "no further failure" : counted(failuresTolerated, "more failure");
 }
 
-/** Says that a queue waits for its voters, and what to do. Undefined if it does not. */
-export function lostMajorityText({ name, voting }: QueueStatus): string | undefined {
+/** Says that a queue waits for its voters, and what this peer's operator can do. Undefined if it does not wait. */
+export function lostMajorityText({ name, voting }: QueueStatus, peer: Peer): string | undefined {
   const shortage = voterShortageOf(voting);
   if (shortage === undefined) return undefined;
-  const { text, remedy } = describeShortage(name, shortage);
+  const { text, remedy } = describeShortage(name, shortage, ownServicesOf(Reflect.get(peer, extensionKey)));
   return `the queue ${JSON.stringify(name)} ${text}: ${remedy}`;
 }
 

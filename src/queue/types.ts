@@ -434,6 +434,11 @@ export interface VotingStatus {
   readonly hasMajority: boolean;
   /** How many more replicas can fail at once without stopping the queue. */
   readonly failuresTolerated: number;
+  /**
+   * Set while the queue waits for a majority: the named services that have opened it. A recovery is their decision,
+   * because only their operators know whether the missing machines return.
+   */
+  readonly services?: readonly string[] | undefined;
 }
 
 /** The options of `recoverQueue`. */

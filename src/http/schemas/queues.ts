@@ -34,6 +34,11 @@ const votingSchema = z.object({
   needsMajority: z.boolean().describe("three data directories have stored the queue, so it waits without a majority"),
   hasMajority: z.boolean(),
   failuresTolerated: count.describe("how many more replicas can fail at once without stopping the queue"),
+  services: z
+    .array(z.string())
+    .readonly()
+    .optional()
+    .describe("while it lacks a majority: the services that have opened it"),
 });
 
 /** A queue as its leader sees it. */

@@ -35,7 +35,7 @@ import {
 import { isOutdated, OutdatedMembers, whyOutdated } from "./outdated-members.js";
 import { StallDetector } from "./stall-detector.js";
 import { isReportedStalled, stalledReplicasOf } from "./stalled-replicas.js";
-import { describeShortage } from "./voter-shortage.js";
+import { describeShortage, ownServicesOf } from "./voter-shortage.js";
 
 /** The timeout of a call. A call ends earlier if its receiver dies, or is a stalled leader that is replaced. */
 const callTimeoutMs = 30_000;
@@ -287,7 +287,7 @@ export class Group {
     if (outdated !== undefined) return whyOutdated(outdated.address);
     const { copies, shortage } = this.leader.replica;
     if (shortage !== undefined) {
-      const { text, remedy } = describeShortage(this.queue, shortage);
+      const { text, remedy } = describeShortage(this.queue, shortage, ownServicesOf(this.hooks));
       return `it ${text}: ${shortage.failing.length > 0 && reason !== undefined ? `${reason}; ` : ""}${remedy}`;
     }
     const missing = copies - this.replicas.length;

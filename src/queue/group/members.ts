@@ -33,6 +33,8 @@ export interface VoterShortage {
   readonly absent: readonly string[];
   /** The voters that are running, but can't store the queue. */
   readonly failing: readonly string[];
+  /** See `VotingStatus.services`. */
+  readonly services?: readonly string[] | undefined;
 }
 
 /** What a replica announces. */

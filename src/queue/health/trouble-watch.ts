@@ -9,6 +9,7 @@ import { json } from "../../api/messages/payload.js";
 import { queuePrefix } from "../../api/outbound/queue-name-hints.js";
 import type { Peer } from "../../api/peer.js";
 import type { Group } from "../group/group.js";
+import { describeShortage, ownServicesOf } from "../group/voter-shortage.js";
 import type { QueueStatus } from "../types.js";
 import { LastingTroubles } from "./lasting-troubles.js";
 import { disagreementOf, shortageOf, type Trouble, troublesOf } from "./troubles.js";
@@ -98,7 +99,10 @@ export class TroubleWatch {
     this.#publish(presenceKey, found?.length ? found : undefined);
     this.#publish(openingKey, isOpening || undefined);
     const disagreement = disagreementOf([...this.#group.replicas, ...this.#group.stalled]);
-    const all = [...(found ?? this.#heard()), ...(disagreement ? [disagreement] : [])];
+    const all = [
+      ...(found ?? this.#heard()).map((one) => this.#withOwnRemedy(one)),
+      ...(disagreement ? [disagreement] : []),
+    ];
     const troubles = all.filter(({ cause }) => cause !== "missing-copies" || !this.#areReplicasComing);
     for (const { cause, text, remedy } of this.#lasting.update(this.#withoutRepeated(troubles), schedule.now)) {
       const isResolved = !this.#lasting.isLasting(cause);
@@ -110,6 +114,14 @@ export class TroubleWatch {
       hooks.emit({ type: "queue-trouble", queue, ...kind, isResolved, message });
     }
     if (this.#lasting.isUndecided || isOpening || troubles.length < all.length) this.changed();
+  }
+
+  /** The leader publishes one remedy for all processes, but the one for missing voters depends on the reader's service. */
+  #withOwnRemedy(trouble: Trouble): Trouble {
+    const { queue, hooks, leader } = this.#group;
+    const shortage = leader?.replica.shortage;
+    if (trouble.cause !== "missing-copies" || shortage === undefined) return trouble;
+    return { ...trouble, ...describeShortage(queue, shortage, ownServicesOf(hooks)) };
   }
 
   /**

@@ -40,12 +40,13 @@ export function usageOf(status: QueueStatus): number {
  * Finds what is wrong with a queue.
  *
  * @param hasTopicWorker - whether a peer has called `peer.work` with the queue's name
+ * @param own - the reader's services: see `ownServicesOf`
  */
-export function troublesOf(status: QueueStatus, hasTopicWorker: () => boolean): Trouble[] {
+export function troublesOf(status: QueueStatus, hasTopicWorker: () => boolean, own?: readonly string[]): Trouble[] {
   const { name, copies, missingCopies, replicas, isPaused, counts, workers } = status;
   const troubles: Trouble[] = [];
   const shortage = voterShortageOf(status.voting);
-  if (shortage !== undefined) troubles.push({ cause: "missing-copies", ...describeShortage(name, shortage) });
+  if (shortage !== undefined) troubles.push({ cause: "missing-copies", ...describeShortage(name, shortage, own) });
   else if (missingCopies > 0) troubles.push(shortageOf(replicas.length, copies) ?? unsynced(status));
   if (isPaused) {
     const remedy = `call queue.resume(), or run: hearsay queue resume ${shellWord(name)}`;

@@ -6,6 +6,7 @@ import type { ExtensionHooks } from "../../api/extension.js";
 import { fileTrouble } from "../../storage/file-trouble.js";
 import { bindsForGood, type VoterList } from "../consensus/voter-list.js";
 import type { QueueFolder } from "../file/queue-folder.js";
+import { recoverAloneRemedy } from "../group/voter-shortage.js";
 import type { ReplicaDirectory } from "../options.js";
 
 /** What {@link DirectoryCopies} needs of its directory. */
@@ -61,14 +62,14 @@ export class DirectoryCopies implements ReplicaDirectory {
     }
   }
 
-  #warnIfCutOff(queue: string, { voters }: VoterList): void {
+  #warnIfCutOff(queue: string, { voters, services }: VoterList): void {
     const hooks = this.#hooks;
     if (this.#hasWarned || hooks.hasContacts || !this.#view.isAlone()) return;
     this.#hasWarned = true;
     const { path } = hooks.dataDirectory!;
     const where = voters.map(({ address }) => address).join(", ");
     const role = voters.length < 3 ? "is one of several that have stored" : `is one of ${voters.length} that store`;
-    const message = `the data directory ${path} ${role} the queue ${JSON.stringify(queue)} (last seen at ${where}), but has no seeds or peers, so its queues wait for the others. Set HEARSAY_PEERS or HEARSAY_SEEDS, HEARSAY_LISTEN and HEARSAY_SECRET as on the other machines. If those are gone for good, run: hearsay queue recover --copies 1`;
+    const message = `the data directory ${path} ${role} the queue ${JSON.stringify(queue)} (last seen at ${where}), but has no seeds or peers, so its queues wait for the others. Set HEARSAY_PEERS or HEARSAY_SEEDS, HEARSAY_LISTEN and HEARSAY_SECRET as on the other machines. ${recoverAloneRemedy(services !== undefined || hooks.serviceNames.length > 0)}`;
     hooks.emit({ type: "storage", code: "peers-missing", path, message });
   }
 }

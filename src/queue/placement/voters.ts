@@ -78,7 +78,8 @@ export class Voters {
     const failuresTolerated = Math.max(0, Math.min(-missingFollowers, reachable.length - consensus.copies));
     // Alerts take a binding list of fewer than three voters for a fault, whereas a provisional one is as it should be.
     const isAsPlanned = isProvisional(list) && hasMajority;
-    return { voters, needsMajority: needsMajority && !isAsPlanned, hasMajority, failuresTolerated };
+    const owners = needsMajority && !hasMajority && { services: servicesOf(list, reachable) ?? [] };
+    return { voters, needsMajority: needsMajority && !isAsPlanned, hasMajority, failuresTolerated, ...owners };
   }
 
   /** Decides `copies`, and makes the next change that is due. Call it after the replicas or their sessions have changed. */

@@ -1,7 +1,14 @@
 /** Named services with one or two machines, whose queues are also stored by the directories of another service. */
 import { describe, expect, test } from "vitest";
-import { recoverQueue } from "../../../src/queue/index.js";
+import type { Peer } from "../../../src/index.js";
+import { type Queue, recoverQueue } from "../../../src/queue/index.js";
 import { machines } from "../support/machines.js";
+
+async function listed(queue: Queue, state: "delayed") {
+  const jobs = [];
+  for await (const job of queue.list(state)) jobs.push(job);
+  return jobs;
+}
 
 /** Starts the service "mail" on these machines, beside three older ones of another service, and adds a job. */
 async function beside(own: string, { isNamed = true, other = "web" as string | null } = {}) {
@@ -130,13 +137,99 @@ test("a service that has grown to three machines waits for their majority, like 
 });
 
 test("a machine that has passed on its vote names the one that it waits for, and can be recovered", async () => {
-  const { network, drain, startOwn, count, at, peersOf } = await beside("ab");
+  const { network, drain, crash, startOwn, count, at, peersOf } = await beside("ab");
   const [{ address }] = peersOf("b");
-  for (const name of "ab") await drain(name);
+  await drain("a");
+  await crash("b");
   await startOwn("a");
   await expect(count("a")).rejects.toThrow(`its only voter (last seen at ${address})`);
   await network.until(recoverQueue(at("a")));
   expect(await count("a")).toBe(1);
+});
+
+describe.each([
+  ["starts after the old one has drained", false],
+  ["overlaps with the old one", true],
+])("a service of one machine, whose new machine %s,", (_title, overlaps) => {
+  /** Moves the service from a to b, where it replaces the first job with two others. */
+  async function moved() {
+    const world = await beside("a");
+    async function move(from: string, to: string) {
+      if (overlaps) await world.startOwn(to);
+      await world.drain(from);
+      if (!overlaps) await world.startOwn(to);
+    }
+    await move("a", "b");
+    const [first] = await world.network.until(listed(world.at("b"), "delayed"));
+    expect(await world.network.until(world.at("b").remove({ id: first!.id }))).toBe(true);
+    for (const _ of [1, 2]) await world.add("b");
+    return { ...world, move };
+  }
+
+  test("returns to its previous disk after a drain, and back again, with exactly its jobs", async () => {
+    const { drain, startOwn, move, add, count, voters, warnings } = await moved();
+    await drain("b");
+    await startOwn("a");
+    await add("a");
+    expect([await voters("a"), await count("a")]).toEqual(["a", 3]);
+    await move("a", "b");
+    expect([await count("b"), warnings]).toEqual([3, []]);
+  });
+
+  test.each([false, true])(
+    "waits on its previous disk after a crash (after an earlier restart: %s)",
+    async (restarts) => {
+      const { network, drain, crash, startOwn, add, count, at } = await moved();
+      if (restarts) await drain("b").then(() => startOwn("b"));
+      await crash("b");
+      await startOwn("a");
+      await expect(add("a")).rejects.toThrow("run: hearsay queue recover mail");
+      await network.until(recoverQueue(at("a")));
+      expect(await count("a")).toBe(2);
+    },
+  );
+
+  test("does not continue on its previous disk while the new machine is only cut off", async () => {
+    const { network, drain, startOwn, split, accepting, peersOf } = await moved();
+    await drain("b");
+    await startOwn("b");
+    await split("bz", "xy");
+    const late = startOwn("a");
+    network.partition(peersOf("bz"), [...peersOf("xy"), network.peers.at(-1)!]);
+    await late;
+    await network.advance(30_000);
+    expect(await accepting("ab")).toBe("b");
+  });
+});
+
+describe("only a queue's own service is advised to recover it", () => {
+  const troublesOf = (peers: readonly Peer[]) => {
+    const messages: string[] = [];
+    for (const peer of peers) peer.on("queue-trouble", ({ message }) => messages.push(message));
+    return messages;
+  };
+
+  test.each(["web", null])("while it is down beside the service %s", async (other) => {
+    const { network, crash, startClient, peersOf } = await beside("a", { other });
+    await startClient("c", "mail");
+    const [own, others] = [troublesOf(peersOf("c")), troublesOf(peersOf("xyz"))];
+    await crash("a");
+    await network.advance(30_000);
+    expect(own).toEqual([expect.stringContaining("run: hearsay queue recover mail")]);
+    expect(others).toEqual(Array(3).fill(expect.stringContaining('it belongs to another service ("mail")')));
+    expect(others.join()).not.toContain("recover");
+  });
+
+  test.each(["mail", undefined])("while the three machines of the service %s are down", async (service) => {
+    const { network, start, startOthers, crash, peersOf } = await machines("");
+    await start("abc", {}, service);
+    await startOthers("x", "web");
+    const messages = troublesOf(peersOf("x"));
+    await crash("abc");
+    await network.advance(30_000);
+    expect(messages).toEqual([expect.stringContaining("it belongs to another service")]);
+    expect(messages.join()).not.toContain("recover");
+  });
 });
 
 test("two machines can lower copies without the other service's consent", async () => {

@@ -44,6 +44,12 @@ export async function checkDirectory(options: DoctorOptions, findings: Findings)
   return undefined;
 }
 
+/** The names of the examined service, like `ownServicesOf` for one of its processes. */
+export function examinedServices({ dataDir = environment.dataDir }: DoctorOptions): readonly string[] | undefined {
+  const recorded = dataDir !== undefined && isDataDirectory(dataDir) ? readProfile(dataDir).services : undefined;
+  return recorded?.length || environment.service === undefined ? recorded : [environment.service];
+}
+
 function reportServices(path: string, findings: Findings): void {
   const recorded = servicesText([...readProfile(path).services].sort());
   if (recorded !== undefined) findings.ok("settings", `the data directory belongs to the ${recorded}`);

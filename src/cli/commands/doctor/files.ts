@@ -11,11 +11,13 @@ import {
   readHead,
   readPages,
   recordsInPage,
+  recoverAloneRemedy,
   Store,
   type VoterList,
   whyForeign,
 } from "../../../queue/internal.js";
 import { addressesOf } from "../../../queue-admin/voters.js";
+import { readProfile } from "../../../storage/data-directory/profile.js";
 import { fileTrouble } from "../../../storage/file-trouble.js";
 import { damagedCopiesOf, siblingsOf, targetOf } from "../../../storage/whole-file.js";
 import type { Findings } from "./findings.js";
@@ -37,6 +39,7 @@ export async function checkFiles(directory: string, use: DirectoryUse, findings:
     ? "check the disk, and run hearsay queue export before the next restart, while the jobs are still in memory"
     : "check the disk. Restore a backup, or start the service, which keeps the readable jobs and sets the file aside";
   const voterTexts = new Set<string>();
+  let hasNames = readProfile(directory).services.length > 0;
   for (const queue of folder.queues()) {
     const path = targetOf(folder.pathOf(queue));
     const report = (text: string, remedy: string): void =>
@@ -48,6 +51,7 @@ export async function checkFiles(directory: string, use: DirectoryUse, findings:
       const file = await DiskBytes.open(path);
       const { isDamaged, gap, list } = await examine(file, queue, !use.isRunning).finally(() => file.close());
       if (isDamaged) report(`has a damaged file (${path})`, remedy);
+      hasNames ||= list?.services !== undefined;
       if (list !== undefined && bindsForGood(list))
         voterTexts.add(`${list.voters.length} voters (last seen at ${addressesOf(list.voters)})`);
       else if (gap !== undefined && use.isAlone) reportGap(queue, gap, findings);
@@ -60,13 +64,12 @@ export async function checkFiles(directory: string, use: DirectoryUse, findings:
       );
     }
   }
-  for (const voters of voterTexts) reportStoredVoters(voters, use, findings);
+  for (const voters of voterTexts) reportStoredVoters(voters, hasNames, use, findings);
 }
 
-function reportStoredVoters(voters: string, { isAlone }: DirectoryUse, findings: Findings): void {
+function reportStoredVoters(voters: string, hasNames: boolean, { isAlone }: DirectoryUse, findings: Findings): void {
   const text = `queues of this directory need a majority of ${voters}`;
-  const remedy =
-    "set HEARSAY_PEERS or HEARSAY_SEEDS, HEARSAY_LISTEN and the secret as on the other machines. If those are gone for good, run: hearsay queue recover --copies 1";
+  const remedy = `set HEARSAY_PEERS or HEARSAY_SEEDS, HEARSAY_LISTEN and the secret as on the other machines. ${recoverAloneRemedy(hasNames)}`;
   if (isAlone)
     findings.problem("queues", { cause: "missing-copies", text: `${text}, but it has no seeds or peers`, remedy });
   else findings.skipped("queues", `${text}, and hearsay queue status shows which of them are in reach`);

@@ -55,6 +55,7 @@ export type Cause =
   | "handed-over"
   | "outdated"
   | "missing-voter"
+  | "other-setup"
   | "damaged-file"
   | "no-worker"
   | "nearly-full"

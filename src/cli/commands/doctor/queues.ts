@@ -8,9 +8,19 @@ import { confirmationMs, knownQueues, surveyedTroubles, surveyQueue } from "../.
 import { addressesOf, missingVoters, servicesText, toleranceText } from "../../../queue-admin/voters.js";
 import type { Findings } from "./findings.js";
 import { gapAtLeader, reportGap } from "./gaps.js";
+import { reportOtherSetups } from "./setups.js";
 
-/** Reports the queues that need an operator. A network without queues gets no finding. */
-export async function checkQueues(peer: Peer, timeoutMs: number, findings: Findings): Promise<void> {
+/**
+ * Reports the queues that need an operator. A network without queues gets no finding.
+ *
+ * @param services - the names of the examined service
+ */
+export async function checkQueues(
+  peer: Peer,
+  services: readonly string[] | undefined,
+  timeoutMs: number,
+  findings: Findings,
+): Promise<void> {
   const sample = async () => {
     const listings = await knownQueues(peer, timeoutMs);
     const examine = async (listing: QueueListing) => {
@@ -20,7 +30,7 @@ export async function checkQueues(peer: Peer, timeoutMs: number, findings: Findi
       const leader = queue.status?.replicas.find(({ role }) => role === "leader")?.address;
       return [
         queue.name,
-        { troubles: surveyedTroubles(peer, queue), gap, leader, voting: queue.status?.voting },
+        { troubles: surveyedTroubles(peer, queue, services), gap, leader, status: queue.status },
       ] as const;
     };
     return new Map(await Promise.all(listings.map(examine)));
@@ -46,10 +56,12 @@ export async function checkQueues(peer: Peer, timeoutMs: number, findings: Findi
       }
     }
     if (healthy > 0) findings.ok("queues", `${healthy} of ${counted(second.size, "queue")} can accept and run jobs`);
+    const statuses = [...second.values()].flatMap(({ status }) => status ?? []);
     reportVoters(
-      [...second.values()].flatMap(({ voting }) => voting ?? []),
+      statuses.flatMap(({ voting }) => voting ?? []),
       findings,
     );
+    reportOtherSetups(peer, statuses, findings);
   } catch (error) {
     if (!(error instanceof HearsayError) || error.code === "closed") throw error;
     findings.skipped("queues", error.message);

@@ -14,7 +14,7 @@ import { exitFailed, exitFine, exitInterrupted } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import { secretOf } from "../../options/security.js";
 import { takeTerminal } from "../../terminal/shutdown-signal.js";
-import { checkDirectory } from "./data-directory.js";
+import { checkDirectory, examinedServices } from "./data-directory.js";
 import { Findings } from "./findings.js";
 import { checkIdentities } from "./identities.js";
 import { advertisedHost, checkAdvertised, checkInbound } from "./inbound.js";
@@ -105,7 +105,7 @@ async function examineNetwork(
   // If a duplicate process replaces the one that was asked, the report request fails before the `join` event arrives.
   // So the member list is read too.
   for (const { id, address } of started.peer.peers()) if (id !== undefined) sightings.push({ id, address });
-  await checkQueues(started.peer, timeoutMs, findings);
+  await checkQueues(started.peer, examinedServices(options), timeoutMs, findings);
 }
 
 /** Tries a handshake with each configured seed and peer, and reports the results. Returns the successful ones. */

@@ -1,5 +1,6 @@
 /** `hearsay queue list`, `status` and `failed`. */
 
+import type { Peer } from "../../../api/peer.js";
 import { counted, printable } from "../../../observe/format.js";
 import type {
   QueueSettings,
@@ -54,7 +55,7 @@ export function runList(options: ObserverOptions): Promise<number> {
         if (status === null) output.warning(`${name}: ${error}`);
         const damage = status && damageOf(status);
         if (damage) output.warning(`the queue ${JSON.stringify(name)} ${damage.text}`);
-        if (status !== null) warnOfVoters(status, output);
+        if (status !== null) warnOfVoters(status, peer, output);
       }
       return queues.every(({ status }) => status !== null) ? exitFine : exitTimeout;
     },
@@ -80,7 +81,7 @@ export function runStatus(name: string, options: ObserverOptions): Promise<numbe
     field("usage", `${Math.floor(100 * usageOf(status))}% of the limit, ${counted(status.bytes, "byte")}`);
     for (const [index, text] of settingsText(settings).entries()) field(index === 0 ? "settings" : "", text);
     output.jsonLine({ ...status, settings });
-    warnOfVoters(status, output);
+    warnOfVoters(status, peer, output);
     return exitFine;
   });
 }
@@ -150,9 +151,9 @@ function voterText({ address, isPresent, error, services }: VoterStatus): string
   return printable(`${address}  ${isPresent ? "present" : "missing"}${servicesSuffix(services)}${failure}`);
 }
 
-function warnOfVoters(status: QueueStatus, output: Output): void {
+function warnOfVoters(status: QueueStatus, peer: Peer, output: Output): void {
   const missing = missingVoterOf(status);
-  const text = missing ? `the queue ${JSON.stringify(status.name)} ${missing.text}` : lostMajorityText(status);
+  const text = missing ? `the queue ${JSON.stringify(status.name)} ${missing.text}` : lostMajorityText(status, peer);
   if (text !== undefined) output.warning(text);
 }
 

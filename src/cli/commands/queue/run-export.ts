@@ -27,7 +27,7 @@ export function runExport(name: string, given: string | undefined, options: Expo
   const work = async (_queue: Queue, output: Output, peer: Peer): Promise<number> => {
     const transfer = await withProgress(output, "waiting for the queue", Transfer.begin(peer, name, options.timeout));
     const { isPaused, missingCopies } = transfer.status;
-    const lostMajority = lostMajorityText(transfer.status);
+    const lostMajority = lostMajorityText(transfer.status, peer);
     if (lostMajority !== undefined && !options.allowIncomplete)
       throw new HearsayError("storage", `the export may be outdated, so it needs --allow-incomplete: ${lostMajority}`);
     if (lostMajority !== undefined) output.warning(`the export may be outdated: ${lostMajority}`);

@@ -1,0 +1,48 @@
+/** What `hearsay doctor` says about the number of a queue's data directories, and about other services' queues. */
+import { randomUUID } from "node:crypto";
+import { expect, test } from "vitest";
+import { createPeer, type Peer } from "../../src/index.js";
+import { openQueue, type Queue } from "../../src/queue/index.js";
+import { diagnosisOf } from "../cli/doctor-findings.js";
+import { Workshop } from "../cli/running.js";
+import { closedAtEnd, tempFolder } from "../support/cleanup.js";
+
+/** Starts one machine for each name. It opens the queue of that name. */
+async function deployment(...services: string[]) {
+  const access = { network: randomUUID(), secret: randomUUID(), listen: { host: "127.0.0.1" } };
+  const machines: { dataDir: string; peer: Peer; queue: Queue }[] = [];
+  for (const service of services) {
+    const [dataDir, peers] = [tempFolder(), machines.map(({ peer }) => peer.address)];
+    const peer = closedAtEnd(await createPeer({ ...access, dataDir, service, peers }));
+    peer.on("queue-trouble", () => {});
+    machines.push({ dataDir, peer, queue: await openQueue(peer, service, { copies: Math.min(services.length, 2) }) });
+  }
+  for (const [index, { queue }] of machines.entries()) {
+    const own = services.filter((service) => service === services[index]).length;
+    await expect.poll(async () => (await queue.status()).voting?.voters.length).toBe(own);
+  }
+  const variables = { HEARSAY_NETWORK: access.network, HEARSAY_SECRET: access.secret };
+  const words = ["doctor", "--json", "--host", "127.0.0.1", "--timeout", "60s", "--data-dir", machines[0]!.dataDir];
+  return { machines, doctor: () => diagnosisOf(new Workshop().run(words, "", variables)) };
+}
+
+test.each([[["shop"]], [["shop", "shop", "shop"]]])("doctor has no warning for the machines %j", async (services) => {
+  const { doctor } = await deployment(...services);
+  expect(await doctor()).toMatchObject({ exitCode: 0, causes: [] });
+});
+
+test("doctor points two machines to the section on other setups, and exits with 0", async () => {
+  const { doctor } = await deployment("shop", "shop");
+  const text = expect.stringMatching(/the queue "shop" is stored.*guarantees.md#other-setups/);
+  expect(await doctor()).toEqual({ exitCode: 0, causes: ["warning queues other-setup"], text });
+});
+
+test("doctor names the queue of a small service, and does not advise another service to recover it", async () => {
+  const { machines, doctor } = await deployment("shop", "shop", "shop", "billing");
+  const text = expect.stringContaining('the queue "billing" is stored');
+  expect(await doctor()).toEqual({ exitCode: 0, causes: ["warning queues other-setup"], text });
+  await machines[3]!.peer.drain();
+  const stopped = await doctor();
+  expect(stopped.text).toContain('it belongs to another service ("billing")');
+  expect(stopped.text).not.toContain("recover");
+});
