@@ -82,15 +82,16 @@ export class DiskFile implements LockedStorage, StoredFile {
   }
 
   isFree(): boolean {
-    // The process that took a spare file has worked on its jobs, so the copy in this process is outdated.
+    // A process that has taken a spare file has worked on its jobs, so the copy in this process is outdated, and the
+    // lock is never taken back.
     if (this.#kind === "spare" || this.#isHolder?.() === false) return false;
     const kind = lockKindOf(this.target);
     return kind === "spare" || (kind === "shared" && this.#kind === "shared") || this.#watch.isFree();
   }
 
   /**
-   * A deleted file counts as gone only in a data directory. Elsewhere the application owns the file, and may delete it
-   * before it closes the peer.
+   * Whether the file was moved, overwritten or deleted. A deletion counts only in a data directory. Elsewhere the
+   * application owns the file, and may delete it before it closes the peer.
    */
   isGone(): boolean {
     try {

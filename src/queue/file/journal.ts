@@ -72,7 +72,10 @@ export class Journal implements Compactable {
   #fileBytes = 0;
   /** A history that the file is known to have reached. That of the store may include changes that were never written. */
   #writtenHistory: History = [];
-  /** By how much the last snapshot exceeded twice its estimate. No compaction could free those bytes. */
+  /**
+   * The bytes by which the last snapshot exceeded twice its estimated size. No compaction could free them, so they
+   * don't count as slack.
+   */
   #misjudgedBytes = 0;
   #isCompactionDue = false;
   /** The bytes that are in the file, but may not be on disk. */

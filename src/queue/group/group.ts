@@ -40,7 +40,7 @@ import { describeShortage, ownServicesOf } from "./voter-shortage.js";
 /** The timeout of a call. A call ends earlier if its receiver dies, or is a stalled leader that is replaced. */
 const callTimeoutMs = 30_000;
 const presenceKey = "member";
-/** For the queues of BullMQ, whose names have a prefix. */
+/** Advice that is added to errors about BullMQ's queues, which are recognized by the prefix in their names. */
 const sameServiceHint =
   ". If a storing factory of BullMQ should create or inherit it, give both processes the same name with HEARSAY_SERVICE";
 
@@ -158,7 +158,7 @@ export class Group {
     return Math.min(pageMaxBytes, Math.floor(this.jobMaxBytes / 2));
   }
 
-  /** Whether a running peer is not a replica, and so may be about to become one. */
+  /** Whether some running peer is not a replica of the queue. It may be about to become one. */
   get mayGrow(): boolean {
     return (
       this.#peer.peers({ where: { status: ["alive", "suspect"], dialect: "native" } }).length > this.replicas.length
@@ -388,7 +388,8 @@ export class Group {
     this.#writable.isReady = true;
     this.#refresh();
     for await (const _ of updates) {
-      // A worker's last result or a leader's last events would be refused once their sender is no member.
+      // Calls from a process that is no member are refused. So before a departed member is removed, its last calls are
+      // read, such as a worker's last result or a leader's last events.
       const lastCalls = this.hooks.lastCallsOf(this.#departed());
       if (lastCalls !== undefined) await lastCalls;
       this.#refresh();
@@ -402,7 +403,10 @@ export class Group {
     return this.members.filter(({ name }) => !present.has(name)).map(({ id }) => id);
   }
 
-  /** Without a successor, the answer of a leader that has left is the only one that can still come. */
+  /**
+   * Whether another replica has taken this leader's place. Until then, calls to a leader that has left stay open,
+   * because no other process could answer them.
+   */
   #isReplaced(leader: string): boolean {
     return this.isStalled(leader) || (this.leader !== undefined && !this.members.some(({ name }) => name === leader));
   }

@@ -138,7 +138,10 @@ export function memberOf(entry: Present): Member | undefined {
   }
 }
 
-/** A replica with an invalid age or invalid names is still a member, like one of a release that announces neither. */
+/**
+ * Drops an invalid `createdAt` or invalid service names. The replica stays a member, like one of a release that
+ * announces neither.
+ */
 function validated(replica: ReplicaTraits): ReplicaTraits {
   const { kind, createdAt, services, openedBy, deletions } = replica;
   const hasAge = kind === "directory" && Number.isFinite(createdAt);

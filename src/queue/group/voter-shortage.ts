@@ -4,7 +4,7 @@ import { shellWord } from "../model/shell-word.js";
 import type { VotingStatus } from "../types.js";
 import type { VoterShortage } from "./members.js";
 
-/** Undefined unless the queue waits for its voters. */
+/** The voters that a queue waits for. Undefined unless it lacks a majority. */
 export function voterShortageOf(voting: VotingStatus | undefined): VoterShortage | undefined {
   if (voting === undefined || !voting.needsMajority || voting.hasMajority) return undefined;
   const { voters, services } = voting;

@@ -15,7 +15,7 @@ const nearlyFull = 0.8;
  */
 export interface Trouble<Cause extends string = QueueTroubleCause> {
   readonly cause: Cause;
-  /** Continues "the queue …". */
+  /** The rest of a sentence that begins with "the queue". */
   readonly text: string;
   readonly remedy: string;
   /** Set if all queues that share a heap with this one have the same trouble. */
@@ -52,7 +52,8 @@ export function troublesOf(status: QueueStatus, hasTopicWorker: () => boolean, o
     const remedy = `call queue.resume(), or run: hearsay queue resume ${shellWord(name)}`;
     troubles.push({ cause: "paused", text: "is paused, so no job starts", remedy });
   }
-  // While something else holds the jobs back, a worker would not help.
+  // A missing worker is reported only if there is no other trouble, because a worker would not help while that holds
+  // the jobs back.
   if (troubles.length === 0 && (counts.waiting > 0 || status.oldestWaitingMs > 0) && workers === 0)
     troubles.push(lackOfWorkers(status, hasTopicWorker));
   if (usageOf(status) >= nearlyFull) troubles.push(fullness(status));

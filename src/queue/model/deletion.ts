@@ -10,7 +10,7 @@ import type { History } from "./history.js";
 import { type QueueRecord, scheduleOf } from "./records.js";
 import { recordsOf, type Store } from "./store.js";
 
-/** The point in its log at which an obliterated queue's file was deleted. It had no job then. */
+/** The point in its log at which an obliterated queue's file was deleted. The queue had no jobs at that point. */
 export interface Deletion {
   readonly lineage: string;
   readonly term: number;
@@ -19,7 +19,7 @@ export interface Deletion {
   readonly at?: number | undefined;
 }
 
-/** What a store and a vote both say about a copy. */
+/** The voter list and the history of a copy, which both a store and a vote have. */
 export interface CopyLog {
   readonly voters: VoterList;
   readonly history: History;
@@ -28,7 +28,8 @@ export interface CopyLog {
 /** The records that leave a copy without jobs, values and voters, like a new one. */
 export const emptyingRecords: readonly QueueRecord[] = [
   { type: "clear" },
-  // No jobs are missing, so the mark of a standby is canceled.
+  // `clear` marks the copy as a standby's, which may lack jobs. This record cancels that mark, because no jobs are
+  // missing.
   { type: "horizon", at: -1 },
   { type: "resetValues" },
   { type: "replicaCount", count: 0 },
@@ -40,13 +41,15 @@ export function emptiesCopy(records: readonly QueueRecord[] = []): boolean {
   return records[0]?.type === "clear" && records.some((one) => one.type === "voters" && one.list.lineage === "");
 }
 
-/** Undefined for a copy without a list or a history. */
+/**
+ * The tombstone that a copy leaves if its file is deleted now. Undefined for a copy without a voter list or a history.
+ */
 export function deletionOf({ voters: { lineage }, history }: CopyLog): Deletion | undefined {
   const last = history.at(-1);
   return lineage === "" || last === undefined ? undefined : { lineage, term: last.term, position: last.position };
 }
 
-/** The deletion that is furthest on in a lineage. Of equal ones, it prefers one with a time. */
+/** The latest deletion in a lineage. Of two at the same log position, it prefers the one that has a time. */
 export function lastDeletion(deletions: readonly Deletion[], lineage: string | undefined): Deletion | undefined {
   return deletions
     .filter((deletion) => deletion.lineage === lineage)
@@ -65,8 +68,9 @@ export function covers({ term, position }: Deletion, { voters, history }: CopyLo
 }
 
 /**
- * Whether a covered copy may have confirmed jobs since the deletion, in an earlier term and on the other side of a
- * partition. Only the deletion's time tells those from the deleted ones, so such a copy is never emptied completely.
+ * Whether a copy that the deletion {@link covers} may nevertheless have newer jobs. The other side of a partition may
+ * have confirmed them after the deletion, but in an earlier term. Only the deletion's time distinguishes them from the
+ * deleted jobs, so such a copy is never emptied completely.
  */
 export function mayHaveContinued(
   { term }: Deletion,

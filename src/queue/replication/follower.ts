@@ -55,12 +55,15 @@ interface Session {
   readonly name: string;
   readonly term: number;
   state: keyof typeof takes;
-  /** What is left of the reply to `open` or `fetch`. */
+  /** The records of the reply to `open` or `fetch` that have yet to be sent. */
   listing: RecordSource;
   /** The jobs that `open` has listed. The leader is known to have the first `merged` of them. */
   listed: StoredJob[];
   merged: number;
-  /** The beginning of a group. It is applied with the rest, or dropped with the session. */
+  /**
+   * The first records of a group that spans several requests. They are applied with the rest, or dropped if the session
+   * ends.
+   */
   staged: QueueRecord[];
   /** The leader's position up to which this replica counts as a copy. */
   position: number;
@@ -160,7 +163,8 @@ export class Follower {
     const copy = this.#copy;
     const { store } = copy;
     const leader = this.#group.leader!.name;
-    // Within its own lineage the candidate decides, because it may know that the queue has continued.
+    // The copy is emptied here only for a candidate of another lineage. A candidate of the same lineage decides for
+    // itself, because it may know that the queue has continued after the deletion.
     if (lineage !== store.voters.lineage) this.#replica.emptyIfDeleted();
     const verdict = judge(store, { term, leader });
     if (verdict === "refused") return { ok: false, votedTerm: highestTermOf(store) };

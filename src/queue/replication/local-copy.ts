@@ -128,10 +128,11 @@ export class LocalCopy {
   }
 
   /**
-   * Drops the voters, and all that is older than a deletion, so that the copy joins its queue like a new one.
+   * Empties the copy of a queue that was deleted while this replica was away. It drops the voters, the copy's ID, and
+   * the jobs and entries from before the deletion, so that the replica joins the queue like a new one.
    *
-   * @param leads - whether this replica came first. Other folders then create files only for its sake, so it marks the
-   *   queue as obliterated, and all delete their files again
+   * @param leads - whether this replica is the leader. Its return then makes other folders create empty files for the
+   *   deleted queue. So it marks the queue as obliterated again, and all replicas delete those files
    */
   empty(deletion: Deletion, leads: boolean): void {
     const { store, now } = this;
@@ -164,8 +165,8 @@ export class LocalCopy {
   }
 
   /**
-   * The jobs that may end with this replica without counting as lost: the next runs of schedules, unless they are due.
-   * An application that has a file expects its schedules to last, so with a file no run is dispensable.
+   * The jobs that don't count as lost if they end with this replica: the next runs of schedules, unless they are due.
+   * An application that has a file expects its schedules to last, so with a file this set is empty.
    */
   get dispensableRuns(): ReadonlySet<StoredJob> {
     if (this.journal !== undefined || this.store.index.pendingRuns.size === 0) return new Set();
@@ -173,8 +174,8 @@ export class LocalCopy {
   }
 
   /**
-   * Notes when the last replica was allowed to leave. The rest of a shutdown may take long, and a run that becomes due
-   * meanwhile must not count as lost.
+   * Records when the last replica was allowed to leave. The rest of the shutdown may take long, and a schedule's run
+   * that becomes due after this time must not count as lost.
    */
   noteRelease(at: number): void {
     this.#releasedAt = Math.min(this.#releasedAt, at);
@@ -252,9 +253,10 @@ export class LocalCopy {
   }
 
   /**
-   * Merges the store of a replaced replica, or of a retaken file, into this copy by versions. The empty history then
+   * Merges another store into this copy, by versions. That store belongs to a replica that this one replaces, or comes
+   * from a file whose lock this replica has regained. Unless the voter list is binding, the history is emptied, which
    * tells the next leader that this copy may have diverged. Either store may have jobs whose completion records the
-   * other has forgotten, and those become doubtful.
+   * other has dropped, and those become doubtful.
    */
   absorb(other: Store): void {
     const { store } = this;

@@ -56,7 +56,7 @@ describe("in a partition, only one side confirms calls", () => {
     expect(await accepting("ac")).toBe("a");
   });
 
-  test("if a machine that has passed on its vote restarts on the other side", async () => {
+  test("if a machine that has passed on its seat restarts on the other side", async () => {
     const { network, drain, startOwn, split, accepting, peersOf, voters } = await beside("ab");
     await drain("b");
     expect(await voters("a")).toBe("a");
@@ -136,7 +136,7 @@ test("a service that has grown to three machines waits for their majority, like 
   await expect(count("d")).rejects.toThrow("majority of its 3 voters");
 });
 
-test("a machine that has passed on its vote names the one that it waits for, and can be recovered", async () => {
+test("a machine that has passed on its seat names the one that it waits for, and can be recovered", async () => {
   const { network, drain, crash, startOwn, count, at, peersOf } = await beside("ab");
   const [{ address }] = peersOf("b");
   await drain("a");
