@@ -178,6 +178,7 @@ export interface FailedJob<Value = unknown> extends WithPayload<Value> {
   readonly id: string;
   /** The job's name, if BullMQ has added it. */
   readonly name?: string | undefined;
+  /** The headers that `add` was given. Empty if there were none. */
   readonly headers: MessageHeaders;
   /** Number of attempts that were made. */
   readonly attempts: number;
@@ -202,17 +203,23 @@ export type JobListState = "waiting" | "delayed" | "running" | "completed" | "fa
 
 /** A stored job, at the time when it was read. Times are milliseconds since 1970. */
 export interface JobInfo<Value = unknown, Result = unknown> extends WithPayload<Value> {
+  /** The ID that `add` returned. */
   readonly id: string;
+  /** The option `key`. Undefined if the job has none. */
   readonly key: string | undefined;
   /** The job's name, if BullMQ has added it. */
   readonly name?: string | undefined;
+  /** The job's state when it was read. */
   readonly state: JobListState;
+  /** The headers that `add` was given. Empty if there were none. */
   readonly headers: MessageHeaders;
+  /** The option `priority`, as it is now. */
   readonly priority: number;
   /** Number of attempts that have started. */
   readonly attempts: number;
   /** The option `attempts`. */
   readonly maxAttempts?: number | undefined;
+  /** When the job was added, in milliseconds since 1970. */
   readonly addedAt: number;
   /** When the job may start. Undefined once it has finished. */
   readonly dueAt: number | undefined;
@@ -277,7 +284,9 @@ export interface Retention {
  * twice as many can start where two windows meet.
  */
 export interface RateLimit {
+  /** The number of attempts that may start within `perMs`. */
   readonly max: number;
+  /** The length of the period, in milliseconds. */
   readonly perMs: number;
 }
 
@@ -298,7 +307,10 @@ export type QueueSettingsChanges = { readonly [Name in keyof QueueSettings]?: Qu
 
 /** Options of {@link Queue.schedule}. It needs either `everyMs` or `cron`. */
 export interface ScheduleOptions extends QueueCallOptions, Omit<AddDefaults, "delayMs"> {
-  /** The interval between runs, in milliseconds. The first run is due after one interval. */
+  /**
+   * The interval between runs, in milliseconds. The first run is due after one interval. Default: none, so `cron` is
+   * needed.
+   */
   readonly everyMs?: number | undefined;
   /**
    * A cron expression, which follows the clock of the leader's machine:
@@ -310,6 +322,8 @@ export interface ScheduleOptions extends QueueCallOptions, Omit<AddDefaults, "de
    *
    * Croner parses the fields, so its extensions work too, such as `L` for the last day of the month. If both day fields
    * are restricted, a day needs to match only one. An expression without a future match is refused with `bad-option`.
+   *
+   * Default: none, so `everyMs` is needed.
    */
   readonly cron?: string | undefined;
   /** An IANA name such as `Europe/Berlin`, for `cron`. Default: `UTC`. */
@@ -318,10 +332,19 @@ export interface ScheduleOptions extends QueueCallOptions, Omit<AddDefaults, "de
 
 /** Options of {@link Queue.setSchedule}. `data` is that of each run, and may be left out if its type allows undefined. */
 export type ScheduleDefinition<Value = unknown> = ScheduleOptions &
-  (undefined extends Value ? { readonly data?: Value } : { readonly data: Value });
+  (undefined extends Value
+    ? {
+        /** The JSON value that each run gets. */
+        readonly data?: Value;
+      }
+    : {
+        /** The JSON value that each run gets. */
+        readonly data: Value;
+      });
 
 /** A stored schedule. One that BullMQ has made has only `name` and `nextAt`. */
 export interface ScheduleInfo extends Pick<ScheduleOptions, "everyMs" | "cron" | "timeZone"> {
+  /** The name that `schedule` was given. */
   readonly name: string;
   /** When its next run is due, in milliseconds since 1970. */
   readonly nextAt: number;
@@ -360,13 +383,17 @@ export interface QueueCounts {
   readonly waiting: number;
   /** Not due yet, because of `delayMs` or backoff. */
   readonly delayed: number;
+  /** Assigned to a worker. */
   readonly running: number;
+  /** Failed for good, and kept until they are retried or removed. */
   readonly failed: number;
 }
 
 /** How many jobs a process has added and finished while it led the queue. */
 export interface QueueTotals {
+  /** Jobs that were added. */
   readonly added: number;
+  /** Jobs that have succeeded, whether they are kept or not. */
   readonly completed: number;
   /** Failed attempts after which the job had attempts left. */
   readonly retried: number;
@@ -376,6 +403,7 @@ export interface QueueTotals {
 
 /** The jobs that a full queue has deleted to make space for new ones. */
 export interface EvictedJobs {
+  /** Completed jobs that were deleted. */
   readonly completed: number;
   /** Only jobs of BullMQ, and runs of schedules. */
   readonly failed: number;
@@ -388,11 +416,15 @@ export type ReplicaRole = "leader" | "follower" | "standby";
 export interface ReplicaStatus {
   /** Id of its peer. */
   readonly id: string;
+  /** Address of its peer. */
   readonly address: string;
+  /** Its role in the queue. */
   readonly role: ReplicaRole;
+  /** Whether it stores the queue in a file, and not only in memory. */
   readonly hasFile: boolean;
   /** Whether it counts as a copy: it has caught up with the leader, and can write its file. */
   readonly isSynced: boolean;
+  /** Whether its process is draining. */
   readonly isDraining: boolean;
   /**
    * Set if its file was found damaged, so that jobs may be missing: the paths of up to four copies that were set aside.
@@ -416,6 +448,7 @@ export interface VoterStatus {
   readonly id: string;
   /** Where it runs, or was last seen. */
   readonly address: string;
+  /** Whether it is running. */
   readonly isPresent: boolean;
   /** Why it can't store the queue, although it runs. */
   readonly error?: string | undefined;
@@ -425,12 +458,14 @@ export interface VoterStatus {
 
 /** Who votes in a queue, and how safe that makes it. */
 export interface VotingStatus {
+  /** All voters, including those that are missing. */
   readonly voters: readonly VoterStatus[];
   /**
    * Whether the queue waits without a majority. That is so once three data directories have voted in it, not counting
    * those of other named services. Before that, it is true only while the queue does wait for its voters.
    */
   readonly needsMajority: boolean;
+  /** Whether a majority of the voters is running. */
   readonly hasMajority: boolean;
   /** How many more replicas can fail at once without stopping the queue. */
   readonly failuresTolerated: number;
@@ -456,6 +491,7 @@ export interface RecoveryResult {
   readonly missing: readonly VoterStatus[];
   /** The voters from now on. Replicas that are still being filled are added later. */
   readonly voters: readonly VoterStatus[];
+  /** The number of replicas that must have a job before `add` resolves. */
   readonly copies: number;
   /** How many more replicas must start before the queue continues. */
   readonly missingReplicas: number;
@@ -463,17 +499,21 @@ export interface RecoveryResult {
 
 /** A queue as its leader sees it. It can be written as JSON. */
 export interface QueueStatus {
+  /** The name of the queue. */
   readonly name: string;
   /** Id of the leader's peer. */
   readonly leader: string;
   /** The newest data format that all running replicas know. */
   readonly format?: number | undefined;
+  /** Whether {@link Queue.pause} is in effect. */
   readonly isPaused: boolean;
+  /** The numbers of waiting, delayed, running and failed jobs. */
   readonly counts: QueueCounts;
   /** Jobs from an outdated file that may already have run. `counts` omits them. */
   readonly doubtfulJobs?: number | undefined;
-  /** Retained completed jobs, and their part of `bytes`. `counts` omits them. */
+  /** Retained completed jobs. `counts` omits them. */
   readonly completedJobs?: number | undefined;
+  /** The part of `bytes` that retained completed jobs take. */
   readonly completedBytes?: number | undefined;
   /** How long the oldest waiting job has been due, in milliseconds. 0 if none is waiting. */
   readonly oldestWaitingMs: number;
@@ -483,8 +523,9 @@ export interface QueueStatus {
   readonly evicted?: EvictedJobs | undefined;
   /** The stored bytes that count toward `maxBytes`. */
   readonly bytes: number;
-  /** The limits in force. With `sharesHeap`, `maxJobs` and `maxBytes` estimate how much fits at present. */
+  /** The limit in force for the number of jobs. With `sharesHeap`, it estimates how many fit at present. */
   readonly maxJobs: number;
+  /** The limit in force for `bytes`. With `sharesHeap`, it estimates how much fits at present. */
   readonly maxBytes: number;
   /** Whether its capacity is a share of the heap. */
   readonly sharesHeap?: boolean | undefined;
@@ -497,9 +538,11 @@ export interface QueueStatus {
   readonly usage?: number | undefined;
   /** Like `usage`, without the other queues. */
   readonly ownUsage?: number | undefined;
+  /** The number of replicas that must have a job before `add` resolves. */
   readonly copies: number;
   /** The copies that the queue lacks. While this is above 0, `add` waits. */
   readonly missingCopies: number;
+  /** The running replicas. */
   readonly replicas: readonly ReplicaStatus[];
   /** Undefined until the queue has first had enough replicas. */
   readonly voting?: VotingStatus | undefined;
@@ -509,14 +552,19 @@ export interface QueueStatus {
 
 /** A queue that has a replica or a worker, with the number of each. */
 export interface QueueListing {
+  /** The name of the queue. */
   readonly name: string;
+  /** Number of its running replicas. */
   readonly replicas: number;
+  /** Number of processes that have a worker for it. */
   readonly workers: number;
 }
 
 /** What one process knows of a queue that it has open. */
 export interface LocalQueue {
+  /** The name of the queue. */
   readonly name: string;
+  /** The role of this process's replica, or `client` if it runs none. */
   readonly role: ReplicaRole | "client";
   /** Id of the leader's peer. Undefined if no replica is running. */
   readonly leader: string | undefined;
@@ -712,7 +760,10 @@ export interface Queue<Value = unknown, Result = any> extends AsyncDisposable, Q
   close(options?: Pick<QueueCallOptions, "waitMs">): Promise<void>;
 }
 
-/** The bytes of one queue file. Pass your own as `file` to simulate a disk. Failures are rejections. */
+/**
+ * The bytes of one queue file. Pass your own as `file` to simulate a disk. Failures are rejections. A method rejects if
+ * the file can't be used.
+ */
 export interface QueueStorage {
   /** Names the file in messages. */
   readonly path: string;
@@ -724,5 +775,6 @@ export interface QueueStorage {
   replace(chunks: AsyncIterable<Uint8Array>): Promise<void>;
   /** Keeps a copy of the damaged content. @returns the path of the copy */
   setAside(): Promise<string>;
+  /** Gives up the exclusive use of the file. */
   close(): Promise<void>;
 }
