@@ -16,7 +16,6 @@ import { gossipTable } from "./gossip/rows.js";
 import { gossipSystems } from "./gossip/systems.js";
 import { benchGossip, type GossipOptions } from "./gossip.js";
 import { BenchError } from "./harness/workspace.js";
-import { benchLiveness, type LivenessPart, livenessParts, livenessTable } from "./liveness.js";
 import { benchMaps, mapsTable } from "./maps.js";
 import { compareCommand } from "./messaging/compare.js";
 import { everydayCommand } from "./messaging/everyday.js";
@@ -27,7 +26,6 @@ import { benchRecovery, type RecoveryOptions, recoveryLayouts, recoveryParts, us
 import { benchRedis, redisTable } from "./redis.js";
 import { benchRestart, type RestartOptions, restartParts, restartTable } from "./restart.js";
 import { sceneTable } from "./scene-figures.js";
-import { benchSim, simTable } from "./sim.js";
 import { benchSizing, sizingTable } from "./sizing.js";
 import { benchSocketIo } from "./socket.io.js";
 import { ownBuild } from "./systems/setup.js";
@@ -63,16 +61,6 @@ interface MapsFlags {
   readonly profile?: string;
 }
 
-interface LivenessFlags {
-  readonly json?: boolean;
-  readonly quick?: boolean;
-  readonly peers: number;
-  readonly trials: number;
-  readonly watchSeconds: number;
-  readonly idleSeconds: number;
-  readonly parts: readonly LivenessPart[];
-}
-
 interface RecoveryFlags extends Omit<RecoveryOptions, "progress"> {
   readonly json?: boolean;
 }
@@ -88,13 +76,6 @@ interface AgingFlags extends Omit<AgingOptions, "progress"> {
 interface SizingFlags {
   readonly peers: readonly number[];
   readonly seconds: number;
-}
-
-interface SimFlags {
-  readonly json?: boolean;
-  readonly peers: readonly number[];
-  readonly seconds: number;
-  readonly runs: number;
 }
 
 const program = new Command("bench").description("Measures what Hearsay claims, side by side with other systems.");
@@ -279,37 +260,6 @@ program
   });
 
 program
-  .command("liveness")
-  .description("time until all peers know a killed or stopped one as dead, false deaths, and idle traffic")
-  .option("--peers <n>", "size of the network", integer(3, 1_000), 32)
-  .option("--trials <n>", "number of peers to kill; the same number is stopped", integer(1, 1_000), 20)
-  .option(
-    "--watch-seconds <n>",
-    "seconds with a blocked event loop, and seconds with busy processors",
-    integer(1, 86_400),
-    300,
-  )
-  .option("--idle-seconds <n>", "seconds at rest", integer(1, 86_400), 60)
-  .addOption(
-    new Option("--parts <list>", "what to measure")
-      .argParser(someOf("Parts", livenessParts))
-      .default(livenessParts, "all"),
-  )
-  .option("--quick", "measure three trials and short disturbances only, for a first impression")
-  .option("--json", "print one JSON object for each figure")
-  .action(async ({ json, quick = false, ...plan }: LivenessFlags) => {
-    const measured = await benchLiveness({
-      parts: plan.parts,
-      peers: plan.peers,
-      trials: quick ? 3 : plan.trials,
-      watchMs: quick ? 30_000 : 1_000 * plan.watchSeconds,
-      idleMs: quick ? 15_000 : 1_000 * plan.idleSeconds,
-      progress,
-    });
-    report(measured, livenessTable, json);
-  });
-
-program
   .command("recovery")
   .description("time to recover from a partition, a stop, a late start, a new secret or a new IP")
   .option(
@@ -335,17 +285,6 @@ program
   .option("--seconds <n>", "seconds of each measurement", integer(1, 3_600), 60)
   .action(async ({ peers, seconds }: SizingFlags) => {
     console.log(sizingTable(await benchSizing({ peers, measureMs: 1_000 * seconds, progress })));
-  });
-
-program
-  .command("sim")
-  .description("speed of the simulator, cost of an event, and memory of a peer")
-  .option("--peers <list>", "sizes of the network", integers(10, 1_000_000), [100, 1_000, 10_000])
-  .option("--seconds <n>", "virtual seconds to measure", integer(1, 3_600), 20)
-  .option("--runs <n>", "networks of each size", integer(1, 100), 1)
-  .option("--json", "print one JSON object for each figure")
-  .action(async ({ json, ...plan }: SimFlags) => {
-    report(await benchSim({ ...plan, progress }), simTable, json);
   });
 
 try {

@@ -7,8 +7,6 @@ await build({
     main: "tools/lab/main.ts",
     // A worker thread needs its own entry file.
     worker: "tools/lab/worker.ts",
-    // For `npm run bench -- sim`.
-    world: "tools/lab/experiments/world.ts",
   },
   platform: "node",
   // Packages stay in node_modules.
