@@ -19,9 +19,6 @@ import type { ClassicRefusal } from "./refusals.js";
 
 export { maxClassicMessageBytes };
 
-/** Maximum size of a peer list for original programs, which read no more. */
-export const maxClassicListBytes = 10_240;
-
 /** Maximum size of a peer list that is read here. Original seeds send their whole list, whatever its length. */
 const maxReadListBytes = 1_048_576;
 
@@ -32,7 +29,7 @@ const encoder = new TextEncoder();
 
 /**
  * The bytes of a message, exactly as the original writes them. A gossip is its `text`, byte for byte. The caller
- * respects the limits {@link maxClassicMessageBytes} and, for a peer list, {@link maxClassicListBytes}.
+ * respects the limit {@link maxClassicMessageBytes}, or for a peer list the seed's `maxListBytes`.
  */
 export function encodeClassic(message: ClassicMessage): Uint8Array {
   return encoder.encode(textOf(message));

@@ -7,7 +7,6 @@ import {
   ClassicReader,
   type ClassicReading,
   encodeClassic,
-  maxClassicListBytes,
   maxClassicMessageBytes,
 } from "../../src/wire/classic.js";
 
@@ -60,8 +59,8 @@ describe("every message has one encoding, for reading and writing", () => {
     expect(answerTo({ type: "connect-accepted" })).toBe("nothing");
   });
 
-  test("the size limits match the original's read buffers", () => {
-    expect([maxClassicMessageBytes, maxClassicListBytes]).toEqual([1024, 10_240]);
+  test("the size limit matches the original's read buffer", () => {
+    expect(maxClassicMessageBytes).toBe(1024);
   });
 });
 

@@ -335,8 +335,6 @@ export type QueueAnswer = z.infer<typeof queueSchema>;
 export type QueuesAnswer = z.infer<typeof queuesSchema>;
 /** See {@link failedJobSchema}. */
 export type FailedJobAnswer = z.infer<typeof failedJobSchema>;
-/** See {@link failedJobsSchema}. */
-export type FailedJobsAnswer = z.infer<typeof failedJobsSchema>;
 /** See {@link changedJobsSchema}. */
 export type ChangedJobsAnswer = z.infer<typeof changedJobsSchema>;
 /** See {@link jobSchema}. */
