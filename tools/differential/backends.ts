@@ -5,8 +5,8 @@ import { Redis } from "ioredis";
 import { createBackendFactory } from "../../src/bullmq/index.js";
 import { createTestBackendFactory } from "../../src/bullmq/test/index.js";
 import { createPeer } from "../../src/index.js";
-import { Clock } from "./clock.js";
 import { type RedisAddress, startRedisServer } from "../redis-server.js";
+import { Clock } from "./clock.js";
 
 /** What BullMQ's objects need to reach a backend. */
 export interface Backend {
