@@ -1,6 +1,6 @@
 // A Hearsay peer of the gossip benchmark. It publishes the texts that its parent sends, and reports what it observes.
 
-const { library, secret, contacts, place, port, ips } = JSON.parse(process.argv[2]);
+const { library, secret, contacts, config, place, port, ips } = JSON.parse(process.argv[2]);
 const { createPeer } = await import(library);
 const topic = "bench";
 
@@ -8,6 +8,7 @@ process.on("disconnect", () => process.exit());
 const peer = await createPeer({
   network: "bench-gossip",
   secret,
+  config,
   listen: { host: ips[place], port },
   peers: ips.slice(0, contacts).map((ip) => `${ip}:${port}`),
 });

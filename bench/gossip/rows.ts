@@ -24,6 +24,7 @@ const formats = {
 
 const systemTitles: Readonly<Record<GossipSystem, string>> = {
   hearsay: "Hearsay",
+  trees: "Hearsay, trees only",
   serf: "Serf",
   gossipsub: "gossipsub",
 };

@@ -8,8 +8,14 @@ import { workerEnvironment } from "../harness/workspace.js";
 import { installRivals, isInPath, rivalsNeed, runsRivals } from "../systems/install.js";
 import { type Hosts, ipOf, placeOf } from "./hosts.js";
 
-/** The systems, in the order of their turns. */
-export const gossipSystems = ["hearsay", "serf", "gossipsub"] as const;
+/**
+ * The systems, in the order of their turns. In a network of this size, `hearsay` uses direct fan-out. `trees` is
+ * Hearsay with only its broadcast trees, as in a large network.
+ */
+export const gossipSystems = ["hearsay", "trees", "serf", "gossipsub"] as const;
+
+/** The systems that play all parts unless others are named. `trees` matters mainly for the part `messages`. */
+export const usualGossipSystems: readonly GossipSystem[] = ["hearsay", "serf", "gossipsub"];
 
 /** The name of a system. */
 export type GossipSystem = (typeof gossipSystems)[number];
@@ -65,9 +71,11 @@ export async function prepareSystem(
 ): Promise<StartMember> {
   const key = randomBytes(32).toString("base64");
   switch (system) {
-    case "hearsay": {
+    case "hearsay":
+    case "trees": {
       const library = pathToFileURL(resolve(build, "lib/index.js")).href;
-      return onNode(node, "./hearsay.mjs", { library, secret: key, contacts });
+      const config = system === "trees" ? { broadcast: { straightPeersMax: 0 } } : undefined;
+      return onNode(node, "./hearsay.mjs", { library, secret: key, contacts, config });
     }
     case "serf":
       return (hosts, place, observer) => startSerf(hosts, place, observer, key);

@@ -1,5 +1,7 @@
 // A gossipsub peer of the gossip benchmark, signed and encrypted. It publishes the texts that its parent sends, and
 // reports what it observes. libp2p has no member list, so a peer counts as alive while a connection to it is open.
+// Its connection monitor pings every connection of our full mesh. That causes most of the idle traffic, and its
+// interval decides when a frozen peer is noticed.
 
 import { gossipsub } from "@libp2p/gossipsub";
 import { identify } from "@libp2p/identify";
