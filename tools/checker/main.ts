@@ -1,4 +1,4 @@
-/** `npm run checker`: runs random plans in the simulator. See `docs/internals/checker.md`. */
+/** `npm run checker`: runs random plans in the simulator. See `docs/internals/tests.md`. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

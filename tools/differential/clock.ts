@@ -4,6 +4,8 @@
  *
  * Programs name only whole hours, and times are compared in hours. A run begins just after midnight, and its calls and
  * the real time that they take add up to less than half an hour. So the load of the machine can't change a result.
+ *
+ * But an error of minutes goes unnoticed.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Redis } from "ioredis";

@@ -1,4 +1,4 @@
-/** `npm run differential`: runs random programs of BullMQ on Redis and on Hearsay. See docs/internals/differential.md. */
+/** `npm run differential`: runs random programs of BullMQ on Redis and on Hearsay. See docs/internals/tests.md. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

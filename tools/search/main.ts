@@ -1,4 +1,4 @@
-/** `npm run search`, which `.ci/search` runs after the installation. See docs/internals/search.md. */
+/** `npm run search`, which `.ci/search` runs after the installation. See docs/internals/tests.md. */
 import { randomInt } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { accessSync, constants, mkdirSync } from "node:fs";

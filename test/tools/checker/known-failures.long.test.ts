@@ -1,5 +1,5 @@
 /**
- * The failures that `docs/internals/search.md` lists, each in a scenario that needs no lucky seed. A test here expects
+ * The failures that `docs/internals/tests.md` lists, each in a scenario that needs no lucky seed. A test here expects
  * the failure. If it fails because the product has improved, make it a regression test, and shorten that list.
  */
 import { expect, test } from "vitest";

@@ -1,4 +1,8 @@
-/** Generates a plan of the workload `bullmq` from a random seed. */
+/**
+ * Generates a plan of the workload `bullmq` from a random seed. Jobs reuse custom IDs, and are changed, retried and
+ * removed around the faults. Processors throw, outlive their lock or abandon their job. There is no clock skew, and
+ * there are no bulks, priorities, deduplication, limits or events.
+ */
 import { Dice } from "../common/dice.js";
 import type { Step } from "../common/plan.js";
 import { drawFaults, endOf } from "./draw-faults.js";

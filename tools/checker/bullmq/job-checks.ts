@@ -31,7 +31,11 @@ function callsByJob(history: History): [string, Operation[]][] {
   ]);
 }
 
-/** All calls on one job ID, by the application and by workers, have the results that a single server could give. */
+/**
+ * All calls on one job ID, by the application and by workers, have the results that a single server could give. If no
+ * order of the calls explains them, one rule of the model is dropped at a time, and the violation is named after the
+ * rule that makes the difference.
+ */
 export function* jobsFollowTheModel(history: History): Iterable<Violation> {
   if (!isSingleServer(history)) return;
   for (const [id, calls] of callsByJob(history)) {

@@ -9,6 +9,10 @@ import type { Plan, Slot, Step } from "./plan.js";
 /**
  * Draws a plan of the workload `peers`.
  *
+ * A plan usually has 1 to 4 replicas, and occasionally up to 20, with or without seeds, NAT and slow links. They use
+ * every method of a peer, and their handlers compute, await, throw and crash. Up to three patterns of faults overlap.
+ * From seed 100,000 on, one plan in eight stages an *incident* instead: see `draw-incidents.ts`.
+ *
  * @param without - faults to remove, by their names in a scenario. `crash` includes handlers that crash
  */
 export function drawPlan(randomSeed: number, without: readonly string[] = []): Plan {

@@ -1,4 +1,8 @@
-/** Draws the plans of the workload `directories`. */
+/**
+ * Draws the plans of the workload `directories`. Locks, sockets and files are the stand-ins of
+ * `src/sim/data-directory/`, so only system tests cover the real ones. The plans have no power loss, damaged files,
+ * clock skew, schedules, obliteration, `store: false` or BullMQ.
+ */
 import { Dice } from "../common/dice.js";
 import { Draft } from "./draft.js";
 import { type Episode, localEpisodes, networkEpisodes } from "./draw-episodes.js";

@@ -1,4 +1,8 @@
-/** Draws the plans of the workload `machines`. */
+/**
+ * Draws the plans of the workload `machines`. One to seven machines compete for keys and schedules, while an operator
+ * performs up to three of the operations in `plan.ts`. In a trace, the lines with the event `note` show each operation,
+ * start, fault, excuse and list of voters. The plans have no `copies: 3`, old snapshots or BullMQ.
+ */
 import { Dice } from "../common/dice.js";
 import { drawDeletions, isDeletionSeed } from "./deletions.js";
 import { drawAimedFaults, drawCommon, drawRoutine, drawSplits } from "./draw-faults.js";
@@ -17,7 +21,10 @@ export function drawMachinePlan(randomSeed: number): MachinePlan {
   return { randomSeed, latencyMaxMs, seeds: 0, contacts: 0, slots: [], steps: [], syncMaxMs, ...drawn };
 }
 
-/** Later kinds of plans have ranges of seeds of their own, so that the other seeds keep their plans. */
+/**
+ * Later kinds of plans have ranges of seeds of their own, so that the other seeds keep their plans. The seeds 800,000
+ * to 809,999 delete a second queue while machines are away, and 810,000 to 819,999 run a named service beside another.
+ */
 function drawDeployment(dice: Dice, randomSeed: number): Pick<MachinePlan, "machines" | "operations"> {
   if (isDeletionSeed(randomSeed)) return drawDeletions(randomSeed);
   if (isServiceSeed(randomSeed)) return drawServices(dice);

@@ -1,4 +1,8 @@
-/** Generates plans in which several processes change the same keys and settings while leaders fail and return. */
+/**
+ * Generates plans in which several processes change the same keys and settings while leaders fail and return. They test
+ * that a confirmed call is never undone. Each call has its own payload, priority and delay, so a read or a run names
+ * the call that it has seen.
+ */
 import { Dice } from "../common/dice.js";
 import { type Call, isKind, type Plan, type Slot, type Step } from "../common/plan.js";
 import { farMs } from "./client.js";

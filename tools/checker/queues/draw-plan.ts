@@ -12,6 +12,10 @@ import { drawOperation } from "./draw-operations.js";
  * Three seeds in ten give a plan with competing calls, and never displace one that rehearses an operation. Of the other
  * plans, three in seven add the features that release 0.5 lacks. Seven is coprime to the cycle of operations, so each
  * operation runs with and without them.
+ *
+ * The seeds of competing calls end in 0, 6 or 7. The faults are those of peers, and also power loss, full disks, clock
+ * skew and steps, and stale, truncated or bit-flipped files. No unsynced rename is undone, and the order of priorities
+ * is not checked.
  */
 export function drawQueuePlan(randomSeed: number): Plan {
   if ([0, 6, 7].includes(randomSeed % 10)) return drawContentionPlan(randomSeed);

@@ -1,4 +1,8 @@
-/** `npm run soak`: runs the checker's plans in real processes, from the packed package. See `docs/internals/checker.md`. */
+/**
+ * `npm run soak`: runs the checker's plans in real processes, from the packed package. See `docs/internals/tests.md`.
+ * It kills, drains and freezes processes on loopback. It has no NAT or incidents, and has network faults only for
+ * queues, through a proxy that needs Linux.
+ */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -10,7 +10,10 @@ const operationCount = 4;
 /** How long a deployment may settle after an operation, before it is checked. */
 const settleMs = 20_000;
 
-/** A deployment, and four operations on it. */
+/**
+ * A deployment, and four operations on it. The seeds 820,000 to 829,999 replace machines through `retireDirectory`, and
+ * also roll that back. Stories have no partitions, load or mixed releases, and their jobs never become due.
+ */
 export function drawStory(randomSeed: number): Story {
   if (isRetirementSeed(randomSeed)) return drawRetirementStory(randomSeed);
   const dice = new Dice(randomSeed);

@@ -1,6 +1,16 @@
 /**
  * Checks that a move has the result that one queue would have had. That queue is the twin: it gets the same calls, and
  * stays on Redis.
+ *
+ * 1. A program fills the source, on Redis or on Hearsay. Its active jobs complete, or lose their worker.
+ * 2. In most runs, an application starts on the target. It upserts its schedulers, adds jobs, and may run workers.
+ * 3. The move has up to two setbacks, neither of which may leave a queue paused.
+ * 4. The move is killed up to three times, and then runs to its end. Some routes continue to Redis, or back.
+ * 5. The report must be complete, and the pending jobs, schedulers and limits must equal the twin's.
+ * 6. Two weeks pass, in which the same jobs must run in the same hours.
+ *
+ * No move can undo what the target has done without knowing the source. So the application uses each job ID and
+ * deduplication ID at most once, and none if it has workers. The runs of intervals before the move are not compared.
  */
 import { moveQueue } from "../../../src/bullmq/index.js";
 import type { Backend } from "../backends.js";
