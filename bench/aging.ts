@@ -1,4 +1,21 @@
-/** Ages a BullMQ application by a year, on real files and sockets, and checks that nothing keeps growing. */
+/**
+ * Ages a BullMQ application by a year, on real files and sockets, and checks that nothing keeps growing.
+ *
+ * Only the nights are virtual: each moves `Date.now()` on by a day. Hearsay is told that the heap has 20 MiB, so the
+ * retained jobs and events reach their limits within a week. Each day has 20 jobs and a deployment, which replaces the
+ * peer but not its process, so that anything a closed peer leaves behind adds up. Four periods find different leaks:
+ *
+ * 1. A week's jobs are deleted right after a rollout. This finds jobs that a session between replicas keeps.
+ * 2. A year with deployments finds leaks in files, and in a process's global state.
+ * 3. A sixth as long without a restart finds leaks that each restart resets. It has only about 1,300 jobs, so such a
+ * leak of less than a kilobyte per job can pass.
+ * 4. All jobs are deleted. This finds memory that outlasts its jobs, even if it never grows.
+ *
+ * The figures are sums over all processes and directories, after garbage collection, and `aging/growth.ts` decides
+ * whether one keeps growing. Startup time drifts with the host, so that rule applies to a deployment's CPU time
+ * instead, divided by that of a fixed computation. The run also fails if a confirmed job never runs, a call fails, or a
+ * process ends by itself.
+ */
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { seededRandom } from "../src/core/random.js";

@@ -1,4 +1,10 @@
-/** Measures a fleet: many processes with a secret start together, and immediately run a typical service load. */
+/**
+ * Measures a fleet: many processes with a secret start together, and immediately run a typical service load.
+ *
+ * A fleet fills the machine and its startup is measured, so each round starts the systems anew, in alternating order.
+ * Its ratios are therefore noisy: use many rounds, and also compare the counts of dials, checks and repairs. The broker
+ * is core NATS, which neither acknowledges nor retains the broadcasts. The bare TLS mesh serves to compare hosts.
+ */
 
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";

@@ -1,6 +1,17 @@
 /**
  * Compares the gossip with Serf and js-libp2p's gossipsub: its cost, its failure detection, and its deliveries under
  * packet loss and after a partition. The figures are for docs/performance.md.
+ *
+ * Each process has a network namespace, on one bridge without added delay. All systems are encrypted, and otherwise
+ * have their default options. The processes take turns to publish four messages per second, and each message makes a
+ * *delivery* at every other process. A message has 200 bytes of random text, because Serf compresses its packets.
+ * `gossip/parts.ts` has the scenes.
+ *
+ * - Bytes and packets are those that a host's device sends, with all headers from Ethernet up, TCP's acknowledgements
+ *   and ARP. The cost of a delivery includes the upkeep of all processes. CPU and memory come from `/proc`.
+ * - Losses are random, and nftables takes no random seed. So the slowest delivery varies by a factor of two or more.
+ * - Serf broadcasts user events without coalescing. Its times include starting `serf event`, but its CPU does not.
+ * - gossipsub has no member list, and keeps messages for only a few seconds: see `rivals/gossipsub-member.mjs`.
  */
 import { Cluster } from "./gossip/cluster.js";
 import { Hosts } from "./gossip/hosts.js";

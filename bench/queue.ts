@@ -2,6 +2,11 @@
  * Measures `hearsay/queue` with a secret, compared with BullMQ on Redis with TLS. Hearsay waits for two copies of each
  * job and makes a third. Redis keeps one, so it has no failover or handover to compare. The parts in `queue/defaults/`
  * run an unchanged BullMQ application instead.
+ *
+ * Each of the three processes keeps 100 calls of `add` in flight, and runs up to 100 jobs at a time. The systems take
+ * turns. The part `bullmq` runs BullMQ's own API on both, once without retention and once keeping 1,000 completed jobs.
+ * It leaves out a baseline, because that build may have no BullMQ back end. `killed`, `frozen` and `handover` measure
+ * only the current build.
  */
 
 import { join } from "node:path";

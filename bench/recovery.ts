@@ -2,6 +2,15 @@
  * Measures how soon real peers recover from faults, in the scenes of the socket tests. These saturate a two-core
  * machine, so the times depend on its speed. Taking turns with the last release distinguishes a regression from a slow
  * host.
+ *
+ * - `partition`: 12 or 20 publishers are split for 30 s, and must then all get every message.
+ * - `stopped`: one of 32 peers is stopped for 45 s during a stream, and catches up.
+ * - `joiner`: a peer joins 20 others, and replays 9,000 messages.
+ * - `secret`: 20 processes get a secret, or replace it while one is stopped.
+ * - `nat`: eight processes talk for five minutes, with two NATs, a proxy and three IP changes. It runs only if
+ *   `--parts` names it, because it needs root, iproute2, nftables and socat.
+ *
+ * Only the current checkout decides the exit code. If both builds miss a goal, suspect the host first.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,14 @@
-/** Measures what stored jobs cost at a restart, in a compaction and when a replica rejoins, compared with release 0.7. */
+/**
+ * Measures what stored jobs cost at a restart, in a compaction and when a replica rejoins, compared with release 0.7.
+ *
+ * Each build writes its own files, and restarts on a fresh copy of them, which is in the page cache.
+ *
+ * - The time runs from spawning the process until each queue has the right count, and has confirmed an `add` and a
+ *   `remove`.
+ * - Peak memory is the highest resident size, less the pages of program files, which the kernel can drop.
+ * - A stall is the gap between two ticks of a 2 ms timer, less the time in which the thread waited for a core. It
+ *   includes garbage collection and blocking calls. On a busy host, read the thread's CPU time in the next row instead.
+ */
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";

@@ -1,4 +1,11 @@
-/** What happens to a fleet while it carries its load. */
+/**
+ * What happens to a fleet while it carries its load.
+ *
+ * Calls should fail only when a process is killed or frozen. But on slow cores they can time out during a rolling
+ * restart, and a simultaneous restart can lose leave notifications, so that those processes are reported dead.
+ * Detection takes longer while connections are being established: to measure the steady state, pass `--warm-up-seconds
+ * 25`.
+ */
 import { machineMs } from "../clock.js";
 import type { Fleet, Sample } from "./fleet.js";
 import { indexesOf } from "./load.js";

@@ -1,4 +1,19 @@
-/** Compares systems on a machine whose speed varies: all stay running, and take short turns under the same load. */
+/**
+ * Compares systems on a machine whose speed varies: all stay running, and take short turns under the same load.
+ *
+ * The order of the turns alternates and rotates, also during the warm-up, and within a round all systems get the same
+ * load. Figures are medians across rounds, except that a p99 is taken over the samples of all rounds. A ratio is the
+ * median of the per-round ratios, with its quartiles. If these enclose 1, the run shows no clear difference.
+ *
+ * - Latency runs from the call to each subscriber other than the publisher, or to the response. At full speed, every
+ *   61st message is timed.
+ * - CPU, write system calls and resident memory come from `/proc`, and include the broker. Counting stops 50 ms after a
+ *   turn, or once late messages have arrived, so raise `--seconds` to include work that is deferred for longer. At full
+ *   speed, writes include four progress reports per subscriber and window, so do not compare them with a small
+ *   `--window`.
+ * - Missing deliveries have not arrived 10 s after their turn. They are summed over all rounds and the warm-up. The run
+ *   fails if the current checkout misses or repeats a delivery, or rejects a call.
+ */
 
 import { join } from "node:path";
 import { sum } from "../statistics.js";

@@ -24,6 +24,7 @@ const reader = { reads: "all" };
 const both = { reads: "all", writes: "all" };
 
 const loads = {
+  // Warm this up for at least 25 s, because V8 compacts its heap once after startup.
   idle: () => reader,
   calm: (_place, peers) => ({ ...both, pace: 40 / peers }),
   // Deliveries a second stay about the same in a network of any size.
@@ -33,6 +34,7 @@ const loads = {
   busy: (place, peers) => (place % 4 === 1 ? { blocksMs: 200 } : { ...both, pace: 80 / peers }),
   request: (place, peers) => (place % 2 === 1 ? { responds: true } : { calls: true, pace: 200 / Math.ceil(peers / 2) }),
   large: (place) => [{ writes: "all", pace: 50, bytes: 262_144 }, reader][place] ?? {},
+  // With NATS, the publisher awaits a flush.
   awaited: (place) => (place === 0 ? { writes: "all", pace: "awaited" } : reader),
   "full-one": (place) => (place === 0 ? { writes: "all", pace: "full" } : reader),
   "full-all": () => ({ ...both, pace: "full" }),

@@ -1,4 +1,13 @@
-/** The systems that can be measured, and which of them give the same guarantee. */
+/**
+ * The systems that can be measured, and which of them give the same guarantee.
+ *
+ * The brokers have TLS, and one client per process. `jetstream` is one server with a 64 MiB stream in memory, and an
+ * ordered consumer per subscriber. `mesh` is a TLS connection from each publisher to each subscriber, without retention
+ * or repair. With `unretained`, as with `nats`, a publisher does not receive its own messages.
+ *
+ * To add a system, implement `adapter.ts`, and list it here and in `setup.ts`. Adapters that need packages are in
+ * `bench/rivals/`.
+ */
 
 /** An adapter with its settings. */
 export interface System {

@@ -1,4 +1,10 @@
-/** A network with delay: a namespace for each host, all one hop apart and without a route to anywhere else. */
+/**
+ * A network with delay: a namespace for each host, all one hop apart and without a route to anywhere else.
+ *
+ * A relay holds every packet for 1 ms, so a direct message is delayed once, and a brokered message twice. The relay's
+ * CPU is not counted. The reported delay is the median of UDP probes, which includes waking the relay and the receiver,
+ * so it exceeds 1 ms and grows on a busy machine.
+ */
 import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";

@@ -1,4 +1,10 @@
-/** The application on one backend: its installation, its server or data directory, and its processes. */
+/**
+ * The application on one backend: its installation, its server or data directory, and its processes.
+ *
+ * The application is unchanged, and its workers take one job at a time. On Hearsay, its processes load
+ * `hearsay/bullmq/register`, and `NODE_OPTIONS` reaches them. Each rival is a single server on loopback, without TLS.
+ * Under root, PostgreSQL runs as `nobody`, who must be able to reach `--postgres` and `--dir`.
+ */
 
 import { spawn } from "node:child_process";
 import { setMaxListeners } from "node:events";

@@ -1,4 +1,10 @@
-/** The cost of many jobs in one process: a restart with a long history, and a large backlog. */
+/**
+ * The cost of many jobs in one process: a restart with a long history, and a large backlog.
+ *
+ * A restart runs from spawning the process to a confirmed `add` and a correct count. Each build writes its own file,
+ * which stays in the page cache. For the backlog, `addBulk` and `getJobs` take 1,000 jobs at a time, and the memory per
+ * job is the peak beyond the resident memory at the start.
+ */
 import { type Goal, type QueueRow, row } from "../rows.js";
 import { type Deployment, hasRegister, withDeployments } from "./deployment.js";
 import { buildsOf, type DefaultsPlan, inTurns, valuesOf } from "./plan.js";

@@ -1,4 +1,11 @@
-/** Latency and throughput of a small application, whose worker runs one job at a time. */
+/**
+ * Latency and throughput of a small application, whose worker runs one job at a time.
+ *
+ * A turn times calls of `add` on a queue without a worker, and jobs from `add` to `waitUntilFinished`, with pauses of 8
+ * ms. It then times many jobs from one `addBulk` to the last result. The only option that is set is `removeOnComplete:
+ * 1000`. The warm-up has three turns, two of them after the files have moved to the API. With three replicas, the API,
+ * the worker and a second, idle API each have a directory, and any of them may lead.
+ */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { medianOfRounds } from "../../harness/rounds.js";

@@ -1,4 +1,11 @@
-/** The cost of many queues, each with a `Queue`, a `Worker` and `QueueEvents` in every process. */
+/**
+ * The cost of many queues, each with a `Queue`, a `Worker` and `QueueEvents` in every process.
+ *
+ * A cold start runs from spawning three processes until a job on each queue has its result. It begins with an empty
+ * directory, or an empty Redis that is already running. The idle CPU includes the Redis server, and the systems idle at
+ * the same time. Keep `--idle-seconds` a multiple of 30, so that each round includes BullMQ's stalled check equally
+ * often.
+ */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { medianOfRounds } from "../../harness/rounds.js";
