@@ -1,6 +1,6 @@
 /**
  * `npm run explore`: runs fresh random seeds, and saves each failure as a shrunk plan.
- * See docs/internals/tests.md, "Exploring fresh seeds".
+ * See docs/internals/tests.md, "The checker".
  */
 import { randomInt } from "node:crypto";
 import { accessSync, constants, mkdirSync, mkdtempSync, rmSync } from "node:fs";
