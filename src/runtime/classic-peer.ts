@@ -169,7 +169,12 @@ export class ClassicPeer {
     return this.publish(`GOSSIP ${said}`);
   }
 
-  /** Publishes a message; `body` begins with `GOSSIP`. Throws like {@link ClassicPeerCore.publish}. */
+  /**
+   * Publishes a message; `body` begins with `GOSSIP`.
+   *
+   * @throws {@link PeerError} `not-joined` while the peer's own address is unknown; `bad-text` if the body begins with
+   *   something else, or the whole text has more than 1,024 bytes of UTF-8
+   */
   publish(body: string): Gossip {
     return this.#driver.call((core, now) => core.publish(now, body));
   }

@@ -4,14 +4,19 @@
  * VitePress reads from tools/site/pages, where this program puts
  * - the Markdown of docs/, with its links as the site needs them,
  * - a page for each other file of the repository that a page links to,
- * - the reference, made from the types in lib/,
+ * - the reference: the types in lib/, the help of the commands, the routes and the metrics,
  * - the playground, as `npm run build` has made it.
  */
 import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, extname, join, relative } from "node:path/posix";
 import { fileURLToPath } from "node:url";
+import { parseArgs } from "node:util";
+import { checkLinks } from "./check-links.mjs";
 import { checkSearch } from "./check-search.mjs";
+import { writeTypes } from "./types.mjs";
+
+const { base = "/" } = parseArgs({ options: { base: { type: "string" } } }).values;
 
 // All paths below are relative, with forward slashes, as in links.
 process.chdir(fileURLToPath(new URL("../..", import.meta.url)));
@@ -20,6 +25,11 @@ for (const built of ["lib/index.d.ts", "lib/playground/index.html"]) {
   if (!existsSync(built)) throw new Error(`${built} is missing: run npm run build first`);
 }
 rmSync(pages, { recursive: true, force: true });
+
+// This bypasses node_modules/.bin, because Windows can start those files only in a shell.
+const node = (...args) => execFileSync(process.execPath, args, { stdio: "inherit" });
+const declared = await writeTypes(join(pages, "reference/types"));
+node("--import", "tsx", "tools/build/reference/main.ts", join(pages, "reference"));
 
 const files = readdirSync("docs", { recursive: true, withFileTypes: true })
   .filter((entry) => entry.isFile())
@@ -38,11 +48,8 @@ cpSync("docs/internals/protocol-vectors.json", join(pages, "public/internals/pro
 cpSync("lib/playground", join(pages, "public/playground"), { recursive: true });
 cpSync("web/public/icon.svg", join(pages, "public/icon.svg"));
 
-// This bypasses node_modules/.bin, because Windows can start those files only in a shell.
-const run = (program, ...args) =>
-  execFileSync(process.execPath, [join("tools/site/node_modules", program), ...args], { stdio: "inherit" });
-run("typedoc/bin/typedoc", "--options", "tools/site/typedoc.json");
-run("vitepress/bin/vitepress.js", "build", "tools/site", ...process.argv.slice(2));
+node("tools/site/node_modules/vitepress/bin/vitepress.js", "build", "tools/site", "--base", base);
+checkLinks(base);
 await checkSearch();
 
 /** Maps a path in the repository to its path on the site. */
@@ -70,5 +77,12 @@ function sourcePage(path) {
   }
   // Highlighting thousands of lines of tests would take longer than building all other pages.
   const language = path.startsWith("examples/") ? "ts" : "text";
-  return `---\nsearch: false\n---\n# ${path}\n\n\`\`\`\`${language}\n${readFileSync(path, "utf8")}\`\`\`\`\n`;
+  const code = `\`\`\`\`${language}\n${readFileSync(path, "utf8")}\`\`\`\`\n`;
+  return `---\nsearch: false\n---\n# ${path}\n\n${referenceOf(path)}${code}`;
+}
+
+/** The manual links to a source file for its doc comments, which are easier to read in the reference. */
+function referenceOf(path) {
+  const links = (declared.get(path) ?? []).map(({ name, page }) => `[\`${name}\`](/reference/types/${page})`);
+  return links.length === 0 ? "" : `::: tip In the reference\n${links.join(", ")}\n:::\n\n`;
 }

@@ -1,17 +1,30 @@
 import { readFileSync } from "node:fs";
 import { defineConfig } from "vitepress";
 import { anchorOf } from "../../build/anchors.ts";
-import { searchOptions } from "../search-options.mjs";
+import { indexOptions, searchOptions } from "../search-options.mjs";
+
+/** The pages that build.mjs generates. */
+const reference = {
+  text: "Reference",
+  items: [
+    { text: "Types", link: "/reference/types/" },
+    { text: "Commands", link: "/reference/commands/" },
+    { text: "HTTP routes", link: "/reference/routes" },
+    { text: "Metrics", link: "/reference/metrics" },
+  ],
+};
 
 export default defineConfig({
   title: "Hearsay",
   description: "A peer-to-peer gossip network for Node.js, with pub/sub, requests and job queues.",
   srcDir: "pages",
   outDir: "dist",
+  // At the default size, 80 columns of help don't fit into a block of code.
+  head: [["style", {}, ".vp-doc { --vp-code-font-size: 0.8125em }"]],
   transformHead: (page) => [["link", { rel: "icon", href: `${page.siteData.base}icon.svg`, type: "image/svg+xml" }]],
   markdown: { anchor: { slugify: anchorOf } },
   // The search index is one file, loaded with the first search.
-  vite: { build: { chunkSizeWarningLimit: 2_000 } },
+  vite: { build: { chunkSizeWarningLimit: 3_000 } },
   themeConfig: {
     logo: "/icon.svg",
     nav: [
@@ -19,19 +32,19 @@ export default defineConfig({
       { text: "Guides", link: "/guides/publish-subscribe" },
       { text: "Production", link: "/operate/checklist" },
       { text: "API", link: "/api/" },
-      { text: "Command line", link: "/cli/" },
+      reference,
       { text: "Internals", link: "/internals/" },
       // The playground is a separate application, which keeps its state in its URL.
       { text: "Playground", link: "/playground/index.html", target: "_self" },
     ],
     sidebar: {
       "/internals/": sidebarOf("/internals/"),
-      "/": [...sidebarOf("/"), { text: "Types", items: [{ text: "Type reference", link: "/reference/" }] }],
+      "/": [...sidebarOf("/"), reference],
     },
     outline: [2, 3],
     search: {
       provider: "local",
-      options: { miniSearch: { searchOptions } },
+      options: { miniSearch: { options: indexOptions, searchOptions } },
     },
   },
 });

@@ -1,0 +1,40 @@
+/** `tsx tools/build/reference/main.ts FOLDER` writes the site's pages of commands, routes and metrics, from the code. */
+import { mkdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { makeProgram } from "../../../src/cli/program.js";
+import { helpOf, withSubcommands } from "../help.js";
+import { allMetrics } from "../metrics.js";
+import { table } from "./markdown.js";
+import { routesPage } from "./routes.js";
+
+const [folder = "."] = process.argv.slice(2);
+
+function write(name: string, text: string): void {
+  mkdirSync(dirname(join(folder, name)), { recursive: true });
+  writeFileSync(join(folder, name), text);
+}
+
+const helpBlock = (help: string) => `\`\`\`text\n${help}\`\`\`\n`;
+
+const program = makeProgram();
+for (const command of program.commands) {
+  const sections = withSubcommands(command, `hearsay ${command.name()}`).map(
+    ([words, one]) => `${one === command ? "#" : "##"} ${words}\n\n${helpBlock(helpOf(one))}`,
+  );
+  write(`commands/${command.name()}.md`, sections.join("\n"));
+}
+const commands = program.commands.map((one) => [`[hearsay ${one.name()}](${one.name()}.md)`, one.summary()]);
+write(
+  "commands/index.md",
+  `# Commands\n\n${table(["Command", "Purpose"], commands)}\n## hearsay\n\n${helpBlock(helpOf(program))}`,
+);
+
+write("routes.md", routesPage());
+
+const metrics = allMetrics().map(
+  ({ name, type, help, kinds }) => `## ${name}\n\n${help}\n\nA ${type}. Endpoints: ${kinds.join(", ")}.\n`,
+);
+write(
+  "metrics.md",
+  `# Metrics\n\nThe [admin endpoint](../operate/monitoring.md#metrics) of a peer, a seed or the network of \`hearsay up\` serves these at \`/metrics\`.\n\n${metrics.join("\n")}`,
+);

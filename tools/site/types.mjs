@@ -1,0 +1,104 @@
+/** The reference of the types: TypeDoc's pages for every entry point in package.json, from the declarations in lib/. */
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join, relative } from "node:path/posix";
+import { Application, ReflectionKind, TSConfigReader } from "typedoc";
+import { MarkdownPageEvent } from "typedoc-plugin-markdown";
+import { checkRulesApplied, withRealTypes } from "./real-types.mjs";
+
+/** The copy of the declarations. It is inside the repository, so that it finds the libraries that adapters import. */
+const copy = "tools/site/declarations";
+
+const options = {
+  plugin: ["typedoc-plugin-markdown"],
+  name: "Types",
+  readme: "none",
+  entryFileName: "index.md",
+  hidePageHeader: true,
+  hideBreadcrumbs: true,
+  disableSources: true,
+  excludePrivate: true,
+  // Members that come from other libraries, such as those of `Error` and `Array`, have their own reference.
+  excludeExternals: true,
+  skipErrorChecking: true,
+  useCodeBlocks: true,
+  parametersFormat: "table",
+  interfacePropertiesFormat: "table",
+  typeAliasPropertiesFormat: "table",
+  tableColumnSettings: { hideInherited: true, hideModifiers: true, hideOverrides: true },
+  sanitizeComments: true,
+  validation: { notExported: false },
+  logLevel: "Warn",
+};
+
+/**
+ * Writes the pages into a folder.
+ *
+ * @returns for each source file, the `name` and the `page` of its public declarations
+ */
+export async function writeTypes(folder) {
+  const entryPoints = copyDeclarations();
+  const tsconfig = join(copy, "tsconfig.json");
+  const compilerOptions = { target: "ES2023", module: "NodeNext", strict: true, skipLibCheck: true, types: ["node"] };
+  writeFileSync(tsconfig, JSON.stringify({ compilerOptions, include: ["entries"] }));
+  const application = await Application.bootstrapWithPlugins({ ...options, entryPoints, tsconfig, out: folder }, [
+    new TSConfigReader(),
+  ]);
+  const project = await application.convert();
+  if (project === undefined) throw new Error("TypeDoc could not read the declarations");
+  checkLinks(project);
+  checkNoAny(project);
+
+  const bySource = new Map();
+  application.renderer.on(MarkdownPageEvent.END, ({ model, url }) => {
+    const file = project.getSymbolIdFromReflection(model)?.fileName?.replaceAll("\\", "/");
+    const source = file?.split(`${copy}/lib/`)[1]?.replace(/^(.*)\.d\.ts$/, "src/$1.ts");
+    if (source !== undefined) bySource.set(source, [...(bySource.get(source) ?? []), { name: model.name, page: url }]);
+  });
+  await application.generateOutputs(project);
+  if (application.logger.hasErrors()) throw new Error("TypeDoc has reported errors");
+  return bySource;
+}
+
+/** Copies the declarations, and writes a file for each entry point that gives it its public name. Returns those files. */
+function copyDeclarations() {
+  const write = (path, text) => {
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, text);
+    return path;
+  };
+  rmSync(copy, { recursive: true, force: true });
+  for (const name of readdirSync("lib", { recursive: true })) {
+    const path = join("lib", name.replaceAll("\\", "/"));
+    if (path.endsWith(".d.ts")) write(join(copy, path), withRealTypes(readFileSync(path, "utf8")));
+  }
+  checkRulesApplied();
+  const { name, exports } = JSON.parse(readFileSync("package.json", "utf8"));
+  return Object.entries(exports)
+    .filter(([, target]) => target.default !== undefined)
+    .map(([subpath, target]) => {
+      const entry = join(name, subpath);
+      const path = join(copy, "entries", `${entry}.d.ts`);
+      const from = relative(dirname(path), join(copy, target.default));
+      return write(path, `/** @module ${entry} */\nexport * from "${from}";\n`);
+    });
+}
+
+/** A link to a declaration that is not public is shown as text. One to a name that the compiler can't find is a mistake. */
+function checkLinks(project) {
+  const broken = Object.values(project.reflections).flatMap((reflection) => {
+    const { summary = [], blockTags = [] } = reflection.comment ?? {};
+    return [...summary, ...blockTags.flatMap(({ content }) => content)]
+      .filter(({ kind, tag, target }) => kind === "inline-tag" && tag === "@link" && target === undefined)
+      .map(({ text }) => `${reflection.getFriendlyFullName()}: {@link ${text}}`);
+  });
+  if (broken.length > 0) throw new Error(`doc comments have broken links:\n${[...new Set(broken)].join("\n")}`);
+}
+
+/** A property of the type `any` is a device for test doubles that real-types.mjs doesn't know yet. */
+function checkNoAny(project) {
+  const loose = project.getReflectionsByKind(ReflectionKind.Property).filter(({ type }) => type?.name === "any");
+  if (loose.length > 0)
+    throw new Error(
+      `the reference would show the type any for ${loose.map((one) => one.getFriendlyFullName()).join(", ")}`,
+    );
+}
