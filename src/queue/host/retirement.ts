@@ -1,8 +1,6 @@
 /**
- * Retires a data directory. The state is only a mark in the directory, which whatever process is the holder announces.
+ * Retires a data directory. The only state is a marker file in the directory, which each holder reads and announces.
  * The leaders then move the seats by their usual rules, and any process of the directory can wait for that.
- *
- * Specification: docs/internals/protocol/queue-placement.md, "Retirement".
  */
 import type { DataDirectory } from "../../api/data-directory.js";
 import { closedError, HearsayError } from "../../api/errors.js";

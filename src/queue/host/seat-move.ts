@@ -1,4 +1,7 @@
-/** Waits until one queue can do without a retiring directory. Any process of that directory can, not only its holder. */
+/**
+ * Waits until one queue can do without a retiring directory. Any process of that directory can wait: it sends `offer` in
+ * the holder's name, and then reads the queue's status.
+ */
 import { HearsayError } from "../../api/errors.js";
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
@@ -70,7 +73,8 @@ export class SeatMove {
       for (let round = 0; isWanted() && this.#directory.keeps(this.#queue); round++) {
         const { state, why, advice = "", voters } = await this.#look(endpoint);
         const key = JSON.stringify([state, voters.map(({ id }) => id)]);
-        // A status also shows a list that is not confirmed yet. Between two looks, the leader has said that it is.
+        // A status may show a list that is not confirmed yet, so the same result is needed twice. The leader's reply to
+        // the `offer` between the two shows that the list is confirmed.
         if (state === "free" && key === before?.key) return voters;
         if (key !== before?.key) before = { key, since: schedule.now };
         this.#why = why ?? "is confirming its voters";
@@ -111,7 +115,7 @@ export class SeatMove {
   }
 }
 
-/** What a status means, once the leader has no change of a binding list left to make. */
+/** Judges whether a queue still needs the directory. Call it only once the leader has finished changing the voters. */
 function judge(status: QueueStatus, group: Group, own: ReplicaMember | undefined): Finding {
   const { voting, copies, replicas, missingCopies } = status;
   if (own !== undefined && !replicas.some(({ id }) => id === own.id)) return moving("has not met this directory yet");

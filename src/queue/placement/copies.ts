@@ -13,7 +13,7 @@ export type Wish = Pick<ReplicaTraits, "kind" | "standing" | "asksForCopies"> & 
 
 const isLent = ({ kind, standing }: Wish): boolean => kind === "directory" && standing !== "opened";
 
-/** Who has chosen the `copies` in force. Only a choice of one copy needs to be protected from defaults. */
+/** Who has chosen the `copies` in force. It matters only for `copies: 1`, which a default of 2 would otherwise override. */
 export function chooserOf(stored: Membership, copies: number, wishes: readonly Wish[]): Membership["chosenBy"] {
   const own = wishes.filter((wish) => !isLent(wish));
   if (copies === stored.copies && (stored.chosenBy === "operator" || own.length === 0)) return stored.chosenBy;

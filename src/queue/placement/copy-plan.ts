@@ -1,4 +1,7 @@
-/** Decides which replicas hold a copy of the jobs, and which are standbys. */
+/**
+ * Decides which replicas hold a copy of the jobs, and which are standbys. Sending every job to every replica would slow
+ * the queue down with each further process.
+ */
 import { mayReplace } from "../group/standing.js";
 import type { ReplicaLink } from "../replication/replica-link.js";
 import type { Replication } from "../replication/replication.js";
@@ -35,7 +38,7 @@ export class CopyPlan {
    * Updates the plan. These replicas hold a copy:
    *
    * - The voters.
-   * - At least `copies` followers. Together with the leader, that is one more than needed.
+   * - At least `copies` followers. Together with the leader, that is one more than needed, so a failure stops nothing.
    * - The next leader, so that a failover is quick.
    * - Up to `copies` newcomers, because all older replicas may be about to leave together.
    */

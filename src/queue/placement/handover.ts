@@ -4,8 +4,8 @@
  * - A leader that is about to drain first fills the replicas that stay: {@link Handover.fillSuccessors}.
  * - A leader that stays lets a replica go once it has merged its jobs, and enough others have them.
  * - The last leader, which drains like all others, lets its followers go and keeps the jobs for a successor.
- * - It leaves when the jobs are finished or in a file, or when no successor can come. The next run of a schedule does
- *   not make it stay: see `LocalCopy.dispensableRuns`.
+ * - The last leader leaves when the jobs are finished or in a file, or when no successor can come. Completed jobs don't
+ *   make it stay, nor does the next run of a schedule: see `LocalCopy.dispensableRuns`.
  */
 import { type Reply, refusal } from "../protocol/messages.js";
 import type { Durability } from "../replication/durability.js";
@@ -50,7 +50,7 @@ export interface Work {
   readonly hasDueJobs: boolean;
 }
 
-/** Whether a replica has the copy that the leader can give it, if it stays and should have one. */
+/** False only while the leader is still sending the jobs to a replica that stays and should hold a copy. */
 function isFilled(link: ReplicaLink): boolean {
   return !link.isStaying || link.copyPlan !== "hold" || link.isSynced || link.state === "unfit";
 }
@@ -116,7 +116,7 @@ export class Handover {
     const replication = this.#replication;
     await changes.until(() => this.areSuccessorsFilled, replica.waitLeftMs);
     // After half of the timeout, only the next leader is awaited. It would get the rest no faster by fetching it, and
-    // all replicas would list their jobs first.
+    // all replicas would list their jobs first. One whole copy saves the jobs, and two halves do not.
     await changes.until(() => replication.links.every((link) => link.member !== group.replicas[1] || isFilled(link)));
   }
 
@@ -219,7 +219,10 @@ export class Handover {
     await changes.until(() => !this.#placement.voters.isMajorityLeaving, waitMs);
   }
 
-  /** Whether the leader has merged all that a replica has, knows that it drains, and has dealt with its seat. */
+  /**
+   * Whether the leader has merged all that a replica has, knows that it drains, and has dealt with its seat. Otherwise
+   * the majority would leave with the old machines.
+   */
   #isDispensable(member: string): boolean {
     const link = this.#replication.linkTo(member);
     return link?.isReconciled === true && !link.isStaying && this.#placement.voters.mayLeave(link.progress.copyId);

@@ -57,7 +57,7 @@ export function nomineeOf({ nominees, lenders }: Seating, { id }: Voter): Nomine
   return [...nominees, ...lenders].find(({ voter }) => voter.id === id);
 }
 
-/** Whether a binding list is provisional, or becomes so because the service's name takes the seats from all others. */
+/** Whether a binding list is provisional, or must become so because naming the services has turned voters into lenders. */
 export function needsProvisionalList({ list, nominees, lenders }: Seating): boolean {
   return isProvisional(list) || (lenders.some(({ voter }) => has(list.voters, voter)) && !nominees.some(isLent));
 }
@@ -92,7 +92,7 @@ export function servicesOf(
     ...(member.replica.openedBy ?? []),
     ...((standingOf(member) === "opened" && member.replica.services) || []),
   ]);
-  // If the names that are in use could be forgotten, they would be added again at once, without end.
+  // Only names that are not in use are dropped. One in use would be added again at once, and the list would never settle.
   const added = [...new Set(current)].sort().slice(0, rememberedMax);
   const all = [...new Set([...services, ...added])];
   const forgotten = all.filter((name) => !added.includes(name)).slice(0, Math.max(0, all.length - rememberedMax));
@@ -122,7 +122,7 @@ export function seatingOf(
         ? hasOpened && hasDirectories
         : voter.kind === "directory" && member.replica.isDedicated === true;
     const isFilled = progress.state === "following" && progress.isDurable;
-    // These can be chosen before they have a copy, and then get one. Any other replica must have a copy already.
+    // A directory or a dedicated replica can be chosen before it has a copy. Any other replica must have one already.
     const isFit = isFilled || ((voter.kind === "directory" || isDedicated) && progress.state !== "unfit");
     const { isDraining, isOffering = false, isRetiring } = member.replica;
     return {
@@ -165,8 +165,9 @@ function isOwnIn(list: VoterList, voter: Voter): boolean {
 }
 
 /**
- * The directories whose service does not use the queue. It must not depend on them, because that service may be stopped,
- * or deployed onto empty disks, while the queue is down. This needs a voter or an available replica whose service is known to use it.
+ * The directories whose service does not use the queue. The queue must not depend on them, because that service may be
+ * stopped, or deployed onto empty disks, while the queue is down. None is singled out until a voter or an available
+ * replica has the name of a service that does use the queue.
  */
 function ofOtherServices(nominees: readonly Nominee[], list: VoterList): readonly Nominee[] {
   if (isProvisional(list)) return nominees.filter(isLent);

@@ -1,6 +1,6 @@
 /**
  * Without files, jobs that crash their workers could destroy every copy. So one replica is reserved, and is given no
- * jobs to run.
+ * jobs to run. A job can still destroy every copy just after a change of leader, or on a stranded replica.
  */
 import type { ReplicaLink } from "../replication/replica-link.js";
 import type { Replication } from "../replication/replication.js";

@@ -11,6 +11,7 @@ import { bestOf, wantedVoters } from "./voter-plan.js";
 
 /**
  * The voters that a provisional list should have: the service's running directories, and a lent one that breaks a tie.
+ * Without that one, a crash of one of two machines would stop the queue, although it has its copies.
  * A voter that has gone gives up its seat, because the others would otherwise depend on the lent one.
  */
 export function provisionalVoters(seating: Seating): Voter[] {

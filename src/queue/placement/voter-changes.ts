@@ -13,7 +13,7 @@ import {
 import { has, isDirectory, needsProvisionalList, nomineeOf, type Seating, seatedIn, stays } from "./nominees.js";
 
 /**
- * How long a voter must be missing before the next one that leaves passes its vote to those that stay.
+ * How long a voter must be missing before the next one that leaves passes its seat to those that stay.
  *
  * After A and B have left in turn, either A and B may continue, or C and a new machine, but never both. A shutdown of
  * three machines needs the first, and a deployment of two that once had a third needs the second. Only the time tells
@@ -37,7 +37,7 @@ export function hasShrunk(list: VoterList, now: number): boolean {
   return now - shortSinceOf(list, now) >= shrunkAfterMs;
 }
 
-/** The wanted voters, or only those that stay, if the others would take the majority of a shrunk list with them. */
+/** The wanted voters. If the list has shrunk, and those that leave would end its majority, only those that stay. */
 export function withLastVotesPassed(seating: Seating, wanted: readonly Voter[], now: number): readonly Voter[] {
   if (!hasShrunk(seating.list, now)) return wanted;
   const staying = wanted.filter((voter) => stays(nomineeOf(seating, voter)!));
@@ -134,7 +134,7 @@ function suffice(seating: Seating, voters: readonly Voter[]): boolean {
   return voters.length >= 3 && voters.every((voter) => isLasting(seating, voter));
 }
 
-/** A provisional list. It excuses the voters that leave, so that their replacement causes no warning. */
+/** A provisional list. It marks the voters that leave as excused, so that continuing without them causes no warning. */
 function provisional(seating: Seating, voters: readonly Voter[], replaced: Voter | undefined): Membership {
   const { list, copies } = seating;
   const removed = list.voters.find((voter) => !has(voters, voter) && nomineeOf(seating, voter)?.voter.kind !== "lent");

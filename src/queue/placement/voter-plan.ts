@@ -37,11 +37,13 @@ function rulesFor({ list, nominees }: Seating, chosen: readonly Voter[]): Rule[]
     prefer(stays),
     // A directory that has given up its seat may be stopped at any moment, so those that leave don't swap seats.
     prefer((one) => stays(one) || has(seatedIn(list), one.voter)),
+    // Replicas on one host fail together.
     prefer((one) => !chosen.some((voter) => hostOf(voter) === hostOf(one.voter))),
     // The queue needs its majority to restart, so its application takes the seats back from those that stood in for it.
     prefer((one) => isDirectory(one) && one.isOwn),
     // A directory that has lasted long is the most likely to last.
     preferOlder,
+    // The remaining rules save messages, and changes of the list.
     prefer((one) => one.isLeader),
     prefer((one) => has(list.voters, one.voter)),
     prefer((one) => one.isOwn),

@@ -50,7 +50,7 @@ export class Voters {
   }
 
   /**
-   * Whether only a recovery lets the queue continue. A voter that has been given the last votes is a majority by
+   * Whether only a recovery lets the queue continue. A voter that has been left the only seat is a majority by
    * itself, but accepts no job without `copies` replicas.
    */
   get needsRecovery(): boolean {
@@ -142,7 +142,7 @@ export class Voters {
     }));
   }
 
-  /** @param voters - the stored voters, with any excuses */
+  /** @param voters - the stored voters, with `isExcused` brought up to date */
   #seating(voters: readonly Voter[], copies: number): Seating {
     const { reachable, consensus } = this.#replication;
     const known = reachable.filter(({ progress }) => progress.copyId !== undefined);

@@ -1,6 +1,9 @@
 /**
  * Passes on a replica's seat before a shutdown that may come without a drain. A process that just exits passes nothing
  * on, so a deployment that stops all old machines together would take the majority with them.
+ *
+ * The process may yet keep running. So an offering replica keeps its copy, and still takes the seat of a voter that
+ * drains or is absent if no other directory can. A new `Worker` ends the offer.
  */
 import type { Group } from "../group/group.js";
 import type { Store } from "../model/store.js";
