@@ -32,13 +32,13 @@ export async function sendFile(
   hooks: ExtensionHooks,
   { queue, reason, to, deadline }: Offer,
   content: FileBytes,
-  { history, horizon, isNeeded, ending }: FileSummary,
+  { history, horizon, isNeeded, trailer }: FileSummary,
   origin: CopyOrigin,
 ): Promise<CopyReply[]> {
-  if (ending === undefined) throw new Error("its file is damaged or incomplete");
+  if (trailer === undefined) throw new Error("its file is damaged or incomplete");
   const ask = (one: FactoryAddress, request: CopyRequest, bytes?: Uint8Array): Promise<CopyReply> =>
     askFactory(hooks, one, request, Math.min(copyStepMs, deadline - hooks.schedule.now), bytes);
-  const size = content.size + ending.length;
+  const size = content.size + trailer.length;
   let replies = await Promise.all(
     to.map((one) => ask(one, { op: "offer", queue, reason, size, history, horizon, isNeeded, ...origin })),
   );
@@ -46,7 +46,8 @@ export async function sendFile(
     const limits = replies.flatMap((reply) => (reply.outcome === "more" ? reply.partBytes : []));
     if (limits.length === 0) break;
     const partBytes = Math.max(1, Math.min(partBytesOf(hooks), ...limits));
-    const rest = offset < content.size ? await content.read(offset, partBytes) : ending.subarray(offset - content.size);
+    const rest =
+      offset < content.size ? await content.read(offset, partBytes) : trailer.subarray(offset - content.size);
     const part = rest.subarray(0, partBytes);
     replies = await Promise.all(
       replies.map((reply, index) =>

@@ -156,7 +156,7 @@ export class DormantCopies implements ClosedFiles {
     void this.#stale.opened(queue);
   }
 
-  /** An obliteration also covers the changes that this replica never got. */
+  /** Adds tombstones for every position, because an obliteration also deletes the jobs that this replica never got. */
   obliterated(queue: string, history: History): void {
     this.#addFinished(
       queue,
@@ -229,7 +229,7 @@ export class DormantCopies implements ClosedFiles {
     if (!this.#changes.isEnded) this.#queues().tombstones.addFinished(schedule.clockMs(), queue, history);
   }
 
-  /** A copy is left only when a replica ends, so no earlier one can be from the last term. */
+  /** Adds tombstones for all terms but the last. A dormant copy is left only when its replica ends, so none is from that term. */
   #addFinished(queue: string, history: History): void {
     this.#queues().tombstones.addFinished(this.#context.hooks.schedule.clockMs(), queue, history.slice(0, -1));
   }

@@ -103,7 +103,8 @@ function announcedReplicasOf(peer: Peer, queue: string): ReplicaMember[] {
 
 /**
  * Whether a replica is a factory's volunteer. Release 0.7 says so only in its request, which may arrive after its
- * announcement. By that alone, two new volunteers would take each other for owners, and both leave, again and again.
+ * announcement. So the announcement counts too. Otherwise two new volunteers would take each other for owners, and both
+ * would leave, again and again.
  */
 function volunteers(member: ReplicaMember, requests: QueueFacts["requests"]): boolean {
   if (standingOf(member) === "volunteer" && member.replica.kind !== "directory") return true;
@@ -318,7 +319,7 @@ class FactoryPolicy implements StoragePolicy {
       return this.#foreign.has(name);
     }
     const { folder, marks } = this.#files;
-    // The holder of a dormant copy says that only so that no volunteer starts without its jobs, and this one fetches them.
+    // The holder of a dormant copy sets `wasSelfSufficient` only to stop volunteers that can't fetch the copy. This one can.
     const isReported = requests.some((one) => one.wasSelfSufficient && !one.dormantIn);
     const isEvident = isOfOtherService || isSelfSufficient(replicas) || isReported;
     if (requests.some(({ stored }) => stored === "erased")) {

@@ -1,6 +1,6 @@
 /**
  * Tracks the dormant copies that may be *stale*: their queue has run since they were left, or may have while their
- * factory was down. If the disk that knows better is gone, such a copy looks exactly like the queue's last state.
+ * factory was down. If the disk with the newer copy is gone, such a copy looks exactly like the queue's last state.
  *
  * Setting its jobs aside would stop them after each restart of a holder, although the queue has rarely run meanwhile. So
  * they run, as after any automatic recovery, and the operator is told.

@@ -27,7 +27,7 @@ export interface FileSummary extends CopySummary {
    * The trailer that a copy of the file must end with. It gives up the file's ID, because a copy is not the voter that
    * the original is. Undefined if the file is torn or damaged, so that nothing can be appended.
    */
-  readonly ending: Uint8Array | undefined;
+  readonly trailer: Uint8Array | undefined;
 }
 
 /** Whether the queue has anything that its application would miss: a job that is not completed, a pause or a setting. */
@@ -112,7 +112,7 @@ export async function summaryOf(content: FileBytes, schedule: Schedule): Promise
     horizon: store.horizon,
     isNeeded: !isIntact || !uncompleted.isEmpty || isNeeded(store),
     hasContent: condition === "damaged" || hasContent(store, hasHadJobs),
-    ending: isIntact ? blockOf([{ ...store.vote, copyId: "" }], head.marker!) : undefined,
+    trailer: isIntact ? blockOf([{ ...store.vote, copyId: "" }], head.marker!) : undefined,
   };
 }
 

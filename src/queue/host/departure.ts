@@ -1,8 +1,11 @@
-/** The waits of a stored replica that is about to end while its process continues, or drains. */
+/**
+ * Hands a queue over before a data directory or a factory stops its replica. The process itself may keep running, so
+ * these waits have their own timeouts.
+ */
 import { isBinding } from "../consensus/voter-list.js";
 import type { StorageContext, StoredQueue } from "./stored-queue.js";
 
-/** Within this time, the other replicas get the last changes, and see what this process has published. */
+/** A pause that is long enough for the other replicas to get the last changes, and this process's storage requests. */
 export const settleMs = 1_000;
 /** The same as the default timeout of a drain. */
 const handoverTimeoutMs = 25_000;
@@ -42,10 +45,12 @@ export async function passOn(
   const { settings, store } = queue.replica!;
   // A voter that vanished without a handover would be reported as missing, even if the queue has never had a job.
   const isSeated = store.voters.voters.some(({ id }) => id === store.vote.copyId);
-  // A file that leaves for good is emptied, which would leave the only copy with a disk that may not last.
+  // A forced handover empties the file. With `copies: 1`, the jobs would then be only on the successor's disk, which may
+  // not last, so a file that will be opened again keeps them.
   const isForGood = !returns || settings.copies > 1;
   if (!store.isBlank || isSeated || isBinding(store.voters)) await handOver(queue, context, isForGood);
-  // The others may have gone meanwhile, and jobs in memory would end with this replica.
+  // If the other replicas have gone meanwhile, jobs that are only in memory would end with this one. So it waits for a
+  // new replica, and hands over again.
   while (isRunning() && queue.replica?.copy.isOnDisk === false && store.size > 0 && queue.otherReplicas === 0) {
     await settle(context);
     await handOver(queue, context, true);

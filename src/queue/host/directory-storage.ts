@@ -111,7 +111,7 @@ export class DirectoryStorage implements StoragePolicy {
       { peer, hooks, requests, folder, isBullmq: false, needsHandover, isRetiring, directory: copies },
       this,
     );
-    // The order matters: the holder's own hook frees the lock.
+    // This must come before the `Holder`, whose close hook frees the lock that `watchSeats` reads in its own.
     watchSeats(peer, hooks, { hasPeer: (id) => this.#hasPeer(id), siblings: () => this.#siblings() });
     this.#holder = new Holder({
       peer,
@@ -228,7 +228,7 @@ export class DirectoryStorage implements StoragePolicy {
     const { changes } = this.#holder;
     await changes.until(() => requests.isReady, requestsMaxMs);
     // The initial sync ends when a peer finds itself alone, so nothing tells a late joiner when it has all requests.
-    // The first machine of a cold start was alone too, but it replaces none, and has missed nothing.
+    // So it waits a moment for them, unless it is the oldest peer: the first machine of a cold start has missed nothing.
     if (this.#wasAlone && this.#hasOlderPeer()) await changes.until(() => others().length > 0, lateRequestsMaxMs);
     // More requests may arrive meanwhile, but an application may also never stop creating queues.
     for (let pass = 0; pass < 2 && !changes.isEnded; pass++) {

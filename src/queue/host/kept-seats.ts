@@ -21,7 +21,7 @@ export interface VotingDirectory {
 /** Follows the announcements of the directory's holders, and emits `seats-kept` at the end of such a drain. */
 export function watchSeats(peer: Peer, hooks: ExtensionHooks, directory: VotingDirectory): void {
   const presence = peer.presence(`${queuePrefix}*`);
-  /** By presence list, the process that has last announced a seat. An entry outlasts its announcement on purpose. */
+  /** For each queue, the holder that last announced a seat. It is remembered after that holder has closed or crashed. */
   const seats = new Map<string, string>();
   const note = (entry: Present): void => {
     const replica = memberOf(entry)?.replica;

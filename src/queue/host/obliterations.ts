@@ -11,7 +11,7 @@ import { Tombstones } from "./tombstones.js";
 /** The limit for the remembered names. Forgetting one leaves at most a file without jobs behind. */
 const namesMax = 1_000;
 
-/** Tombstones share the list with the names. Release 0.8 takes them for the names of unknown queues, and keeps them. */
+/** The prefix of a stored tombstone. Tombstones share the list with the names, so older releases keep them too. */
 const tombstoneMark = "\u0001ending ";
 const isTombstone = (entry: string): boolean => entry.startsWith(tombstoneMark);
 

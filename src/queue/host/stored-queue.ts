@@ -89,8 +89,9 @@ export class StoredQueue {
   }
 
   /**
-   * Whether a process whose application uses the queue has taken the file. Only the lock shows that, because a replica is
-   * also `displaced` while it merges another factory's copy.
+   * Whether this factory has lost the file to another process that shares its folder, and whose application uses the
+   * queue. This checks the file's lock. The state `displaced` would not do, because a replica also has it while it
+   * merges another factory's copy.
    */
   get hasYielded(): boolean {
     return this.#context.isBullmq && !this.#isAskedFor && this.replica?.copy.isDisplaced === true;
@@ -108,8 +109,9 @@ export class StoredQueue {
   /** Whether the queue was obliterated, and has got no job, setting or schedule since. */
   get isErased(): boolean {
     if (this.replica?.store.isErased) return true;
-    // A file that was created again lacks the mark of the `erase`. A folder that is newer than the deletion knows only
-    // its tombstone, and creates such a file if it joins just as a stale disk returns.
+    // An outdated storage request can make a folder create the file again, without the mark of the `erase`. That file
+    // counts as erased while it is empty and unused. A folder that is newer than the deletion knows it only by its
+    // tombstone.
     if (!this.isPristine || this.isOpen) return false;
     const { obliterations } = this.#deletions;
     return obliterations.has(this.name) || obliterations.tombstones.deletionsOf(this.name).length > 0;
@@ -139,9 +141,11 @@ export class StoredQueue {
   }
 
   /**
-   * How many other replicas must know of an obliteration before the file may go. Waiting for one that is down would
-   * leave no tombstone if the others were replaced meanwhile. So a binding list needs only those that run, if they are a
-   * majority. Under an open list, the absent one could run its jobs again before it has heard of a tombstone.
+   * How many other replicas must know of an obliteration before the file may be deleted, which writes the tombstone.
+   *
+   * Under a binding list, the running replicas are enough if they are a majority. If they waited for one that is down,
+   * they might be replaced before any tombstone is written. Under an open list, all must know, because an absent replica
+   * could run its jobs again before it has heard of the tombstone.
    */
   get otherWitnesses(): number {
     const list = this.replica?.store.voters;
@@ -149,7 +153,7 @@ export class StoredQueue {
     return Math.min(this.otherCopies, Math.max(this.otherReplicas, majorityOf(list) - 1));
   }
 
-  /** Whether a replica that has left may have kept a file. Nothing is known of those in earlier terms. */
+  /** Whether another replica may still have a file. After more than one term, this process may not have met them all. */
   get mayHaveOtherFiles(): boolean {
     return this.hasMetOthers || (this.replica?.store.history.length ?? 0) > 1;
   }

@@ -1,6 +1,6 @@
 /**
- * The points in their logs at which queues have ended. A file that has left a queue earlier still has jobs, and may return
- * long after the files that knew better are gone. A *tombstone* takes their place:
+ * A *tombstone* records that a queue had no jobs left at a position of its log. A replica that stopped before then still
+ * has those jobs in its file, and may return after all newer files are gone. There are two kinds:
  *
  * - `deleted`: an obliterated queue's file was deleted here. See `model/deletion.ts`.
  * - `finished`: no job is left of those that a term had up to this position. See `dormant-copies.ts`.

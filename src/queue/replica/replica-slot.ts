@@ -106,9 +106,9 @@ export class ReplicaSlot {
   async #release(replica: Replica): Promise<void> {
     while (this.#starting !== undefined) await this.#starting.opened.catch(() => {});
     if (this.#replica !== replica) return;
-    const ending = this.#replica?.end();
+    const closing = this.#replica?.end();
     this.#replica = this.#onTaken = undefined;
     this.#group.announce({ replica: undefined });
-    await ending;
+    await closing;
   }
 }

@@ -214,7 +214,8 @@ export class Replica implements OwnReplica, Tenant {
     const deletion = this.deletionIn(lineage, told);
     if (deletion === undefined) return;
     if (deletion.at === undefined && mayHaveContinued(deletion, store, store.vote.copyId)) return;
-    // A queue that was opened while its files were being deleted continues in those that are left.
+    // A queue that was opened again while its files were being deleted continues in the remaining files. So a leader
+    // keeps its copy if any voter's copy is later than the tombstone.
     const copies = (leader?.copyLogs ?? [store]).filter(({ voters }) => voters.lineage === lineage);
     if (!copies.every((one) => covers(deletion, one))) return;
     this.#resign();
@@ -468,7 +469,7 @@ export class Replica implements OwnReplica, Tenant {
     const group = this.#group;
     this.#enter("joining");
     await group.changes.until(() => group.isReady);
-    // A copy that is a quorum by itself would continue its queue before it heard of a deletion.
+    // Fetch the tombstones first. A replica that is a quorum by itself would otherwise run the jobs of a deleted queue.
     const fetching = this.store.voters.lineage === "" ? undefined : this.settings.fetchDeletions?.();
     if (fetching !== undefined) await fetching;
     if (this.state !== "joining") return;
@@ -481,7 +482,7 @@ export class Replica implements OwnReplica, Tenant {
       this.#enter("leaving");
       await this.leader.handover.fillSuccessors();
     }
-    // A release that relied on copies in memory is asked for again, because those replicas may have ended since.
+    // If the earlier release relied on replicas in memory, this one asks again, because they may have ended since.
     const hasLapsed = this.state === "released" && !this.#release?.isOnDisk;
     if (hasLapsed) this.#release = undefined;
     if (hasLapsed || this.state === "serving" || this.state === "leaving") this.#enter("draining");
