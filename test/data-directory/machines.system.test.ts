@@ -1,4 +1,4 @@
-/** The steps of docs/operate/machines.md, in real processes under load. */
+/** The steps of docs/operate/queues.md, in real processes under load. */
 import { beforeAll, describe, expect, test } from "vitest";
 import { buildRelease, hasRelease, releases, releasesSince } from "../../tools/build/release.js";
 import { tempFolder } from "../support/cleanup.js";
