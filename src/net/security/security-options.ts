@@ -2,11 +2,18 @@
 
 /** A certificate from your own authority. Each field is a PEM file, read again when it changes, or a PEM string. */
 export interface TlsOptions {
-  /** This program's certificate, followed by the intermediate ones. It must be valid for both servers and clients. */
+  /**
+   * This program's certificate, followed by the intermediate ones. A peer's needs the extended key usages `serverAuth`
+   * and `clientAuth`, and a seed's only `serverAuth`. Startup fails with `bad-option` if one is missing, or if the
+   * certificate is not valid at that time.
+   */
   readonly cert: string;
-  /** The private key of the certificate. */
+  /** The private key of the certificate. Startup fails with `bad-option` if it has a passphrase or doesn't match. */
   readonly key: string;
-  /** The authorities whose certificates are accepted: roots or intermediate ones. */
+  /**
+   * The authorities whose certificates are accepted: roots or intermediate ones. With an intermediate but not its root,
+   * the root's other intermediates are not trusted. Host names are not checked.
+   */
   readonly ca: string;
 }
 
@@ -16,7 +23,8 @@ export interface SecurityOptions {
    * The network's secret. Links are encrypted, and only peers with the secret get in. Use a value from
    * `hearsay secret`, or any string of at least 16 characters. To change the secret, give several: the first is this
    * peer's own, and all are accepted. Or name a file with one secret on each line, which is read again when it changes.
-   * Default: `HEARSAY_SECRET` or the file in `HEARSAY_SECRET_FILE`, else none.
+   * Default: `HEARSAY_SECRET` or the file in `HEARSAY_SECRET_FILE`, else none. If both are set, the file must contain
+   * that secret. An explicit `undefined` fails at startup, so that an unset variable can't silently disable encryption.
    */
   readonly secret?: string | readonly string[] | { readonly file: string };
   /**
