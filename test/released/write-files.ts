@@ -7,6 +7,7 @@ import { secret, values, writtenAt } from "./contents.js";
 import { writeDataDirectory } from "./write-data-directory.js";
 import { writeExtendedQueues } from "./write-extended-queues.js";
 import { writeQueue } from "./write-queue.js";
+import { writeRetired } from "./write-retired.js";
 import { writeService } from "./write-service.js";
 import { writeVoters } from "./write-voters.js";
 
@@ -44,6 +45,8 @@ if (existsSync(resolve(checkout, "lib/bullmq/register"))) await writeDataDirecto
 if (existsSync(queues) && "recoverQueue" in (await import(queues))) await writeVoters(checkout, join(folder, "voters"));
 if (existsSync(queues) && "deleteQueue" in (await import(queues)))
   await writeService(checkout, join(folder, "service"));
+if (existsSync(queues) && "retireDirectory" in (await import(queues)))
+  await writeRetired(checkout, join(folder, "retired"));
 
 const scenario = sim.scenario({
   peers: 4,

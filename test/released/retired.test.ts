@@ -1,0 +1,43 @@
+/** The retiring data directory with a tombstone that `write-retired.ts` has let each release write. */
+import { copyFileSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import { Obliterations } from "../../src/queue/host/obliterations.js";
+import { openQueue, reinstateDirectory } from "../../src/queue/index.js";
+import { releasesSince } from "../../tools/build/release.js";
+import { startTestPeer } from "../support/api/loopback.js";
+import { restoreDirectory } from "./restore-directory.js";
+
+describe.each(releasesSince("1.0").map(({ version }) => version))("the retiring directory of release %s", (version) => {
+  const stored = `test/released/${version}/retired`;
+  const start = (dataDir: string) => startTestPeer({ dataDir, network: "shop", listen: { host: "127.0.0.1" } });
+
+  test("keeps its job, and stays retiring until that is undone", async () => {
+    const peer = await start(restoreDirectory(stored));
+    const mail = await openQueue(peer, "mail");
+    expect(await mail.count("waiting")).toBe(1);
+    expect((await mail.status()).replicas).toMatchObject([{ isRetiring: true }]);
+    expect(await reinstateDirectory(peer)).toBe(true);
+    expect((await mail.status()).replicas[0]!.isRetiring).toBeUndefined();
+  });
+
+  test("has a tombstone with the time of the deletion, which is written back unchanged", () => {
+    const entries: string[] = JSON.parse(readFileSync(`${stored}/hearsay.obliterated`, "utf8"));
+    let written: readonly string[] = [];
+    const obliterations = new Obliterations({ read: () => entries, write: (all) => void (written = all) });
+    expect(obliterations.tombstones.deletionsOf("trial")).toMatchObject([{ at: expect.any(Number) }]);
+    obliterations.add("other");
+    expect(written).toEqual([...entries, "other"]);
+  });
+
+  test("sets aside a backup from before that deletion", async () => {
+    const dataDir = restoreDirectory(stored);
+    copyFileSync(`${stored}/trial.backup`, join(dataDir, "trial.queue"));
+    const peer = await start(dataDir);
+    const codes: unknown[] = [];
+    peer.on("storage", ({ code }) => codes.push(code));
+    expect(await (await openQueue(peer, "trial")).count("waiting")).toBe(0);
+    await expect.poll(() => codes).toEqual(["file-set-aside"]);
+    expect(readFileSync(join(dataDir, "trial.queue.restored")).includes("deleted")).toBe(true);
+  });
+});

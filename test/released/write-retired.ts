@@ -1,0 +1,29 @@
+/** Lets a release write a retiring data directory with a tombstone. `write-files.ts` calls this from release 1.0 on. */
+import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { copyRunningDirectory } from "./write-data-directory.js";
+
+/** The directory has the queue "mail" with one job. `trial.backup` is the file of a queue that was deleted afterward. */
+export async function writeRetired(checkout: string, target: string): Promise<void> {
+  const { createPeer }: typeof import("../../src/index.js") = await import(resolve(checkout, "lib/index.js"));
+  const { deleteQueue, openQueue, retireDirectory }: typeof import("../../src/queue/index.js") = await import(
+    resolve(checkout, "lib/queue/index.js")
+  );
+  const dataDir = mkdtempSync(join(tmpdir(), "hearsay-released-"));
+  const peer = await createPeer({ dataDir, network: "shop", listen: { host: "127.0.0.1" } });
+
+  const trial = await openQueue(peer, "trial");
+  await trial.add("deleted");
+  await trial.close();
+  copyFileSync(join(dataDir, "trial.queue"), join(dataDir, "trial.backup"));
+  await deleteQueue(peer, "trial");
+
+  await (await openQueue(peer, "mail")).add("kept");
+  // No machine can take the seat, and a timeout leaves the directory retiring.
+  await retireDirectory(peer, { waitMs: 2_000 }).catch((error) => error.code === "timeout" || Promise.reject(error));
+
+  copyRunningDirectory(dataDir, target);
+  await peer.close();
+  rmSync(dataDir, { recursive: true });
+}
