@@ -15,6 +15,10 @@ const fieldPrefix = "hearsay-move-lock-";
 /** Names the last move that has got the lock, so that a move which was only stalled learns that it has lost it. */
 const holderField = "hearsay-move-holder";
 const renewalMs = 500;
+/**
+ * After this time without a renewal, another move takes the lock. The first one notices before its next batch, and
+ * starts again from what is left.
+ */
 const leaseMs = 5_000;
 const pollMs = 50;
 
