@@ -76,6 +76,8 @@ export class PeerServices {
   warn: (message: string, frames?: readonly string[]) => void = () => {};
   /** Logs what a slow operation, such as a drain, is waiting for. Unlike `warn`, it is silent without a logger. */
   reportStall: (message: string) => void = () => {};
+  /** How many `unclaimed`, `unsent` and `storage` events have been emitted. A close waits until they are delivered. */
+  lossEvents = 0;
 
   constructor(clockMs: () => number = () => Date.now()) {
     this.schedule.clockMs = clockMs;
@@ -164,10 +166,11 @@ export class PeerServices {
    */
   subscribe(request: SubscriptionRequest, replay: readonly Batch[]): LiveSubscription {
     if (this.schedule.isEnded) throw closedError();
-    const subscription = new LiveSubscription(request, replay, {
+    const subscription: LiveSubscription = new LiveSubscription(request, replay, {
       index: request.order === "origin" ? this.inOrder : this.inAnyOrder,
       schedule: this.schedule,
       overflowed: (dropped) => this.emit({ type: "overflow", topic: request.topic, dropped }),
+      ended: () => this.unclaimed.onReaderEnded(subscription),
     });
     this.unclaimed.onReaderAdded(subscription);
     return subscription;
@@ -193,6 +196,7 @@ export class PeerServices {
 
   /** Queues an event for the application's listeners. */
   emit<Event extends ApplicationEvent>(event: Event): void {
+    if (event.type === "unclaimed" || event.type === "unsent" || event.type === "storage") this.lossEvents++;
     this.events.emit(event.type, event as unknown as PeerEventMap[Event["type"]], senderOf(event));
   }
 

@@ -79,7 +79,7 @@ export class GracefulShutdown {
       () => begunTasks.size > 0 && drainHooks.tasks.some((task) => begunTasks.has(task)),
     );
     listeners.unsubscribe();
-    this.#admitMessages((topic) => listeners.admits(topic) && !unclaimed.wouldWait(topic));
+    this.#admitMessages((topic) => listeners.admits(topic) && !unclaimed.lacksReader(topic));
     const areCalled = schedule.queue.barrier();
     const hasTasks = (): boolean => drainHooks.tasks.length > 0;
     await this.#finishStep(() => areCalled() && calls() + listeners.pending === 0, hasTasks);
@@ -115,6 +115,7 @@ export class GracefulShutdown {
   async close(refuseCalls: () => void): Promise<void> {
     const { publications, server, internalCalls, maps, membership, schedule, drainHooks } = this.#services;
     const { closeHooks } = drainHooks;
+    const { lossEvents } = this.#services;
     try {
       server.withdraw("closing");
       const running = (): number => server.running + internalCalls.running;
@@ -146,6 +147,10 @@ export class GracefulShutdown {
       this.#services.end();
       await this.#runner.close();
     }
+    // A program exits as soon as its shutdown has settled. So the events that say what the shutdown has lost get time
+    // of their own, even if the timeout is used up.
+    if (this.#services.lossEvents > lossEvents && this.#remainingMs !== undefined)
+      this.#remainingMs = Math.max(this.#remainingMs, stepTimeoutMs);
     // More messages and events may have been queued during the waits above.
     if (schedule.queue.isBehind) await this.#finishListeners();
   }

@@ -165,7 +165,8 @@ export class Listeners {
       end: () => {
         if (!this.#all.delete(reader)) return;
         this.#index.remove(reader);
-        if (dropsLate) unclaimed.dropLate(filter.topics);
+        // A listener that passes on only some topics has not been the reader of all that it matches.
+        if (isPassedOn === undefined) unclaimed.onReaderEnded(reader, dropsLate ? "silent" : "reported");
         stopWatching?.();
         reader.unsubscribe();
       },

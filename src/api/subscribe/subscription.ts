@@ -122,6 +122,8 @@ export interface SubscriptionSources {
   readonly schedule: Schedule;
   /** Reports how many messages were dropped since the last call. */
   overflowed(dropped: number): void;
+  /** Called once, when the subscription takes no more messages. */
+  ended?(): void;
 }
 
 type Next = IteratorResult<ReceivedMessage, undefined>;
@@ -207,6 +209,7 @@ export class LiveSubscription implements Subscription, TopicReader {
     this.#isEnded = true;
     this.#stopListening?.();
     this.#sources.index.remove(this);
+    this.#sources.ended?.();
     this.request.interest.end();
     this.#finishIfEmpty();
   }

@@ -8,37 +8,33 @@
  * listener while no client subscribes to that channel. A multipart message is kept once it is whole.
  */
 
-import { lruSet } from "../../core/collections/lru.js";
 import { Queue } from "../../core/collections/queue.js";
 import type { Batch } from "../../core/model/batch.js";
-import type { PeerId } from "../../core/model/identity.js";
-import type { UnclaimedEvent } from "../events/unclaimed-event.js";
-import { WarningLimit } from "../events/warning-limit.js";
-import { isExpired } from "../messages/message-note.js";
-import { messagesOf, type ReceivedMessage } from "../messages/received-message.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import { claims, type Reader, type SubscriptionIndex } from "./subscription-index.js";
+import { isExpired, readNote } from "../messages/message-note.js";
+import { messagesOf, ReceivedMessage } from "../messages/received-message.js";
+import { EndedTopics, type LateHandling } from "./ended-topics.js";
+import { adminReaders, claims, type Reader, type SubscriptionIndex } from "./subscription-index.js";
+import { type Loss, type ReportSources, UnclaimedReports } from "./unclaimed-reports.js";
 
 /**
  * How long a message waits, and how much may wait. Once the count or the bytes are reached, further messages without a
  * reader are refused. The message that crosses the limit is kept, so that one of any size fits.
+ *
+ * `bytes` counts payloads and headers. A message's objects and topic take up to 1 KiB more, so the waiting messages
+ * hold up to about 170 MiB of memory.
  */
 export const unclaimedLimits = { seconds: 30, count: 100_000, bytes: 67_108_864 } as const;
-/** The most topics that are remembered for {@link UnclaimedMessages.dropLate}. */
-const endedTopicsMax = 1_024;
 
 /** What {@link UnclaimedMessages} needs from its peer. */
-export interface UnclaimedSources {
-  readonly schedule: Schedule;
+export interface UnclaimedSources extends ReportSources {
   readonly inOrder: SubscriptionIndex;
   readonly inAnyOrder: SubscriptionIndex;
-  readonly events: { has(type: "unclaimed"): boolean };
-  emit(event: UnclaimedEvent): void;
-  warn(message: string): void;
 }
 
 interface Waiting {
+  /** The message without its note. Parsed headers can take many times the memory that {@link bytes} counts. */
   readonly message: ReceivedMessage;
+  readonly note: string;
   readonly bytes: number;
   /** Counts arrivals across all topics. */
   readonly number: number;
@@ -46,9 +42,15 @@ interface Waiting {
   readonly since: number;
 }
 
+/** A copy of a message that shares its payload, and has the headers and the expiry of this note. */
+function withNote({ message, note }: Pick<Waiting, "message" | "note">): ReceivedMessage {
+  return new ReceivedMessage(message, message.seq, message.topic, message.payload, true, readNote(note));
+}
+
 /**
  * The direct messages that no reader has claimed yet. Each ends in one of three ways: new readers get it, it expires by
- * its own `expiresInMs`, or an `unclaimed` event reports it.
+ * its own `expiresInMs`, or an `unclaimed` event reports it. A message does not wait on a topic whose reader has
+ * ended: see `ended-topics.ts`.
  */
 export class UnclaimedMessages {
   readonly #sources: UnclaimedSources;
@@ -57,8 +59,8 @@ export class UnclaimedMessages {
   readonly #byTopic = new Map<string, Queue<Waiting>>();
   /** The readers that were added since the last {@link release}, while messages were waiting. */
   readonly #newReaders: Reader[] = [];
-  readonly #endedTopics = new Map<string, true>();
-  readonly #warnings = new WarningLimit();
+  readonly #endedTopics = new EndedTopics();
+  readonly #reports: UnclaimedReports;
   #bytes = 0;
   #arrivals = 0;
   /** A clock that counts timer ticks, so that it stands still during {@link pause} and while the process is frozen. */
@@ -68,34 +70,45 @@ export class UnclaimedMessages {
 
   constructor(sources: UnclaimedSources) {
     this.#sources = sources;
+    this.#reports = new UnclaimedReports(sources);
   }
 
-  /** Whether a direct message on this topic would have to wait for a reader. */
-  wouldWait(topic: string): boolean {
+  /** Whether a direct message on this topic would wait for a reader, or be reported because its reader has ended. */
+  lacksReader(topic: string): boolean {
     const { inOrder, inAnyOrder } = this.#sources;
-    return !inOrder.isClaimed(topic) && !inAnyOrder.isClaimed(topic) && !this.#endedTopics.has(topic);
+    return (
+      !inOrder.isClaimed(topic) && !inAnyOrder.isClaimed(topic) && this.#endedTopics.handlingOf(topic) !== "silent"
+    );
   }
 
   /** Whether the core may acknowledge a direct message on this topic. */
   hasRoomFor(topic: string): boolean {
     const isFull = this.#all.size >= unclaimedLimits.count || this.#bytes >= unclaimedLimits.bytes;
-    return !isFull || !this.wouldWait(topic);
+    return !isFull || !this.lacksReader(topic) || this.#endedTopics.handlingOf(topic) !== undefined;
   }
 
-  /** Keeps those messages of a direct batch that no reader claims. Safe to call during a core input. */
+  /** Keeps or reports those messages of a direct batch that no reader claims. Safe to call during a core input. */
   keep(batch: Batch): void {
-    if (!batch.topics.some((topic) => this.wouldWait(topic))) return;
+    if (!batch.topics.some((topic) => this.lacksReader(topic))) return;
     for (const message of messagesOf(batch, true)) {
       const { topic, payload, seq } = message;
-      if (!this.wouldWait(topic)) continue;
-      const bytes = payload.length + (batch.notes?.[seq - batch.seq]?.length ?? 0);
-      const waiting = { message, bytes, number: this.#arrivals++, since: this.#seconds };
+      if (!this.lacksReader(topic) || this.#dropIfLate(message)) continue;
+      const note = batch.notes?.[seq - batch.seq] ?? "";
+      const bytes = payload.length + note.length;
+      const waiting = {
+        message: withNote({ message, note: "" }),
+        note,
+        bytes,
+        number: this.#arrivals++,
+        since: this.#seconds,
+      };
       if (!this.#byTopic.has(topic)) this.#byTopic.set(topic, new Queue());
       this.#byTopic.get(topic)!.push(waiting);
       this.#all.add(waiting);
       this.#bytes += bytes;
     }
-    if (!this.#isTicking) this.#sources.schedule.soon(() => this.#tickLater());
+    if (this.#isTicking || this.#all.size === 0) return;
+    this.#sources.schedule.soon(() => this.#tickLater());
     this.#isTicking = true;
   }
 
@@ -113,15 +126,15 @@ export class UnclaimedMessages {
     const { inOrder, inAnyOrder } = this.#sources;
     const readersByTopic = new Map<string, Reader[]>();
     for (const reader of this.#newReaders.splice(0)) {
-      if (!inOrder.all.has(reader) && !inAnyOrder.all.has(reader)) continue;
+      const live = inOrder.all.has(reader) || inAnyOrder.all.has(reader) ? [reader] : [];
       for (const topic of this.#topicsOf(reader))
-        readersByTopic.set(topic, [...(readersByTopic.get(topic) ?? []), reader]);
+        readersByTopic.set(topic, [...(readersByTopic.get(topic) ?? []), ...live]);
     }
     const candidates = [...readersByTopic.keys()].flatMap((topic) => this.#byTopic.get(topic)!.takeAll());
     for (const waiting of candidates.sort((one, other) => one.number - other.number)) {
-      const { message } = waiting;
+      const message = withNote(waiting);
       const readers = readersByTopic.get(message.topic)!.filter((one) => claims(one, message.topic));
-      if (readers.length === 0) this.#byTopic.get(message.topic)!.push(waiting);
+      if (readers.length === 0 && !this.#dropIfLate(message)) this.#byTopic.get(message.topic)!.push(waiting);
       else this.#forget(waiting);
       // Payloads are mutable, so each reader gets its own.
       for (const [index, reader] of readers.entries())
@@ -130,9 +143,9 @@ export class UnclaimedMessages {
     for (const topic of readersByTopic.keys()) if (this.#byTopic.get(topic)!.size === 0) this.#byTopic.delete(topic);
   }
 
-  /** From now on, messages on these topics don't wait for a reader: see `dropsLateMessages`. */
-  dropLate(topics: Iterable<string>): void {
-    for (const topic of topics) lruSet(this.#endedTopics, topic, true, endedTopicsMax);
+  /** From now on, messages on this reader's topics don't wait. Safe to call during a core input. */
+  onReaderEnded(reader: Reader, handling: LateHandling = "reported"): void {
+    if (!adminReaders.has(reader)) this.#endedTopics.add(reader.filter, handling);
   }
 
   /**
@@ -148,7 +161,7 @@ export class UnclaimedMessages {
   /** Reports a multipart message that was abandoned while its parts were acknowledged. Safe during a core input. */
   onAbandoned({ origin, topics }: Batch): void {
     const why = "too many large messages were incomplete at once, or its parts were minutes apart";
-    this.#sources.schedule.soon(() => this.#report(topics[0]!, origin, 1, why));
+    this.#sources.schedule.soon(() => this.#reports.report({ topic: topics[0]!, origin, count: 1 }, why));
   }
 
   /** Reports the messages that still wait when the peer ends. Call it before the readers end. */
@@ -158,6 +171,14 @@ export class UnclaimedMessages {
       Number.POSITIVE_INFINITY,
       "this peer was closed before it had a listener or subscription for that topic",
     );
+    this.#reports.end();
+  }
+
+  /** Drops a message without a reader if its topic has had one. @returns whether it did */
+  #dropIfLate(message: ReceivedMessage): boolean {
+    const handling = this.#endedTopics.handlingOf(message.topic);
+    if (handling === "reported" && !isExpired(message, this.#sources.schedule.clockMs)) this.#reports.late(message);
+    return handling !== undefined;
   }
 
   /** The topics with waiting messages that a reader matches. */
@@ -180,7 +201,7 @@ export class UnclaimedMessages {
 
   /** Drops and reports the messages that arrived before this second. */
   #drop(before: number, why: string): void {
-    const losses = new Map<string, { topic: string; origin: PeerId; count: number }>();
+    const losses = new Map<string, Loss>();
     for (const waiting of this.#all) {
       if (waiting.since >= before) break;
       const { topic, origin } = waiting.message;
@@ -188,24 +209,15 @@ export class UnclaimedMessages {
       ofTopic.shift();
       if (ofTopic.size === 0) this.#byTopic.delete(topic);
       this.#forget(waiting);
-      if (isExpired(waiting.message, this.#sources.schedule.clockMs)) continue;
+      if (isExpired(readNote(waiting.note), this.#sources.schedule.clockMs)) continue;
       const key = `${origin} ${topic}`;
       losses.set(key, { topic, origin, count: (losses.get(key)?.count ?? 0) + 1 });
     }
-    for (const { topic, origin, count } of losses.values()) this.#report(topic, origin, count, why);
+    for (const loss of losses.values()) this.#reports.report(loss, why);
   }
 
   #forget(waiting: Waiting): void {
     this.#all.delete(waiting);
     this.#bytes -= waiting.bytes;
-  }
-
-  #report(topic: string, origin: PeerId, count: number, why: string): void {
-    const { events, schedule } = this.#sources;
-    const what = count === 1 ? "1 direct message" : `${count} direct messages`;
-    const message = `dropped ${what} on ${JSON.stringify(topic)} from ${origin}: ${why}`;
-    const warning = events.has("unclaimed") ? undefined : this.#warnings.admit(topic, schedule.now, () => message);
-    if (warning !== undefined) this.#sources.warn(warning);
-    this.#sources.emit({ type: "unclaimed", topic, origin, count, message });
   }
 }

@@ -35,8 +35,8 @@ export type RefusalTest = (topics: readonly string[], sender: EpochId) => Messag
  * Invariants:
  * - Only the next sequence number is accepted, unless the sender has abandoned the numbers before a frame.
  * - A message is refused with a `no-handler` reply, which is empty for `gone` and has one byte for `busy`. Acks are
- *   cumulative, so they stay below that message until its sender has dropped it. Releases up to 0.4 ignore the reply,
- *   and fail the message when this peer leaves.
+ *   cumulative, so they stay below that message until its sender has dropped it, which the sender's next frame or its
+ *   ack of the reply shows. Releases up to 0.4 ignore the reply, and fail the message when this peer leaves.
  *
  * Specification: docs/internals/protocol/sessions.md#direct-messages
  */
@@ -156,6 +156,25 @@ export class ReliableReceiver {
 
   #refuse(now: number, { seq, topics, publishedAt }: Batch, refusal: MessageRefusal): void {
     const contents = [{ topic: topics[0]!, payload: new Uint8Array(refusal === "busy" ? 1 : 0) }];
-    this.#sender.send(now, { kind: "no-handler", about: seq, orderingKey: "none", contents, publishedAt }, () => {});
+    // A sender of release 0.4 acknowledges a refusal without dropping its message, and would take a later ack for a
+    // delivery. That is harmless only for `busy`, since that release loses messages without a reader anyway.
+    const route = this.#ackRoute;
+    const isFinal = refusal === "busy" || (hasAckDelay(route) && route.hello.self.id === this.#remote.process.id);
+    const reply = { kind: "no-handler", about: seq, orderingKey: "none", contents, publishedAt } as const;
+    this.#sender.send(now, reply, (at, isAcked) => {
+      if (isAcked && isFinal) this.#onRefusalAcked(at, seq);
+    });
+  }
+
+  /**
+   * The sender has dropped a refused message, so the accepted messages behind it can be acknowledged. Without this, they
+   * would wait for the sender's next frame, which may be a retransmission a second later.
+   */
+  #onRefusalAcked(now: number, seq: number): void {
+    if (this.#refused.first !== seq) return;
+    this.#refused.shift();
+    if (this.#ackSeq <= seq) return;
+    this.#writable.ackAt = Math.min(this.ackAt, now);
+    this.#remote.schedule();
   }
 }

@@ -114,7 +114,9 @@ test("readers that pass nothing on to the application leave a message waiting", 
   const { network, receiver, send } = await pair();
   await send("a", "early");
   markAdminReader(receiver.subscribe());
-  receiver.listen("a", () => {})();
+  const ended = receiver.subscribe();
+  markAdminReader(ended);
+  void ended.return();
   await send("a", "watched");
   const texts = heard(receiver, "*");
   await network.advance(0);
