@@ -158,3 +158,7 @@ export function abortError(signal: AbortSignal): HearsayError {
 export function closedError(): HearsayError {
   return new HearsayError("closed", "this peer has been closed; create another one");
 }
+
+/** The cause and the remedies for a call that fails because its peer was given nowhere to look for others. */
+export const unconfiguredText =
+  "this peer has no data directory, seeds or peers. To run on one machine, set HEARSAY_DATA_DIR or the option dataDir. To join other processes, set HEARSAY_PEERS or HEARSAY_SEEDS, or start one that joins this peer";

@@ -53,12 +53,18 @@ export class ExtensionHooks {
     this.handlerWarnings = services.handlerWarnings;
     this.#services = services;
     this.#service = traits.service;
+    services.isUnconfigured = !hasContacts && traits.dataDirectory === undefined;
   }
 
   /** The services that this process belongs to, sorted: those of its data directory, or else its own. */
   get serviceNames(): readonly string[] {
     const recorded = this.dataDirectory?.profile.services ?? [];
     return recorded.length > 0 || this.#service === undefined ? [...recorded].sort() : [this.#service];
+  }
+
+  /** See `PeerServices.isUnconfigured`. */
+  get isUnconfigured(): boolean {
+    return this.#services.isUnconfigured;
   }
 
   /** Unlike `Peer.isDraining`, this stays false if the peer closes without a drain. */
@@ -73,7 +79,12 @@ export class ExtensionHooks {
 
   /** The number of responders, workers of `Peer.work` and listener calls that are running, and that a drain awaits. */
   get runningHandlers(): number {
-    return this.#services.server.runs.calls + this.#services.listeners.pending;
+    return this.runningResponders + this.#services.listeners.pending;
+  }
+
+  /** Like {@link runningHandlers}, without the listener calls. */
+  get runningResponders(): number {
+    return this.#services.server.runs.calls;
   }
 
   /**

@@ -7,7 +7,7 @@ import { Caller } from "./calls/caller.js";
 import { Server } from "./calls/server.js";
 import { CoreEventSink } from "./core-event-sink.js";
 import type { DataDirectory } from "./data-directory.js";
-import { closedError } from "./errors.js";
+import { closedError, unconfiguredText } from "./errors.js";
 import type { HandlerErrorEvent, NoWorkerEvent } from "./events/call-events.js";
 import { Emitter } from "./events/emitter.js";
 import { HandlerWarnings } from "./events/handler-warnings.js";
@@ -78,9 +78,16 @@ export class PeerServices {
   reportStall: (message: string) => void = () => {};
   /** How many `unclaimed`, `unsent` and `storage` events have been emitted. A close waits until they are delivered. */
   lossEvents = 0;
+  /**
+   * Whether this peer has no data directory, seeds or peers, and no other peer has ever joined it. Its calls then fail
+   * for lack of configuration, and not because another process is down.
+   */
+  isUnconfigured = false;
 
   constructor(clockMs: () => number = () => Date.now()) {
     this.schedule.clockMs = clockMs;
+    this.publications.explainAlone = () =>
+      this.isUnconfigured ? `no other Hearsay peer was found: ${unconfiguredText}` : undefined;
   }
 
   /** Connects the services to the core, and creates those that need it. */
@@ -196,6 +203,7 @@ export class PeerServices {
 
   /** Queues an event for the application's listeners. */
   emit<Event extends ApplicationEvent>(event: Event): void {
+    if (event.type === "join") this.isUnconfigured = false;
     if (event.type === "unclaimed" || event.type === "unsent" || event.type === "storage") this.lossEvents++;
     this.events.emit(event.type, event as unknown as PeerEventMap[Event["type"]], senderOf(event));
   }

@@ -71,6 +71,9 @@ export class Publications {
   readonly #counts: TopicCounts;
   readonly #schedule: Schedule;
 
+  /** A more exact message for the error `alone`, if there is one. `PeerServices` replaces this default. */
+  explainAlone: () => string | undefined = () => undefined;
+
   constructor(counts: TopicCounts, schedule: Schedule) {
     this.#schedule = schedule;
     this.#counts = counts;
@@ -159,7 +162,8 @@ export class Publications {
   failed({ token, code, message }: Extract<PeerEvent, { type: "publish-failed" }>): void {
     // Share one error. A stack trace for each message of a rejected burst could block until neighbors suspect this
     // peer.
-    const error = code === "left" ? closedError() : new HearsayError(code, message);
+    const error =
+      code === "left" ? closedError() : new HearsayError(code, (code === "alone" && this.explainAlone()) || message);
     for (const publication of this.#take(token)) publication.reject(error);
   }
 

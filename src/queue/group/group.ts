@@ -1,4 +1,5 @@
 /** One process's view of a queue's members, and its calls to them. */
+import { unconfiguredText } from "../../api/errors.js";
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { Presence } from "../../api/maps/shared-maps.js";
 import { type Bytes, json } from "../../api/messages/payload.js";
@@ -281,6 +282,8 @@ export class Group {
     const directory = this.hooks.dataDirectory?.path;
     if (this.leader === undefined && directory !== undefined)
       return `no process has opened its file in ${directory}. Check the storage events, and that store is not false`;
+    if (this.leader === undefined && this.hooks.isUnconfigured)
+      return `it has no replica, because ${unconfiguredText}. To keep the jobs only in memory, pass store: true and copies: 1`;
     if (this.leader === undefined)
       return `it has no replica, so all copies are missing. Start the service that stores it. Otherwise open it in two processes with store: true, or give the peer a dataDir${this.queue.includes(":") ? sameServiceHint : ""}`;
     const outdated = this.replicas.find(isOutdated);
