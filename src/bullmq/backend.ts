@@ -3,7 +3,7 @@
 import { EventEmitter } from "node:events";
 import type { IQueueBackend, QueueEventsOptions, StreamReadRaw, WorkerOptions } from "bullmq";
 import { HearsayError } from "../api/errors.js";
-import type { Endpoint } from "../queue/internal.js";
+import { runInJobContext } from "../queue/internal.js";
 import { changing } from "./changing.js";
 import { Connection } from "./connection.js";
 import { EventStream, emitEvent } from "./events.js";
@@ -163,27 +163,35 @@ function assemble(
 /**
  * Closes a worker during a drain. `worker.close()` does not wait for jobs that were fetched with `getNextJob`, and once
  * it has begun, it can't be forced when the drain times out. So the worker is paused first, and closed only after its
- * claims have ended. It also stays open for the running jobs of other queues, which may await one of its own.
+ * claims have ended. It also stays open for responders and the jobs of other queues, which may await one of its own.
  */
 async function closeGracefully(worker: BullWorker, connection: Connection, { hooks }: Queues): Promise<void> {
   const wasWorking = worker.isRunning() && !worker.isPaused();
   await worker.pause(true);
   const endpoint = connection.queue?.endpoint;
-  const isOver = (): boolean => worker.closing !== undefined || !endpoint?.awaitedWork.areOthersRunning;
-  if (wasWorking) await endpoint?.awaitedWork.serve(() => resume(worker, connection, endpoint), isOver);
+  // Listeners don't keep the worker open, because the drain stops them only after this hook.
+  const isOver = (): boolean =>
+    worker.closing !== undefined || (!endpoint?.awaitedWork.areOthersRunning && hooks.runningResponders === 0);
+  if (wasWorking) await endpoint?.awaitedWork.serve({ resume: () => resume(worker, connection, hooks), isOver });
   await endpoint?.worker.finished();
   const { schedule, drainDeadline } = hooks;
   await worker.close(schedule.isEnded || schedule.now >= drainDeadline);
 }
 
-/** Lets a worker take jobs during a drain. @returns a function that pauses it again */
-function resume(worker: BullWorker, connection: Connection, { worker: { claims } }: Endpoint): () => void {
+/** Lets a worker take awaited jobs during a drain. @returns a function that pauses it again */
+function resume(worker: BullWorker, connection: Connection, { schedule }: Queues["hooks"]): () => void {
+  // BullMQ has no public hook around a processor. Without this method, the jobs run without a context.
+  const { callProcessJob } = worker as { callProcessJob?: (...parameters: unknown[]) => unknown };
+  if (callProcessJob !== undefined) {
+    const inContext = (...parameters: unknown[]): unknown =>
+      runInJobContext(schedule, () => callProcessJob.apply(worker, parameters));
+    Object.assign(worker, { callProcessJob: inContext });
+  }
   connection.isResumed = true;
-  claims.resume();
   worker.resume();
   return () => {
     connection.isResumed = false;
-    claims.stop();
+    if (callProcessJob !== undefined) Object.assign(worker, { callProcessJob });
     void worker.pause(true);
   };
 }

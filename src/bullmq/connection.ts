@@ -42,7 +42,7 @@ export class Connection {
     this.use(({ endpoint }) =>
       endpoint.client.command(this, name, args, { records, waitMs: forever, signal: this.#background.signal }),
     );
-  /** Set while a drain lets the worker take jobs again: see `AwaitedWork`. */
+  /** Set while a drain lets the worker take awaited jobs: see `AwaitedWork`. */
   isResumed = false;
   readonly #background = new AbortController();
   readonly #failFast: FailFast;

@@ -6,6 +6,7 @@
  */
 
 export { firstReaching } from "../core/collections/binary-search.js";
+export { runInJobContext } from "./client/job-context.js";
 export {
   countSchedules,
   readLog,
@@ -62,6 +63,7 @@ export { type AttributeName, type AttributeValues, attributeRecords, logFloor, l
 export type { EntryKind } from "./model/entries.js";
 export { type EventHead, idsPerMs } from "./model/event-log.js";
 export { type Item, isJob, scheduleIn, splitName, type WholeJob, withProducers } from "./model/export-items.js";
+export { addTo, footprintOf, noFootprint } from "./model/footprint.js";
 export { type MissingJobs, missingJobsOf } from "./model/missing-jobs.js";
 export {
   type AttributeRecord,

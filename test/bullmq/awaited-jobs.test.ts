@@ -19,6 +19,7 @@ async function shop() {
   const ship = async ({ name }) => {
     started.resolve();
     await paused.promise;
+    await parcels.add("unawaited", {});
     for (const parcel of ["a", "b", "c"])
       await (await parcels.add(parcel, {}, { jobId: `parcel-${parcel}` })).waitUntilFinished(events);
     done.push(name);
@@ -29,10 +30,31 @@ async function shop() {
   return { ...app, peer, packer, done };
 }
 
-test("a drain finishes a job that awaits the jobs of another worker of its process", async () => {
+test("a drain starts only the jobs that a running job awaits, at another worker of its process", async () => {
   const { peer, done, errors } = await shop();
   await peer.drain();
   expect([done, errors]).toEqual([["a", "b", "c", "order"], []]);
+});
+
+test("a drain finishes a responder that awaits a delayed job, which itself awaits a job of its own queue", async () => {
+  const peer = closedAtEnd(await createPeer({ dataDir: tempFolder() }));
+  const app = bullOn(createBackendFactory(peer));
+  const [parcels, events] = [app.queue("parcels"), app.events("parcels")];
+  const run = async (name: string) => (await parcels.add(name, {}, { delay: 20 })).waitUntilFinished(events);
+  const [started, paused] = [deferred(), deferred()];
+  const pack = async ({ name }) => (name === "outer" ? `outer of ${await run("inner")}` : name);
+  const packer = app.worker(pack, { concurrency: 2 }, "parcels");
+  packer.on("paused", paused.resolve);
+  await Promise.all([events.waitUntilReady(), packer.waitUntilReady()]);
+  peer.answer("ship", async () => {
+    started.resolve();
+    await paused.promise;
+    return run("outer");
+  });
+  const answer = peer.request("ship", "", { timeoutMs: 60_000 });
+  await started.promise;
+  await peer.drain();
+  expect([(await answer).text(), app.errors]).toEqual(["outer of inner", []]);
 });
 
 test("a worker that the application has paused stays so, and the timeout names the running job", async () => {

@@ -18,6 +18,7 @@ import type { QueueCallOptions } from "../types.js";
 import { afterElapsed, type Client } from "./client.js";
 import { errorOf, queueClosedError } from "./errors.js";
 import type { JobNumbers } from "./job-numbers.js";
+import { currentWaitOrigin, type WaitOrigin } from "./wait-origin.js";
 
 /** How long a shutdown waits for the outcomes of jobs that have just finished. */
 const lastLookMs = 1_000;
@@ -30,8 +31,7 @@ const keepRemedy = "add it with keepResultMs, or configure keepCompleted";
 interface Call {
   readonly owner: object;
   readonly wait: Wait<unknown>;
-  /** By `schedule.clockMs`. */
-  readonly begunAt: number;
+  readonly origin: WaitOrigin;
   /** Whether it has its own timeout, and so outlasts an outage of any length. */
   readonly hasWaitMs: boolean;
   /** Once a key has been resolved, this is the ID, so that the call never moves on to a later job with that key. */
@@ -75,8 +75,8 @@ export class JobWaits {
     const { producer, seq } = keyOf(job.job);
     const wasSeen = job.by !== "key" && producer === this.#group.self && this.#numbers.wasGiven(seq);
     return abortable<unknown>(options.signal, (wait) => {
-      const begunAt = this.#group.schedule.clockMs();
-      const call: Call = { owner, wait, begunAt, hasWaitMs, job: { ...job, wasSeen }, unmerged: 0, leave: () => {} };
+      const origin = currentWaitOrigin(this.#group);
+      const call: Call = { owner, wait, origin, hasWaitMs, job: { ...job, wasSeen }, unmerged: 0, leave: () => {} };
       const cancelTimeout = hasWaitMs
         ? afterElapsed(this.#group.schedule, waitMs, () => this.#timeOut(call, waitMs))
         : undefined;
@@ -122,9 +122,9 @@ export class JobWaits {
     return [...this.#calls].some((call) => owner === undefined || call.owner === owner);
   }
 
-  /** When the latest open call has begun, by `schedule.clockMs`. Negative infinity if there is none. */
-  get lastBegunAt(): number {
-    return [...this.#calls].at(-1)?.begunAt ?? Number.NEGATIVE_INFINITY;
+  /** The job and the origin of each open call, oldest first. A call for a key is listed once it knows the job's ID. */
+  get origins(): [job: string, origin: WaitOrigin][] {
+    return [...this.#calls].filter(({ job }) => job.by !== "key").map(({ job, origin }) => [job.job, origin]);
   }
 
   /** The IDs or keys of the awaited jobs. */
@@ -147,7 +147,7 @@ export class JobWaits {
       if (owner === undefined || call.owner === owner) call.wait.reject(queueClosedError(this.#group.queue));
   }
 
-  /** A drain resumes and stops the queue's worker as calls come and go: see `AwaitedWork`. */
+  /** A drain names the awaited jobs to the leader as calls come and go: see `AwaitedWork`. */
   #callsChanged(): void {
     if (this.#group.hooks.hasDrainBegun) this.#group.changes.notify();
   }
@@ -179,6 +179,7 @@ export class JobWaits {
       if (calls.delete(call) && calls.size === 0) this.#watched.delete(id);
     };
     this.#renewLater();
+    this.#callsChanged();
   }
 
   /**

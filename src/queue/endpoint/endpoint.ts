@@ -4,6 +4,7 @@ import { HearsayError } from "../../api/errors.js";
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
 import { Client } from "../client/client.js";
+import { runInJobContext } from "../client/job-context.js";
 import { JobWaits } from "../client/job-waits.js";
 import { Listeners } from "../client/listeners.js";
 import { OpenAdds } from "../client/open-adds.js";
@@ -30,10 +31,9 @@ const starters = new WeakMap<Peer, JobStarter>();
 /** A call of `work` that the application has not stopped. A shutdown stops its worker, and may start it again. */
 interface WorkCall {
   readonly owner: object;
-  readonly start: () => () => void;
+  readonly handler: JobHandler;
+  readonly slots: number;
   stop: () => void;
-  /** The number of reasons for which a shutdown has restarted the worker. It stops again when none is left. */
-  resumes: number;
 }
 
 /** Routes requests to the roles of one peer in one queue. It ends with its last handle, or with the peer. */
@@ -91,7 +91,10 @@ export class Endpoint implements GroupListener {
     this.listeners = new Listeners(this.group);
     this.waits = new JobWaits(this.group, this.client, sender.jobNumbers);
     this.openAdds = new OpenAdds(sender.name, () => hooks.schedule.now);
-    this.worker = new Worker(this.group, this.client, Endpoint.#starterOf(peer, hooks), () => this.#expectsReplica());
+    this.worker = new Worker(this.group, this.client, Endpoint.#starterOf(peer, hooks), {
+      expectsReplica: () => this.#expectsReplica(),
+      onAwaitedJob: (isRunning) => this.awaitedWork.holdDrain(isRunning),
+    });
     this.awaitedWork = new AwaitedWork({
       peer,
       group: this.group,
@@ -133,12 +136,12 @@ export class Endpoint implements GroupListener {
   startWorker(owner: object, handler: JobHandler, slots: number): () => void {
     if (this.#isObserver) throw new HearsayError("bad-option", "an observer can't run a worker");
     if (this.#peer.isDraining) return () => {};
-    const start = (): (() => void) => this.worker.start(handler, slots);
-    const call: WorkCall = { owner, start, stop: start(), resumes: 0 };
+    const call: WorkCall = { owner, handler, slots, stop: this.worker.start(handler, slots) };
     this.#workCall = call;
     return () => {
       if (this.#workCall === call) this.#workCall = undefined;
       call.stop();
+      if (this.#peer.isDraining) this.group.changes.notify();
     };
   }
 
@@ -235,8 +238,9 @@ export class Endpoint implements GroupListener {
   }): Promise<void> {
     const call = owner === undefined || this.#workCall?.owner === owner ? this.#workCall : undefined;
     call?.stop();
+    const worker = owner === undefined ? this.awaitedWork : this.worker;
     // The handover begins at once, because a slow job may use up all the time.
-    await Promise.all([replica && this.#handOver(replica, deadline, call), works && this.worker.finished()]);
+    await Promise.all([replica && this.#handOver(replica, deadline, call), works && worker.finished()]);
     await this.group.changes.until(() => !this.client.isBusy(owner));
     if (this.waits.isBusy(owner)) await this.waits.takeLastEndings();
     // The handover is repeated, because the replicas that took over may have left in the meantime.
@@ -258,25 +262,12 @@ export class Endpoint implements GroupListener {
     const mayResume = (): boolean => isNeeded() && !this.worker.isActive;
     while (call !== undefined && (await changes.until(() => isOver || mayResume())) && !isOver) {
       if (!mayResume()) continue;
-      const stop = this.#resume(call);
+      call.stop = this.worker.start(call.handler, call.slots);
       await changes.until(() => !isNeeded());
-      stop();
+      call.stop();
       await this.worker.finished();
     }
     await handover;
-  }
-
-  /**
-   * Restarts a worker that a shutdown has stopped, unless the application has stopped it too.
-   *
-   * @returns a function that stops it again
-   */
-  #resume(call: WorkCall): () => void {
-    if (call === this.#workCall && !this.worker.isActive) call.stop = call.start();
-    call.resumes++;
-    return () => {
-      if (--call.resumes === 0) call.stop();
-    };
   }
 
   /**
@@ -296,9 +287,28 @@ export class Endpoint implements GroupListener {
     this.worker.claims.stop();
     const call = this.#workCall;
     const finishing = this.finish({ replica, works: true, deadline: group.hooks.drainDeadline });
-    if (call !== undefined) void this.awaitedWork.serve(() => this.#resume(call));
+    if (call !== undefined) this.#serveAwaited(call);
+    if (replica !== undefined) this.#stayForAwaited();
     await finishing;
     if (replica !== undefined) reportLostMajority(replica, group, Requests.of(this.#peer, group.hooks), this.#peer.id);
+  }
+
+  /** Lets a worker that the drain has stopped run awaited jobs, unless the application stops it too. */
+  #serveAwaited(call: WorkCall): void {
+    const handler: JobHandler = (job) => runInJobContext(this.group.schedule, () => call.handler(job));
+    void this.awaitedWork.serve({
+      resume: () => this.worker.startForAwaited(handler, call.slots),
+      isOver: () => call !== this.#workCall,
+    });
+  }
+
+  /**
+   * Keeps a draining leader running while another draining process needs it for awaited jobs. That work is not this
+   * process's own, so it is a task, which does not make the drain fail.
+   */
+  #stayForAwaited(): void {
+    const task = { name: `the jobs of the queue ${JSON.stringify(this.group.queue)} that another process awaits` };
+    this.#peer.onDrain({ tasks: () => (this.#replica?.leader?.servesAwaitedJobs ? [task] : []) });
   }
 
   /** The worker stops first, because it needs the group, and perhaps this process's replica, to report its jobs. */

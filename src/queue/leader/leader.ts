@@ -117,8 +117,13 @@ export class Leader implements Term {
       ...claims.handlers,
       ...this.#bulks.handlers,
       ...this.#watches.handlers,
-      status: ({ withGap }) => ({
-        value: { status: this.status(), now: copy.now, gap: withGap ? this.#missingJobs : undefined },
+      status: ({ withGap, more }) => ({
+        value: {
+          status: this.status(),
+          now: copy.now,
+          gap: withGap ? this.#missingJobs : undefined,
+          fits: more && capacity.staysWithin(1, more),
+        },
       }),
       activity: () => ({ value: activity.read() }),
       export: ({ after }) => this.#exports.page(after, this.#missingJobs),
@@ -141,6 +146,11 @@ export class Leader implements Term {
 
   get isStranded(): boolean {
     return this.handover.state === "stranded";
+  }
+
+  /** See `Scheduler.servesAwaitedJobs`. */
+  get servesAwaitedJobs(): boolean {
+    return this.#scheduler.servesAwaitedJobs;
   }
 
   get isReplicated(): boolean {

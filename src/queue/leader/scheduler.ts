@@ -1,7 +1,7 @@
 /** Gives due jobs to free workers, and keeps the stored states in agreement with what the workers run. */
 
 import { fits, whyTooLarge } from "../group/members.js";
-import type { StoredJob } from "../model/job-index.js";
+import { isSuspect, type StoredJob } from "../model/job-index.js";
 import { stateOf } from "../model/job-life-cycle.js";
 import { idOf, isDoubtful, type JobKey } from "../model/records.js";
 import { adopted, detached, type Failure, isClaimed, requeued, started, workerOf } from "../model/transitions.js";
@@ -10,6 +10,7 @@ import type { Work } from "../placement/handover.js";
 import type { Reserve } from "../placement/reserve.js";
 import type { Replication } from "../replication/replication.js";
 import type { Term } from "../replication/term.js";
+import { jobsNamed, startableJobs } from "./awaited-jobs.js";
 import type { Capacity } from "./capacity.js";
 import type { JobWriter } from "./job-writer.js";
 import { areOnlyCrashedLeft, hasCrashedWorker } from "./last-copy.js";
@@ -54,7 +55,10 @@ export interface SchedulerParts {
   readonly limits: Limits;
   readonly retainer: Retainer;
   readonly capacity: Capacity;
-  /** Whether all replicas are shutting down, and will leave the jobs in their files. */
+  /**
+   * Whether all replicas are shutting down, and will leave the jobs in their files. Only awaited jobs start then, because
+   * any other could finish when no replica is left to take its result.
+   */
   isWindingDown(): boolean;
   /** Restores the rules that a merge may have broken, before any further job starts. */
   repair(): void;
@@ -122,10 +126,15 @@ export class Scheduler implements Work {
   }
 
   get hasRunningJobs(): boolean {
-    if ([...this.links.values()].some((link) => link.attempts.size > 0)) return true;
+    if ([...this.links.values()].some((link) => link.attempts.size > 0 || link.awaited !== undefined)) return true;
     return [...this.#term.copy.store.index.running].some(
       (job) => this.links.get(workerOf(job)!)?.isReconciled === false,
     );
+  }
+
+  /** Whether the draining worker of another process runs awaited jobs, or may ask for more. */
+  get servesAwaitedJobs(): boolean {
+    return [...this.links.values()].some((link) => !link.isLocal && link.awaited !== undefined);
   }
 
   get hasDueJobs(): boolean {
@@ -184,7 +193,9 @@ export class Scheduler implements Work {
     writer.promote(now);
     if (isReplicated && store.index.overdue.size > 0) this.#offerOverdue(now);
     if (isWindingDown()) this.#detachJobs();
-    if (this.#mayStart(now)) this.#startJobs(now);
+    if (this.#mayStart(now) && !isWindingDown()) this.#startJobs(now);
+    for (const link of this.links.values())
+      if (link.awaited !== undefined) this.#startAwaited(link, link.awaited.names, now);
     // A confirmation of the lead is valid only for this run, so the next one must ask again.
     if (this.#leads?.()) this.#leads = undefined;
     const limitedMs = store.index.waiting > 0 ? limits.waitMs(now) : 0;
@@ -226,13 +237,14 @@ export class Scheduler implements Work {
     return this.#seenPosition !== log.position || this.#seenRevision !== consensus.revision;
   }
 
-  /** The job that a worker may claim now. */
-  nextFor(link: WorkerLink, now: number): StoredJob | undefined {
+  /** The job that a worker may claim now. @param only - the names of the jobs that a draining worker awaits */
+  nextFor(link: WorkerLink, now: number, only?: readonly string[]): StoredJob | undefined {
     const { index } = this.#term.copy.store;
-    if (!this.#mayStart(now) || !this.#mayGetJobs(link) || link.member.name === this.#parts.reserve.reserved)
-      return undefined;
+    if (!this.#mayStart(now) || link.member.name === this.#parts.reserve.reserved) return undefined;
+    if (only === undefined && this.#parts.isWindingDown()) return undefined;
+    const awaited = only && startableJobs(this.#term, only, link);
     while (this.#isWithinLimits(now)) {
-      const job = index.next(true);
+      const job = awaited === undefined ? index.next(true) : awaited.shift();
       const verdict = job === undefined ? "other-worker" : this.#screen(job, idOf(job.record), link);
       if (verdict !== "settled") return verdict === "start" ? job : undefined;
     }
@@ -291,15 +303,6 @@ export class Scheduler implements Work {
     );
   }
 
-  /**
-   * Whether a worker may be given jobs. While all replicas shut down, a job could finish when none is left to take its
-   * result. So only a worker that the leader's own drain has resumed gets jobs then, because that drain waits for them.
-   */
-  #mayGetJobs({ isLocal, member }: WorkerLink): boolean {
-    if (!this.#parts.isWindingDown()) return true;
-    return isLocal && member.worker === "active" && this.#term.group.hooks.hasDrainBegun;
-  }
-
   /** The handler of a removed job may still be running, so `concurrency` also counts the workers' attempts. */
   #isWithinLimits(now: number): boolean {
     const { limits } = this.#parts;
@@ -317,8 +320,7 @@ export class Scheduler implements Work {
    */
   #startJobs(now: number): void {
     const { index } = this.#term.copy.store;
-    const { writer, limits } = this.#parts;
-    const workers = this.workers.filter((link) => this.#mayGetJobs(link));
+    const { workers } = this;
     const hasMore = (): boolean => index.waiting > 0 && this.#isWithinLimits(now);
     for (let starts = 0, skipped = 0; starts < startsMax && skipped < workers.length && hasMore(); ) {
       this.#turn = (this.#turn + 1) % workers.length;
@@ -331,13 +333,36 @@ export class Scheduler implements Work {
       const verdict = this.#screen(job, id, link);
       if (verdict !== "other-worker") skipped = 0;
       if (verdict !== "start") continue;
-      limits.countStart(now);
-      writer.start(job, started(job, link.member.name));
-      link.assign(job, id, now);
+      this.#assign(job, id, link, now);
       starts++;
     }
     for (const link of workers)
       if (link.awaitsJob && hasMore() && !this.#needsOtherWorker(index.next(true)!, link)) link.wake();
+  }
+
+  /**
+   * Gives a draining worker the due jobs that its process awaits, or wakes it to claim them. This goes on while the
+   * replicas wind down, because the leader then stays for that worker: see {@link servesAwaitedJobs}.
+   */
+  #startAwaited(link: WorkerLink, names: readonly string[], now: number): void {
+    const { writer, reserve } = this.#parts;
+    if (!link.isReconciled || link.member.name === reserve.reserved || !(link.hasFreeSlot || link.awaitsJob)) return;
+    const { overdue } = this.#term.copy.store.index;
+    if (overdue.size > 0 && jobsNamed(this.#term, names).some(({ list }) => list === overdue)) writer.ask(now);
+    if (!this.#mayStart(now)) return;
+    for (const job of startableJobs(this.#term, names, link)) {
+      if (!this.#isWithinLimits(now)) return;
+      if (link.awaitsJob) link.wake();
+      if (!link.hasFreeSlot || (link.hasSuspect && isSuspect(job)) || !this.#knowsThatItLeads()) return;
+      const id = idOf(job.record);
+      if (this.#screen(job, id, link) === "start") this.#assign(job, id, link, now);
+    }
+  }
+
+  #assign(job: StoredJob, id: string, link: WorkerLink, now: number): void {
+    this.#parts.limits.countStart(now);
+    this.#parts.writer.start(job, started(job, link.member.name));
+    link.assign(job, id, now);
   }
 
   /**

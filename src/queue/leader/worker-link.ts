@@ -15,7 +15,7 @@ import {
   type StateRecord,
 } from "../model/records.js";
 import { currentRecordOf } from "../model/views.js";
-import type { Answer, Request, WorkerOp } from "../protocol/messages.js";
+import type { Answer, AwaitedJobs, Request, WorkerOp } from "../protocol/messages.js";
 import { Link } from "../replication/link.js";
 import type { Replication } from "../replication/replication.js";
 import type { Term } from "../replication/term.js";
@@ -56,6 +56,8 @@ export class WorkerLink extends Link {
   readonly slots: number = 0;
   /** Whether the worker claims jobs, besides any that it is assigned. */
   readonly claims: boolean = false;
+  /** Set while the worker has stopped, and the handlers of its draining process may await jobs. */
+  readonly awaited: AwaitedJobs | undefined = undefined;
   /** The attempts that occupy its slots, by job id. */
   readonly attempts = new Map<string, HeldAttempt>();
   readonly #replication: Replication;
@@ -99,7 +101,7 @@ export class WorkerLink extends Link {
   }
 
   get hasFreeSlot(): boolean {
-    return this.attempts.size < this.slots && !this.#isStalled;
+    return this.attempts.size < (this.slots || (this.awaited?.slots ?? 0)) && !this.#isStalled;
   }
 
   /** Whether the worker runs a job that may crash it. */
@@ -208,6 +210,7 @@ export class WorkerLink extends Link {
     this.#endedSession = this.session;
     this.attempts.clear();
     this.#leaseEnds.clear();
+    this.#writable.awaited = undefined;
     this.#wakeUp = "none";
     this.#outbox.takeAll();
     this.#unsettled.takeAll();
@@ -242,9 +245,10 @@ export class WorkerLink extends Link {
     }
   }
 
-  readonly #take = ({ slots, claims = false, records }: Answer<WorkerOp>): void => {
+  readonly #take = ({ slots, claims = false, awaited, records }: Answer<WorkerOp>): void => {
     this.#writable.slots = slots;
     this.#writable.claims = claims;
+    if (awaited !== undefined) this.#writable.awaited = awaited ?? undefined;
     this.#sent = undefined;
     this.#isStalled = false;
     this.#takeResults(records);
@@ -284,6 +288,7 @@ export class WorkerLink extends Link {
       {
         records: this.#withoutDeleted(page),
         hasJobs,
+        knowsAwaited: this.awaited !== undefined || undefined,
         keepsResults: this.term.copy.store.entries.settings.keepCompleted !== undefined || undefined,
       },
       this.#take,
@@ -292,13 +297,15 @@ export class WorkerLink extends Link {
 
   /**
    * Waits until the leader has confirmed that it still leads, so that jobs may be sent. The wait also ends if the
-   * worker stops, because it will then only hand the jobs back.
+   * worker stops, because it will then only hand the jobs back, unless it still takes awaited ones.
    */
   async #awaitLead(): Promise<void> {
     const replication = this.#replication;
     const { concurrency, rateLimit } = this.term.copy.store.entries.settings;
     const until = (isMet: () => boolean): Promise<void> | undefined =>
-      isMet() ? undefined : this.until(() => isMet() || this.member.worker !== "active");
+      isMet()
+        ? undefined
+        : this.until(() => isMet() || (this.member.worker !== "active" && this.awaited === undefined));
     if (!this.isLocal && (concurrency ?? rateLimit) === undefined) return until(replication.mayStart());
     // The starts are recorded before the jobs are sent. An attempt must count even if it crashes this process, and the
     // concurrency and rate limits must also hold under the next leader.

@@ -192,8 +192,14 @@ interface Signatures {
    */
   withdraw: [{ seqs: readonly number[] }, never];
 
-  /** `now`: the queue's clock. `gap` is sent only if `withGap` asks for it. */
-  status: [{ withGap?: boolean }, { status: QueueStatus; now: number; gap?: MissingJobs | undefined }];
+  /**
+   * `now`: the queue's clock. `gap` is sent only if `withGap` asks for it. `fits`: whether the queue has space for `more`.
+   * Releases up to 1.0 leave that out.
+   */
+  status: [
+    { withGap?: boolean; more?: Footprint },
+    { status: QueueStatus; now: number; gap?: MissingJobs | undefined; fits?: boolean | undefined },
+  ];
   activity: [object, Activity];
   /** Replies with a page of jobs and their states. */
   failed: [{ cursor: FailedCursor | undefined; doubtful: boolean }, { cursor: FailedCursor | undefined; now: number }];
@@ -314,9 +320,13 @@ interface Signatures {
 
   /**
    * Replies with a job's view. If there is no job, the worker is woken when one can start, unless it must wait for
-   * `limitedMs`.
+   * `limitedMs`. With `only`, a stopped worker asks for one of the jobs with these names. Releases up to 1.0 ignore
+   * that, and refuse a stopped worker.
    */
-  claim: [{ session: string; terms: ClaimTerms }, { limitedMs?: number; isOverCrashLimit?: boolean }];
+  claim: [
+    { session: string; terms: ClaimTerms; only?: readonly string[] | undefined },
+    { limitedMs?: number; isOverCrashLimit?: boolean },
+  ];
   /**
    * Ends a claim, and may carry attributes. `claim` says how the attempt began, if the sender has claimed the job
    * itself. Without a token, the command ends whichever claim is open.

@@ -1,23 +1,32 @@
 /**
  * A drain stops all workers of a process at once. A running handler that awaits a job of another queue would then wait
- * for a stopped worker, and the drain for that handler. So such a worker resumes for as long as it is awaited.
+ * for a stopped worker, and the drain for that handler. So the stopped worker names the awaited jobs to its leader,
+ * which gives it those jobs and no others.
  *
- * Only `AsyncLocalStorage` could tell which code has made a call, and it slows down every `await` before Node.js 24. So
- * a wait counts as that of any job that was running when it began. It may really be that of an HTTP request, and such a
- * mistake must neither keep the drain going nor make it cut off a job.
+ * A wait counts only while a handler that the drain waits for may be its caller:
+ *
+ * - A job that the drain has started runs in a context, so its waits are known exactly. If such jobs counted for all
+ *   waits, two workers would keep each other going while an HTTP server keeps adding and awaiting jobs.
+ * - A job from before the drain has no context, because that would slow down every `await` before Node.js 24. It may be
+ *   the caller of any wait for another queue that has begun after its start.
+ * - A responder, a worker of `Peer.work` or a listener may be the caller of any wait that has begun while one was running.
+ *
+ * A leader of release 0.9 or 1.0 ignores the names. It sees only a stopped worker, and gives it no job. A handler then
+ * waits for another process's worker or a newer leader, or until the drain times out and hands the handler's job back.
  */
 import type { Peer } from "../../api/peer.js";
 import { lruSet } from "../../core/collections/lru.js";
 import type { JobWaits } from "../client/job-waits.js";
+import { currentWaitOrigin, type WaitOrigin } from "../client/wait-origin.js";
 import type { Group } from "../group/group.js";
 import type { Worker } from "./worker.js";
 
-/** Handlers outside of a queue don't notify its group when they end, so they are checked at this interval. */
+/** Handlers and the jobs of other queues don't notify this queue's group when they end, so they are polled. */
 const checkIntervalMs = 50;
-/** A worker's next job is expected to take at most this much longer than its longest one. */
-const durationMargin = 1.25;
-/** A job that finishes in another process is never taken off the list of BullMQ's waits, so only the latest are kept. */
-const notedWaitsMax = 1_000;
+/** BullMQ does not say when a wait ends. Its waits are kept while a handler may need them, up to this number. */
+const notedWaitsMax = 100_000;
+/** The leader looks up each named job whenever it schedules, so a worker names only this many at a time. */
+const namedMax = 1_000;
 
 /** What {@link AwaitedWork} needs of its endpoint. */
 export interface AwaitedWorkParts {
@@ -29,17 +38,21 @@ export interface AwaitedWorkParts {
   others(): Worker[];
 }
 
-/** Decides when the stopped worker of one queue must work during a drain. */
+/** A worker that a drain has stopped. */
+export interface StoppedWorker {
+  /** Lets it take the named jobs. @returns a function that undoes this */
+  resume(): () => void;
+  /** Whether it must take no more jobs. */
+  isOver(): boolean;
+}
+
+/** Decides which jobs the stopped worker of one queue may start during a drain. */
 export class AwaitedWork {
   readonly #parts: AwaitedWorkParts;
-  /** By job, when BullMQ has begun to wait for it, by `schedule.clockMs`. */
-  readonly #notedWaits = new Map<string, number>();
-  /** When the drain has begun, by `schedule.clockMs`. */
-  #begunAt = Number.POSITIVE_INFINITY;
-  /** When a handler was last seen running that the drain has not started itself, by `schedule.clockMs`. */
-  #originalSeenAt = Number.NEGATIVE_INFINITY;
-  /** The greatest age that a job of this worker has reached during the drain. */
-  #longestJobMs = 0;
+  /** The waits of BullMQ, by job name, oldest first. */
+  readonly #notedWaits = new Map<string, WaitOrigin>();
+  /** How many stopped workers are resumed. BullMQ can have several for one queue. */
+  #resumed = 0;
 
   constructor(parts: AwaitedWorkParts) {
     this.#parts = parts;
@@ -47,9 +60,14 @@ export class AwaitedWork {
 
   /** Notes a call of BullMQ's `waitUntilFinished`, which listens for events instead of calling `waitFor`. */
   beginWait(job: string): void {
-    const { schedule, changes, hooks } = this.#parts.group;
-    lruSet(this.#notedWaits, job, schedule.clockMs(), notedWaitsMax);
-    if (hooks.hasDrainBegun) changes.notify();
+    const { group } = this.#parts;
+    const counts = this.#waitTest();
+    for (const [name, origin] of this.#notedWaits) {
+      if (counts(origin)) break;
+      this.#notedWaits.delete(name);
+    }
+    lruSet(this.#notedWaits, job, currentWaitOrigin(group), notedWaitsMax);
+    if (group.hooks.hasDrainBegun) group.changes.notify();
   }
 
   /** Notes that a job of BullMQ has finished. */
@@ -64,61 +82,75 @@ export class AwaitedWork {
   }
 
   /**
-   * Resumes a worker whenever it is awaited, and makes the drain wait for the jobs that it then takes.
-   *
-   * @param resume - returns a function that stops the worker again
-   * @param isOver - ends this before the queue does
+   * Lets a stopped worker run the awaited jobs, until it is over or the queue has ended. The worker stays resumed
+   * between two waits of a handler, so that a draining leader stays for the second one.
    */
-  async serve(resume: () => () => void, isOver = (): boolean => false): Promise<void> {
-    const { peer, group, worker } = this.#parts;
-    this.#begunAt = this.#originalSeenAt = group.schedule.clockMs();
-    const isNeeded = (): boolean => this.#isAwaited && this.#hasTimeForJob;
-    while ((await this.#until(() => isOver() || (isNeeded() && !this.#hasOtherWorker))) && !isOver()) {
-      const stop = resume();
-      const stopping = this.#until(() => !isNeeded()).then(stop);
-      peer.onDrain(() => stopping.then(() => worker.finished()));
-      await stopping;
+  async serve(stopped: StoppedWorker): Promise<void> {
+    const { group, worker } = this.#parts;
+    const isIdle = (): boolean => !this.areOthersRunning && worker.running === 0 && group.hooks.runningHandlers === 0;
+    const isNeeded = (): boolean => !isIdle() && this.#awaitedJobs().length > 0;
+    while ((await this.#until(() => stopped.isOver() || isNeeded())) && !stopped.isOver()) {
+      const stop = stopped.resume();
+      this.#resumed++;
+      await this.#until(() => {
+        if (stopped.isOver() || isIdle()) return true;
+        worker.nameAwaited(this.#awaitedJobs());
+        return false;
+      });
+      if (--this.#resumed === 0) worker.nameAwaited(undefined);
+      stop();
     }
   }
 
-  get #isAwaited(): boolean {
-    const { group, waits, others } = this.#parts;
-    if (waits.isBusy() && group.hooks.runningHandlers > 0) return true;
-    const lastWaitAt = Math.max(waits.lastBegunAt, ...this.#notedWaits.values());
-    // Waits may come from outside, as from HTTP requests. If those never stop, two resumed workers would keep each
-    // other going for ever. A job that really waits grows old, whereas the others end. So a job that began some time
-    // after the last handler from before the drain counts as waiting only once it has run for that much time.
-    const halfwayAt = (this.#originalSeenAt + group.schedule.clockMs()) / 2;
-    return others().some(({ busySince }) => busySince <= Math.min(lastWaitAt, halfwayAt));
+  /** Makes the drain wait for a job that it has started, and for that job's result. */
+  holdDrain(isRunning: () => boolean): void {
+    const { peer, group } = this.#parts;
+    peer.onDrain(() => group.changes.until(() => !isRunning()).then(() => this.finished()));
+    group.changes.notify();
   }
 
-  get #hasTimeForJob(): boolean {
-    const { schedule, hooks } = this.#parts.group;
-    return schedule.now + durationMargin * this.#longestJobMs < hooks.drainDeadline;
+  /**
+   * Like `Worker.finished`, but it also resolves while only awaited jobs run, which each hold the drain themselves. A
+   * drain stops its listeners only after its earlier hooks have ended, and a listener may keep awaiting new jobs.
+   */
+  finished(): Promise<void> {
+    const { worker } = this.#parts;
+    return worker.finished(() => worker.running > 0 && worker.busySince === Number.POSITIVE_INFINITY);
   }
 
-  /** A draining leader gives no jobs to the workers of other processes. */
+  /** The newest names are kept, because BullMQ's older waits may be for jobs that have finished in another process. */
+  #awaitedJobs(): string[] {
+    if (this.#hasOtherWorker) return [];
+    const { waits, group } = this.#parts;
+    const counts = this.#waitTest();
+    const all = [...this.#notedWaits, ...waits.origins].filter(([, origin]) => counts(origin));
+    let bytes = 0;
+    const names = [...new Set(all.map(([name]) => name).reverse())].slice(0, namedMax);
+    return names.filter((name) => {
+      bytes += Buffer.byteLength(JSON.stringify(name)) + 1;
+      return bytes <= group.pageBytes;
+    });
+  }
+
+  /** @returns a test of whether a running handler may be the caller of a wait */
+  #waitTest(): (origin: WaitOrigin) => boolean {
+    const { group, others } = this.#parts;
+    const oldestJobAt = Math.min(...others().map(({ busySince }) => busySince));
+    const hasHandlers = group.hooks.runningHandlers > 0;
+    return ({ context, begunAt, hadHandlers }) =>
+      context?.isRunning === true || oldestJobAt <= begunAt || (hadHandlers && hasHandlers);
+  }
+
+  /** A worker that stays can't be cut off, so it gets the jobs. But a draining leader may start none there. */
   get #hasOtherWorker(): boolean {
     const { members, self, leader } = this.#parts.group;
     return !leader?.replica.isDraining && members.some(({ name, worker }) => worker === "active" && name !== self);
   }
 
-  #observeHandlers(): void {
-    const { group, worker, others } = this.#parts;
-    const now = group.schedule.clockMs();
-    const hasOriginalJob = [worker, ...others()].some(({ busySince }) => busySince <= this.#begunAt);
-    if (hasOriginalJob || group.hooks.runningHandlers > 0) this.#originalSeenAt = now;
-    this.#longestJobMs = Math.max(this.#longestJobMs, now - worker.busySince);
-  }
-
   /** @returns false if the queue has ended */
   async #until(isMet: () => boolean): Promise<boolean> {
     const { changes } = this.#parts.group;
-    const check = (): boolean => {
-      this.#observeHandlers();
-      return isMet();
-    };
-    while (!(await changes.until(check, checkIntervalMs))) if (changes.isEnded) return false;
+    while (!(await changes.until(isMet, checkIntervalMs))) if (changes.isEnded) return false;
     return true;
   }
 }

@@ -25,9 +25,9 @@ import {
   settingsOf,
 } from "../model/records.js";
 import { isLastAttempt } from "../model/transitions.js";
-import { type Reply, type Request, refusal, type WorkerOp } from "../protocol/messages.js";
+import { type AwaitedJobs, type Reply, type Request, refusal, type WorkerOp } from "../protocol/messages.js";
 import type { JobHandler } from "../types.js";
-import { Claims } from "./claims.js";
+import { Claims, isNamed } from "./claims.js";
 import { jobActions, jsonOf } from "./job-actions.js";
 import type { JobStarter } from "./job-starter.js";
 import { type JobActions, RunningJob } from "./jobs.js";
@@ -47,7 +47,7 @@ interface Attempt {
   readonly session: string;
   /** When the attempt started, on the queue's clock. */
   readonly startedAt: number;
-  /** The same, by `schedule.clockMs`. */
+  /** The same, by `schedule.clockMs`. Infinity if a drain has started it, because it is awaited. */
   readonly takenAt: number;
   cancelTimeout: (() => void) | undefined;
   /** Set if the handler has asked to run again after this delay. */
@@ -62,6 +62,30 @@ interface Session {
   /** Whether a reply is about to be sent that will carry the results. */
   isReplying: boolean;
   isReporting: boolean;
+  /** What the leader has last been told about awaited jobs. */
+  awaited: AwaitedJobs | undefined;
+}
+
+/** What the leader's request says about the jobs in it. */
+interface Assignment extends Pick<Attempt, "session" | "startedAt"> {
+  /** How far the queue's clock is ahead of this process's. */
+  readonly skewMs: number;
+  /** Whether the leader expects a stopped worker to run the jobs that it has named. */
+  readonly mayBeAwaited: boolean;
+}
+
+/** A handler, and how many jobs it runs at a time. */
+interface Capacity {
+  readonly handler: JobHandler;
+  readonly slots: number;
+}
+
+/** What a worker needs of its endpoint. */
+export interface WorkerHost {
+  /** Whether a process is about to serve the queue, once it has read its file. */
+  expectsReplica(): boolean;
+  /** Called when the worker has taken an awaited job during a drain. */
+  onAwaitedJob(isRunning: () => boolean): void;
 }
 
 /** Runs the jobs that the leader assigns to this process, and keeps each result until the leader has replicated it. */
@@ -70,7 +94,7 @@ export class Worker {
   readonly #actions: JobActions;
   readonly #group: Group;
   readonly #starter: JobStarter;
-  readonly #expectsReplica: () => boolean;
+  readonly #host: WorkerHost;
   readonly #attempts = new Map<string, Attempt>();
   /** Results that the leader has not confirmed as replicated, by job id. */
   readonly #results = new Map<string, ResultRecord>();
@@ -78,7 +102,10 @@ export class Worker {
   readonly #unreported = new Set<ResultRecord>();
   /** The attempts that have completed with a result that is to be kept. */
   readonly #kept = new WeakMap<ResultRecord, Pick<Attempt, "record" | "session">>();
-  #active: { readonly handler: JobHandler; readonly slots: number } | undefined;
+  #active: Capacity | undefined;
+  /** What runs awaited jobs while the worker has stopped. */
+  #forAwaited: Capacity | undefined;
+  #awaited: AwaitedJobs | undefined;
   #session: Session | undefined;
   /** Whether a leader knows that this worker has stopped, and has all its results. */
   #isDismissed = true;
@@ -86,9 +113,8 @@ export class Worker {
   /** The last producer whose address was looked up. */
   #source: { name: string; origin: PeerId; epoch: number; address: Address } | undefined;
 
-  /** @param expectsReplica - whether a process is about to serve the queue, once it has read its file */
-  constructor(group: Group, client: Client, starter: JobStarter, expectsReplica: () => boolean) {
-    this.#expectsReplica = expectsReplica;
+  constructor(group: Group, client: Client, starter: JobStarter, host: WorkerHost) {
+    this.#host = host;
     this.#starter = starter;
     this.#group = group;
     this.#actions = jobActions(group, client, (job, delayMs) => {
@@ -103,6 +129,8 @@ export class Worker {
       },
       announce: () => this.#announce(),
       record: (result) => this.#record(idOf(result), result),
+      awaitedNames: () => this.#awaited?.names,
+      onAwaitedJob: (isRunning) => this.#onAwaitedJob(isRunning),
     });
   }
 
@@ -119,10 +147,11 @@ export class Worker {
     return [...this.#attempts.keys(), ...this.claims.runningNames];
   }
 
-  /** When the oldest running job has started, by `schedule.clockMs`. Infinity if none runs. */
+  /** When the oldest running job has started, by `schedule.clockMs`. Infinity if none runs, or only awaited ones. */
   get busySince(): number {
-    const [oldest] = this.#attempts.values();
-    return Math.min(oldest?.takenAt ?? Number.POSITIVE_INFINITY, this.claims.busySince);
+    for (const { takenAt } of this.#attempts.values())
+      if (takenAt < Number.POSITIVE_INFINITY) return Math.min(takenAt, this.claims.busySince);
+    return this.claims.busySince;
   }
 
   /** The IDs of the finished jobs whose results have reached no leader. */
@@ -155,14 +184,34 @@ export class Worker {
     this.#announce();
   }
 
-  /** After {@link stop}: resolves when the jobs have ended and their results are safe, or the worker starts again. */
-  async finished(): Promise<void> {
+  /** Lets the stopped worker run the jobs of {@link nameAwaited}. @returns a function that undoes it */
+  startForAwaited(handler: JobHandler, slots: number): () => void {
+    this.#forAwaited = { handler, slots };
+    return () => {
+      this.#forAwaited = undefined;
+    };
+  }
+
+  /** Tells the leader which jobs the stopped worker still takes. Undefined: it will ask for no more. */
+  nameAwaited(names: readonly string[] | undefined): void {
+    if (JSON.stringify(names) === JSON.stringify(this.#awaited?.names)) return;
+    this.#awaited = names && { names, slots: this.#forAwaited?.slots ?? 0 };
+    void this.#group.greet();
+    this.claims.wake();
+  }
+
+  /**
+   * After {@link stop}: resolves when the jobs have ended and their results are safe, or the worker starts again.
+   *
+   * @param isEnough - ends the wait earlier
+   */
+  async finished(isEnough = (): boolean => false): Promise<void> {
     const group = this.#group;
-    const isOver = (): boolean => this.#isDismissed || this.isActive;
+    const isOver = (): boolean => this.#isDismissed || this.isActive || isEnough();
     while (await group.changes.until(() => isOver() || (this.running === 0 && group.leader === undefined))) {
       if (isOver() || this.#unreported.size === 0) return;
       const hasLeader = await group.changes.until(() => group.leader !== undefined, leaderlessMs);
-      if (!hasLeader && (group.changes.isEnded || !this.#expectsReplica())) return;
+      if (!hasLeader && (group.changes.isEnded || !this.#host.expectsReplica())) return;
     }
   }
 
@@ -230,15 +279,19 @@ export class Worker {
     }
     if (records.length > 0) {
       session.isReplying = true;
-      this.#take(records, name, now, now - schedule.clockMs());
+      this.#take(records, name, now, op === "run" && request.knowsAwaited === true);
       // Waiting for a moment lets the results of quick jobs travel in this reply, instead of a message of their own.
       await this.#starter.started();
       if (this.running > 0) await schedule.runner.nextTurn();
       session.isReplying = false;
     }
-    const page = this.#takePage(session);
+    // The names can be as large as a page, so the results then follow in a report.
+    const namesAwaited = !session.isAttaching && session.awaited !== this.#awaited;
+    if (namesAwaited) session.awaited = this.#awaited;
+    const page = namesAwaited ? { results: [], records: [] } : this.#takePage(session);
     if (session === this.#session) for (const result of page.results) this.#unreported.delete(result);
     session.isAttaching &&= session.unsent.size > 0;
+    if (!session.isAttaching && session.awaited !== this.#awaited) void this.#group.greet();
     void this.#report(session);
     return {
       ok: true,
@@ -246,6 +299,7 @@ export class Worker {
       slots: this.#active?.slots ?? 0,
       claims: this.claims.isActive || undefined,
       hasMore: session.isAttaching,
+      awaited: namesAwaited ? (session.awaited ?? null) : undefined,
     };
   }
 
@@ -261,12 +315,13 @@ export class Worker {
     for (const { state, startedAt } of this.#attempts.values())
       unsent.push(resultOf(state, { outcome: "running", startedAt }));
     for (const claim of this.claims.states) unsent.push(resultOf(claim, { outcome: "running" }));
-    this.#session = { name, unsent, isAttaching: true, isReplying: false, isReporting: false };
+    this.#session = { name, unsent, isAttaching: true, isReplying: false, isReporting: false, awaited: undefined };
   }
 
-  #take(records: readonly QueueRecord[], session: string, now: number, skewMs: number): void {
+  #take(records: readonly QueueRecord[], session: string, now: number, mayBeAwaited: boolean): void {
+    const assignment = { session, startedAt: now, skewMs: now - this.#group.schedule.clockMs(), mayBeAwaited };
     records.forEach((record, index) => {
-      if (record.type === "job") this.#accept(record, records[index + 1] as StateRecord, session, now, skewMs);
+      if (record.type === "job") this.#accept(record, records[index + 1] as StateRecord, assignment);
       else if (record.type === "cancel") {
         this.claims.handBack(idOf(record));
         this.#attempts
@@ -280,9 +335,11 @@ export class Worker {
     });
   }
 
-  #accept(record: JobRecord, state: StateRecord, session: string, startedAt: number, skewMs: number): void {
+  #accept(record: JobRecord, state: StateRecord, { session, startedAt, skewMs, mayBeAwaited }: Assignment): void {
     const { queue } = this.#group;
-    const active = this.#active;
+    // The wait may have ended since the leader has heard of it.
+    const isAwaited = this.#active === undefined && mayBeAwaited && isNamed(record, this.#awaited?.names);
+    const active = isAwaited ? this.#forAwaited : this.#active;
     if (active === undefined || this.#attempts.size >= active.slots) {
       this.#record(idOf(record), resultOf(state, { outcome: "returned" }));
       return;
@@ -296,13 +353,19 @@ export class Worker {
       state,
       session,
       startedAt,
-      takenAt: this.#group.schedule.clockMs(),
+      takenAt: isAwaited ? Number.POSITIVE_INFINITY : this.#group.schedule.clockMs(),
       cancelTimeout: undefined,
       postponeMs: undefined,
     };
     this.#forgetResult(attempt.job.id);
     this.#attempts.set(attempt.job.id, attempt);
     this.#starter.push(() => void this.#run(attempt, active.handler, timeoutMs));
+    if (isAwaited) this.#onAwaitedJob(() => this.#attempts.get(attempt.job.id) === attempt);
+  }
+
+  #onAwaitedJob(isRunning: () => boolean): void {
+    this.#isDismissed = false;
+    this.#host.onAwaitedJob(isRunning);
   }
 
   #sourceOf(name: string): { origin: PeerId; epoch: number; address: Address } {

@@ -67,27 +67,98 @@ test.each(["answer", "listen"] as const)("a drain finishes a handler of %s that 
   expect([(await drain()) < 3_000, done]).toEqual([true, ["label"]]);
 });
 
-test("a resumed worker stops again when the awaited job has finished, and its other jobs are not cut off", async () => {
+test("a drain starts only the awaited job, although others are ahead of it and the worker has free slots", async () => {
   const { network, app, orders, parcels, done, work, drain } = await shop();
-  const started: string[] = [];
-  work(parcels, (text) => started.push(text) && sleep(app, text === "awaited" ? 100 : 5_000), 2);
+  work(parcels, () => sleep(app, 100), 2);
   work(orders, async () => {
     await sleep(app, 1_000);
-    await parcels.add("slow");
+    await parcels.add("earlier");
     await run(parcels, "awaited");
-    await parcels.add("late");
+    await parcels.add("later");
     await sleep(app, 1_000);
   });
   await network.until(orders.add("order"));
   await network.advance(100);
   await drain();
-  expect([started, done]).toEqual([
-    ["slow", "awaited"],
-    ["awaited", "order", "slow"],
-  ]);
+  expect(done).toEqual(["awaited", "order"]);
 });
 
-test("a waitFor that began before every running job does not make a drain resume a worker", async () => {
+test("a job that is awaited by its key starts too", async () => {
+  const { network, app, orders, parcels, done, work, drain } = await shop();
+  work(parcels);
+  work(orders, async () => {
+    await sleep(app, 1_000);
+    await parcels.add("parcel", { ...kept, key: "p" });
+    await parcels.waitFor("p");
+  });
+  await network.until(orders.add("order"));
+  await network.advance(100);
+  await drain();
+  expect(done).toEqual(["parcel", "order"]);
+});
+
+test("an awaited job does not start once the handlers that may need it have ended", async () => {
+  const { network, app, orders, labels, done, work, drain } = await shop();
+  work(orders, () => sleep(app, 1_000));
+  work(labels, () => sleep(app, 3_000));
+  await network.until(Promise.all([orders.add("order"), labels.add("running")]));
+  await network.advance(100);
+  run(labels, "request").catch(() => {});
+  await network.advance(100);
+  await drain();
+  expect(done).toEqual(["order", "running"]);
+});
+
+test.each(["a job", "a responder"])("a leader that drains too stays for the jobs that %s awaits", async (kind) => {
+  const { network, app, orders, parcels, done, work, drain } = await shop({ peers: 2 });
+  const [leader] = network.peers;
+  async function ship(): Promise<void> {
+    for (const parcel of ["a", "b", "c"]) await run(parcels, parcel, 1_500);
+  }
+  work(parcels);
+  work(orders, ship);
+  app.answer("ship", ship);
+  await network.advance(500);
+  expect((await network.until(parcels.status())).leader).toBe(leader.id);
+  await network.until(parcels.add("unawaited", { delayMs: 1_000 }));
+  if (kind === "a job") await network.until(orders.add("order"));
+  else leader.request("ship", "", { timeoutMs: 60_000 }).catch(() => {});
+  await network.advance(200);
+  const leaving = leader.drain();
+  expect(await drain()).toBeLessThan(10_000);
+  await network.until(leaving);
+  expect(done.filter((text) => text !== "order")).toEqual(["a", "b", "c"]);
+});
+
+test("a draining leader of dedicated files stays for a responder of another process, and does not fail for it", async () => {
+  const network = closedAtEnd(await createTestNetwork({ peers: 2, latencyMs: [1, 2] }));
+  const [leader, app] = network.peers;
+  await network.until(openQueue(leader, "parcels", { file: new TestDisk(), copies: 1 }));
+  const parcels = await network.until(openQueue(app, "parcels"));
+  const done = [];
+  parcels.work((job) => void done.push(job.text()));
+  app.answer("ship", async () => {
+    for (const parcel of ["a", "b", "c", "d"]) await run(parcels, parcel, 3_000);
+  });
+  await network.advance(500);
+  app.request("ship", "", { timeoutMs: 60_000 }).catch(() => {});
+  await network.advance(200);
+  await network.until(Promise.all([leader.drain({ timeoutMs: 20_000 }), app.drain({ timeoutMs: 20_000 })]));
+  expect(done).toEqual(["a", "b", "c", "d"]);
+});
+
+test("a listener that awaits a job for each of a stream of messages does not keep a drain going", async () => {
+  const { network, app, labels, work, drain } = await shop({ peers: 2 });
+  work(labels, () => sleep(app, 1_000), 8);
+  app.listen("print", () => run(labels, "label"));
+  void (async () => {
+    for (;;) await network.peers[0].publish("print", "").then(() => sleep(network.peers[0], 300));
+  })().catch(() => {});
+  await network.advance(2_000);
+  expect(await drain()).toBeLessThan(5_000);
+});
+
+test("a waitFor that began before every running job does not make a drain start its job", async () => {
   const { network, app, orders, labels, done, work, drain } = await shop();
   work(labels);
   work(orders, () => sleep(app, 3_000));
@@ -127,7 +198,7 @@ describe("waits that belong to no handler", () => {
     expect(await drain()).toBeLessThan(5_000);
   });
 
-  test("start no job that the timeout would cut off", async () => {
+  test("start only their own jobs", async () => {
     const { network, app, orders, labels, done, work, drain } = await shop();
     work(orders, () => sleep(app, 18_000));
     work(labels, () => sleep(app, 7_500));
@@ -136,23 +207,22 @@ describe("waits that belong to no handler", () => {
     run(labels, "request").catch(() => {});
     await network.advance(100);
     await drain();
-    expect(done).toEqual(["a", "b", "order"]);
+    expect(done).toEqual(["a", "request", "order"]);
   });
 });
 
-test("a job that a resumed worker has taken can await a third queue after the first job has ended", async () => {
+test("a job that the drain has started can await a third queue after the first job has ended", async () => {
   const { network, app, orders, parcels, labels, done, work, drain } = await shop();
   work(labels);
-  work(parcels, (text) => text === "other" && sleep(app, 1_000).then(() => run(labels, "label")), 2);
+  work(parcels, () => sleep(app, 5_000).then(() => run(labels, "label")));
   work(orders, async () => {
-    await sleep(app, 15_000);
-    await parcels.add("other");
-    await run(parcels, "awaited");
+    await sleep(app, 1_000);
+    await Promise.race([run(parcels, "parcel").catch(() => {}), sleep(app, 1_000)]);
   });
   await network.until(orders.add("order"));
   await network.advance(100);
   await drain();
-  expect(done).toEqual(["awaited", "order", "label", "other"]);
+  expect(done).toEqual(["order", "label", "parcel"]);
 });
 
 test("an awaited job is left to the worker of a process that stays", async () => {

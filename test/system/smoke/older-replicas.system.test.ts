@@ -38,6 +38,23 @@ for (const release of releasesSince("0.9")) {
     });
 
     const kept = { keepResultMs: 600_000 };
+
+    test.runIf(["0.9", "1.0"].includes(release.version))("an older leader gives a draining worker no job", async () => {
+      const { peer, open, openOld } = await start(library);
+      const stored = await openOld({ store: true, copies: 1 });
+      const queue = await open({});
+      const runs = [];
+      queue.work((job) => void runs.push(job.text()));
+      await expect.poll(async () => (await stored.status()).workers).toBe(1);
+      peer.listen("order", async () => {
+        await expect.poll(async () => (await stored.status()).workers).toBe(0);
+        await queue.add("unawaited");
+        await queue.waitFor(await queue.add("awaited", kept)).catch(() => {});
+      });
+      await peer.publish("order", "");
+      await expect(peer.drain({ timeoutMs: 3_000 })).rejects.toThrow('the queue "mail" (awaited job');
+      expect([runs, (await stored.counts()).waiting]).toEqual([[], 2]);
+    });
     const answer = (job) => (job.text() === "good" ? "sent" : Promise.reject(new AnswerError("no", "refused", [1])));
 
     test.each(["leads", "calls"])("waitFor has results and errors if the older one %s", async (role) => {

@@ -103,18 +103,18 @@ export class LeaderClaims {
     return link.leaseEndOf(id)! > now;
   }
 
-  #claim({ session, terms }: ArgsOf<"claim">, { member, freeBytes }: CommandContext): ResultOf<"claim"> {
+  #claim({ session, terms, only }: ArgsOf<"claim">, { member, freeBytes }: CommandContext): ResultOf<"claim"> {
     const { copy, group } = this.#writer.term;
     const { now } = copy;
     const link = this.#scheduler.links.get(member);
-    if (!link?.isReconciled || link.session !== session || !link.claims || link.member.worker !== "active")
-      return { refusal: "unattached" };
+    if (!link?.isReconciled || link.session !== session) return { refusal: "unattached" };
+    if (only === undefined && (!link.claims || link.member.worker !== "active")) return { refusal: "unattached" };
     const { token, claimer, leaseMs, at, rateLimit, maxCrashes } = terms;
     if (this.#refusedTokens.delete(token) && terms.followsFinish) return { value: {} };
     this.#writer.ask(now);
     const limitedMs = this.#limits.waitMs(now, rateLimit);
     if (limitedMs > 0) return { value: { limitedMs } };
-    const job = this.#scheduler.nextFor(link, now);
+    const job = this.#scheduler.nextFor(link, now, only);
     if (job === undefined) {
       link.awaitJob();
       return {};

@@ -1,0 +1,23 @@
+/** What is known about the code that has begun to wait for a job. A drain decides by it whether to start that job. */
+import type { Group } from "../group/group.js";
+import { currentJobContext, type JobContext } from "./job-context.js";
+
+/** The circumstances in which a wait has begun. */
+export interface WaitOrigin {
+  /** By `schedule.clockMs`. */
+  readonly begunAt: number;
+  /** Set if the wait belongs to a job that a drain has started. */
+  readonly context: JobContext | undefined;
+  /** Whether a responder, a worker of `Peer.work` or a listener was running. */
+  hadHandlers: boolean;
+}
+
+/** The origin of a wait that the current code begins. */
+export function currentWaitOrigin({ schedule, hooks }: Group): WaitOrigin {
+  const origin = { begunAt: schedule.clockMs(), context: currentJobContext(schedule), hadHandlers: true };
+  // A listener counts as running only once it has returned its promise.
+  schedule.soon(() => {
+    origin.hadHandlers = hooks.runningHandlers > 0;
+  });
+  return origin;
+}
