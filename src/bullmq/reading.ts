@@ -1,8 +1,29 @@
 /** The methods with which BullMQ reads jobs. */
 import type { IQueueBackend, JobJson, JobState } from "bullmq";
-import { countSchedules, extensionOf, readLog, readNames, type Selection, viewsOf } from "../queue/internal.js";
+import { HearsayError } from "../api/errors.js";
+import {
+  addTo,
+  countSchedules,
+  extensionOf,
+  footprintOf,
+  noFootprint,
+  readLog,
+  readNames,
+  type Selection,
+  viewsOf,
+} from "../queue/internal.js";
 import type { Connection } from "./connection.js";
-import { clampedInteger, jobJsonOf, movedStallsOf, rangeOf, selections, sliced, stateOf } from "./translate.js";
+import {
+  clampedInteger,
+  jobJsonOf,
+  movedStallsOf,
+  type NewJob,
+  rangeOf,
+  recordOf,
+  selections,
+  sliced,
+  stateOf,
+} from "./translate.js";
 
 type Methods =
   | "getJobData"
@@ -28,6 +49,8 @@ export interface MoveReads {
   hasGeneratedId(jobId: string): Promise<boolean>;
   /** The share of the queue's capacity that is in use, and the share that its average job takes. */
   getUsage?(): Promise<{ usage: number; perJob: number }>;
+  /** Whether all of these jobs would fit together. A leader of release 1.0 or earlier can't tell, which counts as no. */
+  hasSpaceFor?(batches: AsyncIterable<readonly (NewJob & { readonly id: string })[]>): Promise<boolean>;
 }
 
 /** Redis keeps these states as lists with the newest job first, and BullMQ reverses them itself for ascending order. */
@@ -99,6 +122,23 @@ export function reading(connection: Connection): Pick<IQueueBackend, Methods> & 
       const { usage = 0, ownUsage = 0, maxJobs, counts } = (await send("status", {})).value!.status;
       const jobs = counts.waiting + counts.delayed + counts.running;
       return { usage, perJob: jobs === 0 ? 1 / maxJobs : ownUsage / jobs };
+    },
+
+    async hasSpaceFor(batches) {
+      const { group } = (await connection.ready()).endpoint;
+      const more = noFootprint();
+      for await (const jobs of batches) {
+        for (const job of jobs) {
+          try {
+            addTo(more, footprintOf({ record: recordOf(job, job.id, group, connection.clock.now()) }));
+          } catch (error) {
+            // A job that this queue refuses takes no space.
+            if (!(error instanceof HearsayError)) throw error;
+          }
+        }
+        if (!(await send("status", { more })).value!.fits) return false;
+      }
+      return true;
     },
 
     async isJobInState(state, jobId) {

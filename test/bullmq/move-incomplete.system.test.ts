@@ -74,6 +74,19 @@ describe.runIf(hasServers)("a backlog beyond the capacity", () => {
     },
   );
 
+  test.each([
+    { jobs: 50, left: 0 },
+    { jobs: 500, left: 500 },
+  ])("of $jobs small jobs, $left stay if large jobs fill 91 % of the target", async ({ jobs, left }) => {
+    const [source, target] = [await open("Redis"), await small({ maxBytes: 1_000_000 })];
+    await target.addBulk(numbers(10).map(() => ({ name: "large", data: "x".repeat(91_000) })));
+    await source.addBulk(
+      numbers(jobs).map((n) => ({ name: "job", data: "x".repeat(500), opts: { delay: n % 2 && day } })),
+    );
+    expect(await moveQueue(source, target)).toMatchObject({ isComplete: left === 0, moved: { jobs: jobs - left } });
+    expect([await source.count(), await paused(source, target)]).toEqual([left, [false, false]]);
+  });
+
   test("ends at the first job that does not fit, even if smaller ones follow", async () => {
     const [source, target] = [await open("Redis"), await small({ maxBytes: 100_000 })];
     const all = numbers(16).map((n) => `${n}`.padEnd(n < 8 ? 30_000 : 1));
@@ -113,6 +126,29 @@ describe.runIf(hasServers)("a backlog beyond the capacity", () => {
   });
 });
 
+test.runIf(hasServers)("the error of a move says that Redis stays paused only if it does", async () => {
+  const [source, target] = [await open("Redis"), await open("Hearsay")];
+  await addNumbers(source, 3);
+  const failingFrom = (method: string, hasFailed = false) =>
+    intercepted(target, async (name, call) => {
+      hasFailed ||= name === method;
+      if (hasFailed) throw Object.assign(new Error("lost"), { code: "down" });
+      return call();
+    });
+  await expect(moveQueue(source, failingFrom("getQueueMeta"))).rejects.toMatchObject({ message: "lost" });
+  expect(await source.isPaused()).toBe(false);
+  const note = expect.stringContaining(`lost. The source queue "${source.name}" stays paused`);
+  // The second call fails before it has changed anything, and finds the pause of the first.
+  for (const method of ["addJobs", "getQueueMeta"]) {
+    await expect(moveQueue(source, failingFrom(method))).rejects.toMatchObject({
+      code: "down",
+      message: note,
+      stack: note,
+    });
+    expect(await source.isPaused()).toBe(true);
+  }
+});
+
 describe.runIf(hasServers).each([
   ["Redis", "Hearsay"],
   ["Hearsay", "Redis"],
@@ -140,7 +176,7 @@ describe.runIf(hasServers).each([
   const fails = (move: Promise<unknown>) =>
     move.then(
       () => false,
-      (error) => error.message === "lost" || Promise.reject(error),
+      (error) => /^lost(?:$|\. The \w+ queue .* paused)/.test(error.message) || Promise.reject(error),
     );
 
   test.each(["before", "after"])("just %s any change leaves both queues running", (when) =>

@@ -5,6 +5,7 @@ import { abortError, HearsayError } from "../../api/errors.js";
 import { checkNames } from "../../api/options/option-names.js";
 import { warnOnce } from "../../api/options/process-warning.js";
 import { badOption } from "../../queue/internal.js";
+import { noteLeftPauses } from "./left-paused.js";
 import { Move } from "./move.js";
 import { Side } from "./side.js";
 import type { MovableQueue, MoveOptions, MoveReport } from "./types.js";
@@ -27,7 +28,8 @@ const limitFields = [["concurrency"], ["max", "duration"]] as const;
  * a queue run one after the other, in any processes and in either direction. The source is paused during the call, and
  * resumed after it, also after an error or an abort. If you had paused it yourself, it stays paused.
  *
- * If the report is incomplete, or after an error or a crash, call it again: no job is lost or repeated.
+ * If the report is incomplete, or after an error or a crash, call it again: no job is lost or repeated. If an
+ * error leaves a queue paused until that next call, its message says so.
  * docs/api/bullmq.md#moving-a-queue says what a move keeps, and how it handles a full target, duplicates and
  * interruptions.
  *
@@ -40,16 +42,28 @@ export async function moveQueue(
   options: MoveOptions = {},
 ): Promise<MoveReport> {
   checkArguments(source, target, options);
-  await untilReady([source, target], options.signal);
   const [from, to] = [new Side(source), new Side(target)];
+  let isReady = false;
+  try {
+    await untilReady([source, target], options.signal);
+    isReady = true;
+    return await moveBetween(from, to, options);
+  } catch (error) {
+    // An abort must end the wait for an unreachable queue at once.
+    if (isReady || !options.signal?.aborted) await noteLeftPauses(error, from, to);
+    throw error;
+  }
+}
+
+async function moveBetween(from: Side, to: Side, options: MoveOptions): Promise<MoveReport> {
   await checkDistinct(from.backend, to.backend);
   // This call throws if the queue has repeatable jobs of BullMQ 5. It comes first, so that the error does not leave the
   // queue paused.
-  await source.getJobSchedulers();
+  await from.queue.getJobSchedulers();
   await copyLimits(from.backend, to.backend);
   const move = new Move(from, to, options);
   await move.run();
-  if (move.isFull) warnOfFullTarget(source.name);
+  if (move.isFull) warnOfFullTarget(from.queue.name);
   return reportOf(move, from.backend);
 }
 

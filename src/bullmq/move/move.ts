@@ -1,14 +1,16 @@
 /** The steps of one call of `moveQueue`: it takes the lock, pauses the source, and makes its passes. */
 import type { JobJson, JobType } from "bullmq";
 import { abortError } from "../../api/errors.js";
+import { copyOf } from "./copies.js";
 import { Deduplication } from "./deduplication.js";
 import { moveJobs, type Outcome, type Route } from "./jobs.js";
-import { listIds, movableStates, readBatches } from "./listing.js";
+import { listIds, listUnordered, movableStates, readBatches } from "./listing.js";
 import { LockLost, MoveLock } from "./lock.js";
 import { batchField, jobsInBoth, restOfBatch } from "./open-batch.js";
 import { Receipts, receiptField } from "./receipts.js";
 import { moveScheduler, noNextRun, planField, settleScheduler } from "./schedulers.js";
 import { allEnded, isHearsay, pauseField, type Side } from "./side.js";
+import type { Copy } from "./storage/storage.js";
 import type { DeduplicatedJob, MoveOptions, SkippedItem } from "./types.js";
 
 /**
@@ -171,16 +173,33 @@ export class Move {
     const onMissing = async (id: string): Promise<void> => {
       if (await source.storage.removeEvicted(id)) this.evicted.push(id);
     };
+    let isKnownToFit = false;
     for (const state of unfinishedStates) {
       for await (const jobs of readBatches(source, await listIds(source, state, target), onMissing)) {
         while (jobs.length > 0 && state !== "waiting-children" && !this.isFull) {
           this.#checkSignal();
-          const space = await target.storage.spaceFor(await this.#count(movableStates));
+          const space = isKnownToFit ? jobs.length : await target.storage.spaceFor(await this.#count(movableStates));
+          // That space is estimated from the target's own jobs, which may be much larger than those of the backlog.
+          if (space === 0) isKnownToFit = await target.storage.fitsAll(this.#backlogFrom(state));
+          if (space === 0 && isKnownToFit) continue;
           if (space === 0) this.#record("job", jobs[0]!.id, nearlyFull);
           else await this.#moveBatch(route, jobs.splice(0, space), state);
           await this.#options.onProgress?.({ moved: this.moved.jobs, total: Math.max(found, this.moved.jobs) });
         }
         if (this.isFull) return;
+      }
+    }
+  }
+
+  /** The copies of the jobs that this pass has yet to move, in batches. */
+  async *#backlogFrom(first: JobType): AsyncGenerator<Copy[]> {
+    const skipped = new Set(this.skipped.flatMap(({ kind, id }) => (kind === "job" ? id : [])));
+    for (const state of movableStates.slice(movableStates.indexOf(first))) {
+      for await (const jobs of readBatches(this.#source, await listUnordered(this.#source, state))) {
+        this.#checkSignal();
+        yield jobs
+          .filter(({ id, parentKey }) => !parentKey && !skipped.has(id))
+          .map((job) => copyOf(job, job.id, undefined));
       }
     }
   }

@@ -62,6 +62,8 @@ export class Side {
   readonly queue: MovableQueue;
   readonly backend: IQueueBackend;
   readonly storage: Storage;
+  /** Whether this call has begun to pause the queue, and has not seen that pause end. */
+  mayBePaused = false;
 
   constructor(queue: MovableQueue) {
     this.queue = queue;
@@ -107,15 +109,17 @@ export class Side {
   async pause(): Promise<boolean> {
     if (await this.backend.hasQueueMetaField("paused")) return false;
     await this.backend.setQueueMeta({ [pauseField]: 1 });
+    this.mayBePaused = true;
     await this.backend.pause(true);
     return true;
   }
 
   /** Resumes the queue if a move has paused it. */
   async endPause(): Promise<void> {
-    if (!(await this.backend.hasQueueMetaField(pauseField))) return;
-    await this.backend.pause(false);
-    await this.backend.removeQueueMetaFields([pauseField]);
+    const isPaused = await this.backend.hasQueueMetaField(pauseField);
+    if (isPaused) await this.backend.pause(false);
+    this.mayBePaused = false;
+    if (isPaused) await this.backend.removeQueueMetaFields([pauseField]);
   }
 
   /** Makes a change of several steps, none of which a worker may see. After an error, the queue stays paused. */

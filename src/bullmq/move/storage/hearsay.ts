@@ -31,5 +31,7 @@ export function hearsayStorage(backend: IQueueBackend & MoveReads): Storage {
       const fitting = (share: number): number => Math.max(0, Math.round((share - usage) / perJob));
       return fitting(1) >= backlog ? Number.POSITIVE_INFINITY : fitting(partialBacklogShare);
     },
+
+    fitsAll: async (batches) => (await backend.hasSpaceFor?.(batches)) === true,
   };
 }

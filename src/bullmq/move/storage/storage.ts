@@ -40,6 +40,8 @@ export interface Storage {
   removeEvicted(id: string): Promise<boolean>;
   /** How many jobs of a backlog this queue should get next, at most. It is 0 if the queue is too full. */
   spaceFor(backlog: number): Promise<number>;
+  /** Whether this queue is known to have space for all of these jobs. It stops reading them once they don't fit. */
+  fitsAll(batches: AsyncIterable<readonly Copy[]>): Promise<boolean>;
 }
 
 /** An active job of an unknown backend counts as locked for BullMQ's default `lockDuration`. */
@@ -66,4 +68,5 @@ export const unknownStorage: Storage = {
   prepareRemoval: async () => {},
   removeEvicted: async () => false,
   spaceFor: async () => Number.POSITIVE_INFINITY,
+  fitsAll: async () => false,
 };
