@@ -76,9 +76,11 @@ export interface DeathReport {
   readonly dead: Address;
   /** True for `Dead Node:ip:ts:reporter-ip`. Then only the IP of `dead` is known, and its port is 9. */
   readonly lacksPort?: true;
-  /** Seconds since 1970, as text. */
+  /** Seconds since 1970, as text. Empty if the report has its time in another form. */
   readonly timestamp: string;
   readonly reporterIp: string;
+  /** The report as it arrived, if the other fields don't reproduce it. A seed logs this text. */
+  readonly text?: string;
 }
 
 /** Stands for the port in a message that names only an IP. Port 9 is reserved for "discard", so no peer has it. */

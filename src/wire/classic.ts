@@ -8,10 +8,10 @@
  * all remaining bytes. `classic/requests.ts` says how messages are told apart.
  */
 
-import { type ClassicMessage, ipField } from "../core/classic.js";
-import { splitAddress } from "../core/model/address.js";
+import type { ClassicMessage } from "../core/classic.js";
 import { connectAccepted, readConnectAccepted, readLivenessReply, readPeerList, replyHead } from "./classic/answers.js";
-import { connectHead, deathHead, livenessHead, type Moment, maxClassicMessageBytes } from "./classic/fields.js";
+import { reportText } from "./classic/death-reports.js";
+import { bracketed, connectHead, livenessHead, type Moment, maxClassicMessageBytes } from "./classic/fields.js";
 import { HeldBytes } from "./classic/held-bytes.js";
 import { readRequests, type TextReading } from "./classic/requests.js";
 import { readUtf8, utf8Length } from "./classic/utf8.js";
@@ -52,16 +52,8 @@ function textOf(message: ClassicMessage): string {
     case "gossip":
       return message.text;
     case "death-report":
-      return `${deathHead}${message.lacksPort ? ipField(splitAddress(message.dead).ip) : message.dead}:${message.timestamp}:${bracketed(message.reporterIp)}`;
+      return message.text ?? reportText(message);
   }
-}
-
-/**
- * Puts an IPv6 address in brackets, unless it came from a message and has them already. Such a field is sent back
- * unchanged.
- */
-function bracketed(ip: string): string {
-  return ip.startsWith("[") ? ip : ipField(ip);
 }
 
 /** What the other side may send: gossip and all kinds of requests, one specific answer, or nothing. */

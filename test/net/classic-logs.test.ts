@@ -113,3 +113,17 @@ test("a peer without a seed says once how to start one, and again only after it 
   expect(problems().slice(4)).toEqual([expect.stringContaining(`seed ${seeds[1]} `), problems()[3]]);
   expect(new Set(levels)).toEqual(new Set(["warning"]));
 });
+
+test.each([
+  "Dead Node:127.0.0.1:6001:2027-01-04 09:30:00.123456:127.0.0.1",
+  "Dead Node:127.0.0.1:6001:Mon Jan  4 09:30:00 2027:127.0.0.1",
+  "Dead Node:127.0.0.1:6001:1.7e9:127.0.0.1",
+  "Dead Node:127.0.0.1:6001",
+  "Dead Node:127.0.0.1:2027-01-04T09:30:00Z:127.0.0.1",
+  "Dead Node:127.0.0.1:Mon Jan  4 09:30:00 2027:127.0.0.1",
+  "Dead Node:127.0.0.1:09:30:00:127.0.0.1",
+])("a seed logs the report %j as it arrived", async (report) => {
+  const { port, lines } = await startSeed();
+  await askOnce(port, report);
+  expect(lines[0]).toBe(report);
+});

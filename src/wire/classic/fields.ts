@@ -1,4 +1,5 @@
 /** Parts of classic texts: fields between colons, addresses, timestamps, and bytes between messages. */
+import { ipField } from "../../core/classic.js";
 import { type Address, canonicalIp, joinAddress, parseWireAddress, splitAddress } from "../../core/model/address.js";
 
 /**
@@ -116,6 +117,14 @@ export function readListElement(text: string): Address | undefined {
 export function isIpOrName(text: string): boolean {
   const ip = canonicalIp(text);
   return ip !== undefined && !digitsPattern.test(ip);
+}
+
+/**
+ * Puts an IPv6 address in brackets, unless it came from a message and has them already. Such a field is sent back
+ * unchanged.
+ */
+export function bracketed(ip: string): string {
+  return ip.startsWith("[") ? ip : ipField(ip);
 }
 
 function isBlank(code: number): boolean {

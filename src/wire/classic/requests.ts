@@ -7,10 +7,10 @@
  * `portless-gossip.ts`.
  */
 
-import { type ClassicMessage, unknownPort } from "../../core/classic.js";
+import type { ClassicMessage } from "../../core/classic.js";
 import { type Address, canonicalIp } from "../../core/model/address.js";
+import { readReport } from "./death-reports.js";
 import {
-  connectHead,
   deathMark,
   gossipMark,
   heads,
@@ -205,27 +205,16 @@ function readHeaded(text: string, moment: Moment): Step {
 }
 
 function parseHeaded(text: string): ClassicMessage | TextRefusal {
-  const [, first = "", second = "", third = "", fourth = ""] = splitFields(text, 6).map((field) => field.trimEnd());
+  const [, first = "", second = ""] = splitFields(text, 4).map((field) => field.trimEnd());
   if (text.startsWith(livenessHead)) {
     if (first === "") return "incomplete";
     if (!isTimestamp(first) || !isPlain(second)) return "not-a-message";
     return { type: "liveness-request", timestamp: first, ip: second };
   }
   if (second === "") return "incomplete";
-  // `Dead Node:ip:ts:reporter-ip` has a timestamp in place of the port, which has five digits at most.
-  const lacksPort = text.startsWith(deathMark) && isTimestamp(second) && !/^\d{1,5}$/.test(second);
-  const address = readAddress(first, lacksPort ? String(unknownPort) : second);
-  if (address === undefined) return "not-a-message";
-  if (lacksPort) {
-    if (third === "") return "incomplete";
-    return isIpOrName(third)
-      ? { type: "death-report", dead: address, lacksPort, timestamp: second, reporterIp: third }
-      : "not-a-message";
-  }
-  if (text.startsWith(connectHead)) return { type: "connect-request", from: address };
-  // Only the address is required, because the reported death matters even if the other fields are invalid.
-  const timestamp = isTimestamp(third) ? third : "";
-  return { type: "death-report", dead: address, timestamp, reporterIp: isPlain(fourth) ? fourth : "" };
+  if (text.startsWith(deathMark)) return readReport(text);
+  const from = readAddress(first, second);
+  return from === undefined ? "not-a-message" : { type: "connect-request", from };
 }
 
 // ── Registrations ───────────────────────────────────────────────────────────────────────────────────────────────────
