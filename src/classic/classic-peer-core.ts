@@ -1,7 +1,7 @@
 /** A classic peer: a member of the classic network that also sends messages of its own. */
 
 import { type ClassicMessage, type ClassicPeerConfig, classicTimestamp, type Gossip } from "../core/classic.js";
-import type { Effects } from "../core/effects.js";
+import type { Dialect, Effects, LinkId } from "../core/effects.js";
 import { type Address, joinAddress } from "../core/model/address.js";
 import type { Random } from "../core/random.js";
 import { ClassicMember, type MemberEvent } from "./member.js";
@@ -12,7 +12,18 @@ import { composeGossip, gossipBytes, gossipMark, maxGossipBytes } from "./texts.
 export type ClassicPeerEvent =
   | MemberEvent
   /** The peer has its first neighbor, or has found none (`alone`). Emitted once. */
-  | { readonly type: "joined"; readonly own: Address; readonly alone: boolean };
+  | { readonly type: "joined"; readonly own: Address; readonly alone: boolean }
+  /**
+   * This peer reaches its neighbor `peer` on another machine, but no other machine has ever connected to this peer. A
+   * firewall is the usual cause. Emitted once.
+   */
+  | { readonly type: "unreached"; readonly peer: Address };
+
+/**
+ * How long a new neighbor may take to connect to this peer. A Hearsay program does so at once, and an original with its
+ * next round of liveness tests, which are 13 s apart.
+ */
+const reachedWithinMs = 16_000;
 
 /** Thrown if a classic peer can't send a text, or not yet. */
 export class PeerError extends Error {
@@ -45,6 +56,10 @@ export class ClassicPeerCore extends ClassicMember {
   #generated = 0;
   #generateAt = Number.POSITIVE_INFINITY;
   #sequence = 0;
+  /** Whether it is still unknown if other machines can connect to this peer. */
+  #mayBeUnreached = true;
+  /** When a neighbor on another machine should have connected. */
+  #reachedBy = Number.POSITIVE_INFINITY;
 
   constructor(
     { port, advertiseIp, senderOf }: ClassicSelf,
@@ -99,10 +114,19 @@ export class ClassicPeerCore extends ClassicMember {
   }
 
   override get nextWake(): number {
-    return this.hasLeft ? Number.POSITIVE_INFINITY : Math.min(super.nextWake, this.#generateAt);
+    return this.hasLeft ? Number.POSITIVE_INFINITY : Math.min(super.nextWake, this.#generateAt, this.#reachedBy);
+  }
+
+  override linkUp(now: number, link: LinkId, remote: Address, dialect?: Dialect, outerIp?: string): void {
+    if (outerIp !== undefined && !this.owns(link)) {
+      this.#mayBeUnreached = false;
+      this.#reachedBy = Number.POSITIVE_INFINITY;
+    }
+    super.linkUp(now, link, remote, dialect, outerIp);
   }
 
   override wake(now: number): void {
+    if (this.#reachedBy <= now && !this.hasLeft) this.#reportUnreached(now);
     super.wake(now);
     if (this.#generateAt > now || this.hasLeft) return;
     this.#generated++;
@@ -118,6 +142,9 @@ export class ClassicPeerCore extends ClassicMember {
   protected override on(now: number, event: MemberEvent): void {
     super.on(now, event);
     this.#effects.notify(event);
+    if (event.type === "alive" && this.#mayBeUnreached && this.#distantNeighbor() !== undefined) {
+      this.#reachedBy = Math.min(this.#reachedBy, now + reachedWithinMs);
+    }
     const { own } = this;
     if (own === undefined) return;
     const isLinked = this.links.all.length > 0;
@@ -130,5 +157,20 @@ export class ClassicPeerCore extends ClassicMember {
     if (!isLinked && !isFirst && event.type !== "alone") return;
     this.#joined = true;
     this.#effects.notify({ type: "joined", own, alone: !isLinked });
+  }
+
+  /** A neighbor on another machine that answers. */
+  #distantNeighbor(): Neighbor | undefined {
+    return this.links.all.find(({ isOtherMachine, silences }) => isOtherMachine && silences === 0);
+  }
+
+  #reportUnreached(now: number): void {
+    // After a stall, the connection may be waiting unread. The next answered test then starts the wait again.
+    const hasStalled = now - this.#reachedBy > reachedWithinMs / 4;
+    this.#reachedBy = Number.POSITIVE_INFINITY;
+    const neighbor = this.#distantNeighbor();
+    if (neighbor === undefined || hasStalled) return;
+    this.#mayBeUnreached = false;
+    this.#effects.notify({ type: "unreached", peer: neighbor.address });
   }
 }

@@ -3,8 +3,9 @@
  * Classic peers use exchanges for everything that they send, and seeds for their liveness tests.
  *
  * A request opens a connection, sends one message, and waits for one answer. The original waits forever; here each
- * exchange has a deadline. If a deadline is noticed late, this process was stopped, and the answer may wait unread.
- * Then the exchange gets a little more time (local health: Lifeguard, Dadgar et al. 2018).
+ * exchange has a timeout. A process that is stalled or behind with its sockets can't tell a silent peer from an unread
+ * answer (local health: Lifeguard, Dadgar et al. 2018). So the timeout passes in {@link timeoutSteps} steps. A stall of
+ * any length uses up one step, and a step in which this process is backlogged is repeated.
  *
  * Messages that need no answer wait in a queue for each address. A few connections at a time carry them, and failures
  * are retried. So a burst does not open hundreds of connections, and a short lack of sockets loses no message.
@@ -16,10 +17,12 @@ import type { Address } from "../core/model/address.js";
 import { backoffMs } from "../core/timing/backoff.js";
 
 /**
- * A timer that is this late shows a stall, after which replies may still be unread. The classic timeouts are otherwise
- * fixed by the protocol.
+ * A request and its answer need up to six turns of the event loop, and the process may stall in each. More steps would
+ * delay the report of a frozen neighbor by a process that stalls all the time.
  */
-const lateMs = 500;
+const timeoutSteps = 10;
+/** If the last step of a timeout ends in a stall, the answer may wait unread. It gets this much more time, once. */
+const graceMs = 500;
 
 /** Why an exchange failed. */
 export type Failure =
@@ -82,9 +85,15 @@ interface Queue {
   retryAt: number;
 }
 
-interface Exchange extends ExchangeOrder {
+interface Exchange {
+  readonly order: ExchangeOrder;
   readonly startedAt: number;
-  deadline: number;
+  /** The end of the timeout's current step. */
+  stepEndsAt: number;
+  stepMs: number;
+  /** The part of the timeout that is left, including the current step. */
+  leftMs: number;
+  hasHadGrace: boolean;
   isUp: boolean;
   isOtherMachine: boolean;
   isAnswered: boolean;
@@ -117,11 +126,11 @@ export class Exchanges {
     return this.#underWay.size;
   }
 
-  /** When the next deadline passes, or the next retry is due. */
+  /** When the next step of a timeout ends, or the next retry is due. */
   get nextWake(): number {
     let next = Number.POSITIVE_INFINITY;
     if (this.#underWay.size + this.#queues.size === 0) return next;
-    for (const { deadline } of this.#underWay.values()) next = Math.min(next, deadline);
+    for (const { stepEndsAt } of this.#underWay.values()) next = Math.min(next, stepEndsAt);
     for (const queue of this.#queues.values()) if (hasRoom(queue)) next = Math.min(next, queue.retryAt);
     return next;
   }
@@ -147,11 +156,15 @@ export class Exchanges {
   ask(now: number, order: ExchangeOrder): void {
     if (this.#hasLeft) return;
     const link = this.#effects.dial(order.to, "classic");
-    const deadline = now + (order.limitMs ?? defaultLimitMs);
+    const leftMs = order.limitMs ?? defaultLimitMs;
+    const stepMs = Math.ceil(leftMs / timeoutSteps);
     this.#underWay.set(link, {
-      ...order,
+      order,
       startedAt: now,
-      deadline,
+      stepEndsAt: now + stepMs,
+      stepMs,
+      leftMs,
+      hasHadGrace: false,
       isUp: false,
       isOtherMachine: false,
       isAnswered: false,
@@ -174,15 +187,16 @@ export class Exchanges {
     if (exchange === undefined) return;
     exchange.isUp = true;
     exchange.isOtherMachine = isOtherMachine;
-    this.#effects.send(link, exchange.message);
-    if (answerTypes[exchange.message.type] === undefined) this.#answered(now, link, exchange, undefined);
+    const { message } = exchange.order;
+    this.#effects.send(link, message);
+    if (answerTypes[message.type] === undefined) this.#answered(now, link, exchange, undefined);
     else this.#effects.end(link);
   }
 
   receive(now: number, link: LinkId, message: ClassicMessage): void {
     const exchange = this.#underWay.get(link);
     if (exchange === undefined || exchange.isAnswered) return;
-    if (answers(message, exchange.message)) {
+    if (answers(message, exchange.order.message)) {
       this.#answered(now, link, exchange, message);
     } else {
       this.#effects.close(link);
@@ -196,12 +210,13 @@ export class Exchanges {
     if (exchange !== undefined) this.#failed(now, link, exchange, failureOf(reason, exchange.isUp));
   }
 
-  /** Ends overdue exchanges. If this process itself was late, they get a little more time instead. */
-  wake(now: number, latenessMs: number): void {
+  /** Advances the timeouts, and ends the exchanges that have no time left. */
+  wake(now: number): void {
     for (const [link, exchange] of this.#underWay) {
-      if (exchange.deadline > now) continue;
-      if (latenessMs > lateMs) {
-        exchange.deadline = now + lateMs;
+      if (exchange.stepEndsAt > now) continue;
+      if (this.#effects.isBacklogged?.(link) !== true) takeStep(now, exchange);
+      if (exchange.leftMs > 0) {
+        exchange.stepEndsAt = now + Math.min(exchange.stepMs, exchange.leftMs);
       } else {
         this.#effects.close(link);
         this.#failed(now, link, exchange, "silent");
@@ -234,22 +249,32 @@ export class Exchanges {
   }
 
   #answered(now: number, link: LinkId, exchange: Exchange, answer: ClassicMessage | undefined): void {
-    if (exchange.onHangUp === undefined) {
+    if (exchange.order.onHangUp === undefined) {
       this.#underWay.delete(link);
       this.#effects.close(link);
     } else {
       exchange.isAnswered = true;
-      exchange.deadline = now + hangUpLimitMs;
+      exchange.leftMs = hangUpLimitMs;
+      exchange.stepEndsAt = now + Math.min(exchange.stepMs, hangUpLimitMs);
     }
     const { startedAt, isOtherMachine } = exchange;
-    exchange.onOutcome(now, { type: "answered", answer, roundTripMs: now - startedAt, isOtherMachine });
+    exchange.order.onOutcome(now, { type: "answered", answer, roundTripMs: now - startedAt, isOtherMachine });
   }
 
   #failed(now: number, link: LinkId, exchange: Exchange, failure: Failure): void {
     this.#underWay.delete(link);
-    if (exchange.isAnswered) exchange.onHangUp?.(now, failure === "closed");
-    else exchange.onOutcome(now, { type: failure });
+    if (exchange.isAnswered) exchange.order.onHangUp?.(now, failure === "closed");
+    else exchange.order.onOutcome(now, { type: failure });
   }
+}
+
+/** Counts the step of a timeout that has just ended. */
+function takeStep(now: number, exchange: Exchange): void {
+  exchange.leftMs -= exchange.stepMs;
+  const hasStalled = now - exchange.stepEndsAt > exchange.stepMs;
+  if (exchange.leftMs > 0 || !hasStalled || exchange.hasHadGrace) return;
+  exchange.hasHadGrace = true;
+  exchange.leftMs = graceMs;
 }
 
 /** Whether another connection may be opened for a waiting message. After a failure, there is only one at a time. */

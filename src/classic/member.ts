@@ -110,7 +110,7 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
   }
 
   candidates(): Address[] {
-    return [...this.registrations.union()].filter((address) => !this.isOwn(address));
+    return this.registrations.union().filter((address) => !this.isOwn(address));
   }
 
   ladderPeers(): Address[] {
@@ -129,7 +129,7 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
     const lateMs = now - this.nextWake;
     // If this process has stalled for two test intervals, other peers may have given up on it.
     if (lateMs >= 2 * this.#config.probeIntervalMs) this.on(now, { type: "was-away", lateMs });
-    this.#exchanges.wake(now, lateMs);
+    this.#exchanges.wake(now);
     this.links.wake(now);
     this.registrations.wake(now);
     for (const [link, { answerAt }] of this.#requests) if (answerAt <= now) this.#answer(now, link, false);

@@ -58,6 +58,8 @@ export interface Neighbor {
   isHearsay: boolean;
   /** Whether the neighbor has ever answered a request of this peer. */
   hasAnswered: boolean;
+  /** Whether the neighbor has answered a liveness test from another machine. */
+  isOtherMachine: boolean;
   /**
    * True if the neighbor has answered, and then refused a connection: it has restarted, and does not know this link.
    */
@@ -74,6 +76,8 @@ export interface Neighbor {
   acceptedAt: number;
   /** Time of the next liveness test. */
   testAt: number;
+  /** When the test began that has no outcome yet, or Infinity. */
+  testingSince: number;
   /** Unanswered tests in a row. After the first one, the neighbor may be dead, and another one can take its place. */
   silences: number;
   /** Round trip of the last test, in milliseconds. Undefined before the first. */
@@ -100,8 +104,11 @@ export type NeighborsEvent =
   | { readonly type: "linked"; readonly peer: Address; readonly asked: boolean }
   /** A link has ended. `dead`: the neighbor is dead. `disowned`: one side does not know or need the link any more. */
   | { readonly type: "unlinked"; readonly peer: Address; readonly reason: "dead" | "disowned" }
-  /** Other peers are known, but none of them can be linked to. */
-  | { readonly type: "alone"; readonly retryInMs: number }
+  /**
+   * Other peers are known, but none of them can be linked to. `isRefused`: at least one has refused a link, whereas
+   * otherwise none answers.
+   */
+  | { readonly type: "alone"; readonly retryInMs: number; readonly isRefused?: true }
   /** A liveness test of a neighbor begins. */
   | { readonly type: "testing"; readonly peer: Address; readonly request: LivenessRequest }
   /** A neighbor answered its liveness test. */
@@ -326,8 +333,10 @@ export class Neighbors {
       linkedAt: now,
       isHearsay,
       hasAnswered: asked,
+      isOtherMachine: false,
       acceptedAt,
       testAt,
+      testingSince: Number.POSITIVE_INFINITY,
       ...untested,
     });
     this.#emit(now, { type: "linked", peer, asked });
@@ -336,6 +345,9 @@ export class Neighbors {
   #test(now: number, neighbor: Neighbor): void {
     const { probeIntervalMs } = this.#config;
     neighbor.testAt = now + probeIntervalMs;
+    // A test outlasts the interval only if this process is overloaded, and another test would add to the load.
+    if (now - neighbor.testingSince >= probeIntervalMs) return;
+    neighbor.testingSince = now;
     // Take the count now, so that two overlapping tests that both fail count as one failure.
     const silences = neighbor.silences + 1;
     const request: LivenessRequest = {
@@ -355,11 +367,13 @@ export class Neighbors {
   /** @param silences - unanswered tests in a row, if this one is not answered either */
   #tested(now: number, neighbor: Neighbor, outcome: Outcome, silences: number, askedAt: number): void {
     const { address: peer } = neighbor;
+    if (neighbor.testingSince === askedAt) neighbor.testingSince = Number.POSITIVE_INFINITY;
     // The neighbor may have been dropped, and even linked again. Then this was a test of the old link.
     if (outcome.type === "not-tried" || this.#all.get(peer) !== neighbor) return;
     if (outcome.type === "answered") {
       neighbor.silences = 0;
       neighbor.hasAnswered = true;
+      neighbor.isOtherMachine = outcome.isOtherMachine;
       neighbor.rttMs = outcome.roundTripMs;
       const { roundTripMs, answer } = outcome;
       this.#emit(now, {
@@ -403,7 +417,8 @@ export class Neighbors {
     // Unreachable peers may be listening by the next search, so let it try them again.
     for (const [address, mark] of this.#marks)
       if (mark.refusals === 0) this.#marks.set(address, { ...mark, until: now });
-    this.#emit(now, { type: "alone", retryInMs });
+    const isRefused = [...this.#marks].some(([address, { refusals }]) => refusals > 0 && !this.#all.has(address));
+    this.#emit(now, { type: "alone", retryInMs, ...(isRefused && { isRefused }) });
   }
 
   #isReachable(address: Address): boolean {

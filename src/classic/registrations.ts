@@ -1,8 +1,9 @@
 /**
  * Registrations of a classic peer: with ⌊n/2⌋+1 of n seeds, so that any two peers share a seed.
  *
- * A seed that does not answer is replaced by another one, and asked again with growing pauses: a restarted seed knows
- * no peers until they register. Registrations are renewed, except with original seeds, which would list the peer twice.
+ * A seed that does not answer is replaced by another one. If it has answered before, it is asked again with growing
+ * pauses: a restarted seed knows no peers until they register. Otherwise it is asked again only while the majority is
+ * incomplete. Registrations are renewed, except with original seeds, which would list the peer twice.
  * A Hearsay seed closes the connection when the peer has ended its side, and an original never does.
  */
 
@@ -39,8 +40,12 @@ const firstRenewalMs = 1_000;
 
 interface Seed {
   readonly address: Address;
-  /** Whether this peer has ever asked the seed. */
+  /** Whether the seed is being asked, or will be again. If not, it stands by to replace a seed that fails. */
   isChosen: boolean;
+  /** Whether the seed is asked even beyond the majority: it has answered once, or was added for its own sake. */
+  isKept: boolean;
+  /** Whether a registration is waiting for its answer. */
+  isAsked: boolean;
   /** Whether the seed answered the last request. */
   isRegistered: boolean;
   /** Whether the seed closed the connection after its last answer. */
@@ -64,6 +69,8 @@ export class Registrations {
   readonly #ownAddress: () => Address;
   readonly #emit: (now: number, event: RegistrationsEvent) => void;
   readonly #seeds = new Map<Address, Seed>();
+  /** The result of {@link union}, which every search for neighbors needs. Undefined after a list has changed. */
+  #union: readonly Address[] | undefined;
 
   /** @param ownAddress - returns the address to register */
   constructor(
@@ -105,7 +112,7 @@ export class Registrations {
   /** Registers with one more seed, beyond the majority. Does nothing for a known seed. */
   add(now: number, address: Address): void {
     if (this.#seeds.has(address)) return;
-    const seed = unasked(address);
+    const seed = { ...unasked(address), isKept: true };
     this.#seeds.set(address, seed);
     this.#ask(now, seed);
   }
@@ -113,11 +120,13 @@ export class Registrations {
   /** Forgets a seed and its list. The registration there is not renewed. */
   remove(address: Address): void {
     this.#seeds.delete(address);
+    this.#union = undefined;
   }
 
   /** All peers on the latest lists of the seeds, with this peer's own addresses. */
-  union(): Set<Address> {
-    return new Set(this.#all.flatMap(({ peers }) => peers));
+  union(): readonly Address[] {
+    this.#union ??= [...new Set(this.#all.flatMap(({ peers }) => peers))];
+    return this.#union;
   }
 
   /** The address under which a seed lists a peer. An original seed recognizes no other in a death report. */
@@ -129,10 +138,18 @@ export class Registrations {
   /** Removes a dead peer from the remembered lists. */
   forget(dead: Address): void {
     for (const seed of this.#all) seed.peers = seed.peers.filter((peer) => peer !== dead);
+    this.#union = undefined;
   }
 
   wake(now: number): void {
-    for (const seed of this.#all) if (seed.askAt <= now) this.#ask(now, seed);
+    for (const seed of this.#seeds.values()) {
+      if (seed.askAt > now) continue;
+      if (seed.isKept || this.#missing > 0) this.#ask(now, seed);
+      else {
+        seed.isChosen = false;
+        seed.askAt = Number.POSITIVE_INFINITY;
+      }
+    }
   }
 
   get #all(): Seed[] {
@@ -143,15 +160,20 @@ export class Registrations {
     return Math.floor(this.#seeds.size / 2) + 1;
   }
 
+  /** How many seeds are missing for a majority, if all that are being asked answer. */
+  get #missing(): number {
+    return this.#majority - this.#all.filter(({ isRegistered, isAsked }) => isRegistered || isAsked).length;
+  }
+
   /** Asks more seeds, until a majority has answered or may still answer. */
   #choose(now: number): void {
-    const hopeful = this.#all.filter((seed) => seed.isRegistered || isFirstAsked(seed)).length;
     const others = this.#all.filter(({ isChosen }) => !isChosen);
-    for (const seed of sample(this.#random, others, this.#majority - hopeful)) this.#ask(now, seed);
+    for (const seed of sample(this.#random, others, this.#missing)) this.#ask(now, seed);
   }
 
   #ask(now: number, seed: Seed): void {
     seed.isChosen = true;
+    seed.isAsked = true;
     seed.askAt = Number.POSITIVE_INFINITY;
     this.#exchanges.ask(now, {
       to: seed.address,
@@ -170,6 +192,7 @@ export class Registrations {
 
   #answered(now: number, seed: Seed, outcome: Outcome): void {
     const { address } = seed;
+    seed.isAsked = false;
     if (outcome.type === "answered") {
       const listed = outcome.answer?.type === "peer-list" ? outcome.answer.peers : [];
       // An original seed hands out loopback addresses even to other machines. If it lists this peer under one too, it
@@ -179,9 +202,11 @@ export class Registrations {
       seed.translated = isTranslated ? listed.slice(-listMax).filter(isLoopbackAddress) : [];
       const renewal = seed.isRegistered;
       seed.isRegistered = true;
+      seed.isKept = true;
       seed.wasFirst = !renewal && peers.length <= 1;
       seed.failures = 0;
       seed.peers = peers.slice(-listMax);
+      this.#union = undefined;
       this.#emit(now, { type: "listed", seed: address, peers, renewal });
       return;
     }
@@ -208,6 +233,8 @@ function unasked(address: Address): Seed {
   return {
     address,
     isChosen: false,
+    isKept: false,
+    isAsked: false,
     isRegistered: false,
     hasHungUp: false,
     wasFirst: false,

@@ -81,6 +81,11 @@ export interface Effects<Message, Event> {
    * need this call.
    */
   timingAcks?(): void;
+  /**
+   * Whether this process itself may be holding up the answer on a dialed link: it has not polled its sockets since the
+   * last call for this link, or the other side runs in this process too, and is behind with its connections.
+   */
+  isBacklogged?(link: LinkId): boolean;
   /** Relayed connections. If the driver lacks them, two peers behind NAT can't connect to each other. */
   readonly meetings?: MeetingEffects | undefined;
   /** Frame fragmentation. If the driver lacks it, bulk data queues in the driver and blocks all later frames. */

@@ -22,7 +22,12 @@ export const reachAdvice =
 export class PeerWarnings {
   readonly #seeds: readonly Address[];
   readonly #failingSeeds = new Set<Address>();
+  /** The failing seeds that may not be running at all, unlike one that is only slow. */
+  readonly #absentSeeds = new Set<Address>();
+  readonly #seedsThatAnswered = new Set<Address>();
   #isAlone = false;
+  /** The neighbor that was the last to miss a test, unless a neighbor has answered since. */
+  #lostNeighbor: Address | undefined;
 
   constructor(seeds: readonly Address[]) {
     this.#seeds = seeds;
@@ -33,17 +38,26 @@ export class PeerWarnings {
     switch (event.type) {
       case "listed":
         this.#failingSeeds.delete(event.seed);
+        this.#absentSeeds.delete(event.seed);
+        this.#seedsThatAnswered.add(event.seed);
         return [];
       case "seed-failed":
         return this.#seedFailed(event);
       case "linked":
+      case "alive":
         this.#isAlone = false;
+        this.#lostNeighbor = undefined;
         return [];
       case "alone":
         if (this.#isAlone) return [];
         this.#isAlone = true;
-        return [`none of the listed peers accepts a link; next try in ${seconds(event.retryInMs)}`];
+        return [this.#aloneWarning(event)];
+      case "unreached":
+        return [
+          `this peer reaches ${event.peer}, but no other machine has connected to this peer, so it gets none of their gossip, and they will report it dead: ${reachAdvice}`,
+        ];
       case "silent":
+        this.#lostNeighbor = event.peer;
         // The first miss proves little, because the original program asks for links before it listens.
         if (!event.isOneWay || event.silences !== 2) return [];
         return [`${event.peer} has reached this peer, but has never answered it. If it still runs, ${reachAdvice}`];
@@ -62,13 +76,26 @@ export class PeerWarnings {
     }
   }
 
+  #aloneWarning({ isRefused, retryInMs }: Extract<ClassicPeerEvent, { type: "alone" }>): string {
+    const retry = `next try in ${seconds(retryInMs)}`;
+    if (isRefused) return `none of the listed peers accepts a link; ${retry}`;
+    if (this.#lostNeighbor === undefined) return `none of the listed peers answers; ${retry}`;
+    return `the last neighbor, ${this.#lostNeighbor}, does not answer; this peer keeps looking for others`;
+  }
+
   #seedFailed(event: Extract<ClassicPeerEvent, { type: "seed-failed" }>): string[] {
     const { seed, failure, answering, majority, retryInMs } = event;
-    if (this.#failingSeeds.has(seed)) return [];
+    const isFirstFailure = !this.#failingSeeds.has(seed);
     this.#failingSeeds.add(seed);
+    // On this machine, a port without a seed refuses at once. Another machine's firewall may drop the dial instead.
+    const mayBeDropped = failure === "silent" && !isLoopbackAddress(seed) && !this.#seedsThatAnswered.has(seed);
+    const isNewlyAbsent =
+      (failure === "refused" || failure === "unreachable" || mayBeDropped) && !this.#absentSeeds.has(seed);
+    if (isNewlyAbsent) this.#absentSeeds.add(seed);
+    const areAllAbsent = isNewlyAbsent && this.#seeds.every((one) => this.#absentSeeds.has(one));
     const rest = answering === 0 ? "no seed answers so far" : `${answering} of ${majority} wanted seeds answer`;
     const warning = `seed ${seed} ${failures[failure]}; ${rest}; next try in ${seconds(retryInMs)}`;
-    return this.#seeds.every((one) => this.#failingSeeds.has(one)) ? [warning, howToStart(this.#seeds)] : [warning];
+    return [...(isFirstFailure ? [warning] : []), ...(areAllAbsent ? [howToStart(this.#seeds)] : [])];
   }
 }
 

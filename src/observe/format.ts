@@ -25,6 +25,7 @@ const unseen = /(?![\u200c\u200d])\p{Cf}/u;
 
 /** Makes control characters visible: text from strangers must not control a terminal, or imitate other lines. */
 export function printable(text: string): string {
+  if (/^[ -~]*$/.test(text)) return text;
   let result = "";
   for (const character of text) {
     const code = character.codePointAt(0)!;

@@ -58,6 +58,7 @@ export class LogFile {
     if (this.#dropped > 0) this.#noteMissing(this.#stream);
     this.#unwritten++;
     this.#bytes += Buffer.byteLength(text) + 1;
+    batchWrites(this.#stream);
     this.#stream.write(`${text}\n`, (error) => {
       if (!error) this.#unwritten--;
     });
@@ -157,6 +158,13 @@ export class LogFile {
       : `going on without it, next try in ${reopenPauseMs / 1000} s`;
     this.#onTrouble(`cannot write the log ${this.path}: ${fileTrouble(error)}; ${outcome}`);
   }
+}
+
+/** An event has several lines, and each write wakes a thread. So the lines of one tick share a write. */
+function batchWrites(stream: WriteStream): void {
+  if (stream.writableCorked > 0) return;
+  stream.cork();
+  process.nextTick(() => stream.uncork());
 }
 
 /** Creates a folder and its parents. The recursive `mkdir` of Node.js never returns on file systems like /proc. */

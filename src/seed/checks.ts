@@ -111,9 +111,9 @@ export class Checks {
     if (check?.reporters.size === 0 && check.nextTryAt === check.patientUntil) this.#all.delete(peer);
   }
 
-  /** Starts due tests, and ends overdue ones. `latenessMs`: how late this call is. */
-  wake(now: number, latenessMs: number): void {
-    this.exchanges.wake(now, latenessMs);
+  /** Starts due tests, and ends overdue ones. */
+  wake(now: number): void {
+    this.exchanges.wake(now);
     for (const check of this.#all.values()) {
       if (this.exchanges.size >= triesMax) return;
       if (check.nextTryAt > now) continue;

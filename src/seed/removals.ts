@@ -92,10 +92,9 @@ export class Removals {
     return Math.min(this.checks.nextWake, this.#nextLeaseWake());
   }
 
-  /** @param latenessMs - how late this call is */
-  wake(now: number, latenessMs: number): void {
+  wake(now: number): void {
     if (this.#nextLeaseWake() <= now) this.#checkNextLease(now);
-    this.checks.wake(now, latenessMs);
+    this.checks.wake(now);
   }
 
   leave(): void {

@@ -197,12 +197,11 @@ export class SeedCore implements Core<Message | ClassicMessage> {
   }
 
   wake(now: number): void {
-    const latenessMs = now - this.nextWake;
     for (const { link, deadline } of this.#visitors.values()) {
       if (deadline > now) break;
       this.#close(link);
     }
-    this.#removals.wake(now, latenessMs);
+    this.#removals.wake(now);
   }
 
   get nextWake(): number {

@@ -30,7 +30,7 @@ export class ScriptedDriver<C extends Core<AnyMessage>, Event extends { readonly
   now = 0;
   /** The IP at which others reach the core's machine, if the core is to know it. */
   localIp: string | undefined;
-  readonly #events: (Event & { readonly at: number })[] = [];
+  readonly events: (Event & { readonly at: number })[] = [];
   readonly #dialed = new Map<LinkId, Call>();
   readonly #replies = new Map<LinkId, AnyMessage[]>();
   /** Inputs that the effects have caused. A core must not get them within its own call. */
@@ -43,7 +43,7 @@ export class ScriptedDriver<C extends Core<AnyMessage>, Event extends { readonly
       send: (link, message) => this.#send(link, message),
       end() {},
       close: (link) => void this.#dialed.delete(link),
-      notify: (event) => void this.#events.push({ ...event, at: this.now }),
+      notify: (event) => void this.events.push({ ...event, at: this.now }),
     });
   }
 
@@ -53,7 +53,7 @@ export class ScriptedDriver<C extends Core<AnyMessage>, Event extends { readonly
   }
 
   eventsOf<Type extends Event["type"]>(type: Type): (Event & { readonly type: Type; readonly at: number })[] {
-    return this.#events.filter((event) => event.type === type) as never;
+    return this.events.filter((event) => event.type === type) as never;
   }
 
   /** When the core has dialed an address. */
@@ -101,7 +101,7 @@ export class ScriptedDriver<C extends Core<AnyMessage>, Event extends { readonly
     this.calls.push(call);
     this.#dialed.set(link, call);
     const isMade = typeof conduct === "function" || ["answers", "frozen", "reset", "closed"].includes(conduct);
-    if (isMade) this.#later(link, () => this.core.linkUp(this.now, link, to, "classic"));
+    if (isMade) this.#later(link, () => this.core.linkUp(this.now, link, to, "classic", this.localIp));
     else this.#end(link, conduct as DownReason);
     return link;
   }

@@ -42,7 +42,8 @@ describe("a reported peer", () => {
     seed.runTo(3_000);
     seed.now = 10_000;
     seed.runTo(20_000);
-    expect(seed.eventsOf("removed")).toMatchObject([{ at: 10_500 }]);
+    // The second test had a second left, of which the stall has used one step of 200 ms.
+    expect(seed.eventsOf("removed")).toMatchObject([{ at: 10_800 }]);
   });
 
   test("does not escape the test by registering, because others must be able to reach it", () => {

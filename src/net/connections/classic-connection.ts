@@ -16,6 +16,9 @@ const maxUnreadBytes = 262_144;
 /** After this many silences in a row, about a second by default, not even a retransmission is on its way. */
 const stallSilences = 7;
 
+/** Only on Node.js is an empty write buffer known to mean that the kernel has the bytes. */
+const isNode = !("bun" in process.versions || "deno" in process.versions);
+
 /** Receives the events of a classic connection. */
 export interface ClassicOwner extends ConnectionOwner {
   /** Like {@link ConnectionOwner.onMessages}, for classic texts. */
@@ -90,7 +93,10 @@ export class ClassicConnection extends Connection {
     // A seed hangs up on a slow sender, whose unfinished text would otherwise vanish without a warning.
     const refusal = this.isInbound ? this.#reader!.end().refusal : undefined;
     if (refusal !== undefined) this.#owner.onRefusal({ remote: this.remote, refusal, expects: "requests" });
-    if (this.socket.connecting) this.socket.destroy();
+    // If the kernel has all that was sent, a half-close before the close would only cost a system call and a turn. But
+    // closing with unread bytes resets the connection, which could discard a reply.
+    const isFlushed = isNode && this.socket.writableLength === 0 && (!this.isInbound || this.socket.readableEnded);
+    if (this.socket.connecting || isFlushed) this.socket.destroy();
     else this.socket.destroySoon();
   }
 

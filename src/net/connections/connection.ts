@@ -8,6 +8,7 @@
  */
 
 import type { Socket } from "node:net";
+import { isLoopbackAddress } from "../../classic/loopback.js";
 import type { ClassicMessage } from "../../core/classic.js";
 import type { Dialect, DownReason, LinkId } from "../../core/effects.js";
 import { type Address, canonicalIp } from "../../core/model/address.js";
@@ -124,7 +125,8 @@ export abstract class Connection {
 
   /** Like {@link localIp}, but undefined if the other side is on this machine. */
   get outerIp(): string | undefined {
-    return outerIpOf(this.socket);
+    // Asking a dialed socket for its other side is a system call, which a local network would make for every text.
+    return isLoopbackAddress(this.remote) ? undefined : outerIpOf(this.socket);
   }
 
   /** Records that the other side's certificate has been verified. */

@@ -13,8 +13,8 @@ import type { DialectOptions } from "./dialect-options.js";
  * - A native dial has a deadline for TCP, then one for TLS, which can be extended once. An established link has no
  *   deadline, because the core probes it. After the core closes a link, its socket lingers until the other side closes
  *   too.
- * - A classic connection keeps its first deadline for life. No classic exchange takes longer, so this also removes
- *   silent and half-open connections.
+ * - A classic connection has one deadline for life, which also removes silent and half-open connections. Only a dial
+ *   that the core still waits for gets more time, because the core's own timeout does not count this process's backlog.
  *
  * Specification: docs/internals/protocol/connections.md, "Handshake".
  */
@@ -103,7 +103,11 @@ export class ConnectionDeadlines {
       else connection.expire();
     }
     for (const connection of this.#extendedTls.takeDue(at)) connection.expire();
-    for (const connection of this.#lifetime.takeDue(at)) connection.expire();
+    for (const connection of this.#lifetime.takeDue(at)) {
+      const isAwaited = connection instanceof ClassicConnection && !connection.isInbound && connection.isAttached;
+      if (isAwaited && this.#mayExtend) this.#lifetime.start(connection, at);
+      else connection.expire();
+    }
     for (const connection of this.#lingering.takeDue(at)) connection.expire();
   }
 }

@@ -11,16 +11,17 @@
 
 import { createServer, type Server } from "node:net";
 import type { Core, Dialect, Effects, LinkId } from "../../core/effects.js";
-import { isLoopback, joinAddress } from "../../core/model/address.js";
+import { isLoopback, joinAddress, splitAddress } from "../../core/model/address.js";
 import { LocalLoad } from "../../core/timing/local-load.js";
 import { listen } from "../addresses/listen.js";
 import { OwnIp } from "../addresses/own-ip.js";
-import { remoteAddress } from "../addresses/socket-address.js";
+import { leadsBack, remoteAddress } from "../addresses/socket-address.js";
 import type { AnyMessage, Connection } from "../connections/connection.js";
 import { KernelQueues } from "../connections/kernel-queues.js";
 import type { Refusal } from "../connections/refusals.js";
 import { RelaySockets } from "../connections/relay-sockets.js";
 import { FaultInjection, type FaultTarget } from "../faults/fault-injection.js";
+import { currentTurn, hasBacklog, noteAccepted } from "../pacing/backlog.js";
 import type { PublishLoop } from "../pacing/publish-loop.js";
 import type { ReadBreak } from "../pacing/read-break.js";
 import { inNextTurn } from "../platform/next-turn.js";
@@ -67,6 +68,8 @@ export class Driver<C extends Core<AnyMessage>, Event> {
   readonly #dialer: SocketDialer;
   readonly #acceptor: SocketAcceptor;
   readonly #ownIp: OwnIp | undefined;
+  /** The turn of the event loop in which the core last asked whether a connection is backlogged. */
+  readonly #askedInTurn = new WeakMap<Connection, number>();
   /** Set by {@link close}, which waits for the last socket. */
   #onEmpty: (() => void) | undefined;
 
@@ -132,10 +135,12 @@ export class Driver<C extends Core<AnyMessage>, Event> {
     owner: DriverOwner<Event>,
     make: (effects: Effects<AnyMessage, Event>, port: number) => C,
   ): Promise<Driver<C, Event>> {
+    // These options cost five system calls for each connection, and a classic one is too short to need them.
+    const hasLongLinks = options.dialects?.includes("native") === true;
     const server = createServer({
       allowHalfOpen: true,
-      noDelay: true,
-      keepAlive: true,
+      noDelay: hasLongLinks,
+      keepAlive: hasLongLinks,
       keepAliveInitialDelay: keepAliveMs,
     });
     server.maxConnections = options.connectionsMax ?? 4_096;
@@ -145,7 +150,13 @@ export class Driver<C extends Core<AnyMessage>, Event> {
     });
     const driver = new Driver<C, Event>(options, owner, server);
     driver.#loop.start(make(driver.#effects(), driver.port));
-    server.on("connection", (socket) => driver.#acceptor.accept(socket));
+    const { port } = driver;
+    const isAt = (ip: string) => leadsBack(server.address(), ip, port);
+    server.on("connection", (socket) => {
+      // A peer that fault injection has frozen is silent, whatever waits for it.
+      if (!driver.faults.isFrozen) noteAccepted(port, isAt);
+      driver.#acceptor.accept(socket);
+    });
     server.on("drop", (dropped) => {
       owner.onRefusal({ remote: remoteAddress(dropped ?? {}) ?? "unknown", why: "too-many-connections" });
     });
@@ -278,6 +289,7 @@ export class Driver<C extends Core<AnyMessage>, Event> {
       notify: (event) => this.#owner.event(event),
       isConnecting: (link) => this.#table.byLink.get(link)?.isConnecting === true,
       hasArrived: (link) => this.#table.native(link)?.hasArrived(queues) === true,
+      isBacklogged: (link) => this.#isBacklogged(link),
       stalledMs: () => this.#links.stalls.stalledMs,
       timingAcks: () => this.#links.stalls.timingAcks(),
       fragments: {
@@ -297,6 +309,16 @@ export class Driver<C extends Core<AnyMessage>, Event> {
         host: (name) => this.#relays.host(name),
       },
     };
+  }
+
+  #isBacklogged(link: LinkId): boolean {
+    const connection = this.#table.byLink.get(link);
+    if (connection === undefined) return false;
+    const turn = currentTurn();
+    if (this.#askedInTurn.get(connection) === turn) return true;
+    this.#askedInTurn.set(connection, turn);
+    const { ip, port } = splitAddress(connection.remote);
+    return hasBacklog(ip, port) && !this.faults.isCut(port);
   }
 
   /**

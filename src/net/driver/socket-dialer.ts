@@ -127,7 +127,8 @@ export class SocketDialer {
     // `tls.connect` normally creates its own socket and dials at once. If fault injection has cut the path, give it a
     // socket that dials only after the path is repaired.
     const isOwnSocket = security === undefined || isCut;
-    const plain = relayed ?? (isOwnSocket ? new Socket({ allowHalfOpen: true }).setNoDelay(true) : undefined);
+    const plain =
+      relayed ?? (isOwnSocket ? new Socket({ allowHalfOpen: true }).setNoDelay(dialect === "native") : undefined);
     const socket = security?.dial(plain === undefined ? to : { socket: plain }) ?? plain!;
     const connection = this.#links.open(link, socket, address, dialect, false);
     const isForbidden = this.#isForbidden(ip);
@@ -210,7 +211,7 @@ export class SocketDialer {
   }
 
   #onConnected(connection: Connection, socket: Socket): void {
-    this.#context.faults.dialed(socket);
+    this.#context.faults.dialed(socket, connection.remote);
     this.#context.faults.run(() => {
       if (connection.dialect === "native") {
         socket.setKeepAlive(true, keepAliveMs);

@@ -1,7 +1,7 @@
 /** Simulates faults on real sockets, for `hearsay up` and for tests: a frozen process, and cut paths (see wires.ts). */
 import type { Socket } from "node:net";
 import type { ClassicMessage } from "../../core/classic.js";
-import { splitAddress } from "../../core/model/address.js";
+import { type Address, splitAddress } from "../../core/model/address.js";
 import type { Connection } from "../connections/connection.js";
 import type { Wires } from "./wires.js";
 
@@ -70,12 +70,12 @@ export class FaultInjection {
   }
 
   /** A dial has connected. Lets the other side find out which program it comes from. */
-  dialed(socket: Socket): void {
+  dialed(socket: Socket, remote: Address): void {
     const wires = this.#wires;
     if (wires === undefined) return;
-    const { localPort, remotePort } = socket;
+    const { localPort } = socket;
     if (localPort === undefined) return;
-    if (remotePort !== undefined) wires.tap?.dialed(this.#target.port, localPort, remotePort);
+    wires.tap?.dialed(this.#target.port, localPort, splitAddress(remote).port);
     socket.once("close", () => wires.hungUp(localPort));
     wires.dialed(localPort, this.#target.port);
   }

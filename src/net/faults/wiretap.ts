@@ -6,7 +6,7 @@
  */
 import type { ClassicMessage } from "../../core/classic.js";
 import { lruSet } from "../../core/collections/lru.js";
-import { type Address, joinAddress, splitAddress } from "../../core/model/address.js";
+import { type Address, splitAddress } from "../../core/model/address.js";
 
 /** Limit for remembered dials. A program that crashes does not report the end of its connections. */
 const dialsMax = 65_536;
@@ -24,7 +24,7 @@ export interface TappedText {
 export class Wiretap {
   readonly onText: (text: TappedText) => void;
   /** The dialer's listening port, by both ports of its connection: one source port can serve several destinations. */
-  readonly #dialers = new Map<string, number>();
+  readonly #dialers = new Map<number, number>();
 
   constructor(onText: (text: TappedText) => void) {
     this.onText = onText;
@@ -32,18 +32,22 @@ export class Wiretap {
 
   /** The program that listens on `port` has connected from `sourcePort` to `toPort`. */
   dialed(port: number, sourcePort: number, toPort: number): void {
-    lruSet(this.#dialers, `${sourcePort} ${toPort}`, port, dialsMax);
+    lruSet(this.#dialers, keyOf(sourcePort, toPort), port, dialsMax);
   }
 
   /** The receiver has closed a connection. The dialer's close can't count, because it comes before the text is read. */
   closed(source: Address, toPort: number): void {
-    this.#dialers.delete(`${splitAddress(source).port} ${toPort}`);
+    this.#dialers.delete(keyOf(splitAddress(source).port, toPort));
   }
 
   /** The listening address of the program that has connected from `source`, or only its IP if that is unknown. */
   senderOf(source: Address, toPort: number): string {
     const { ip, port: sourcePort } = splitAddress(source);
-    const port = this.#dialers.get(`${sourcePort} ${toPort}`);
-    return port === undefined ? ip : joinAddress(ip, port)!;
+    const port = this.#dialers.get(keyOf(sourcePort, toPort));
+    return port === undefined ? ip : `${source.slice(0, source.lastIndexOf(":"))}:${port}`;
   }
+}
+
+function keyOf(sourcePort: number, toPort: number): number {
+  return (sourcePort << 16) | toPort;
 }
