@@ -3,6 +3,7 @@ import { fileURLToPath } from "node:url";
 import { defineConfig } from "vite";
 import { licenses } from "../tools/build/packages.js";
 import { sourcePages } from "../tools/build/source-pages.js";
+import { classicSteps } from "./playground/story/classic/steps.js";
 import { steps } from "./playground/story/steps.js";
 
 export default defineConfig({
@@ -12,7 +13,7 @@ export default defineConfig({
   logLevel: "warn",
   // Vite compiles JSX itself. No plugin is needed.
   oxc: { jsx: { runtime: "automatic", importSource: "preact" } },
-  plugins: [licenses(), sourcePages(steps.map(({ code }) => code))],
+  plugins: [licenses(), sourcePages([...classicSteps, ...steps].map(({ code }) => code))],
   worker: { format: "es", plugins: () => [licenses()] },
   build: {
     outDir: fileURLToPath(new URL("../lib/playground", import.meta.url)),

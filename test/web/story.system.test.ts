@@ -10,6 +10,8 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { fileServer } from "../../src/http/file-server.js";
 import { recordingOf } from "../../web/playground/recording.js";
 import { fragmentOf, placeOf } from "../../web/playground/story/address.js";
+import { framesOf } from "../../web/playground/story/classic/frames.js";
+import { classicSteps } from "../../web/playground/story/classic/steps.js";
 import { lengthOf, momentAt, spansOf } from "../../web/playground/story/pace.js";
 import { outcomeOf, shownOf } from "../../web/playground/story/shown.js";
 import { type Outcome, runOf, steps } from "../../web/playground/story/steps.js";
@@ -90,6 +92,15 @@ describe.skipIf(!hasBrowser())("the story's page, in a browser", () => {
 
   /** Goes through all steps, and looks at each when its end is shown. */
   async function readThrough(page: Page, press: (wanted: Locator) => Promise<void>): Promise<void> {
+    for (const step of classicSteps) {
+      await page.getByRole("heading", { name: `${step.letter}. ${step.title}` }).waitFor();
+      for (const [index, { action }] of framesOf(step).entries()) {
+        if (action !== undefined) await press(page.getByRole("link", { name: action }));
+        await page.locator(`[data-frame="${step.letter}.${index}"]`).waitFor();
+      }
+      await expectInOrder(page, `step ${step.letter}`);
+      await press(page.getByRole("link", { name: /^Next: / }));
+    }
     for (const [index, { title, acts }] of steps.entries()) {
       const step = index + 1;
       const choices: number[] = [];
@@ -181,7 +192,7 @@ describe.skipIf(!hasBrowser())("the story's page, in a browser", () => {
   });
 
   test("the code of each step can be read beside it", async () => {
-    for (const { code } of steps) {
+    for (const { code } of [...classicSteps, ...steps]) {
       const page = await fetch(`${folder}/code/${code.replaceAll("/", "-")}.html`);
       expect(page.headers.get("content-type")).toContain("text/html");
       expect((await page.arrayBuffer()).byteLength).toBeGreaterThan(

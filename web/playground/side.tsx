@@ -70,7 +70,7 @@ function Scenes({ session, onTrace }: { readonly session: Session; onTrace(file:
             : `${scenario.peers} peers for ${scenario.forMs / 1_000} s, with ${scenario.steps.length} change${scenario.steps.length === 1 ? "" : "s"} to the network.`)}
       </p>
       <p class="story">
-        New to gossip? <a href="./story.html">How it works, in eight steps</a>
+        New to gossip? <a href="./story.html">How it works, step by step</a>
       </p>
       <div class="row">
         <label class="seed">

@@ -1,4 +1,8 @@
-/** The fragment of the page's address: `#4` is the fourth step; `#4.15` is that step after a click on peer 15. */
+/**
+ * The fragment of the page's address: `#4` is step 4, and `#4.15` is that step after a click on peer 15. `#B` is step B
+ * about the classic system, and `#B.2` is that step two frames later.
+ */
+import { type ClassicStep, classicSteps } from "./classic/steps.js";
 import { steps } from "./steps.js";
 
 /** Where the reader is. */
@@ -22,6 +26,15 @@ export function placeOf(fragment: string): Place {
     choices.push(choice);
   }
   return { step, choices };
+}
+
+/** The place among the steps about the classic system, which come first. Undefined for a numbered step. */
+export function classicPlaceOf(fragment: string): { readonly step: ClassicStep; readonly frame: number } | undefined {
+  const [name = "", frame = ""] = fragment.slice(1).split(".");
+  if (name === String(placeOf(fragment).step)) return undefined;
+  const step = classicSteps.find(({ letter }) => letter === name);
+  if (step === undefined) return { step: classicSteps[0]!, frame: 0 };
+  return { step, frame: /^\d+$/.test(frame) ? Number(frame) : 0 };
 }
 
 /** The address fragment of a place. */

@@ -1,14 +1,25 @@
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { theme, toggleTheme } from "../../graph/theme.js";
-import { fragmentOf, placeOf } from "./address.js";
+import { classicPlaceOf, fragmentOf, placeOf } from "./address.js";
 import { Chapter } from "./chapter.js";
+import { ClassicChapter } from "./classic/chapter.js";
+import { classicSteps } from "./classic/steps.js";
 import { Ending } from "./ending.js";
 import { Recorder } from "./recorder.js";
 import { steps } from "./steps.js";
 
-/** The page of the story: eight steps, and links between them. */
+/** All steps: those about the classic system have letters, and those about Hearsay's own protocol have numbers. */
+const stops = [
+  ...classicSteps.map(({ letter, title }) => ({ name: letter, title })),
+  ...[...steps, { title: "Break it yourself" }].map(({ title }, index) => ({ name: String(index + 1), title })),
+].map((stop) => ({ ...stop, fragment: `#${stop.name}` }));
+
+/** The page of the story: its steps, and links between them. */
 export function App() {
-  const [place, setPlace] = useState(() => placeOf(location.hash));
+  const [fragment, setFragment] = useState(location.hash);
+  const place = placeOf(fragment);
+  const classic = classicPlaceOf(fragment);
+  const current = stops.findIndex(({ name }) => name === (classic?.step.letter ?? String(place.step)));
   const [hasFailed, setHasFailed] = useState(false);
   /** The URL fragment of the latest choice, which plays from its start. Any other fragment jumps to its end. */
   const chosen = useRef<string | undefined>(undefined);
@@ -21,7 +32,7 @@ export function App() {
 
   useEffect(() => {
     const go = () => {
-      setPlace(placeOf(location.hash));
+      setFragment(location.hash);
       if (location.hash !== chosen.current) chosen.current = undefined;
     };
     addEventListener("hashchange", go);
@@ -32,10 +43,10 @@ export function App() {
     // Screen readers and keyboard users start each step at its title.
     if (!isFirst.current) title.current?.focus();
     isFirst.current = false;
-  }, [place.step]);
+  }, [current]);
 
-  const step = steps[place.step - 1];
-  const titles = [...steps.map(({ title }) => title), "Break it yourself"];
+  const step = classic === undefined ? steps[place.step - 1] : undefined;
+  const code = (classic?.step ?? step)?.code;
   return (
     <div class="page">
       <header class="top">
@@ -43,15 +54,15 @@ export function App() {
           <img src="./icon.svg" alt="" width="22" height="22" /> How gossip works
         </h1>
         <nav aria-label="Steps">
-          {titles.map((title, index) => (
+          {stops.map(({ name, title, fragment }, index) => (
             <a
               key={title}
-              href={fragmentOf({ step: index + 1, choices: [] })}
+              href={fragment}
               title={title}
-              aria-label={`Step ${index + 1}: ${title}`}
-              aria-current={index + 1 === place.step ? "step" : undefined}
+              aria-label={`Step ${name}: ${title}`}
+              aria-current={index === current ? "step" : undefined}
             >
-              {index + 1}
+              {name}
             </a>
           ))}
         </nav>
@@ -66,10 +77,12 @@ export function App() {
       </header>
       <main>
         <h2 ref={title} tabIndex={-1}>
-          {place.step}. {titles[place.step - 1]}
+          {stops[current]!.name}. {stops[current]!.title}
         </h2>
         {hasFailed ? <p role="alert">This browser can’t run the simulator.</p> : null}
-        {step === undefined ? (
+        {classic !== undefined ? (
+          <ClassicChapter {...classic} next={stops[current + 1]!} />
+        ) : step === undefined ? (
           <Ending />
         ) : (
           <Chapter
@@ -85,21 +98,22 @@ export function App() {
           />
         )}
       </main>
-      {step === undefined ? null : (
+      {code === undefined ? null : (
         <footer>
           <span>
-            The code behind this step:{" "}
-            <a href={`./code/${step.code.replaceAll("/", "-")}.html`}>{step.code.split("/").at(-1)}</a>
+            The code behind this step: <a href={`./code/${code.replaceAll("/", "-")}.html`}>{code.split("/").at(-1)}</a>
           </span>
-          <span>
-            The research behind it:{" "}
-            {step.papers.map(({ name, address }, index) => (
-              <span key={name}>
-                {index === 0 ? "" : ", "}
-                <a href={address}>{name}</a>
-              </span>
-            ))}
-          </span>
+          {step === undefined ? null : (
+            <span>
+              The research behind it:{" "}
+              {step.papers.map(({ name, address }, index) => (
+                <span key={name}>
+                  {index === 0 ? "" : ", "}
+                  <a href={address}>{name}</a>
+                </span>
+              ))}
+            </span>
+          )}
         </footer>
       )}
     </div>

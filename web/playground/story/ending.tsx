@@ -3,6 +3,14 @@ import { ofScene, scenes } from "../scenes.js";
 
 const questions: readonly (readonly [question: string, answer: string])[] = [
   [
+    "What does a seed do, and what does it not do?",
+    "It keeps a list of peers, so that a new peer can find neighbors. It carries no news.",
+  ],
+  [
+    "Why does gossip not circle forever?",
+    "Each peer keeps a Message List of all that it has seen, and passes a message on only the first time.",
+  ],
+  [
     "Why does the sender not tell everybody itself?",
     "It would have to know all others, and send each of them a copy. If it broke down halfway, the rest would never hear the news. " +
       "With up to 256 peers the copies are cheap, so there a steady publisher does tell everybody, and gossip only repairs. This story showed how larger networks work.",
@@ -14,7 +22,7 @@ const questions: readonly (readonly [question: string, answer: string])[] = [
   ],
   [
     "When is a peer dead?",
-    "When several others could not reach it, and it did not say in time that it is alive. If only one could not reach it, perhaps only one line is broken.",
+    "In the classic system, when it has missed three replies in a row. In Hearsay’s own protocol, when several others could not reach it, and it did not say in time that it is alive. If only one could not reach it, perhaps only one line is broken.",
   ],
   [
     "What happens to messages while the network is cut in two?",

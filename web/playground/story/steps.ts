@@ -101,7 +101,7 @@ function quiet(parts: ScenarioParts): Scenario {
   return scenario({ name: "story", joinEveryMs: 20, workload: { everyMs: 0 }, forMs: 60_000, ...onTrees, ...parts });
 }
 
-/** All steps but the last one, which is `ending.tsx`. */
+/** The numbered steps but the last one, which is `ending.tsx`. */
 export const steps: readonly StoryStep[] = [
   {
     title: "Telling everybody",
@@ -112,7 +112,8 @@ export const steps: readonly StoryStep[] = [
     acts: [
       {
         prompt:
-          "Here are three programs, each on a computer of its own. We call them *peers*. Click one: it has news for the two others.",
+          "The numbered steps build Hearsay’s own protocol, which improves on the classic one. We start again, with three peers. " +
+          "Click one: it has news for the two others.",
         marked: 1,
         faults: (peer, atMs) => [says(peer, atMs)],
         untilMs: 1_150,
@@ -135,8 +136,8 @@ export const steps: readonly StoryStep[] = [
     acts: [
       {
         prompt:
-          "So each peer is connected to a few others only: its *neighbors*. When it hears something new, it tells its own neighbors. This is " +
-          "called *gossip*. Click a peer to start it.",
+          "So, as in the classic system, each peer is connected to a few *neighbors* only, and tells them whatever is new to it. " +
+          "Click a peer to start the gossip.",
         marked: 1,
         faults: (peer, atMs) => [says(peer, atMs)],
         untilMs: 2_150,
@@ -288,7 +289,7 @@ export const steps: readonly StoryStep[] = [
     acts: [
       {
         prompt:
-          "All this time, you have watched a program that is called Hearsay. The second network runs an older one. It has no tree, never " +
+          "The first network runs Hearsay. The second runs the classic system’s original program, which has no tree, never " +
           "replaces lost neighbors, and never asks for news that it missed. Kill the same five peers in both networks.",
         answers: ["Kill five peers"],
         faults: (_choice, atMs) => [at(atMs, crash(count(5)))],

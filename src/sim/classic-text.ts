@@ -1,0 +1,7 @@
+import type { ClassicMessage } from "../core/classic.js";
+import { encodeClassic } from "../wire/classic.js";
+
+/** The text that a simulated classic message would have on the wire, for pages that show it. */
+export function classicTextOf(message: ClassicMessage): string {
+  return new TextDecoder().decode(encodeClassic(message));
+}
