@@ -35,12 +35,15 @@ export interface PublishedMessage {
   readonly body: string;
   /** In milliseconds since 1970. */
   readonly publishedAt: number;
+  /** True for a message from another process. It has a path, but the counts leave it out. */
+  readonly isOutside?: boolean;
 }
 
 interface Receivers {
   /** The peers that should receive the message, but have not yet. */
   readonly pending: Set<string>;
   readonly delivered: Set<string>;
+  readonly isCounted: boolean;
 }
 
 /** The number of recent messages whose receivers are tracked. Peers forget older messages, too. */
@@ -60,16 +63,23 @@ export class Deliveries {
 
   /** Adds a message. `audience` names the other peers that have joined. */
   published(message: PublishedMessage, audience: readonly string[], round: number | null = null): void {
-    const { id, origin, topic, body, publishedAt } = message;
-    this.#receivers.set(id, { pending: new Set(audience), delivered: new Set([origin]) });
-    this.#published++;
-    this.#expected += audience.length;
-    for (const peer of audience) this.#peer(peer).expected++;
+    const { id, origin, topic, body, publishedAt, isOutside } = message;
+    this.#receivers.set(id, { pending: new Set(audience), delivered: new Set([origin]), isCounted: !isOutside });
+    if (!isOutside) {
+      this.#published++;
+      this.#expected += audience.length;
+      for (const peer of audience) this.#peer(peer).expected++;
+    }
     const hops = [{ peer: origin, from: null, round, at: publishedAt }];
     const preview = previewText(body);
     this.#trails.set(id, { id, origin, topic, preview, publishedAt, expected: audience.length, delivered: 0, hops });
     forgetOldest(this.#receivers, messagesMax);
     forgetOldest(this.#trails, trailsMax);
+  }
+
+  /** Whether a message was added, and is not forgotten yet. */
+  has(id: string): boolean {
+    return this.#receivers.has(id);
   }
 
   /**
@@ -82,7 +92,7 @@ export class Deliveries {
     const receivers = this.#receivers.get(id);
     if (receivers === undefined) return "unknown";
     if (receivers.delivered.has(hop.peer)) {
-      this.#duplicates++;
+      if (receivers.isCounted) this.#duplicates++;
       return "duplicate";
     }
     receivers.delivered.add(hop.peer);
@@ -93,15 +103,17 @@ export class Deliveries {
       if (trail.hops.length < hopsMax) trail.hops.push(hop);
     }
     if (!isExpected) return "extra";
-    this.#delivered++;
-    this.#peer(hop.peer).delivered++;
+    if (receivers.isCounted) {
+      this.#delivered++;
+      this.#peer(hop.peer).delivered++;
+    }
     return receivers.pending.size === 0 ? "complete" : "counted";
   }
 
   /** A peer has ended. Messages that it has not received are no longer expected there. */
   ended(peer: string): void {
-    for (const { pending } of this.#receivers.values()) {
-      if (!pending.delete(peer)) continue;
+    for (const { pending, isCounted } of this.#receivers.values()) {
+      if (!pending.delete(peer) || !isCounted) continue;
       this.#expected--;
       this.#peer(peer).expected--;
     }

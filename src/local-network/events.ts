@@ -5,7 +5,7 @@ import type { PeerState, PeerStatus } from "../core/model/record.js";
 import type { Evidence } from "../seed/seed-core.js";
 import type { StatusChange } from "./local-peer.js";
 
-/** A classic text that one program has sent to another. A sender outside the network is named by its IP. */
+/** A classic text that one program has sent to another. A sender in another process is named by its address, or only by its IP. */
 export interface TextEvent {
   readonly type: "text";
   readonly from: string;
@@ -39,7 +39,10 @@ export type NetworkEvent =
   /** Each side of a link emits its own event. The `reason` of `unlinked` comes from the dialect, or is `killed`. */
   | { readonly type: "linked"; readonly peer: string; readonly neighbor: string }
   | { readonly type: "unlinked"; readonly peer: string; readonly neighbor: string; readonly reason: string }
-  /** A peer has published a message. `expected` is the number of other peers that should receive it. */
+  /**
+   * A peer has published a message. `expected` is the number of other peers that should receive it. For a peer in
+   * another process, the event comes when the first peer here has the message.
+   */
   | {
       readonly type: "published";
       readonly peer: string;
@@ -103,6 +106,8 @@ export type NetworkEvent =
   | { readonly type: "healed" }
   /** What the application of `--demo` does on a peer. */
   | { readonly type: "demo"; readonly peer: string; readonly line: string }
+  /** This process has begun or ceased to fall behind with the texts of its classic peers. */
+  | { readonly type: "overloaded"; readonly isOverloaded: boolean }
   /** A warning of a peer or seed. */
   | { readonly type: "warning"; readonly source: string; readonly line: string };
 
@@ -157,6 +162,10 @@ export function eventLine(event: NetworkEvent): string | undefined {
       return undefined;
     case "demo":
       return `demo: ${event.line}`;
+    case "overloaded":
+      return event.isOverloaded
+        ? "this process is overloaded, so messages are late; use fewer --peers or a longer --every"
+        : "this process keeps up again";
     case "warning":
       return `${event.source}: ${event.line}`;
   }

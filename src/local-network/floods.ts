@@ -24,7 +24,12 @@ export class Floods {
     return this.#arrivals.get(id)?.has(peer) === true;
   }
 
-  /** The hop count of a copy that `sender` sends. A sender outside this process counts as the origin. */
+  /** The one of these peers that a message has reached first. */
+  firstOf(id: string, peers: readonly string[]): string | undefined {
+    return [...(this.#arrivals.get(id)?.keys() ?? [])].find((peer) => peers.includes(peer));
+  }
+
+  /** The hop count of a copy that `sender` sends. An unknown sender counts as the origin. */
   roundFrom(id: string, sender: string): number {
     return (this.#arrivals.get(id)?.get(sender)?.round ?? 0) + 1;
   }

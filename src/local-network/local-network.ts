@@ -6,15 +6,15 @@
 import type { PeerTuning } from "../core/config.js";
 import type { Dialect } from "../core/effects.js";
 import { type Address, joinAddress, splitAddress } from "../core/model/address.js";
-import type { LivenessAnswer, MessagePath, NetworkPeer, NetworkSeed } from "../http/schemas.js";
+import type { Hop, LivenessAnswer, MessagePath, NetworkPeer, NetworkSeed } from "../http/schemas.js";
 import { ListenError } from "../net/errors.js";
 import { Wiretap } from "../net/faults/wiretap.js";
 import { now } from "../net/platform/clock.js";
 import { wireText } from "../observe/log-lines.js";
 import { Seed } from "../runtime/create-seed.js";
 import type { SeedEvent } from "../seed/seed-core.js";
-import { ClassicTexts } from "./classic-texts.js";
-import { type Counts, Deliveries } from "./deliveries.js";
+import { ClassicTexts, type OutsideCopy } from "./classic-texts.js";
+import { type Counts, Deliveries, type PublishedMessage } from "./deliveries.js";
 import type { NetworkEvent } from "./events.js";
 import { Faults } from "./faults.js";
 import { reachableFrom, twoWayLinks } from "./link-graph.js";
@@ -26,6 +26,8 @@ import {
   startClassicLocalPeer,
   startNativeLocalPeer,
 } from "./local-peer.js";
+import { OutsidePeers } from "./outside-peers.js";
+import { watchOverload } from "./overload.js";
 import { type StatusTally, StatusViews } from "./status-views.js";
 
 /** Peers that may run at the same time: all of them share this process. */
@@ -105,6 +107,9 @@ export class LocalNetwork {
   readonly #deliveries = new Deliveries();
   /** Undefined if all peers are native. */
   readonly #texts: ClassicTexts | undefined;
+  /** Undefined if all peers are native. */
+  readonly #outside: OutsidePeers | undefined;
+  readonly #stopWatching: (() => void) | undefined;
   readonly #statusViews = new StatusViews();
   readonly #listeners = new Set<(event: NetworkEvent) => void>();
   #nextPort: number | undefined;
@@ -117,10 +122,15 @@ export class LocalNetwork {
     this.#options = options;
     this.#nextPort = options.basePort;
     if (options.dialect === "native") return;
-    const texts = new ClassicTexts((address) => this.nameOf(address));
+    const texts = new ClassicTexts(
+      (address) => this.nameOf(address),
+      (ip, message, receiver) => this.#outsideSender(ip, message, receiver),
+    );
     this.#texts = texts;
+    this.#outside = new OutsidePeers();
+    this.#stopWatching = watchOverload((isOverloaded) => this.#emit({ type: "overloaded", isOverloaded }));
     this.faults.wires.tap = new Wiretap(({ from, toPort, message }) => {
-      if (!this.#closed) this.#emit(texts.received(from, joinAddress(loopback, toPort)!, message));
+      if (!this.#closed) this.#emit(texts.received(from, `${loopback}:${toPort}`, message));
     });
   }
 
@@ -355,6 +365,11 @@ export class LocalNetwork {
     });
   }
 
+  /** The state of the peers that have joined from other processes. Empty if all peers of this one are native. */
+  outsidePeers(): PeerState[] {
+    return (this.#outside?.states(this.outsideLinks()) ?? []).map((peer) => ({ ...peer, generated: peer.published }));
+  }
+
   seeds(): NetworkSeed[] {
     const groupOf = (name: string) => this.faults.groupOf(name) ?? null;
     return this.#seeds.map(({ name, address, seed }) => ({
@@ -368,6 +383,7 @@ export class LocalNetwork {
   /** Ends all peers, then all seeds. */
   async close(): Promise<void> {
     this.#closed = true;
+    this.#stopWatching?.();
     await Promise.all(this.running.peers.map(({ peer }) => peer.close()));
     await Promise.all(this.#seeds.map(({ seed }) => seed.close()));
   }
@@ -451,6 +467,7 @@ export class LocalNetwork {
     const neighbor = this.nameOf(event.peer);
     switch (event.type) {
       case "linked":
+        this.#outsideOf(event.peer)?.seen(event.peer);
         this.#emit({ type: "linked", peer: name, neighbor });
         break;
       case "unlinked": {
@@ -491,6 +508,7 @@ export class LocalNetwork {
     const { status } = state;
     const isFirst = this.#statusViews.record(observer, about, status);
     this.#emit({ type: "status", peer: about, observer, status, isFirst, change, state });
+    if (status === "dead" || status === "left") this.#outside?.ended(about, status === "dead" ? "killed" : "left");
     const running = this.#peers.get(about);
     if (running !== undefined) this.#reportDeath(running);
   }
@@ -516,28 +534,76 @@ export class LocalNetwork {
     const tally = this.#tallyOf(running);
     if (tally !== undefined && tally.dead > 0) return { type: "dead", by: tally.dead, of: tally.of };
     if (tally !== undefined && tally.suspect > 0) return { type: "suspect" };
-    const { roundTripMs } = running.peer;
-    return roundTripMs === undefined || running.hasEnded ? running.liveness : { type: "ok", roundTripMs };
+    const { hasEnded, liveness, peer } = running;
+    // The last answer of an ended peer says nothing, and it may have no neighbor left that would test it again.
+    if (hasEnded) return liveness.type === "ok" ? { type: "untested" } : liveness;
+    return peer.roundTripMs === undefined ? liveness : { type: "ok", roundTripMs: peer.roundTripMs };
   }
 
   #onMessage(peer: string, heard: Extract<LocalPeerEvent, { type: "heard" }>): void {
     const { id, topic, body, own, at } = heard;
     const told = { from: heard.from === undefined ? null : this.nameOf(heard.from), round: heard.round ?? null };
     const { from, round } = this.#texts?.floods.arrived(id, peer, told.from ?? undefined) ?? told;
+    const origin = own ? peer : this.nameOf(heard.origin);
+    const message = { id, origin, topic, body, publishedAt: at };
     if (own) {
-      const audience = this.living().filter((other) => other !== peer && this.joined(other));
-      this.#deliveries.published({ id, origin: peer, topic, body, publishedAt: at }, audience, round);
-      this.#emit({ type: "published", peer, id, topic, body, expected: audience.length, at });
+      this.#published(message, round);
       return;
     }
-    const outcome = this.#deliveries.delivered(id, { peer, from, round, at });
+    if (!this.#deliveries.has(id) && this.#outsideOf(heard.origin) !== undefined) {
+      this.#outside?.count(origin, "published");
+      this.#published({ ...message, isOutside: true }, 0);
+      // Another outside peer may have passed the message on. Its hop could not be added before the message was known.
+      if (from !== null && from !== origin && this.#outside?.has(from)) this.#passedOn(from, message);
+    }
+    this.#delivered(message, { peer, from, round, at });
+  }
+
+  #published(message: PublishedMessage, round: number | null): void {
+    const { id, origin: peer, topic, body, publishedAt: at } = message;
+    const audience = this.living().filter((other) => other !== peer && this.joined(other));
+    this.#deliveries.published(message, audience, round);
+    this.#emit({ type: "published", peer, id, topic, body, expected: audience.length, at });
+  }
+
+  #delivered({ id, origin, body }: Pick<PublishedMessage, "id" | "origin" | "body">, hop: Hop): void {
+    const outcome = this.#deliveries.delivered(id, hop);
     if (outcome === "unknown") return;
-    const origin = this.nameOf(heard.origin);
+    const { peer, from, round, at } = hop;
     this.#emit({ type: "delivered", peer, origin, id, body, outcome, from, round, at });
+  }
+
+  /** The outside peers, if the program at this address is one of them or could be. */
+  #outsideOf(address: string): OutsidePeers | undefined {
+    return this.#names.has(address) ? undefined : this.#outside;
+  }
+
+  /**
+   * A copy from another process also shows that its sender has received the message. That peer got it from the first
+   * of its neighbors here that had it, or else from the origin.
+   */
+  #outsideSender(ip: string, message: OutsideCopy, receiver: string): string {
+    const links = this.outsideLinks();
+    const sender = this.#outside!.senderOf(ip, message, receiver, links);
+    const { floods } = this.#texts!;
+    const { id, body } = message;
+    const origin = this.nameOf(message.origin);
+    if (sender === ip || sender === origin || floods.has(id, sender)) return sender;
+    const neighbors = links.flatMap(([name, address]) => (address === sender ? [name] : []));
+    floods.arrived(id, sender, floods.firstOf(id, neighbors) ?? origin);
+    this.#outside!.count(sender, "delivered");
+    this.#passedOn(sender, { id, origin, body });
+    return sender;
+  }
+
+  /** Adds the hop to an outside peer that has passed a message on. */
+  #passedOn(peer: string, message: Pick<PublishedMessage, "id" | "origin" | "body">): void {
+    this.#delivered(message, { peer, ...this.#texts!.floods.arrived(message.id, peer, message.origin), at: now() });
   }
 
   #onLiveness(name: string, liveness: LivenessAnswer): void {
     const tested = this.#peers.get(name);
+    if (tested === undefined && this.find(name) === undefined) this.#outside?.tested(name, liveness);
     // After one neighbor has reported the peer dead, others still report missed probes. Those must not replace `dead`.
     if (tested === undefined || (tested.liveness.type === "dead" && liveness.type === "silent")) return;
     tested.liveness = liveness;
@@ -545,9 +611,18 @@ export class LocalNetwork {
 
   #seedEvent(seed: string, event: SeedEvent): void {
     if (this.#closed) return;
-    if (event.type === "removed") {
+    if (event.type === "registered" || event.type === "renewed") {
+      this.#outsideOf(event.peer)?.seen(event.peer, event.dialect);
+    } else if (event.type === "unregistered") {
+      this.#outside?.ended(event.peer, "left");
+    } else if (event.type === "removed") {
+      // If the peer had no classic neighbor in this process, only the seed has noticed its death.
+      const name = this.nameOf(event.peer);
+      if (this.#peers.get(name)?.peer.native === undefined)
+        this.#onLiveness(name, { type: "dead", by: null, of: null });
       this.#emit({ type: "removed", seed, peer: this.nameOf(event.peer), evidence: event.evidence });
     } else if (event.type === "kept") {
+      this.#outsideOf(event.peer)?.seen(event.peer);
       this.#emit({ type: "kept", seed, peer: this.nameOf(event.peer) });
     }
   }

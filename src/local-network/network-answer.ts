@@ -12,7 +12,7 @@ const endedMax = 1_000;
 /** The whole network, with the latest messages. */
 export function networkAnswer(network: LocalNetwork, dialect: NetworkDialect, messagesMax: number): NetworkAnswer {
   const { faults } = network;
-  const peers = network.peers();
+  const peers = [...network.peers(), ...network.outsidePeers()];
   const ended = peers.filter(({ endedAt }) => endedAt !== null).length;
   let omitted = Math.max(0, ended - endedMax);
   const shown = peers.filter(({ endedAt }) => endedAt === null || omitted-- <= 0);

@@ -8,7 +8,14 @@ export interface PublisherOptions {
   readonly messages: number;
   /** Milliseconds between two messages of a peer. */
   readonly intervalMs: number;
+  /** Whether the network is behind with earlier messages, so that the next one should wait. Default: never. */
+  readonly isBehind?: (() => boolean) | undefined;
 }
+
+/** How often a publisher that waits for the network checks it again. */
+const recheckMs = 50;
+/** A network that never catches up still gets a message this often. */
+const holdMaxMs = 5_000;
 
 interface Turn {
   readonly peer: string;
@@ -23,6 +30,9 @@ export class Publisher {
   readonly #turns = new Set<Turn>();
   #timer: NodeJS.Timeout | undefined;
   #stopped = false;
+  #publishedAt = Number.NEGATIVE_INFINITY;
+  /** Whether messages that were held back are still due. All at once, they would cause the next backlog. */
+  #isCatchingUp = false;
 
   constructor(network: LocalNetwork, options: PublisherOptions) {
     this.#network = network;
@@ -53,10 +63,17 @@ export class Publisher {
     clearTimeout(this.#timer);
     if (this.#stopped) return;
     const at = now();
+    if (this.#turns.size > 0 && at - this.#publishedAt < holdMaxMs && this.#options.isBehind?.()) {
+      this.#isCatchingUp = true;
+      this.#timer = setTimeout(() => this.#run(), recheckMs);
+      return;
+    }
+    const due = [...this.#turns].filter((turn) => turn.at <= at);
+    this.#isCatchingUp &&= due.length > 1;
+    for (const turn of this.#isCatchingUp ? due.sort((a, b) => a.at - b.at).slice(0, 1) : due) this.#take(turn, at);
     const living = new Set(this.#network.living());
     let next = Number.POSITIVE_INFINITY;
     for (const turn of this.#turns) {
-      if (turn.at <= at) this.#take(turn, at);
       if (turn.left === 0 || !living.has(turn.peer)) this.#turns.delete(turn);
       else next = Math.min(next, turn.at);
     }
@@ -69,6 +86,7 @@ export class Publisher {
       return;
     }
     turn.left--;
+    this.#publishedAt = at;
     // A finite run counts from the planned time, so that late timers don't lengthen it. An endless run counts from now,
     // or it would publish all the messages that it missed while the machine was asleep.
     turn.at = (turn.left === Number.POSITIVE_INFINITY ? at : turn.at) + this.#options.intervalMs;

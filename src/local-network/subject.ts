@@ -306,6 +306,8 @@ export class EventStream {
       case "redis":
       case "demo":
         return { type: "notice", at, observer: this.#who(event.peer), code: event.type, text: eventLine(event) ?? "" };
+      case "overloaded":
+        return { type: "notice", at, observer: this.#who("s1"), code: event.type, text: eventLine(event) ?? "" };
       case "warning":
         return { type: "notice", at, observer: this.#who(event.source), code: "warning", text: event.line };
     }

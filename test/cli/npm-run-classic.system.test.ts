@@ -108,7 +108,7 @@ test("it runs the seeds of config.txt, so that a waiting peer joins it, and writ
     "o.json",
   );
   await peer.shows(/Linked -- .*First from/s);
-  await run.shows(new RegExp(`127.0.0.1 gossips \\S+:${port}:GOSSIP`));
+  await run.shows(new RegExp(`127.0.0.1:${port} gossips \\S+:${port}:GOSSIP`));
   await run.shows(/all 5 peers are linked/);
   run.child.kill("SIGINT");
   expect(await run.closed, run.printed()).toEqual([0, null]);

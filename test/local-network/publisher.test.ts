@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { publishInterval } from "../../src/cli/commands/up/pace.js";
+import { defaultMessages, publishInterval } from "../../src/cli/commands/up/pace.js";
 import { Publisher } from "../../src/local-network/publisher.js";
 
 vi.mock("../../src/net/platform/clock.js", () => ({ now: () => Date.now() }));
@@ -26,3 +26,24 @@ test.each([
     expect(network.publish).toHaveBeenCalledTimes(published);
   },
 );
+
+test("by default, peers publish for as long as the network runs, and at least ten messages", () => {
+  const counts = [undefined, 600_000, 60_000, 2_000].map((forMs) => defaultMessages(5_000, forMs));
+  expect(counts).toEqual([Number.POSITIVE_INFINITY, 118, 10, 10]);
+});
+
+test("a network that is behind gets a message only every 5 s, and the rest one by one when it has caught up", () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  let isBehind = true;
+  const network = { living: () => ["p1", "p2", "p3", "p4"], publish: vi.fn(() => true) };
+  const publisher = new Publisher(network, { messages: 5, intervalMs: 1_000, isBehind: () => isBehind });
+  publisher.start();
+  vi.advanceTimersByTime(12_000);
+  expect(network.publish).toHaveBeenCalledTimes(3);
+  isBehind = false;
+  vi.advanceTimersToNextTimer();
+  expect(network.publish).toHaveBeenCalledTimes(4);
+  vi.runAllTimers();
+  expect(network.publish).toHaveBeenCalledTimes(20);
+});

@@ -105,12 +105,14 @@ function PublishForm({ actionClient }: { readonly actionClient: ActionClient }) 
 /** The peer that publishes: in a network, the one whose panel is open. Undefined: the endpoint chooses. */
 function publisherOf(): string | undefined {
   if (self.value?.kind !== "network") return undefined;
-  return network.value?.peers.find(({ name, status }) => name === selected.value && status === "joined")?.name;
+  const peer = network.value?.peers.find(({ name }) => name === selected.value);
+  return peer?.status === "joined" && !peer.isOutside ? peer.name : undefined;
 }
 
-/** The first half of the living peers, and of the seeds. */
+/** The first half of the living peers of this process, and of the seeds. */
 function half(): string[] {
-  const living = picture.value.points.filter(isLivingPeer);
+  const outside = new Set(network.value?.peers.flatMap(({ name, isOutside }) => (isOutside ? [name] : [])));
+  const living = picture.value.points.filter((point) => isLivingPeer(point) && !outside.has(point.key));
   const seeds = picture.value.points.filter(({ role }) => role === "seed");
   const first = (all: typeof living) => all.slice(0, Math.floor(all.length / 2)).map(({ key }) => key);
   return [...first(living), ...first(seeds)];

@@ -223,7 +223,7 @@ function Header() {
 function PlaygroundLinks() {
   return (
     <p class="learn">
-      <a href="./playground/story.html" target="_blank" rel="noopener" title="How gossip works, in eight steps">
+      <a href="./playground/story.html" target="_blank" rel="noopener" title="How gossip works, step by step">
         Tutorial
       </a>
       <a href="./playground/" target="_blank" rel="noopener" title="Simulate a network in your browser">

@@ -35,6 +35,28 @@ export function ClassicDetails({ peer, endpoint, actionClient }: ClassicDetailsP
   );
 }
 
+/** What the panel shows of a peer in another process. Its Message List and its other links can't be seen from here. */
+export function OutsideDetails({ peer }: Pick<ClassicDetailsProps, "peer">) {
+  return (
+    <>
+      <p class="why">It has joined from another process. Its own terminal shows its log.</p>
+      <Failures name={peer.name} />
+      {peer.neighbors.length === 0 ? null : (
+        <>
+          <h3>{counted(peer.neighbors.length, "neighbor")} in this process</h3>
+          <ul class="names">
+            {peer.neighbors.map((name) => (
+              <li key={name}>
+                <PeerName name={name} />
+              </li>
+            ))}
+          </ul>
+        </>
+      )}
+    </>
+  );
+}
+
 function useClassicPeer(name: string, endpoint: Endpoint, isRunning: boolean): ClassicPeerAnswer | undefined {
   const [answer, setAnswer] = useState<ClassicPeerAnswer | undefined>();
   useEffect(() => {
@@ -167,7 +189,7 @@ function Entry({ text, hash, at, from }: MessageListEntryAnswer) {
   );
 }
 
-/** A peer of this process has a panel. Of others, only the address is known. */
+/** A link to the panel of a peer, if the network lists it. */
 function PeerName({ name }: { readonly name: string }) {
   if (network.value?.peers.some((peer) => peer.name === name) !== true) return <>{name}</>;
   return (

@@ -33,7 +33,7 @@ export class Messages {
 
   /** All messages, newest first. */
   get latest(): Message[] {
-    const all = [...this.#entries.values()].map(({ message, hops }) => ({ ...message, hops: [...hops.values()] }));
+    const all = [...this.#entries.values()].map(({ message, hops }) => withHops(message, [...hops.values()]));
     return all.sort((a, b) => b.publishedAt - a.publishedAt);
   }
 
@@ -106,6 +106,15 @@ export function numberedHopsOf({ hops, origin }: Message): (Hop & { readonly num
     return undefined;
   };
   return hops.filter(({ peer }) => peer !== origin).map((hop) => ({ ...hop, number: numberOf(hop.peer) }));
+}
+
+/**
+ * A network expects a message only at its own peers. A peer of another process, which is named by its address, counts
+ * once it is known to have the message.
+ */
+function withHops(message: Message, hops: readonly Hop[]): Message {
+  const outside = hops.filter(({ peer }) => peer !== message.origin && peer.includes(":")).length;
+  return { ...message, hops, expected: message.expected === null ? null : message.expected + outside };
 }
 
 function add({ hops }: Entry, hop: Hop): void {

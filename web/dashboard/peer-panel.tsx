@@ -13,7 +13,7 @@ import { isEnded, keyIn, keyOf, type Point } from "../graph/picture.js";
 import { StatusIcon, statusLabels } from "../graph/status-icon.js";
 import { type ActionClient, open } from "./action-client.js";
 import { ActionButton } from "./actions-view.js";
-import { ClassicDetails } from "./classic-details.js";
+import { ClassicDetails, OutsideDetails } from "./classic-details.js";
 import type { Endpoint } from "./endpoint.js";
 import { counted, formatBytes, formatDuration, formatLatency, formatNumber } from "./format.js";
 import { Lock, securityText } from "./link-security.js";
@@ -53,14 +53,16 @@ export function PeerPanel(props: {
         </button>
       </header>
       <PeerSummary name={name} point={point} entry={entry} peer={peer} seed={seed} link={linkTo(of)} />
-      {peer === undefined ? null : <PeerActions peer={peer} actionClient={actionClient} />}
+      {peer === undefined || peer.isOutside ? null : <PeerActions peer={peer} actionClient={actionClient} />}
       {seed === undefined ? null : (
         <>
           <h3>Its list</h3>
           <SeedList seed={seed.name} />
         </>
       )}
-      {peer?.dialect === "classic" ? (
+      {peer?.isOutside ? (
+        <OutsideDetails peer={peer} />
+      ) : peer?.dialect === "classic" ? (
         <ClassicDetails peer={peer} endpoint={endpoint} actionClient={actionClient} />
       ) : details === undefined ? (
         peer === undefined ? null : (
@@ -84,6 +86,7 @@ function linkTo(key: string): NeighborAnswer | undefined {
 
 /** Whether the endpoint can ask this peer for details: a running native peer of its network, or its own peer. */
 function isAskable(peer: NetworkPeer | undefined): boolean {
+  if (peer?.isOutside) return false;
   if (peer !== undefined && ending.value.has(peer.name)) return false;
   if (peer !== undefined) return peer.dialect === "native" && (peer.status === "joined" || peer.status === "joining");
   return self.value?.kind === "peer";
@@ -144,10 +147,11 @@ function PeerSummary({ name, point, entry, peer, seed, link }: PeerSummaryProps)
     rows.push(["Dialect", peer.dialect]);
     rows.push(
       peer.endedAt === null
-        ? ["Uptime", formatDuration(now.value - peer.startedAt)]
+        ? [peer.isOutside ? "Known for" : "Uptime", formatDuration(now.value - peer.startedAt)]
         : ["Ended", `${formatDuration(now.value - peer.endedAt)} ago`],
     );
-    rows.push(["Received", `${formatNumber(peer.delivered)} of ${formatNumber(peer.expected)}`]);
+    if (peer.isOutside) rows.push(["Passed on", formatNumber(peer.delivered)]);
+    else rows.push(["Received", `${formatNumber(peer.delivered)} of ${formatNumber(peer.expected)}`]);
     rows.push(["Published", formatNumber(peer.published)]);
     if (peer.dialect === "classic") rows.push(...classicRows(peer.name));
   } else if (entry !== undefined) {

@@ -29,6 +29,12 @@ export const networkPeerSchema = z
     delivered: count.describe("number of those messages that it has received"),
     liveness: livenessSchema,
     group: count.nullable().describe("its group in the partition, counted from 0; null without a partition"),
+    isOutside: z
+      .literal(true)
+      .optional()
+      .describe(
+        "it has joined a network with classic peers from another process. Its name is its address, and actions don't apply to it",
+      ),
   })
   .meta({ id: "NetworkPeer" });
 

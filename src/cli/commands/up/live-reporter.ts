@@ -42,6 +42,7 @@ export class LiveReporter implements Reporter {
   #network: LocalNetwork | undefined;
   #publisher: Publisher | undefined;
   #phase = "starting";
+  #isOverloaded = false;
   #url: string | undefined;
   #logs: string | undefined;
   #endsAt: number | undefined;
@@ -76,6 +77,7 @@ export class LiveReporter implements Reporter {
   }
 
   event(event: NetworkEvent): void {
+    if (event.type === "overloaded") this.#isOverloaded = event.isOverloaded;
     if (this.#protocol !== undefined) {
       this.#protocol.feed.event(now() - this.#startedAt, event);
       return;
@@ -180,15 +182,15 @@ export class LiveReporter implements Reporter {
     const at = now();
     const footer = this.#screen?.hasKeys ? "keys" : "no-keys";
     return {
-      phase: this.#phase,
+      phase: this.#isOverloaded && this.#phase === "running" ? "overloaded" : this.#phase,
       url: this.#url,
       logs: this.#logs,
       redisPorts: network?.redisPorts(),
       upMs: at - this.#startedAt,
       leftMs: this.#endsAt === undefined ? undefined : this.#endsAt - at,
       seeds: network?.seeds() ?? [],
-      peers: network?.peers() ?? [],
-      linkCount: network?.links().length ?? 0,
+      peers: network === undefined ? [] : [...network.peers(), ...network.outsidePeers()],
+      linkCount: (network?.links().length ?? 0) + (this.#protocol && network ? network.outsideLinks().length : 0),
       counts: network?.counts() ?? noCounts,
       events: this.#events,
       ...(this.#phase === "ended" ? {} : { footer }),

@@ -3,6 +3,17 @@
 /** Share of `--for` in which messages are published. The rest is for late deliveries. */
 const publishingShare = 0.8;
 
+/** The original peer's number of messages, and the least that a peer publishes by default. */
+const messagesMin = 10;
+/** By default, a long run publishes nothing in its last seconds, so that all deliveries end in time. */
+const quietEndMs = 10_000;
+
+/** Number of messages of each peer without `--messages`: enough to keep the network busy for as long as it runs. */
+export function defaultMessages(intervalMs: number, forMs: number | undefined): number {
+  if (forMs === undefined) return Number.POSITIVE_INFINITY;
+  return Math.max(messagesMin, Math.floor((forMs - quietEndMs) / intervalMs));
+}
+
 /**
  * Time between two messages of one peer, in milliseconds.
  *

@@ -12,6 +12,7 @@ import {
   footerLine,
   headLines,
   seconds,
+  shortName,
   styleOf,
   tableLines,
   totalsPieces,
@@ -101,7 +102,10 @@ function keysOf({ isPaused, following }: ProtocolState): [key: string, text: str
 function floodLines({ flood, following }: ProtocolState, rows: number, columns: number, colors: Colors): string[] {
   if (flood === undefined) return [line([["no message yet", colors.dim]], columns)];
   const { atMs, text, copies } = flood;
-  const title = line([...timePieces(atMs, colors), `${copies[0]!.from} gossips `, [text, colors.bold]], columns);
+  const title = line(
+    [...timePieces(atMs, colors), `${shortName(copies[0]!.from)} gossips `, [text, colors.bold]],
+    columns,
+  );
   const own = copies.filter(({ from, to }) => from === following || to === following);
   const shown = own.length > 0 ? own : copies;
   const rounds = [...new Set(shown.map(({ round }) => round!))].sort((a, b) => a - b);
@@ -115,7 +119,7 @@ function floodLines({ flood, following }: ProtocolState, rows: number, columns: 
 
 function hopLine(label: string, copies: readonly TextEvent[], columns: number, { dim, green }: Colors): string {
   const routes = (outcome: TextEvent["outcome"]) =>
-    copies.filter((copy) => copy.outcome === outcome).map(({ from, to }) => `${from}→${to}`);
+    copies.filter((copy) => copy.outcome === outcome).map(({ from, to }) => `${shortName(from)}→${to}`);
   const [fresh, dropped] = [routes("new"), routes("duplicate")];
   const pieces: Piece[] = [[column(label, timeColumns, "right"), dim], "  "];
   const caption = "dropped by Message List: ";

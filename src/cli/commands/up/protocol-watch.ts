@@ -67,7 +67,7 @@ export class ProtocolWatch {
 
   /** After the last peer, all are shown again. */
   #followNext(): void {
-    const names = this.#liveState().peers.map(({ name }) => name);
+    const names = this.#liveState().peers.flatMap(({ name, isOutside }) => (isOutside ? [] : [name]));
     this.following = names[this.following === undefined ? 0 : names.indexOf(this.following) + 1];
   }
 

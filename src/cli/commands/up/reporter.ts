@@ -67,7 +67,7 @@ export class PlainReporter implements Reporter {
   event(event: NetworkEvent): void {
     const line = event.type === "text" ? this.#textLine(event) : eventLine(event);
     if (line === undefined) return;
-    if (event.type === "warning") this.#output.warning(line);
+    if (event.type === "warning" || (event.type === "overloaded" && event.isOverloaded)) this.#output.warning(line);
     else this.#output.line(line);
   }
 

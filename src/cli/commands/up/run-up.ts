@@ -9,6 +9,7 @@ import type { Demo } from "../../../local-network/demo/demo.js";
 import { isPlannedFailure } from "../../../local-network/demo/shop.js";
 import type { NetworkEvent } from "../../../local-network/events.js";
 import { LocalNetwork, type NetworkDialect } from "../../../local-network/local-network.js";
+import { isBehind } from "../../../local-network/overload.js";
 import { Publisher } from "../../../local-network/publisher.js";
 import { now } from "../../../net/platform/clock.js";
 import { counted, printable } from "../../../observe/format.js";
@@ -19,7 +20,7 @@ import type { Output, OutputOptions } from "../../terminal/output.js";
 import { type ShutdownSignal, takeTerminal } from "../../terminal/shutdown-signal.js";
 import { LiveReporter } from "./live-reporter.js";
 import { overlayWriter } from "./overlay-file.js";
-import { messagesThatFit, publishInterval } from "./pace.js";
+import { defaultMessages, messagesThatFit, publishInterval } from "./pace.js";
 import { JsonReporter, PlainReporter, type Reporter } from "./reporter.js";
 import { type SeedPorts, seedPortsOf } from "./seed-ports.js";
 
@@ -47,8 +48,9 @@ export interface UpCommandOptions extends OutputOptions, HttpOptions {
 /** At the end, `up` waits for missing messages until none arrives for this long. Native peers need time for repairs. */
 const settleQuietMs = { classic: 2_000, native: 6_000, mixed: 6_000 };
 const defaultSeeds = 3;
-const defaultMessages = 10;
 const settleLimitMs = 30_000;
+/** A longer gap between two looks at the deliveries is a stall of this process, in which none could arrive. */
+const settleGapMaxMs = 100;
 /** Peers link within seconds, but on a busy machine many peers take minutes. */
 const linkingLimitMs = 300_000;
 const linkingWarningMs = 10_000;
@@ -95,7 +97,8 @@ async function runNetwork(
   const usesConfig = config !== undefined && options.seeds === undefined && basePort === undefined;
   const listed: SeedPorts = usesConfig ? await seedPortsOf(config) : {};
   const seeds = listed.ports?.length ?? options.seeds ?? defaultSeeds;
-  const { messages = options.demo && options.for === undefined ? Number.POSITIVE_INFINITY : defaultMessages } = options;
+  const defaultMs = classicPeerDefaults.messageIntervalMs;
+  const messages = options.messages ?? defaultMessages(options.every ?? defaultMs, options.for);
   reporter.starting(seeds, peers);
   if (logDir !== undefined) reporter.logs(logFilesText(logDir));
   const network = await LocalNetwork.start({
@@ -116,11 +119,15 @@ async function runNetwork(
   try {
     const intervalMs = publishInterval({
       everyMs: options.every,
-      defaultMs: classicPeerDefaults.messageIntervalMs,
+      defaultMs,
       messages,
       forMs: options.for,
     });
-    const publisher = new Publisher(network, { messages, intervalMs });
+    const publisher = new Publisher(network, {
+      messages,
+      intervalMs,
+      isBehind: dialect === "native" ? undefined : isBehind,
+    });
     reporter.open(network, publisher);
     endpoint = await openEndpoint(place, output, async () => {
       const { NetworkSubject } = await import("../../../local-network/subject.js");
@@ -214,11 +221,12 @@ export async function allLinked(
 async function allDelivered(network: LocalNetwork, quietMs: number): Promise<void> {
   const until = now() + settleLimitMs;
   let { missing } = network.counts();
-  let quietUntil = now() + quietMs;
-  while (missing > 0 && now() < Math.min(until, quietUntil)) {
+  let quietForMs = 0;
+  while (missing > 0 && now() < until && quietForMs < quietMs) {
+    const before = now();
     await sleep(10);
     const left = network.counts().missing;
-    if (left !== missing) quietUntil = now() + quietMs;
+    quietForMs = left !== missing || isBehind() ? 0 : quietForMs + Math.min(settleGapMaxMs, now() - before);
     missing = left;
   }
 }

@@ -174,15 +174,24 @@ function peerLine(peer: PeerState, widths: Widths, columns: number, colors: Colo
   const { name, address, status, neighbors, generated, delivered, expected, liveness } = peer;
   const faint = hasEnded(status) ? colors.dim : (text: string) => text;
   const complete = delivered === expected;
-  const pieces: Piece[] = [[column(name, widths.name), hasEnded(status) ? colors.dim : colors.bold], "  "];
+  // A peer of another process has no name but its address.
+  const pieces: Piece[] = [
+    [column(peer.isOutside ? "ext" : name, widths.name), hasEnded(status) ? colors.dim : colors.bold],
+    "  ",
+  ];
   if (widths.address > 0) pieces.push([column(address, widths.address), faint], "  ");
-  const company = status === "joined" ? fittingNames(neighbors, widths.neighbors) : `(${status})`;
-  pieces.push([column(company, widths.neighbors), faint], "  ");
+  const linked = status === "joined" ? fittingNames(neighbors.map(shortName), widths.neighbors) : `(${status})`;
+  pieces.push([column(linked, widths.neighbors), faint], "  ");
   pieces.push([column(String(generated), widths.sent, "right"), faint], "  ");
   const deliveries = column(`${delivered}/${expected}`, widths.deliveries, "right");
   pieces.push([deliveries, complete || hasEnded(status) ? faint : colors.yellow], "  ");
   pieces.push([livenessText(liveness), livenessStyle(liveness, colors)]);
   return line(pieces, columns);
+}
+
+/** A peer in another process of this machine is shown by its port, because its address would crowd out the others. */
+export function shortName(name: string): string {
+  return name.replace(/^127\.0\.0\.1:/, ":");
 }
 
 /** The names that fit, and the number of the others: `p2 p3 +4`. */
@@ -258,6 +267,8 @@ export function toneOf(event: NetworkEvent): ViewEvent["tone"] {
     case "removed":
     case "warning":
       return "bad";
+    case "overloaded":
+      return event.isOverloaded ? "bad" : "good";
     case "delivered":
       return event.outcome === "duplicate" ? "bad" : "plain";
     default:
