@@ -48,7 +48,9 @@ export interface LivenessRequest {
 /** The answer to a liveness request: `Liveness Reply:ts:ip:own-ip`. The request's `ts` and `ip` are repeated. */
 export interface LivenessReply {
   readonly type: "liveness-reply";
+  /** The timestamp of the request that this answers. */
   readonly timestamp: string;
+  /** The IP of the peer that has asked. */
   readonly ip: string;
   /** The IP of the peer that answers. */
   readonly ownIp: string;
@@ -73,11 +75,13 @@ export interface Gossip {
 /** Peer → seed: `Dead Node:ip:port:ts:reporter-ip`. */
 export interface DeathReport {
   readonly type: "death-report";
+  /** The address of the peer that is reported dead. */
   readonly dead: Address;
   /** True for `Dead Node:ip:ts:reporter-ip`. Then only the IP of `dead` is known, and its port is 9. */
   readonly lacksPort?: true;
   /** Seconds since 1970, as text. Empty if the report has its time in another form. */
   readonly timestamp: string;
+  /** The IP of the peer that reports the death. */
   readonly reporterIp: string;
   /** The report as it arrived, if the other fields don't reproduce it. A seed logs this text. */
   readonly text?: string;
@@ -116,25 +120,25 @@ export const classicTopic = "classic";
 
 /** Settings of a classic peer. Times are milliseconds; counts are plain numbers. */
 export interface ClassicPeerConfig {
-  /** Time between two liveness tests of a neighbor. The original waits 13 s. */
+  /** Time between two liveness tests of a neighbor. The original waits 13 s. Default: 13,000. */
   readonly probeIntervalMs: number;
-  /** Time between two registrations with a seed. A restarted seed knows all peers after this time. */
+  /** Time between two registrations with a seed. A restarted seed knows all peers after this time. Default: 10,000. */
   readonly renewIntervalMs: number;
-  /** The first pause before a failed search for seeds or neighbors is repeated. It doubles each time. */
+  /** The first pause before a failed search for seeds or neighbors is repeated. It doubles each time. Default: 500. */
   readonly retryMinMs: number;
-  /** The longest pause before a failed search is repeated. */
+  /** The longest pause before a failed search is repeated. Default: 15,000. */
   readonly retryMaxMs: number;
   /**
    * Limit for messages remembered to detect duplicates. The oldest messages are dropped first. A flood takes seconds,
-   * so 10,000 are enough.
+   * so 10,000 are enough. Default: 10,000.
    */
   readonly seenMax: number;
   /**
    * How many GOSSIP messages the peer generates, starting when it gets its first link. The original program generates
-   * 10, and 0 disables them.
+   * 10, and 0 disables them. Default: 10.
    */
   readonly messages: number;
-  /** Time between two generated messages. The original waits 5 s. */
+  /** Time between two generated messages. The original waits 5 s. Default: 5,000. */
   readonly messageIntervalMs: number;
 }
 
