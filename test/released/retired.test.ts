@@ -1,7 +1,7 @@
 /** The retiring data directory with a tombstone that `write-retired.ts` has let each release write. */
 import { copyFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { Obliterations } from "../../src/queue/host/obliterations.js";
 import { openQueue, reinstateDirectory } from "../../src/queue/index.js";
 import { releasesSince } from "../../tools/build/release.js";
@@ -23,11 +23,11 @@ describe.each(releasesSince("1.0").map(({ version }) => version))("the retiring 
 
   test("has a tombstone with the time of the deletion, which is written back unchanged", () => {
     const entries: string[] = JSON.parse(readFileSync(`${stored}/hearsay.obliterated`, "utf8"));
-    let written: readonly string[] = [];
-    const obliterations = new Obliterations({ read: () => entries, write: (all) => void (written = all) });
+    const write = vi.fn();
+    const obliterations = new Obliterations({ read: () => entries, write });
     expect(obliterations.tombstones.deletionsOf("trial")).toMatchObject([{ at: expect.any(Number) }]);
     obliterations.add("other");
-    expect(written).toEqual([...entries, "other"]);
+    expect(write).toHaveBeenLastCalledWith([...entries, "other"]);
   });
 
   test("sets aside a backup from before that deletion", async () => {
