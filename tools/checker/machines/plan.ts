@@ -39,8 +39,8 @@ type ServiceOperation =
       readonly isFirst: boolean;
       readonly losesDisks: boolean;
     }
-  /** Each machine is replaced by an empty one. */
-  | { readonly do: "replace-service"; readonly stopsFirst: boolean };
+  /** Each machine is replaced by an empty one. With `returns`, the only machine then drains, and its previous disk starts. */
+  | { readonly do: "replace-service"; readonly stopsFirst: boolean; readonly returns?: boolean };
 
 /** Deletes a second queue while machines are away. See `deletions.ts`. */
 interface DeletionOperation {

@@ -21,7 +21,12 @@ export function drawServices(dice: Dice): Pick<MachinePlan, "machines" | "neighb
   const draw = (): Operation => {
     const forMs = dice.repeat(1, 2, () => dice.pick([500, 8_000, 30_000, 30_000]));
     const split = { do: "split-services", forMs, restarts: dice.oneIn(3) ? drawHow() : undefined } as const;
-    const replace = { do: "replace-service", stopsFirst: machines === 2 ? stopsFirst : dice.oneIn(2) } as const;
+    const returns = machines === 1 && forMs.length === 2;
+    const replace = {
+      do: "replace-service",
+      stopsFirst: machines === 2 ? stopsFirst : dice.oneIn(2),
+      returns,
+    } as const;
     const stop = { do: "stop-services", how: drawHow(), isFirst: dice.oneIn(2), losesDisks: !dice.oneIn(3) } as const;
     return { ...drawCommon(dice), ...dice.pick([split, machines === 1 ? replace : split, replace, stop]) };
   };
@@ -111,5 +116,13 @@ export async function replaceService(deployment: Deployment, operation: Operatio
     await deployment.stop([old], "drain");
     deployment.remove([old]);
     if (operation.stopsFirst) await deployment.boot(deployment.add(1));
+    if (operation.returns) await returnTo(deployment, old);
   }
+}
+
+async function returnTo(deployment: Deployment, previous: Machine): Promise<void> {
+  await deployment.wait(readyMs);
+  await deployment.stop(deployment.machines, "drain");
+  deployment.machines = [previous];
+  await deployment.boot([previous]);
 }

@@ -60,6 +60,21 @@ const operations: readonly [title: string, weight: number, write: (draft: Retire
     ["restart a process", 1, (draft, old) => restartProcess(draft, draft.dice.pick(old))],
   ];
 
+/** Only the seeds from 825,000 on draw this operation, so that the earlier ones keep their stories. */
+const restartOfNewMachines: (typeof operations)[number] = [
+  "blue-green, whose new machines restart before the old ones stop",
+  3,
+  (draft, old) => {
+    const fresh = draft.addMachines(draft.service, old.length);
+    draft.rest();
+    retire(draft, old);
+    draft.end("stop", fresh);
+    stop(draft, old);
+    draft.rest();
+    for (const machine of fresh) draft.bringBack(machine);
+  },
+];
+
 /** A deployment with two processes on each machine, and three operations on it. */
 export function drawRetirementStory(randomSeed: number): Story {
   const dice = new Dice(randomSeed);
@@ -83,8 +98,9 @@ export function drawRetirementStory(randomSeed: number): Story {
   draft.begin("start");
   draft.addMachines(service, dice.pick([3, 3, 3, 4]));
   writeChecks(draft);
+  const choices = randomSeed < 825_000 ? operations : [...operations, restartOfNewMachines];
   for (let number = 1; number <= operationCount; number++) {
-    const [title, , write] = dice.pick(operations.flatMap((one) => Array<typeof one>(one[1]).fill(one)));
+    const [title, , write] = dice.pick(choices.flatMap((one) => Array<typeof one>(one[1]).fill(one)));
     const isLater = dice.oneIn(6);
     draft.begin(`${isLater ? "11 minutes later, " : ""}${title}`);
     draft.wait(isLater ? longWaitMs : 1_000);
