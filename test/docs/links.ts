@@ -6,7 +6,7 @@ import { anchorOf } from "../../tools/build/anchors.js";
 export const proseOf = (path: string) => readFileSync(path, "utf8").replace(/^ *```[\s\S]*?^ *```$/gm, "");
 
 /** The anchors of a page's headings. A repeated heading gets a numeric suffix. */
-function anchorsOf(path: string): Set<string> {
+export function anchorsOf(path: string): Set<string> {
   const anchors = new Set<string>();
   for (const [, heading] of proseOf(path).matchAll(/^#+ (.+)$/gm)) {
     const anchor = anchorOf(heading!.replace(/\[([^\]]*)\]\([^)]*\)/g, "$1"));

@@ -102,8 +102,6 @@ interface LiveListener extends Reader {
 /**
  * The listeners of one peer. It counts their queued and running calls, so that a drain can wait for them. A listener
  * that has ended still gets its queued messages, unless it was canceled.
- *
- * Specification: docs/internals/scheduling.md, "Handler order".
  */
 export class Listeners {
   readonly #sources: ListenerSources;
