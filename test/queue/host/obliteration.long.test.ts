@@ -8,6 +8,7 @@ import { tempFolder } from "../../support/cleanup.js";
 import { type DirectoryProcess, DirectoryWorld } from "../support/directory-world.js";
 import { listed } from "../support/world.js";
 
+const setAside = expect.stringContaining("with 1 job was set aside as /data1/mail.queue.stale");
 const ends = {
   kill: async (process: DirectoryProcess) => process.kill(),
   drain: (process: DirectoryProcess) => process.peer.drain(),
@@ -56,7 +57,7 @@ test.each([
   const returned = await world.restart(processes[1]);
   await world.advance(15_000);
   const warnings = [...processes, returned].flatMap((process) => process.warnings);
-  expect([await world.until(listed(await returned.open(), "waiting")), warnings]).toEqual([added, []]);
+  expect([await world.until(listed(await returned.open(), "waiting")), warnings]).toEqual([added, [setAside]]);
 });
 
 test.each([
@@ -81,7 +82,7 @@ test.each([
   const returned = await world.restart(processes[1]);
   await world.advance(15_000);
   const warnings = [...successors, returned].flatMap((process) => process.warnings);
-  expect([await world.until(listed(await returned.open(), "waiting")), warnings]).toEqual([added, []]);
+  expect([await world.until(listed(await returned.open(), "waiting")), warnings]).toEqual([added, [setAside]]);
 });
 
 test("folders that merge their tombstones keep the same latest 1,000, and skip what they can't read", () => {

@@ -210,3 +210,22 @@ test("a follower that its leader empties sets its file aside too", async () => {
   await world.advance(5_000);
   expect([await content(returned), returned.warnings]).toEqual([["new"], [expect.stringContaining("was set aside")]]);
 });
+
+test("a file that can't be set aside is neither emptied nor deleted until it can", async () => {
+  const { world, processes, obliterate, files } = await machines(4);
+  processes[2]!.kill();
+  await world.advance(15_000);
+  await obliterate(processes[1]!);
+  await world.advance(3_000);
+  const { folder } = hooksOf(processes[1]!.peer).dataDirectory;
+  const spy = vi.spyOn(Object.getPrototypeOf(folder.fileOf("mail")), "keepDeleted").mockRejectedValue(new Error("no"));
+  onTestFinished(() => spy.mockRestore());
+  const returned = await world.restart(processes[2]!);
+  await world.advance(10_000);
+  expect(files()).toContain("mail");
+  expect(returned.warnings[0]).toContain("cannot write");
+  spy.mockRestore();
+  await world.advance(20_000);
+  expect(returned.warnings).toContainEqual(expect.stringContaining("with 2 jobs was set aside"));
+  expect(files()).toEqual([]);
+});
