@@ -57,6 +57,11 @@ export class EventJournal<Event> implements DriverOwner<Event> {
     this.#log = await LogFile.open(join(logDir, fileName), (line) => this.#warnings.warn(line));
   }
 
+  /** Lets the open log file collect lines for this long before it writes them. */
+  collectLines(forMs: number): void {
+    if (this.#log !== undefined) this.#log.collectMs = forMs;
+  }
+
   event(event: Event): void {
     // Any line may contain text from another peer, so control characters are escaped.
     const lines = this.#formatter.linesOf(event).map(printable);

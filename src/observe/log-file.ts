@@ -19,6 +19,8 @@ const reopenPauseMs = 5_000;
 /** Appends lines to one file. */
 export class LogFile {
   readonly path: string;
+  /** How long lines are collected for one write. With 0, the lines of one tick share a write. */
+  collectMs = 0;
   readonly #onTrouble: (message: string) => void;
   #stream: WriteStream | undefined;
   /** Size of the file, including unwritten text. */
@@ -58,7 +60,7 @@ export class LogFile {
     if (this.#dropped > 0) this.#noteMissing(this.#stream);
     this.#unwritten++;
     this.#bytes += Buffer.byteLength(text) + 1;
-    batchWrites(this.#stream);
+    collectWrites(this.#stream, this.collectMs);
     this.#stream.write(`${text}\n`, (error) => {
       if (!error) this.#unwritten--;
     });
@@ -160,11 +162,12 @@ export class LogFile {
   }
 }
 
-/** An event has several lines, and each write wakes a thread. So the lines of one tick share a write. */
-function batchWrites(stream: WriteStream): void {
+/** An event has several lines, and each write wakes a thread. Ending the stream writes what it has collected. */
+function collectWrites(stream: WriteStream, forMs: number): void {
   if (stream.writableCorked > 0) return;
   stream.cork();
-  process.nextTick(() => stream.uncork());
+  if (forMs === 0) process.nextTick(() => stream.uncork());
+  else setTimeout(() => stream.uncork(), forMs).unref();
 }
 
 /** Creates a folder and its parents. The recursive `mkdir` of Node.js never returns on file systems like /proc. */

@@ -37,6 +37,9 @@ export interface ClassicPeerOptions extends Omit<DriverOptions, "localIp">, Jour
   readonly randomSeed?: number;
 }
 
+/** The peers of a local network share one core, and each write to a log wakes a thread. So they write this rarely. */
+const sharedProcessLogMs = 500;
+
 const optionNames: OptionNames<ClassicPeerOptions> = {
   port: true,
   host: true,
@@ -111,6 +114,7 @@ export class ClassicPeer {
     };
     const driver = await Driver.start<ClassicPeerCore, ClassicPeerEvent>({ ...options, localIp }, journal, make);
     await journal.open(`peerlog_${driver.port}.txt`);
+    if (options.wires !== undefined) journal.collectLines(sharedProcessLogMs);
     driver.call((core, now) => core.start(now, options.seeds));
     return new ClassicPeer(driver, journal);
   }
