@@ -2,6 +2,9 @@
  * A peer that reaches its seed at 127.0.0.1 is listed under that IP, and calls itself by it. On another machine, the
  * address would lead to the wrong place. So a loopback address that crosses machines gets the IP at which the two
  * machines are connected.
+ *
+ * That applies to a seed's list and to a connect request. The receiver replaces the address too, because the sender may
+ * be an original program. Nothing is replaced within one machine, where a peer may listen only on loopback.
  */
 
 import { type Address, withIp } from "../core/model/address.js";

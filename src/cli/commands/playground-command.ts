@@ -43,7 +43,7 @@ async function runPlayground(options: PlaygroundCommandOptions): Promise<number>
   const { port } = server.address() as AddressInfo;
   const address = `http://${loopback}:${port}/`;
   output.line(`The playground is at ${address}`);
-  output.line(`New to gossip? ${address}story.html explains it in eight steps`);
+  output.line(`New to gossip? ${address}story.html explains it step by step`);
   output.event("listening", { address, port });
   await shutdown.requested;
   server.close();

@@ -41,7 +41,7 @@ export function upCommand(): Command {
     )
     .option(
       "--messages <count>",
-      "number of messages that each peer publishes (default: 10; no limit for a --demo without --for)",
+      "number of messages that each peer publishes (default: no limit; with --for, as many as fit before its last 10s, but at least 10)",
       countValue(0, messagesMax),
     )
     .addOption(everyOption("interval between messages of a peer (default: 5s, or less if --for is short)"))
@@ -94,6 +94,10 @@ In a terminal, each row shows a peer's neighbors, messages and liveness. The
 liveness is its slowest round trip, "suspect", or "dead 5/7" if five of seven
 peers consider it dead. For a classic peer, it is the result of the latest test.
 Without a terminal, the command prints plain lines.
+
+With classic peers, a peer that joins from another process is shown as "ext",
+and the summary leaves out its messages. If this process can't keep up, it says
+that it is overloaded, and holds messages back.
 
 With --demo, the peers also send requests to the topic price, and run the queue
 mail with delayed, failing and scheduled jobs. In the dashboard's Queues tab,

@@ -35,7 +35,7 @@ export interface ClassicOwner extends ConnectionOwner {
  * A short-lived classic connection. An inbound connection reads requests, and an outbound connection reads the reply to
  * its own request.
  *
- * See docs/internals/classic.md.
+ * See docs/classic.md, "Message format".
  */
 export class ClassicConnection extends Connection {
   readonly dialect = "classic";
