@@ -71,9 +71,17 @@ export default defineConfig(({ mode }) => {
   const take = (wanted: (path: string) => boolean) => [...left].filter((path) => wanted(path) && left.delete(path));
 
   // Network settings in the developer's environment must not reach the tests or their child processes.
-  const ofNetwork = ["DATA_DIR", "SEEDS", "PEERS", "LISTEN", "ADVERTISE", "SERVICE", "STABLE_NAME", "SECRET"].map(
-    (name) => [`HEARSAY_${name}`, ""],
-  );
+  const ofNetwork = [
+    "DATA_DIR",
+    "SEEDS",
+    "PEERS",
+    "LISTEN",
+    "ADVERTISE",
+    "SERVICE",
+    "STABLE_NAME",
+    "ZONE",
+    "SECRET",
+  ].map((name) => [`HEARSAY_${name}`, ""]);
   const timeoutMs = mode === "quick" || mode === "long" ? 150_000 : 900_000;
   const common = {
     // Tests start hundreds of processes. With extra certificates, each would take a tenth of a second to read them.

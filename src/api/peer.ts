@@ -24,9 +24,11 @@ import {
   isWanted,
   type NativePeerState,
   type OwnerOptions,
+  type OwnersOptions,
   ownTags,
   type PeersWhere,
 } from "./membership/peer-filter.js";
+import { spreadOverZones } from "./membership/zones.js";
 import { type NoteOptions, noteOf, writeNote } from "./messages/message-note.js";
 import { PayloadCopies } from "./messages/payload.js";
 import { checkedCount, limit, timeLimit } from "./options/limits.js";
@@ -101,6 +103,8 @@ export interface PeerTraits {
   readonly service?: string | undefined;
   /** The option `stableName`. Default: none. */
   readonly stableName?: string | undefined;
+  /** The option `zone`. Default: none. */
+  readonly zone?: string | undefined;
 }
 
 /**
@@ -510,13 +514,16 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @param options - `where`: only peers that match this filter can own the key. Must be the same at all peers
    * @throws HearsayError `bad-option`, also if peers know only their neighbors; `closed`
    */
-  owners(key: string, count: number, options: OwnerOptions = {}): NativePeerState[] {
-    checkNames(options, { where: true });
+  owners(key: string, count: number, options: OwnersOptions = {}): NativePeerState[] {
+    checkNames(options, { where: true, spread: true });
+    if (options.spread !== undefined) choice("spread", options.spread, ["zones"]);
     if (typeof key !== "string") throw new HearsayError("bad-option", "key must be a string");
     limit("count", count);
     this.#requireFullDirectory("owners");
     this.#services.caller.providers.agreesWithOwners = true;
-    return this.#services.membership.candidates.lookup(options.where, "without-draining")(key, count);
+    const lookup = this.#services.membership.candidates.lookup(options.where, "without-draining");
+    if (options.spread === undefined) return lookup(key, count);
+    return spreadOverZones(lookup(key, Number.POSITIVE_INFINITY)).slice(0, count);
   }
 
   /**
@@ -758,8 +765,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @throws HearsayError `bad-option` for invalid tags; `closed`
    */
   setTags(tags: Tags): void {
-    const { isObserver, maxPauseMs, stableName } = this.#traits;
-    const checked = ownTags(tags, isObserver, maxPauseMs, stableName);
+    const { isObserver, maxPauseMs, stableName, zone } = this.#traits;
+    const checked = ownTags(tags, isObserver, maxPauseMs, stableName, zone);
     this.#requireOpen();
     this.#runner.call((core, now) => core.setProfile(now, { tags: checked }));
     // A change to the local record emits no membership event, so invalidate what depends on tags by hand.

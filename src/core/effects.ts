@@ -40,6 +40,11 @@ export type DownReason =
   /** This process is out of sockets or memory, or its own IP has changed. Says nothing about the remote side. */
   | "local";
 
+/** A total that the driver adds to: see {@link Effects.countBytes}. */
+export interface ByteCounter {
+  bytes: number;
+}
+
 /**
  * The operations through which a core acts on the outside world. The driver implements them.
  *
@@ -70,6 +75,8 @@ export interface Effects<Message, Event> {
    * ended. False if the driver can't tell. The call may be slow.
    */
   hasArrived?(link: LinkId): boolean;
+  /** From now on, adds the size of the frames that are sent on a native link to the counter. */
+  countBytes?(link: LinkId, counter: ByteCounter): void;
   /**
    * How long the bytes of the current input may have waited unread, because this process was stalled. A driver needs to
    * measure that only while bulk data moves.

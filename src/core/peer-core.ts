@@ -64,9 +64,11 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   }
 
   /** A snapshot of the counters since this peer started. */
-  get counters(): Required<PeerCounters> {
-    const { counters, links, healthChecker } = this.#components;
-    return { ...counters, dials: links.dialCount, checks: healthChecker.checkCount };
+  get counters(): PeerCounters & Required<Omit<PeerCounters, "crossZoneBytes">> {
+    const { counters, links, healthChecker, fanout } = this.#components;
+    const all = { ...counters, dials: links.dialCount, checks: healthChecker.checkCount };
+    const crossZoneBytes = fanout.crossZone.bytes;
+    return crossZoneBytes === undefined ? all : { ...all, crossZoneBytes };
   }
 
   /** Whether this peer has no neighbor, and only seeds are left to ask. */

@@ -221,6 +221,10 @@ export interface PeerCounters {
   readonly checks?: number;
   /** Repair frames received: batches that this peer had to fetch. */
   readonly repairs?: number;
+  /**
+   * Bytes sent to peers that name another zone, without the headers of TLS and TCP. Missing if this peer has no zone.
+   */
+  readonly crossZoneBytes?: number;
 }
 
 /** A problem with the secret or the certificate of this program. It comes from the driver, not from a core. */

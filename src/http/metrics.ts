@@ -161,6 +161,11 @@ export class Metrics {
     this.#counter("hearsay_dials_total", "Connections dialed.", counted("dials"));
     this.#counter("hearsay_checks_total", "Checks begun of whether a peer is alive.", counted("checks"));
     this.#counter("hearsay_repairs_total", "Repair frames received.", counted("repairs"));
+    this.#counter(
+      "hearsay_cross_zone_sent_bytes_total",
+      "Bytes sent to peers of other zones, without the headers of TLS and TCP.",
+      counted("crossZoneBytes"),
+    );
     const sum = (name: string, help: string, of: (peer: PeerPages) => number) =>
       this.#gauge(name, help, () => subject.peers().reduce((total, peer) => total + of(peer), 0));
     sum("hearsay_neighbors", "Neighbors: peers with a direct link.", (peer) => peer.neighbors().length);

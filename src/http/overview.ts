@@ -10,6 +10,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import * as z from "zod";
 import { splitAddress } from "../core/model/address.js";
 import type { PeerId } from "../core/model/identity.js";
+import { withZoneTag } from "../core/model/reserved-tags.js";
 import { sharedLookup } from "../net/addresses/shared-lookup.js";
 import { now } from "../net/platform/clock.js";
 import { inNextTurn } from "../net/platform/next-turn.js";
@@ -114,7 +115,8 @@ export class Overview {
       at: now(),
       observer: who,
       peers: entries.map((entry): OverviewPeer => {
-        const { id, name, address, status, since, tags } = entry;
+        const { id, name, address, status, since } = entry;
+        const tags = withZoneTag(entry.tags, entry.zone);
         const report = answering.get(shortId(id as PeerId))?.report ?? null;
         return { id: id!, name, address, status, since, tags, port: ports.get(id!) ?? null, report };
       }),

@@ -125,6 +125,7 @@ export function entryOf(state: PeerState, nameOf = nameless): DirectoryEntryAnsw
     ...known,
     isSelf,
     isObserver,
+    ...(state.zone !== undefined && { zone: state.zone }),
   };
 }
 

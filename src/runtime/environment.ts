@@ -6,6 +6,7 @@
  */
 import { HearsayError } from "../api/errors.js";
 import { isStableName } from "../api/membership/stable-name.js";
+import { isZone, zoneRule } from "../api/membership/zones.js";
 import { isServiceName, maxServiceBytes } from "../api/service.js";
 import {
   type Address,
@@ -86,6 +87,10 @@ export const environment = {
     warnOfQuotes(readVariable("HEARSAY_STABLE_NAME") ?? "", "HEARSAY_STABLE_NAME");
     const read = (text: string) => (isStableName(text) ? text : undefined);
     return variable("HEARSAY_STABLE_NAME", read, `a name of at most ${tagTextMaxBytes} bytes`);
+  },
+  /** `HEARSAY_ZONE`: the availability zone of the process. */
+  get zone(): string | undefined {
+    return variable("HEARSAY_ZONE", (text) => (isZone(text) ? text : undefined), zoneRule);
   },
   /** `HEARSAY_MAX_PAUSE_MS`: a number of milliseconds. */
   get maxPauseMs(): number | undefined {

@@ -35,6 +35,13 @@ export interface PeerOptions extends SecurityOptions {
    */
   readonly stableName?: string | undefined;
   /**
+   * The availability zone in which this process runs, such as `eu-west-1a`: 1 to 63 letters, digits, dots, hyphens and
+   * underscores. Requests without a key then prefer responders of this zone, a retained message enters each other zone
+   * once, and `owners` can spread copies over zones. The name travels in the tag `hearsay.zone`, which counts toward the
+   * limits for tags. Default: `HEARSAY_ZONE`, or else none.
+   */
+  readonly zone?: string | undefined;
+  /**
    * Addresses of seeds: `ip:port` or `name:port`. The peer registers with more than half of them, and gets the
    * addresses of other peers there. Default: `HEARSAY_SEEDS`, or none.
    */
@@ -143,6 +150,7 @@ const optionNames = {
   dataDir: true,
   service: true,
   stableName: true,
+  zone: true,
   seeds: true,
   peers: true,
   listen: true,
@@ -191,11 +199,12 @@ export function withEnvironment<Options extends PeerStartOptions>(options: Optio
     service = environment.service,
     // A tool inherits the variables of the application beside which it runs.
     stableName = options.observer ? undefined : environment.stableName,
+    zone = environment.zone,
   } = options;
   const listen = listenOf(options);
   return {
     ...options,
-    ...given({ seeds, peers, advertise, maxPauseMs, dataDir, service, stableName }),
+    ...given({ seeds, peers, advertise, maxPauseMs, dataDir, service, stableName, zone }),
     listen: given(listenPlace(listen)),
   };
 }
@@ -242,7 +251,7 @@ export function settingsOf(options: PeerStartOptions): PeerSettings {
   const host = interfaceFor(options, { host: listen.host, advertise, contacts: [...seeds, ...peers] });
   checkNetwork(network);
   const config = configOf(options);
-  const tags = ownTags(options.tags ?? {}, options.observer, options.maxPauseMs, options.stableName);
+  const tags = ownTags(options.tags ?? {}, options.observer, options.maxPauseMs, options.stableName, options.zone);
   return { listenPort, lastPort, host, seeds, peers, network, config, tags, joinTimeoutMs, signal };
 }
 

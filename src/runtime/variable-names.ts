@@ -6,7 +6,7 @@ export const variablePrefix = "HEARSAY_";
 /** The variables that describe a service. */
 export const settingVariables: readonly string[] = [
   ...["DATA_DIR", "SEEDS", "PEERS", "LISTEN", "ADVERTISE", "NETWORK", "SERVICE", "STABLE_NAME", "MAX_PAUSE_MS"],
-  ...["TLS_CERT", "TLS_KEY", "TLS_CA"],
+  ...["ZONE", "TLS_CERT", "TLS_KEY", "TLS_CA"],
   ...["SECRET", "HTTP_TOKEN", "METRICS_TOKEN", "REDIS_PASSWORD"].flatMap((name) => [name, `${name}_FILE`]),
 ].map((name) => variablePrefix + name);
 

@@ -1,6 +1,6 @@
 /** The kernel's state of each side of a link, and the events in the kernel's queue. */
 
-import type { Dialect, DownReason, LinkId } from "../core/effects.js";
+import type { ByteCounter, Dialect, DownReason, LinkId } from "../core/effects.js";
 import type { Address } from "../core/model/address.js";
 import type { AckTiming } from "../core/timing/ack-delay.js";
 import type { Pipe, PipeItem } from "./pipe.js";
@@ -127,6 +127,8 @@ export class LinkEnd<Message> {
   isSettled = false;
   /** The address of the other side, as the owner sees it. */
   readonly remote: Address;
+  /** See `Effects.countBytes`. */
+  counter: ByteCounter | undefined = undefined;
   /** Data that waits for bandwidth. Undefined if none has waited yet. */
   pipe: Pipe<LinkEnd<Message>, SimEvent<Message>> | undefined = undefined;
   /**

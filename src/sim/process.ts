@@ -1,6 +1,7 @@
 /** A virtual process: a core, its timer, and the inputs that wait while it is frozen, blocked or busy. */
 
 import {
+  type ByteCounter,
   type Core,
   type Dialect,
   type DownReason,
@@ -570,6 +571,11 @@ class ProcessEffects<Message, C extends Core<Message>, Event> implements Effects
     if (end === undefined || this.#process.blocked || this.#process.work !== undefined) return false;
     const isOpen = end.socket === "open" && end.other?.socket === "open";
     return isOpen && end.unacknowledged === undefined && end.waitingBytes === 0 && end.lastArrival <= queue.now;
+  }
+
+  countBytes(link: LinkId, counter: ByteCounter): void {
+    const end = this.#world.tcp.links.get(link);
+    if (end !== undefined) end.counter = counter;
   }
 
   stalledMs(): number {

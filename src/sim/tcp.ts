@@ -50,7 +50,7 @@ export class Tcp<Message> {
   readonly #measure: (message: Message) => number;
   #lastLink = 0;
 
-  /** @param measure - size of a message in bytes. Called only if bandwidth is limited */
+  /** @param measure - size of a message in bytes. Called only if bandwidth is limited, or bytes are counted */
   constructor(paths: Paths, measure: (message: Message) => number = () => 0) {
     this.#paths = paths;
     this.#measure = measure;
@@ -87,6 +87,7 @@ export class Tcp<Message> {
     if (end.hasEnded) throw new SimulationError("link-ended", `${owner.address} sends on link ${link} after its end`);
     if (end.socket !== "open") return;
     this.messages++;
+    if (end.counter !== undefined) end.counter.bytes += this.#measure(message);
     const event = new SimEvent("message", end.there!, end.other, message);
     event.frameBytes = frameBytes;
     this.sentAt?.set(event, this.queue.now);

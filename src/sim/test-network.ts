@@ -103,6 +103,8 @@ export interface TestPeerOptions {
   readonly service?: string | undefined;
   /** The name by which the peer owns keys, as for `createPeer`. Default: none. */
   readonly stableName?: string | undefined;
+  /** The peer's zone, as for `createPeer`. It does not change the latency of its links. Default: none. */
+  readonly zone?: string | undefined;
   /**
    * With false, no other peer can dial this one, as behind a NAT. The network then needs a dialable peer. Default:
    * true.
@@ -247,7 +249,7 @@ export class TestNetwork implements AsyncDisposable {
    * Starts another peer. It joins as time passes: `await network.until(peer.once("joined"))`.
    *
    * @returns the peer, which is also the last of {@link peers}
-   * @throws HearsayError `bad-option` for invalid tags, `service` or `stableName`, and for another `dataDir` in a network that is one machine
+   * @throws HearsayError `bad-option` for invalid tags, `service`, `stableName` or `zone`, and for another `dataDir` in a network that is one machine
    */
   addPeer(options: TestPeerOptions = {}): Peer {
     warnOfUnknown("addPeer", options, {
@@ -257,12 +259,13 @@ export class TestNetwork implements AsyncDisposable {
       dataDir: true,
       service: true,
       stableName: true,
+      zone: true,
       dialable: true,
     } satisfies OptionNames<TestPeerOptions>);
     const { dataDir = this.#directories.defaultName, service = this.#service } = options;
     checkService(service);
     const { maxPauseMs = dataDir === undefined ? 0 : defaultMaxPauseMs } = options;
-    const tags = ownTags(options.tags ?? {}, options.observer, maxPauseMs, options.stableName);
+    const tags = ownTags(options.tags ?? {}, options.observer, maxPauseMs, options.stableName, options.zone);
     const volume = this.#directories.admit(dataDir);
     const { hasContacts } = this.#directories;
     const address = addressOf(0, this.#peers.length);

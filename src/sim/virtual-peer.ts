@@ -9,7 +9,7 @@ import type { PeerConfig } from "../core/config.js";
 import type { Effects } from "../core/effects.js";
 import type { Address } from "../core/model/address.js";
 import type { Message } from "../core/model/message.js";
-import { isObserver, maxPauseMsOf, stableNameOf } from "../core/model/reserved-tags.js";
+import { isObserver, maxPauseMsOf, stableNameOf, zoneOf } from "../core/model/reserved-tags.js";
 import { PeerCore } from "../core/peer-core.js";
 import type { Beginning, PeerEvent, PeerSelf } from "../core/peer-events.js";
 import type { PeerEffects } from "../core/wiring/components.js";
@@ -84,6 +84,7 @@ export class VirtualPeer {
       dataDirectory: options.dataDirectory,
       service: options.service,
       stableName: stableNameOf({ tags: self.tags ?? {} }),
+      zone: zoneOf({ tags: self.tags ?? {} }),
     };
     this.peer = new Peer(traits, { ...runnerOf(this.process, network, options), ...options.eventLoop }, this.#services);
     this.process.call((core, now) => core.start(now, beginning));
@@ -121,6 +122,7 @@ function effectsOn(
     notify: (event) => effects.notify(event),
     isConnecting: (link) => effects.isConnecting!(link),
     hasArrived: (link) => effects.hasArrived!(link),
+    countBytes: (link, counter) => effects.countBytes!(link, counter),
     stalledMs: () => effects.stalledMs!(),
     meetings: effects.meetings,
     fragments: effects.fragments,

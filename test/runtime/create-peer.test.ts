@@ -33,7 +33,7 @@ test.each([
   [{ identity: "" }, "identity must be the path of a file"],
   [
     { seed: "127.0.0.1:5001" },
-    "there is no option seed; there are dataDir, service, stableName, seeds, peers, listen, advertise, network, secret, tls, insecure, classic, history, tags, observer, maxPauseMs, preset, directory, identity, config, joinTimeoutMs, logger, signal, randomSeed",
+    "there is no option seed; there are dataDir, service, stableName, zone, seeds, peers, listen, advertise, network, secret, tls, insecure, classic, history, tags, observer, maxPauseMs, preset, directory, identity, config, joinTimeoutMs, logger, signal, randomSeed",
   ],
   [{ config: { overlay: { activeViewMx: 5 } } }, "there is no config.overlay.activeViewMx"],
   [{ listen: "127.0.0.1:79460" }, expect.stringContaining("expected a port, an IP, ip:port, or ip:first-last")],

@@ -38,6 +38,19 @@ test("HEARSAY_STABLE_NAME names a peer, unless it has the option or is an observ
   await expect(createPeer()).rejects.toThrow("the variable HEARSAY_STABLE_NAME is");
 });
 
+test("HEARSAY_ZONE gives a peer its zone, unless it has the option or the variable is empty", async () => {
+  const zones = [];
+  for (const [ZONE, options] of [["eu-1a", {}], ["eu-1a", { zone: "eu-1b" }], ["", {}]] as const) {
+    setVariables({ ZONE });
+    await using peer = await createPeer(options);
+    peer.setTags({ role: "cache" });
+    zones.push(peer.peers()[0]!.zone);
+  }
+  expect(zones).toEqual(["eu-1a", "eu-1b", undefined]);
+  setVariables({ ZONE: "$(NODE_ZONE)" });
+  await expect(createPeer()).rejects.toThrow("the variable HEARSAY_ZONE is");
+});
+
 test("without a variable or an option, the network is called hearsay", async () => {
   setVariables({ NETWORK: "" });
   await using seed = await createSeed();

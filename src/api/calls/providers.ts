@@ -91,6 +91,7 @@ export class Providers {
    * requests then do so too. Programs from before `owners` rely on getting those themselves.
    */
   agreesWithOwners = false;
+  #zone: string | undefined;
   readonly #sources: ProviderSources;
   readonly #byId = new Map<PeerId, Provider>();
   /** Processes that may still be running calls that this peer has given up on, as epochs by peer id. */
@@ -110,6 +111,11 @@ export class Providers {
 
   constructor(sources: ProviderSources) {
     this.#sources = sources;
+  }
+
+  /** This peer's zone, if it has one. Known after {@link prepare}. */
+  get zone(): string | undefined {
+    return this.#zone;
   }
 
   /** Whether the providers have changed, and the waiting calls are about to try again. */
@@ -229,6 +235,7 @@ export class Providers {
     const before = new Map(this.#byId);
     this.#byId.clear();
     for (const peer of peers) {
+      if (peer.isSelf) this.#zone = peer.zone;
       if (peer.id === undefined || peer.isObserver || (peer.status !== "alive" && peer.status !== "suspect")) continue;
       const known = before.get(peer.id);
       const provider = known?.peer.epoch === peer.epoch && before.delete(peer.id) ? known : new Provider(peer);

@@ -13,7 +13,7 @@ import { Answer, type NoReplyReason } from "../outbound/unicast.js";
 import type { PeerRequests } from "../runner.js";
 import { AnswerStream } from "./answer-stream.js";
 import { Call, type CallRequest, type CallSources, errorOf, withTimeout } from "./call.js";
-import { nearest } from "./locality.js";
+import { inZone, nearest } from "./locality.js";
 import type { Provider } from "./providers.js";
 
 /** The validated arguments of `request`. */
@@ -222,14 +222,10 @@ export class Request extends Call<Answer | AnswerStream> {
     choices = preferred(choices, ({ peer }) => peer.status === "alive");
     if (this.#refusals > 0) choices = preferred(choices, ({ load }) => !load.isRejecting);
     choices = preferred(choices, ({ failures }) => failures.isEmpty || !failures.isEjected(topic, now));
-    choices = this.sources.schedule.runner.call((core, at, clockMs) =>
-      nearest(
-        core,
-        at,
-        clockMs,
-        !core.permits("optional") || this.#needsLink ? linked(core, at, choices, random) : choices,
-      ),
-    );
+    choices = this.sources.schedule.runner.call((core, at, clockMs) => {
+      const ready = !core.permits("optional") || this.#needsLink ? linked(core, at, choices, random) : choices;
+      return nearest(core, at, clockMs, inZone(this.sources.providers.zone, clockMs, ready));
+    });
     if (choices.length === 1) return choices[0];
     const first = random.below(choices.length);
     const one = choices[first]!;

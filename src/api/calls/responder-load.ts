@@ -1,3 +1,8 @@
+/** How many requests a responder is assumed to take at once, before its answers have shown more. */
+const capacityAtFirst = 4;
+/** An answer is late if it takes twice as long as usual, plus this margin for jitter. */
+const lateMarginMs = 20;
+
 /**
  * How busy one responder is, judged only by this peer's own requests. Every {@link onSent} is followed by exactly one
  * {@link onEnded}. Times come from the wall clock.
@@ -8,6 +13,12 @@ export class ResponderLoad {
   #lastLatencyMs = Number.POSITIVE_INFINITY;
   /** When the responder last replied, or was sent a request while it had none in flight. */
   #progressAt = 0;
+  /** When the responder was last sent a request while it had none in flight, until that request is answered. */
+  #idleSentAt: number | undefined;
+  /** The average latency of such requests, which includes no queueing behind this peer's other requests. */
+  #usualMs: number | undefined;
+  /** How many requests the responder has been seen to take at once, without answering late. */
+  #capacity = capacityAtFirst;
 
   /** Number of requests that the responder has not answered yet. */
   get inFlight(): number {
@@ -28,14 +39,35 @@ export class ResponderLoad {
     return this.#inFlight * Math.max(1, this.#lastLatencyMs - rttMs, clockMs - this.#progressAt - rttMs);
   }
 
+  /**
+   * Whether a new request would probably be queued or rejected. A handler that waits for a database has many requests in
+   * flight without being busy, so their number is compared with a capacity. Like TCP's congestion window, that grows
+   * with prompt answers, and is halved by a late one.
+   */
+  isSaturated(clockMs: number): boolean {
+    if (this.#inFlight === 0) return false;
+    return this.#isRejecting || this.#inFlight >= this.#capacity || this.#isLate(clockMs - this.#progressAt);
+  }
+
+  #isLate(latencyMs: number): boolean {
+    return this.#usualMs !== undefined && latencyMs > 2 * this.#usualMs + lateMarginMs;
+  }
+
   onSent(clockMs: number): void {
-    if (this.#inFlight++ === 0) this.#progressAt = clockMs;
+    if (this.#inFlight++ === 0) this.#progressAt = this.#idleSentAt = clockMs;
   }
 
   onAnswered(clockMs: number, sentAt: number): void {
     this.#isRejecting = false;
     this.#progressAt = clockMs;
-    this.#lastLatencyMs = clockMs - sentAt;
+    const latencyMs = clockMs - sentAt;
+    this.#lastLatencyMs = latencyMs;
+    if (sentAt === this.#idleSentAt) {
+      this.#idleSentAt = undefined;
+      this.#usualMs = (3 * (this.#usualMs ?? latencyMs) + latencyMs) / 4;
+    }
+    if (this.#isLate(latencyMs)) this.#capacity = Math.ceil(this.#capacity / 2);
+    else if (2 * this.#inFlight >= this.#capacity) this.#capacity++;
   }
 
   onBusy(): void {

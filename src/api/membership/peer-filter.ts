@@ -10,10 +10,13 @@ import {
   relaysTag,
   stableNameTag,
   withObserverTag,
+  withZoneTag,
+  zoneTag,
 } from "../../core/model/reserved-tags.js";
 import { HearsayError } from "../errors.js";
 import { choice } from "../options/option-names.js";
 import { checkStableName } from "./stable-name.js";
+import { checkZone } from "./zones.js";
 
 /** The state of a peer that speaks the native protocol, and so has an id. */
 export interface NativePeerState extends PeerState {
@@ -25,6 +28,16 @@ export type OwnerOptions = {
   /** Only peers that match this filter can own a key. It must be the same at all peers. Default: all but observers. */
   readonly where?: PeersWhere | undefined;
 };
+
+/** The options of `owners`. */
+export interface OwnersOptions extends OwnerOptions {
+  /**
+   * With `zones`, no zone gets a second owner until each has one, so that the copies survive the loss of a zone. The
+   * first owner stays the same. Peers without a zone count as one zone. Must be the same at all peers. Default: zones
+   * are ignored.
+   */
+  readonly spread?: "zones" | undefined;
+}
 
 /** A filter for peers. All given properties must match. */
 export interface PeerTraitsWanted {
@@ -95,10 +108,10 @@ export function checkedTags(tags: Tags): Tags {
 /**
  * The tags for a peer's own record.
  *
- * @throws HearsayError `bad-option` for invalid tags, and for an invalid `observer`, `maxPauseMs` or `stableName`
+ * @throws HearsayError `bad-option` for invalid tags, and for an invalid `observer`, `maxPauseMs`, `stableName` or `zone`
  */
-export function ownTags(tags: Tags, observer = false, maxPauseMs = 0, stableName?: string): Tags {
-  const checked = withStableName(withMaxPause(checkedTags(tags), maxPauseMs), stableName);
+export function ownTags(tags: Tags, observer = false, maxPauseMs = 0, stableName?: string, zone?: string): Tags {
+  const checked = withZone(withStableName(withMaxPause(checkedTags(tags), maxPauseMs), stableName), zone);
   if (observerTag in checked) {
     throw new HearsayError("bad-option", `the tag ${observerTag} is reserved: start the peer with observer: true`);
   }
@@ -113,6 +126,13 @@ function withStableName(tags: Tags, stableName: string | undefined): Tags {
   if (stableName === undefined) return tags;
   checkStableName(stableName);
   return checkedTags({ ...tags, [stableNameTag]: stableName });
+}
+
+function withZone(tags: Tags, zone: string | undefined): Tags {
+  if (zoneTag in tags) throw new HearsayError("bad-option", `the tag ${zoneTag} is reserved: use the option zone`);
+  if (zone === undefined) return tags;
+  checkZone(zone);
+  return checkedTags(withZoneTag(tags, zone));
 }
 
 function withMaxPause(tags: Tags, maxPauseMs: number): Tags {

@@ -60,6 +60,7 @@ export function peerCommand(): Command {
       "--stable-name <name>",
       "name by which this peer owns keys, so that they return to it after a restart (default: the variable HEARSAY_STABLE_NAME)",
     )
+    .option("--zone <name>", "availability zone of this peer, such as eu-west-1a (default: none)")
     .option("--tag <name=value>", "tag that other peers can see, such as role=worker; can be repeated", tagValues)
     .option(
       "--observer",
@@ -109,6 +110,7 @@ const onlyNative = [
   "network",
   "service",
   "stableName",
+  "zone",
   "secretFile",
   "tlsCert",
   "redis",

@@ -10,7 +10,7 @@ export function peersCommand(): Command {
   return secretOptions(new Command("peers"))
     .summary("list the peers that a running peer or seed knows")
     .description(
-      "Asks a running peer which peers it knows, and prints them: address, id, status, round-trip time, time since the last " +
+      "Asks a running peer which peers it knows, and prints them: address, id, status, zone, round-trip time, time since the last " +
         "contact, and tags. A seed answers with the peers that are registered with it. The command does not join the network.",
     )
     .argument(

@@ -5,7 +5,7 @@ import type { Keepalive } from "../links/keepalive.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
 import type { Message } from "../model/message.js";
 import { type PeerRecord, type PeerState, profileOf } from "../model/record.js";
-import { applicationTags, isObserver, isUndialable, stableNameOf } from "../model/reserved-tags.js";
+import { applicationTags, isObserver, isUndialable, stableNameOf, zoneOf } from "../model/reserved-tags.js";
 import type { Directory } from "./directory.js";
 import { entryOf, PageBudget, pageAfter, stateWithoutRecord } from "./page.js";
 
@@ -60,6 +60,7 @@ export class PeerStates {
     const neighbor = neighbors.find(({ contact }) => contact.id === id);
     const sighting = healthChecker.sightingOf(id);
     const stableName = stableNameOf(record);
+    const zone = zoneOf(record);
     return {
       id,
       address,
@@ -77,6 +78,7 @@ export class PeerStates {
       isDialable: !isUndialable(record),
       isDraining: topics.isDraining(id, epoch),
       ...(stableName !== undefined && { stableName }),
+      ...(zone !== undefined && { zone }),
     };
   }
 }

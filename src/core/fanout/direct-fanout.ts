@@ -18,6 +18,7 @@ import type { SessionTable } from "../session/session-table.js";
 import type { Timer } from "../timing/timers.js";
 import { bitsOf } from "../topics/topic-set.js";
 import { BandwidthEstimator } from "./bandwidth-estimator.js";
+import { CrossZoneTraffic } from "./cross-zone-traffic.js";
 import { type FanoutEvent, relayEventOf } from "./events.js";
 import { InterestRounds } from "./interest-rounds.js";
 import { PublishedTopics } from "./published-topics.js";
@@ -44,6 +45,7 @@ export class DirectFanout {
   readonly receiver: FanoutReceiver;
   readonly routes: RouteSelector;
   readonly rounds: InterestRounds;
+  readonly crossZone: CrossZoneTraffic;
   readonly subscriptionTimes = new SubscriptionTimes();
   readonly #stalls: StallMonitor;
   readonly #published: PublishedTopics;
@@ -62,6 +64,7 @@ export class DirectFanout {
     this.#io = io;
     this.bandwidth = new BandwidthEstimator(config.overlay.activeViewMax, io.load, () => this.#countRemotePeers());
     this.sender = new FanoutSender(config.publish, sessions, this.bandwidth, io);
+    this.crossZone = new CrossZoneTraffic(sessions.context, sources.countBytes);
     this.#published = new PublishedTopics(sessions);
     this.rounds = new InterestRounds(sessions);
     this.routes = new RouteSelector(config, sources, this.bandwidth);
@@ -232,12 +235,14 @@ export class DirectFanout {
   /** A pooled connection has opened, closed, or stopped being congested. */
   onConnectionChanged(now: number, connection: PooledConnection): void {
     if (!this.#context.links.isOpen(connection)) this.receiver.onConnectionClosed(connection);
+    this.crossZone.onConnectionChanged(connection);
     this.#sources.sessions.onConnectionChanged(now, connection);
   }
 
   /** The member list or the neighbors have changed. */
   onMembersChanged(now: number): void {
     this.#table.invalidate();
+    this.crossZone.onMembersChanged();
     if (this.#table.all.size > 0 || this.receiver.isBuffering || this.#hasUsedTable) this.#checkTimer.setBy(now);
   }
 

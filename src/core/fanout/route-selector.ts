@@ -1,4 +1,5 @@
 import type { PeerConfig } from "../config.js";
+import type { ByteCounter, LinkId } from "../effects.js";
 import type { Batch } from "../model/batch.js";
 import type { PeerId } from "../model/identity.js";
 import { smallNetworkMax } from "../model/members.js";
@@ -23,6 +24,8 @@ export interface FanoutSources {
   /** Chooses the broadcast tree for a batch that this peer publishes. @returns the tree's root */
   chooseTree(now: number): PeerId;
   isDirectoryKnown(): boolean;
+  /** See `Effects.countBytes`. */
+  countBytes(link: LinkId, counter: ByteCounter): void;
 }
 
 /**

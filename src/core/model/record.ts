@@ -118,6 +118,8 @@ export interface PeerState extends PeerProfile {
   readonly isDraining?: AddedBoolean;
   /** The peer's option `stableName`. Missing if it has none. */
   readonly stableName?: string | undefined;
+  /** The peer's option `zone`. Missing if it has none. */
+  readonly zone?: string | undefined;
 }
 
 /** Limit for the tags of one peer. */

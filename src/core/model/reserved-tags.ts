@@ -82,6 +82,19 @@ export function stableNameOf(record: Tagged): string | undefined {
   return record.tags[stableNameTag];
 }
 
+/** Holds the option `zone`. Applications see `PeerState.zone` instead. */
+export const zoneTag = "hearsay.zone";
+
+/** The zone in a record. Undefined if it has none, or without a record. */
+export function zoneOf(record: Tagged | undefined): string | undefined {
+  return record?.tags[zoneTag];
+}
+
+/** Adds the zone tag to an application's tags, if there is a zone. */
+export function withZoneTag(tags: Tags, zone: string | undefined): Tags {
+  return zone === undefined ? tags : { ...tags, [zoneTag]: zone };
+}
+
 /**
  * Shows a drain in the answer to a member list query, if the limits for tags allow it. Records never have this tag:
  * peers learn of a drain from the topic table.
@@ -94,12 +107,14 @@ export function withDrainingTag(tags: Tags): Tags {
 /** A record's tags without the reserved ones. */
 export function applicationTags(record: Tagged): Tags {
   const { tags } = record;
-  if (!isObserver(record) && !isUndialable(record) && !(maxPauseTag in tags) && !(stableNameTag in tags)) return tags;
+  const hasOption = isObserver(record) || maxPauseTag in tags || stableNameTag in tags || zoneTag in tags;
+  if (!hasOption && !isUndialable(record)) return tags;
   const {
     [observerTag]: _observer,
     [relaysTag]: _relays,
     [maxPauseTag]: _pause,
     [stableNameTag]: _name,
+    [zoneTag]: _zone,
     ...others
   } = tags;
   return others;

@@ -15,6 +15,7 @@ import { Suspicion, type SuspicionEvent } from "../failure/suspicion.js";
 import { UntestedPeers } from "../failure/untested-peers.js";
 import { DirectFanout } from "../fanout/direct-fanout.js";
 import type { FanoutEvent } from "../fanout/events.js";
+import type { FanoutSources } from "../fanout/route-selector.js";
 import { CatchUp, type CatchUpEvent } from "../history/catch-up.js";
 import { FinalSync } from "../history/final-sync.js";
 import { Gaps, type GapsEvent, type IsRunning } from "../history/gaps.js";
@@ -276,7 +277,8 @@ export class Components {
     this.flapDamping = new FlapDamping(config.directory, keepalive, io);
     // Direct fan-out takes over once its connections are up, so these batches do not start a new tree.
     const chooseTree = (now: number) => this.plumtree.trees.choose(now, epoch, false).id;
-    this.fanout = new DirectFanout(config, { ...shared, sessions: this.sessions, chooseTree }, io);
+    const countBytes: FanoutSources["countBytes"] = (link, counter) => effects.countBytes?.(link, counter);
+    this.fanout = new DirectFanout(config, { ...shared, sessions: this.sessions, chooseTree, countBytes }, io);
     const { plumtree, fanout } = this;
     const isAlone = () => this.overlay.isAlone;
     const listsOthers = () => members.present > 1;

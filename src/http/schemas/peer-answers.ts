@@ -71,6 +71,7 @@ export const directoryEntrySchema = z
       .boolean()
       .optional()
       .describe("a tool that owns no keys, and is `alive` or has `left`; missing in release 0.2"),
+    zone: z.string().optional().describe("its availability zone; missing if it has none"),
   })
   .meta({ id: "DirectoryEntry" });
 
@@ -175,6 +176,7 @@ const peerCounters = z.object({
   dials: count.optional().describe("connections dialed; missing before release 0.4"),
   checks: count.optional().describe("checks begun of whether a peer is alive; missing before release 0.4"),
   repairs: count.optional().describe("repair frames received; missing before release 0.4"),
+  crossZoneBytes: count.optional().describe("bytes sent to peers of other zones; missing without a zone"),
 });
 
 /** A metric that was added with `addMetrics`. */

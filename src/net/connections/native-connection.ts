@@ -6,7 +6,7 @@
  */
 
 import type { Socket } from "node:net";
-import { type LinkId, progressBytes } from "../../core/effects.js";
+import { type ByteCounter, type LinkId, progressBytes } from "../../core/effects.js";
 import type { Address } from "../../core/model/address.js";
 import type { Batch } from "../../core/model/batch.js";
 import type { Message } from "../../core/model/message.js";
@@ -115,6 +115,7 @@ export class NativeConnection extends Connection {
   /** When the last new batch was sent, by the clock of the core. */
   #batchAt = Number.NEGATIVE_INFINITY;
   #unreportedBytes = 0;
+  #counter: ByteCounter | undefined;
   #encryptedBytes = 0;
   #hasReadSincePoll = false;
   #reportedAt = Number.NEGATIVE_INFINITY;
@@ -163,6 +164,11 @@ export class NativeConnection extends Connection {
 
   get queuedBytes(): number {
     return this.#writer.bytes + this.socket.writableLength;
+  }
+
+  /** See `Effects.countBytes`. */
+  countBytes(counter: ByteCounter): void {
+    this.#counter = counter;
   }
 
   /** See `Effects.hasArrived`. */
@@ -410,6 +416,7 @@ export class NativeConnection extends Connection {
     const unsentBytes = this.#writer.bytes + socket.writableLength;
     if (unsentBytes >= bulkBytes) this.#owner.stalls.watch();
     const mayCongest = this.#isCongested || unsentBytes > this.#limits.queueMaxBytes / 8;
+    if (this.#counter !== undefined && socket.writable) this.#counter.bytes += this.#writer.bytes;
     const pieces = this.#writer.take();
     if (!socket.writable) {
       this.#held = [];

@@ -290,6 +290,7 @@ export class Driver<C extends Core<AnyMessage>, Event> {
       isConnecting: (link) => this.#table.byLink.get(link)?.isConnecting === true,
       hasArrived: (link) => this.#table.native(link)?.hasArrived(queues) === true,
       isBacklogged: (link) => this.#isBacklogged(link),
+      countBytes: (link, counter) => this.#table.native(link)?.countBytes(counter),
       stalledMs: () => this.#links.stalls.stalledMs,
       timingAcks: () => this.#links.stalls.timingAcks(),
       fragments: {

@@ -63,6 +63,7 @@ export async function startPeer(
       dataDirectory,
       service: options.service,
       stableName: options.stableName,
+      zone: options.zone,
     },
     runnerOf(network, services, dataDirectory),
     services,

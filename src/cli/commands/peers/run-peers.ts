@@ -9,7 +9,7 @@ import type { Address } from "../../../core/model/address.js";
 import type { PeerId } from "../../../core/model/identity.js";
 import { type DirectoryEntry, entryKey } from "../../../core/model/message.js";
 import type { PeerStatus } from "../../../core/model/record.js";
-import { isUndialable, withRelays } from "../../../core/model/reserved-tags.js";
+import { isUndialable, withRelays, zoneOf, zoneTag } from "../../../core/model/reserved-tags.js";
 import { type DirectoryAnswer, queryDirectory } from "../../../net/diagnostics/directory-query.js";
 import type { Security } from "../../../net/security/security.js";
 import { printable, tagsText } from "../../../observe/format.js";
@@ -148,7 +148,8 @@ function printChanges(answer: DirectoryAnswer, known: Map<string, string>, outpu
     if (known.get(key) === state) continue;
     known.set(key, state);
     output.event("peer", entryFields(entry, answer, at));
-    output.line(`${column(status, changeColumns)}  ${address}  ${shortId(entry)}  ${traitsText(entry)}`.trimEnd());
+    const cells = [column(status, changeColumns), address, shortId(entry), zoneText(entry), traitsText(entry)];
+    output.line(cells.filter((cell) => cell !== "").join("  "));
   }
   for (const key of gone) {
     known.delete(key);
@@ -174,7 +175,8 @@ function entryFields(entry: DirectoryEntry, { asked }: DirectoryAnswer, at: numb
   const seenAt = seenAgoMs === undefined ? undefined : at - seenAgoMs;
   return {
     ...rest,
-    tags: withRelays(entry.tags, undefined),
+    tags: shownTags(entry),
+    zone: zoneOf(entry),
     isDialable: !isUndialable(entry),
     ...(secrets.length > 0 && { secrets }),
     since: at - forMs,
@@ -201,18 +203,20 @@ function tableOf({ entries, asked }: DirectoryAnswer, hasColors: boolean): strin
       order.indexOf(a.status) - order.indexOf(b.status) || a.address.localeCompare(b.address, "en", { numeric: true }),
   );
   const addressColumns = Math.min(46, Math.max(7, ...sorted.map(({ address }) => address.length)));
-  const row = (cells: readonly string[], style = (text: string) => text) => {
+  const zoneColumns = Math.max(0, ...sorted.map((entry) => zoneText(entry).length));
+  const row = (cells: readonly string[], zone: string, style = (text: string) => text) => {
     const [address, id, status, rtt, seen, tags] = cells as [string, string, string, string, string, string];
     const who = [column(address, addressColumns), column(id, 8), style(column(status, 7))];
+    if (zoneColumns > 0) who.push(column(zone, Math.max(4, zoneColumns)));
     return [...who, column(rtt, 7, "right"), column(seen, 8, "right"), tags].join("  ").trimEnd();
   };
-  const lines = sorted.map((entry) => row(cellsOf(entry, asked), paint[entry.status]));
+  const lines = sorted.map((entry) => row(cellsOf(entry, asked), zoneText(entry) || "–", paint[entry.status]));
   const counts = order.map((status) => [status, entries.filter((entry) => entry.status === status).length] as const);
   const summary = counts
     .filter(([status, count]) => count > 0 || status === "alive")
     .map(([status, count]) => `${count} ${status}`);
   return [
-    row(["ADDRESS", "ID", "STATUS", "RTT", "SEEN", "TAGS"], colors.bold),
+    row(["ADDRESS", "ID", "STATUS", "RTT", "SEEN", "TAGS"], "ZONE", colors.bold),
     ...lines,
     summary.join(", "),
     ...secretGroups(entries).map(secretsLine).map(printable),
@@ -225,8 +229,19 @@ function cellsOf(entry: DirectoryEntry, asked: PeerId): string[] {
   return [address, shortId(entry), status, rttMs === undefined ? "–" : `${rttMs} ms`, seen, traitsText(entry)];
 }
 
+/** The tags of an entry, without those that have a field of their own. */
+function shownTags(entry: DirectoryEntry): DirectoryEntry["tags"] {
+  const { [zoneTag]: _zone, ...others } = withRelays(entry.tags, undefined);
+  return others;
+}
+
+/** Empty without a zone. Another peer has chosen the name, so control characters are made visible. */
+function zoneText(entry: DirectoryEntry): string {
+  return printable(zoneOf(entry) ?? "");
+}
+
 function traitsText(entry: DirectoryEntry): string {
-  const tags = tagsText(withRelays(entry.tags, undefined));
+  const tags = tagsText(shownTags(entry));
   return isUndialable(entry) ? `${tags} (can't be dialed)`.trimStart() : tags;
 }
 
