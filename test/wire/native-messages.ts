@@ -238,8 +238,17 @@ const byType: { readonly [Type in Message["type"]]: fc.Arbitrary<Extract<Message
         batch,
       }),
       fc.option(fc.record({ tree: peerId, to: fc.array(fc.nat(0xffff_ffff), { maxLength: 8 }) })),
+      fc.record(
+        {
+          after: number,
+          passTo: fc.array(fc.record({ process: fc.nat(0xffff_ffff), after: number }), { maxLength: 8 }),
+        },
+        { requiredKeys: [] },
+      ),
     )
-    .map(([straight, forward]) => (forward === null ? straight : { ...straight, forward })),
+    .map(([straight, forward, ofZones]) => ({ ...straight, ...(forward !== null && { forward }), ...ofZones })),
+  "ack-request": fc.record({ type: fc.constant("ack-request" as const), number }),
+  "pass-failed": fc.record({ type: fc.constant("pass-failed" as const), process: fc.nat(0xffff_ffff) }),
   "straight-receipt": fc.record({
     type: fc.constant("straight-receipt" as const),
     heard: number,

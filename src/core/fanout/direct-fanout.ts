@@ -27,6 +27,8 @@ import { type FanoutSources, RouteSelector } from "./route-selector.js";
 import { FanoutSender } from "./sender.js";
 import { StallMonitor } from "./stall-monitor.js";
 import { SubscriptionTimes } from "./subscription-times.js";
+import { ZoneForwarder } from "./zone-forwarder.js";
+import { ZoneRelays } from "./zone-relays.js";
 
 /**
  * The entry point of direct fan-out. It connects these parts, and handles changes of subscriptions and membership:
@@ -34,6 +36,7 @@ import { SubscriptionTimes } from "./subscription-times.js";
  * - {@link FanoutSender} queues a batch in the sessions and obtains its first ack.
  * - {@link FanoutReceiver} handles incoming frames.
  * - {@link StallMonitor} falls back to gossip for receivers that stop acknowledging.
+ * - {@link ZoneRelays} and {@link ZoneForwarder} let a batch enter each other zone only once.
  *
  * A *reader* of a batch is a process that the batch is sent to. All per-reader state is in that process's session.
  *
@@ -48,6 +51,8 @@ export class DirectFanout {
   readonly crossZone: CrossZoneTraffic;
   readonly subscriptionTimes = new SubscriptionTimes();
   readonly #stalls: StallMonitor;
+  readonly #zoneRelays: ZoneRelays;
+  readonly #forwarder: ZoneForwarder;
   readonly #published: PublishedTopics;
   readonly #sources: FanoutSources;
   readonly #context: SessionContext;
@@ -67,12 +72,15 @@ export class DirectFanout {
     this.crossZone = new CrossZoneTraffic(sessions.context, sources.countBytes);
     this.#published = new PublishedTopics(sessions);
     this.rounds = new InterestRounds(sessions);
-    this.routes = new RouteSelector(config, sources, this.bandwidth);
+    const [zoneRelays, forwarder] = [new ZoneRelays(sessions), new ZoneForwarder(sessions)];
+    this.#zoneRelays = zoneRelays;
+    this.#forwarder = forwarder;
+    this.routes = new RouteSelector(config, sources, this.bandwidth, zoneRelays);
     this.receiver = new FanoutReceiver(
-      { ...sources, rounds: this.rounds, subscriptionTimes: this.subscriptionTimes },
+      { ...sources, rounds: this.rounds, subscriptionTimes: this.subscriptionTimes, zoneRelays, forwarder },
       io,
     );
-    this.#stalls = new StallMonitor(config, sessions, this.sender, this.rounds, io);
+    this.#stalls = new StallMonitor(config, sessions, this.sender, this.rounds, zoneRelays, io);
     this.#checkTimer = io.timers.add("check-readers", (now) => this.#check(now));
     sessions.observeBroadcasts({
       acked: this.sender.acked,
@@ -106,8 +114,8 @@ export class DirectFanout {
       if (this.sender.isHolding) this.sender.writeHeld(now);
       return undefined;
     }
-    const { receivers, forward } = route;
-    this.sender.send(now, batch, true, isAwaited, receivers, forward);
+    const { receivers, forward, savedCopies } = route;
+    this.sender.send(now, batch, true, isAwaited, receivers, forward, savedCopies);
     if (forward === undefined) return receivers.length;
     this.#io.emit(now, relayEventOf(batch, forward));
     return receivers.length + forward.to.length;
@@ -151,6 +159,7 @@ export class DirectFanout {
 
   /** Flushes buffered batches and requests acks before this peer leaves. @returns the number of copies still awaited */
   drain(now: number): number {
+    this.#zoneRelays.hurry();
     this.sender.askAll(now, true);
     let count = 0;
     for (const { broadcastOut, reach } of this.#table.all)
@@ -176,6 +185,8 @@ export class DirectFanout {
   }
 
   leave(now: number): void {
+    // Nothing could be retransmitted if a zone relay failed from now on.
+    for (const { broadcastOut } of this.#table.all) broadcastOut.zonePath.fallBack(now);
     for (const { broadcastOut } of this.#table.all) broadcastOut.release(now);
     for (const session of this.#table.all) {
       if (session.link === undefined || session.broadcastOut.queue.next !== undefined)
@@ -237,6 +248,7 @@ export class DirectFanout {
     if (!this.#context.links.isOpen(connection)) this.receiver.onConnectionClosed(connection);
     this.crossZone.onConnectionChanged(connection);
     this.#sources.sessions.onConnectionChanged(now, connection);
+    this.#forwarder.onConnectionChanged(now, connection);
   }
 
   /** The member list or the neighbors have changed. */

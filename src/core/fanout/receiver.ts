@@ -1,7 +1,7 @@
 import type { ComponentContext } from "../component.js";
 import type { PooledConnection } from "../links/connection.js";
 import type { MessageId } from "../model/batch.js";
-import type { Direct, StraightMessage } from "../model/message.js";
+import type { Direct, Straight, StraightMessage } from "../model/message.js";
 import { queuedBytesOf } from "../session/broadcast-receiver.js";
 import type { Session, SessionContext } from "../session/session.js";
 import type { SessionTable } from "../session/session-table.js";
@@ -12,6 +12,8 @@ import type { InterestRounds } from "./interest-rounds.js";
 import type { FanoutSources } from "./route-selector.js";
 import { holdMs } from "./sender.js";
 import type { SubscriptionTimes } from "./subscription-times.js";
+import type { ZoneForwarder } from "./zone-forwarder.js";
+import type { ZoneRelays } from "./zone-relays.js";
 
 /** Limit for all frames that wait for their publisher's peer record. */
 const earlyMaxBytes = 16_777_216;
@@ -20,6 +22,8 @@ const earlyMaxBytes = 16_777_216;
 interface ReceiverSources extends FanoutSources {
   readonly rounds: InterestRounds;
   readonly subscriptionTimes: SubscriptionTimes;
+  readonly zoneRelays: ZoneRelays;
+  readonly forwarder: ZoneForwarder;
 }
 
 /**
@@ -30,7 +34,8 @@ interface ReceiverSources extends FanoutSources {
  *
  * Invariants:
  * - The frames of one connection are handled in order.
- * - A `straight` frame is accepted only on a connection to its batch's origin.
+ * - A `straight` frame is accepted only on a connection to its batch's origin, or with a valid signature from a zone
+ *   relay.
  *
  * Specification: docs/internals/protocol/broadcast.md#direct-fan-out
  */
@@ -81,21 +86,12 @@ export class FanoutReceiver {
     if (!session.isPresent) this.#table.invalidate();
     switch (frame.type) {
       case "straight": {
-        const { batch, ageMs, forward } = frame;
+        if (frame.batch.origin === origin && frame.batch.epoch === epoch)
+          this.#receiveInOrder(now, session, frame, false);
+        else if (frame.after !== undefined && connection.capabilities.zoneRelays)
+          this.#receivePassed(now, session, frame);
         // The signature is not verified here, so a batch from another origin could be a forgery.
-        if (batch.origin !== origin || batch.epoch !== epoch) links.cut(connection.link);
-        else if (broadcastIn.receive(now, frame)) {
-          if (frame.isRetained) {
-            this.#table.present(now);
-            this.#io.emit(now, {
-              type: "fanout-received",
-              batch,
-              ageMs,
-              isForAll: (frame.audience | 0) === this.#table.audience,
-            });
-            if (forward !== undefined) this.#io.emit(now, relayEventOf(batch, forward));
-          } else this.#io.emit(now, { type: "unretained", batch, arrivedAt: broadcastIn.dateUnretained(now - ageMs) });
-        }
+        else links.cut(connection.link);
         if (ownInterest.changed.size > 0) {
           this.#sources.rounds.sendChangesBy(now + holdMs);
           topics.announce(now + holdMs);
@@ -110,7 +106,15 @@ export class FanoutReceiver {
         else if (frame.wants === "interest" && !(connection.isCongested && interest.isWatching)) interest.sendOwn(now);
         break;
       case "interest":
+        // The reply tells the peer that it has all earlier batches, so it must not overtake those at a zone relay.
+        if (broadcastOut.zonePath.via !== undefined) broadcastOut.zonePath.fallBack(now);
         interest.receive(now, frame);
+        break;
+      case "ack-request":
+        broadcastIn.requestAck(frame.number);
+        break;
+      case "pass-failed":
+        this.#sources.zoneRelays.onPassFailed(now, session, frame.process);
         break;
       case "dropped": {
         const gap = broadcastIn.receiveDrop(frame);
@@ -162,6 +166,37 @@ export class FanoutReceiver {
 
   leave(): void {
     this.#hasLeft = true;
+  }
+
+  #receivePassed(now: number, relay: Session, frame: Straight): void {
+    const publisher = this.#sources.forwarder.publisherOf(relay, frame);
+    if (publisher === undefined) return;
+    // The ack goes to the publisher, over a connection that must not close as idle.
+    this.#sources.sessions.dialer.isLinked(now, publisher);
+    publisher.markBroadcastUse(now);
+    this.#receiveInOrder(now, publisher, frame, true);
+  }
+
+  /** Accepts a frame unless it must wait for its predecessor, and then the frames that have waited for it. */
+  #receiveInOrder(now: number, publisher: Session, frame: Straight, isPassed: boolean): void {
+    const { broadcastIn } = publisher;
+    if (broadcastIn.holdBack(frame, isPassed)) return;
+    this.#accept(now, publisher, frame, isPassed);
+    for (let next = broadcastIn.takeEarly(); next !== undefined; next = broadcastIn.takeEarly())
+      this.#accept(now, publisher, next.frame, next.isPassed);
+  }
+
+  #accept(now: number, publisher: Session, frame: Straight, isPassed: boolean): void {
+    const { broadcastIn } = publisher;
+    const { batch, ageMs, forward } = frame;
+    if (frame.passTo !== undefined && !isPassed) this.#sources.forwarder.pass(now, publisher, frame);
+    if (!broadcastIn.receive(now, frame, isPassed)) return;
+    if (frame.isRetained) {
+      this.#table.present(now);
+      const isForAll = (frame.audience | 0) === this.#table.audience;
+      this.#io.emit(now, { type: "fanout-received", batch, ageMs, isForAll });
+      if (forward !== undefined) this.#io.emit(now, relayEventOf(batch, forward));
+    } else this.#io.emit(now, { type: "unretained", batch, arrivedAt: broadcastIn.dateUnretained(now - ageMs) });
   }
 
   #receiveLosses(now: number, session: Session, frame: Direct): void {

@@ -9,6 +9,7 @@ import type { Session, SessionContext } from "../session/session.js";
 import type { SessionTable } from "../session/session-table.js";
 import type { Sessions } from "../session/sessions.js";
 import type { BandwidthEstimator } from "./bandwidth-estimator.js";
+import type { ZoneRelays } from "./zone-relays.js";
 
 /** How a retained batch reaches all peers by direct fan-out. */
 export interface FanoutRoute {
@@ -16,6 +17,8 @@ export interface FanoutRoute {
   readonly receivers: readonly Session[];
   /** The remaining peers, and the tree along which the receivers forward the batch to them. */
   readonly forward: Forward | undefined;
+  /** How many of the receivers get their copy from a zone relay. */
+  readonly savedCopies: number;
 }
 
 /** What direct fan-out needs from the other components. */
@@ -47,8 +50,10 @@ export class RouteSelector {
   readonly #context: SessionContext;
   readonly #table: SessionTable;
   readonly #bandwidth: BandwidthEstimator;
+  readonly #zoneRelays: ZoneRelays;
 
-  constructor(config: PeerConfig, sources: FanoutSources, bandwidth: BandwidthEstimator) {
+  constructor(config: PeerConfig, sources: FanoutSources, bandwidth: BandwidthEstimator, zoneRelays: ZoneRelays) {
+    this.#zoneRelays = zoneRelays;
     this.#config = config;
     this.#sources = sources;
     this.#context = sources.sessions.context;
@@ -75,7 +80,9 @@ export class RouteSelector {
   /** Chooses the route, and requests missing connections for later batches. @returns undefined to use a tree */
   select(now: number, batch: Batch): FanoutRoute | undefined {
     const all = this.#candidates(now);
-    return this.#shouldSendDirectly(now, batch, all) ? this.#routeOverConnections(now, all) : undefined;
+    const savedCopies = this.#zoneRelays.assign(now, all);
+    if (!this.#shouldSendDirectly(now, batch, all, savedCopies)) return undefined;
+    return this.#routeOverConnections(now, all, savedCopies);
   }
 
   /** The sessions with all other peers, or none if this peer does not use direct fan-out. */
@@ -94,12 +101,15 @@ export class RouteSelector {
     return self.tags !== undefined && isObserver({ tags: self.tags }) && members.present > io.neighbors.length + 1;
   }
 
-  #shouldSendDirectly(now: number, batch: Batch, all: readonly Session[]): boolean {
+  #shouldSendDirectly(now: number, batch: Batch, all: readonly Session[], savedCopies: number): boolean {
     if (all.length === 0) return false;
     const { payloadBytes } = batch;
+    const copies = all.length - savedCopies;
+    // A tree ignores zones, and the few copies that it would save are cheaper than those that would cross.
+    if (savedCopies > 0 && copies < smallNetworkMax) return this.#bandwidth.admits(now, payloadBytes, copies);
     if (this.#bandwidth.isOverdrawn(now) && this.#prefersTree(batch, all)) return false;
-    if (!this.#bandwidth.admits(now, payloadBytes, all.length)) return false;
-    return payloadBytes * all.length <= copiesMaxBytes || !this.#prefersTree(batch, all);
+    if (!this.#bandwidth.admits(now, payloadBytes, copies)) return false;
+    return payloadBytes * copies <= copiesMaxBytes || !this.#prefersTree(batch, all);
   }
 
   /**
@@ -121,12 +131,12 @@ export class RouteSelector {
   }
 
   /** Uses the working connections, and a tree for the remaining peers. @returns undefined if too few are working */
-  #routeOverConnections(now: number, all: readonly Session[]): FanoutRoute | undefined {
+  #routeOverConnections(now: number, all: readonly Session[], savedCopies: number): FanoutRoute | undefined {
     const { members, topics } = this.#context;
     const { dialer } = this.#sources.sessions;
     const waitsForDials = members.present <= smallNetworkMax;
     const isDirect = (one: Session): boolean => (waitsForDials ? !this.#needsTree(one) : this.#isServed(now, one));
-    if (all.every(isDirect)) return { receivers: all, forward: undefined };
+    if (all.every(isDirect)) return { receivers: all, forward: undefined, savedCopies };
     const receivers = all.filter(isDirect);
     const rest = all.filter((one) => !isDirect(one));
     if (!waitsForDials) for (const one of rest) if (one.link === undefined) dialer.prepare(now, one, all.length);
@@ -143,6 +153,6 @@ export class RouteSelector {
     // unconnected peer.
     if (4 * unconnected.length > all.length && unconnected.some(({ process }) => process.id === tree)) return undefined;
     const forward: Forward = { tree, to: rest.map(({ fingerprint }) => fingerprint >>> 0) };
-    return { receivers, forward };
+    return { receivers, forward, savedCopies };
   }
 }

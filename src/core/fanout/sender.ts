@@ -87,6 +87,7 @@ export class FanoutSender {
    * Sends a batch. `wantsAck`: one reader must acknowledge it at once.
    *
    * @param forward - how the readers pass a retained batch on to the other peers
+   * @param savedCopies - how many of the readers get their copy from a zone relay
    */
   send(
     now: number,
@@ -95,6 +96,7 @@ export class FanoutSender {
     wantsAck: boolean,
     readers: readonly Session[],
     forward?: Forward,
+    savedCopies = 0,
   ): void {
     const { table, context } = this.#sessions;
     let isAnnounced = false;
@@ -107,10 +109,11 @@ export class FanoutSender {
     }
     audience >>>= 0;
     const bytes = queuedBytesOf(batch);
-    const isAwaited = wantsAck || (isRetained && this.#bandwidth.needsPromptAck(bytes * readers.length));
+    const copies = readers.length - savedCopies;
+    const isAwaited = wantsAck || (isRetained && this.#bandwidth.needsPromptAck(bytes * copies));
     const asked = isAwaited ? this.#chooseAcker(readers, batch, isRetained) : undefined;
     const number = ++this.#lastNumber;
-    if (isRetained) this.#bandwidth.onSent(now, bytes, readers.length);
+    if (isRetained) this.#bandwidth.onSent(now, bytes, copies);
     const { sentBytes, ackedBytes } = this.#bandwidth;
     const outbound: OutboundBatch = {
       frame: {
@@ -130,14 +133,20 @@ export class FanoutSender {
       isAwaited,
       asked,
       readers: readers.length,
+      savedCopies,
       lanes: 0,
       isAcked: false,
       isAnnounced,
       sentOffset: isRetained ? sentBytes : 0,
       inFlightBytes: isRetained ? sentBytes - ackedBytes : 0,
     };
-    if (asked !== undefined) this.#enqueue(now, asked, outbound);
-    for (const { broadcastOut } of readers) if (broadcastOut !== asked) this.#enqueue(now, broadcastOut, outbound);
+    // A zone relay writes the batch for those of its members that have it queued, so they come first.
+    const isMember = (lane: BroadcastSender): boolean => savedCopies > 0 && lane.zonePath.via !== undefined;
+    if (savedCopies > 0)
+      for (const { broadcastOut } of readers) if (isMember(broadcastOut)) this.#enqueue(now, broadcastOut, outbound);
+    if (asked !== undefined && !isMember(asked)) this.#enqueue(now, asked, outbound);
+    for (const { broadcastOut } of readers)
+      if (broadcastOut !== asked && !isMember(broadcastOut)) this.#enqueue(now, broadcastOut, outbound);
     if (!isRetained)
       for (const { broadcastOut } of table.absent)
         if (broadcastOut.filter.reads(batch.topics, true)) broadcastOut.lose(outbound);
@@ -164,7 +173,9 @@ export class FanoutSender {
   readonly acked = (now: number, outbound: OutboundBatch, by: BroadcastSender | undefined): void => {
     if (by !== undefined) {
       if (outbound.isAwaited && by !== this.#lastAcker && !this.#isObserver(by.remote)) this.#lastAcker = by;
-      this.#bandwidth.onAcked(now, outbound, by.queue.bytes, by.remote.link?.queue.isWaitingForProcess);
+      const { readers, savedCopies } = outbound;
+      const upload = savedCopies === 0 ? outbound : { ...outbound, readers: readers - savedCopies };
+      this.#bandwidth.onAcked(now, upload, by.queue.bytes, by.remote.link?.queue.isWaitingForProcess);
     }
     this.#settle(now, outbound);
   };

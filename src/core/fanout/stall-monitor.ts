@@ -10,6 +10,7 @@ import { longAgo, never, type Timer } from "../timing/timers.js";
 import type { FanoutEvent } from "./events.js";
 import type { InterestRounds } from "./interest-rounds.js";
 import type { FanoutSender } from "./sender.js";
+import type { ZoneRelays } from "./zone-relays.js";
 
 /** If a publisher ends within this time after sending a batch, some receiver may have missed that batch. */
 const recentMs = 60_000;
@@ -33,6 +34,7 @@ export class StallMonitor {
   readonly #dialer: Dialer;
   readonly #sender: FanoutSender;
   readonly #rounds: InterestRounds;
+  readonly #zoneRelays: ZoneRelays;
   readonly #io: ComponentContext<FanoutEvent>;
   readonly #checkTimer: Timer;
 
@@ -41,6 +43,7 @@ export class StallMonitor {
     sessions: Sessions,
     sender: FanoutSender,
     rounds: InterestRounds,
+    zoneRelays: ZoneRelays,
     io: ComponentContext<FanoutEvent>,
   ) {
     this.#config = config;
@@ -49,6 +52,7 @@ export class StallMonitor {
     this.#dialer = sessions.dialer;
     this.#sender = sender;
     this.#rounds = rounds;
+    this.#zoneRelays = zoneRelays;
     this.#io = io;
     this.#checkTimer = io.timers.get("check-readers");
   }
@@ -96,7 +100,10 @@ export class StallMonitor {
   /** Empties the queue for a process that has ended or is unreachable. */
   giveUp(now: number, session: Session): void {
     if (session.isPresent) this.requestAnnouncements(now, session);
-    else this.#announceFrom(now, session, recentMs);
+    else {
+      this.#announceFrom(now, session, recentMs);
+      session.broadcastIn.dropEarly();
+    }
     // After a partition, TCP's retransmission backoff can last as long as the partition did. Redialing is faster.
     session.detach(now);
     session.broadcastOut.giveUp(now);
@@ -131,6 +138,7 @@ export class StallMonitor {
   }
 
   #overdue(now: number, session: Session): void {
+    this.#zoneRelays.doubt(now, session);
     session.broadcastOut.restartWait(now);
     // No other route would reach a suspect either, so keep its queue until it is cleared or declared dead.
     if (session.reach === "healthy" || session.isSuspect) {

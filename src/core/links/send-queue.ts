@@ -181,10 +181,15 @@ export class SendQueue {
     this.#drop((entry) => entry.channel === channel);
   }
 
-  /** Drops direct copies that the receiver no longer needs. The last one stays, because its ack covers the others. */
+  /**
+   * Drops direct copies that the receiver no longer needs. The last one stays, because its ack covers the others. So do
+   * the frames on the path of a zone relay, which later frames wait for.
+   */
   dropCopies(isSpare: (frame: Straight) => boolean): void {
-    const last = this.#waiting.toArray().findLast(({ message }) => message.type === "straight");
-    this.#drop((entry) => entry !== last && entry.message.type === "straight" && isSpare(entry.message));
+    const isCopy = (message: Message): message is Straight =>
+      message.type === "straight" && message.after === undefined;
+    const last = this.#waiting.toArray().findLast(({ message }) => isCopy(message));
+    this.#drop((entry) => entry !== last && isCopy(entry.message) && isSpare(entry.message));
   }
 
   /** Drops the matching entries, except a partly written one, which must be completed. */

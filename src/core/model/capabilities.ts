@@ -4,6 +4,7 @@ import {
   sessionCapability,
   straightCapability,
   topicsCapability,
+  zoneRelaysCapability,
 } from "./message.js";
 
 /**
@@ -24,6 +25,8 @@ export interface Capabilities {
   readonly topicTable: boolean;
   /** Support for acks that state how long the receiver has delayed them. Releases 0.4 and 0.5 lack them. */
   readonly timedAcks: boolean;
+  /** Whether the process can be a zone relay, or get batches through one. That needs a zone and release 1.1. */
+  readonly zoneRelays: boolean;
 }
 
 /** One shared object for each combination of known bits. */
@@ -31,7 +34,7 @@ const decoded = new Map<number, Capabilities>();
 
 /** The capabilities in a hello, or those of a neighbor. Unknown bits are ignored. */
 export function capabilitiesOf({ capabilities = 0 }: { readonly capabilities?: number }): Capabilities {
-  const bits = capabilities & peerCapabilities;
+  const bits = capabilities & (peerCapabilities | zoneRelaysCapability);
   let result = decoded.get(bits);
   if (result === undefined) {
     result = {
@@ -39,6 +42,7 @@ export function capabilitiesOf({ capabilities = 0 }: { readonly capabilities?: n
       pooling: (bits & straightCapability) !== 0,
       topicTable: (bits & topicsCapability) !== 0,
       timedAcks: (bits & ackDelayCapability) !== 0,
+      zoneRelays: (bits & zoneRelaysCapability) !== 0,
     };
     decoded.set(bits, result);
   }

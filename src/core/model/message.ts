@@ -266,7 +266,7 @@ export interface Channel {
   readonly number: number;
 }
 
-/** A batch that its origin sends by direct fan-out. */
+/** A batch that its origin sends by direct fan-out, or that a zone relay passes on. */
 export interface Straight {
   readonly type: "straight";
   /** The frame number, which grows with each fan-out batch of the sender's process. */
@@ -281,7 +281,33 @@ export interface Straight {
   readonly wantsReceipt: boolean;
   /** Set if some peers don't get the batch directly. Only for receivers with {@link topicsCapability}. */
   readonly forward?: Forward | undefined;
+  /**
+   * The number of the frame that the receiver must handle first, or 0 for none. Set if this frame or an unacknowledged
+   * earlier one takes a zone relay. Only for receivers with {@link zoneRelaysCapability}.
+   */
+  readonly after?: number | undefined;
+  /** Makes the receiver a zone relay for this batch. Only for receivers with {@link zoneRelaysCapability}. */
+  readonly passTo?: readonly PassTarget[] | undefined;
   readonly batch: Batch;
+}
+
+/** A peer to which a zone relay must pass a batch. */
+export interface PassTarget {
+  /** A 32-bit hash of the peer's id and epoch. */
+  readonly process: number;
+  /** The `after` of that peer's frame. */
+  readonly after: number;
+}
+
+/** Asks for an ack as soon as the receiver has the fan-out batch with this number, which takes a zone relay. */
+export interface AckRequest {
+  readonly type: "ack-request";
+  readonly number: number;
+}
+
+/** A zone relay tells a publisher that batches for this peer may be lost. */
+export interface PassFailed extends Pick<PassTarget, "process"> {
+  readonly type: "pass-failed";
 }
 
 /** Asks the receiver of a fan-out batch to forward it to those of the listed peers that are its neighbors. */
@@ -338,7 +364,7 @@ export interface Progress {
 }
 
 /** The frames of direct fan-out. They travel on a pooled connection, outside any channel. */
-export type StraightMessage = Straight | StraightReceipt | InterestPage | Dropped | Spread;
+export type StraightMessage = Straight | StraightReceipt | InterestPage | Dropped | Spread | AckRequest | PassFailed;
 
 /** Asks the receiver to dial this address, and to report whether the sender answers there. */
 export interface DialRequest {
@@ -709,7 +735,12 @@ export const topicsCapability = 256;
 export const sessionCapability = 512;
 /** The capability bit of a peer that understands {@link TimedReceipt}. */
 export const ackDelayCapability = 1_024;
-/** The capability bits in a peer's hello. Releases 0.4 to 0.6 check each of them before they use its frames. */
+/**
+ * The capability bit of a peer that has a zone, and understands {@link AckRequest}, {@link PassFailed}, and the fields
+ * `after` and `passTo` of {@link Straight}.
+ */
+export const zoneRelaysCapability = 4_096;
+/** The capability bits in every peer's hello. Releases 0.4 to 0.6 check each of them before they use its frames. */
 export const peerCapabilities =
   copiesCapability |
   historyCapability |

@@ -5,6 +5,7 @@ import type { Dropped, Straight, StraightReceipt } from "../model/message.js";
 import type { Gap } from "../peer-events.js";
 import { longAgo, never } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
+import { type Arrival, EarlyBatches } from "./early-batches.js";
 import type { InterestExchange } from "./interest-exchange.js";
 import { broadcastLimits } from "./lane.js";
 import type { LaneContext, RemoteProcess } from "./remote-process.js";
@@ -55,9 +56,17 @@ export class BroadcastReceiver {
   readonly #remote: RemoteProcess;
   readonly #interest: InterestExchange;
   readonly #context: LaneContext;
-  /** The highest frame number received, and the bytes received since the last ack. */
+  /** The highest frame number received from the publisher itself, and the bytes received since the last ack. */
   #receivedNumber = 0;
   #unackedBytes = 0;
+  /**
+   * The highest frame number received from a zone relay. Numbers are not signed, so this one never decides that a frame
+   * from the publisher is a duplicate.
+   */
+  #passedNumber = 0;
+  #early: EarlyBatches | undefined;
+  /** The frame on whose arrival the publisher wants an ack, or `never`. */
+  #requestedNumber = never;
   /** How many unretained messages were received or reported as lost, and the sequence number of the last one. */
   #accountedCount = 0;
   #accountedSeq = unretainedSeqMin - 1;
@@ -71,21 +80,58 @@ export class BroadcastReceiver {
     this.#context = context;
   }
 
-  /** Records a batch and schedules its ack. @returns false for a duplicate */
-  receive(now: number, { number, batch, isRetained, wantsReceipt }: Straight): boolean {
-    let isNew = number > this.#receivedNumber;
+  /** All frames up to this number have arrived, or will not be sent again. */
+  get #position(): number {
+    return Math.max(this.#receivedNumber, this.#passedNumber);
+  }
+
+  /** Keeps a frame for {@link takeEarly} if its predecessor has not arrived. @returns whether it is that early */
+  holdBack(frame: Straight, isPassed: boolean): boolean {
+    if (frame.after === undefined || frame.after <= this.#position) return false;
+    this.#early ??= new EarlyBatches();
+    this.#early.add({ frame, isPassed }, queuedBytesOf(frame.batch));
+    return true;
+  }
+
+  /** The next frame that was held back, if its predecessor has now arrived. */
+  takeEarly(): Arrival | undefined {
+    return this.#early?.takeAfter(this.#position);
+  }
+
+  /** Drops the frames that were held back. They are unacknowledged, so a publisher that returns still has them. */
+  dropEarly(): void {
+    this.#early = undefined;
+  }
+
+  /** Acknowledges as soon as the frame with this number has arrived. */
+  requestAck(number: number): void {
+    if (number <= this.#position) this.sendAck("nothing");
+    else this.#requestedNumber = number;
+  }
+
+  /**
+   * Records a batch and schedules its ack.
+   *
+   * @param isPassed - whether it comes from a zone relay
+   * @returns false for a duplicate
+   */
+  receive(now: number, { number, batch, isRetained, wantsReceipt }: Straight, isPassed = false): boolean {
+    let isNew = number > (isPassed ? this.#position : this.#receivedNumber);
     if (isNew) {
-      this.#receivedNumber = number;
+      if (isPassed) this.#passedNumber = number;
+      else this.#receivedNumber = number;
       if (isRetained) {
         this.#writable.retainedAt = now;
-        this.#writable.retainedSeq = batch.seq + batch.count - 1;
+        this.#writable.retainedSeq = Math.max(this.retainedSeq, batch.seq + batch.count - 1);
       } else {
         isNew = this.#acceptUnretained(batch);
         if (isNew) this.#reportedSeq = this.#accountedSeq;
       }
     }
     this.#unackedBytes += queuedBytesOf(batch);
-    if (wantsReceipt || this.#unackedBytes >= ackEveryBytes) this.sendAck("nothing");
+    const isRequested = number >= this.#requestedNumber;
+    if (isRequested) this.#requestedNumber = never;
+    if (wantsReceipt || isRequested || this.#unackedBytes >= ackEveryBytes) this.sendAck("nothing");
     else if (isRetained ? this.ackAt === never : this.ackAt > now + ackDelayMs) {
       this.#writable.ackAt =
         now + (isRetained ? retainedAckDelayMs(this.#context, this.#remote.process.id) : ackDelayMs);
@@ -123,7 +169,7 @@ export class BroadcastReceiver {
   /** Repeats the last ack and any request for interest, which may have been lost with the previous connection. */
   onConnected(): void {
     const { isAsking } = this.#interest;
-    if (isAsking || this.#receivedNumber > 0) this.sendAck(isAsking ? "interest" : "nothing");
+    if (isAsking || this.#position > 0) this.sendAck(isAsking ? "interest" : "nothing");
   }
 
   sendAck(wants: StraightReceipt["wants"]): void {
@@ -139,7 +185,7 @@ export class BroadcastReceiver {
   takeAck(): number {
     this.#writable.ackAt = never;
     this.#unackedBytes = 0;
-    return this.#receivedNumber;
+    return this.#position;
   }
 
   /** @returns false if this batch, or a later one, has already been accepted */

@@ -12,6 +12,7 @@ import type { ReliableSender } from "./reliable-sender.js";
 import type { LaneContext, RemoteProcess } from "./remote-process.js";
 import { encodeSubject } from "./subject.js";
 import type { SubscriptionFilter } from "./subscription-filter.js";
+import { ZonePath } from "./zone-path.js";
 
 /**
  * A batch being sent by direct fan-out. `FanoutSender` creates it and changes its state. The lanes of all its readers
@@ -30,6 +31,8 @@ export interface OutboundBatch {
   readonly asked: BroadcastSender | undefined;
   /** The number of peers that the batch is sent to, including those whose subscriptions are still unknown. */
   readonly readers: number;
+  /** How many of the readers get their copy from a zone relay. */
+  readonly savedCopies: number;
   /** A reference count, maintained by the lanes. The batch's memory is held while it is positive. */
   lanes: number;
   readonly isAcked: boolean;
@@ -99,6 +102,7 @@ export class BroadcastSender {
   readonly relayed: number = 0;
   readonly remote: RemoteProcess;
   readonly filter: SubscriptionFilter;
+  readonly zonePath: ZonePath = new ZonePath(this);
   readonly #writable: Writable<BroadcastSender> = this;
   readonly #receiver: BroadcastReceiver;
   readonly #interest: InterestExchange;
@@ -127,6 +131,8 @@ export class BroadcastSender {
    */
   #unsureUpTo = 0;
   #askedUpTo = 0;
+  /** The last frame that was written before the queue was rewound. */
+  #sentUpTo = 0;
   /** The last frame that is known to be in the reader's receive buffer. */
   #depositedUpTo = 0;
   /**
@@ -202,9 +208,14 @@ export class BroadcastSender {
     return this.#losses.pending.size > 0 && this.filter.isInterestKnown;
   }
 
+  /** Whether a report of dropped batches is unacknowledged, or batches are in the reliable lane. */
+  get isReportingLoss(): boolean {
+    return this.#dropped !== undefined || this.relayed > 0;
+  }
+
   /** Whether the reader may lack an unretained message, and has had no loss report for it. */
   get mayHaveUnreportedLoss(): boolean {
-    if (this.#dropped !== undefined || this.relayed > 0 || this.#hasSkipped) return true;
+    if (this.isReportingLoss || this.#hasSkipped) return true;
     return this.queue.toArray().some(({ frame }) => !frame.isRetained);
   }
 
@@ -231,18 +242,25 @@ export class BroadcastSender {
   /** The session's connection was replaced or detached. */
   linkChanged(now: number): void {
     const { link, reach } = this.remote;
-    this.queue.rewind();
+    this.zonePath.fallBack(now, false);
+    this.#rewind();
     // A full uplink may have caused the stall, and retransmitting would keep it full, so retained batches are normally
     // left to gossip. They are retransmitted only to a subscriber, and only if the uplink is not full. The subscriber
     // was then merely busy or stalled, and its queue may hold batches that no history retains any more.
     const isResent = this.isSubscriber && !this.#context.observer.isUplinkFull(now);
     if (reach === "stalled" && !isResent) this.#discard(({ isRetained }) => isRetained);
     this.#isDropWritten = false;
-    this.#askedUpTo = 0;
     if (link === undefined) return;
     if (this.#interest.isUnacked) this.#interest.sendOwn(now);
     this.#receiver.onConnected();
     this.write(now);
+  }
+
+  /** Writes the unacknowledged batches again on the same link, because a zone relay may have lost some. */
+  retransmit(now: number): void {
+    this.#rewind();
+    this.write(now);
+    this.askForAck();
   }
 
   /**
@@ -252,7 +270,7 @@ export class BroadcastSender {
     const { queue } = this;
     const { number, isRetained, batch, forward } = outbound.frame;
     const isSubscribed = !isRetained || this.filter.reads(batch.topics, true);
-    const isDue = isSubscribed || outbound.asked === this || forward !== undefined;
+    const isDue = isSubscribed || outbound.asked === this || forward !== undefined || this.zonePath.isUsed;
     if (number <= this.#lastNumber) broken("parcels come in the order of their numbers");
     if (!outbound.trustsTable || this.filter.tableEntry === undefined) {
       if (this.#interest.theirs === undefined && this.#context.topics.needsDirectQuery(this.remote.process.id))
@@ -297,7 +315,7 @@ export class BroadcastSender {
 
   /** Writes the due batches until the window is full or the connection is congested. */
   write(now: number): void {
-    const { queue } = this;
+    const { queue, zonePath } = this;
     const { link } = this.remote;
     if (link === undefined || this.relayed > 0) return;
     if (this.#hasSkipped) this.#losses.flush(now);
@@ -309,18 +327,23 @@ export class BroadcastSender {
       if (queue.next === undefined) return;
       const { frame, publishedAt, isAwaited, asked } = queue.next;
       if (frame.number > this.#dueUpTo || (!frame.isRetained && frame.number <= this.#unsureUpTo)) return;
+      if (zonePath.waitsForRelay(queue.next)) return;
+      const after = zonePath.beforeDirectFrame(now);
+      const passTo = frame.isRetained && zonePath.isRelay ? zonePath.takeAlong(now, queue.next) : undefined;
       queue.advance();
       // Clocks count whole milliseconds, so a message could seem older than it is. Subtract one to prevent that.
       const ageMs = Math.max(0, now - publishedAt - 1);
-      const wantsReceipt = isAwaited && (asked === this || asked === undefined);
+      const wantsReceipt = passTo !== undefined || (isAwaited && (asked === this || asked === undefined));
       const heard = this.#receiver.ackAt === never ? 0 : this.#receiver.takeAck();
-      const isShared = ageMs === 0 && heard === 0 && !wantsReceipt;
-      this.#context.links.sendOnConnection(link, isShared ? frame : { ...frame, heard, ageMs, wantsReceipt });
+      const isShared = ageMs === 0 && heard === 0 && !wantsReceipt && after === undefined;
+      const own = isShared ? frame : { ...frame, heard, ageMs, wantsReceipt, after, passTo };
+      this.#context.links.sendOnConnection(link, own);
     }
   }
 
   /** Pushes the queue into the reader's receive buffer, where it outlasts this process. @returns whether it is there */
   deposit(): boolean {
+    this.zonePath.fallBack(this.#context.io.clock.now);
     const { link } = this.remote;
     if (this.#depositedUpTo < this.#lastNumber && link !== undefined && this.#isIntroduced) {
       if (this.#context.links.deposit(link) && this.queue.next === undefined) this.#depositedUpTo = this.#lastNumber;
@@ -331,7 +354,7 @@ export class BroadcastSender {
   /** Drops queued batches that the reader already has. With a backlog here, it may have fetched them elsewhere. */
   dropSeen(seen: Ranges): void {
     const { link } = this.remote;
-    if (link === undefined || link.queue.backlog === "none") return;
+    if (link === undefined || link.queue.backlog === "none" || this.zonePath.isUsed) return;
     const unconfirmed = new Set(this.queue.toArray().flatMap(({ isAcked, frame }) => (isAcked ? [] : frame.number)));
     const isSpare = ({ isRetained, forward, batch, number }: Straight): boolean =>
       isRetained && forward === undefined && !unconfirmed.has(number) && includes(seen, batch.seq);
@@ -366,7 +389,8 @@ export class BroadcastSender {
     const upTo = (this.queue.next?.frame.number ?? this.#lastNumber + 1) - 1;
     if (this.queue.writtenCount === 0 || upTo <= this.#askedUpTo) return false;
     this.#askedUpTo = upTo;
-    this.#receiver.sendAck("receipt");
+    if (this.zonePath.hasPassed) this.zonePath.askForAck(this.#context.io.clock.now, upTo);
+    else this.#receiver.sendAck("receipt");
     return true;
   }
 
@@ -419,7 +443,10 @@ export class BroadcastSender {
     const before = queue.size;
     const knowsDrop = this.#dropped !== undefined && this.#dropped.number <= number;
     if (knowsDrop) this.#dropped = undefined;
-    while (queue.first !== undefined && queue.first.frame.number <= number) {
+    // A zone relay can lie about frame numbers, which are not signed. That must not remove batches that were never sent.
+    const isDoubtful = this.remote.link?.capabilities.zoneRelays === true;
+    const upTo = isDoubtful ? Math.min(number, Math.max(this.#sentUpTo, this.zonePath.after)) : number;
+    while (queue.first !== undefined && queue.first.frame.number <= upTo) {
       const outbound = this.#shift();
       if (!outbound.frame.isRetained) this.#settledCount += outbound.frame.batch.count;
       if (!outbound.isAcked) this.#context.observer.acked(now, outbound, this);
@@ -480,6 +507,12 @@ export class BroadcastSender {
     this.#subscribedTopics = this.queue
       .toArray()
       .findLast(({ frame }) => isRead(frame.batch.topics))?.frame.batch.topics;
+  }
+
+  #rewind(): void {
+    this.#sentUpTo = Math.max(this.#sentUpTo, this.zonePath.after);
+    this.queue.rewind();
+    this.#askedUpTo = 0;
   }
 
   #shift(): OutboundBatch {

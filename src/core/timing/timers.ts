@@ -83,6 +83,7 @@ const timerNames = [
   "write-held",
   "ask-all-readers",
   "ask-remaining-readers",
+  "check-zone-relays",
   "dial-sessions",
   "admit-dials",
   "check-readers",

@@ -36,8 +36,8 @@ import type { Address } from "../model/address.js";
 import type { Batch } from "../model/batch.js";
 import type { Contact, Neighbor, PeerId } from "../model/identity.js";
 import { smallNetworkMax } from "../model/members.js";
-import { type Message, peerCapabilities, topicsCapability } from "../model/message.js";
-import { isObserver, isUndialable } from "../model/reserved-tags.js";
+import { type Message, peerCapabilities, topicsCapability, zoneRelaysCapability } from "../model/message.js";
+import { isObserver, isUndialable, zoneOf } from "../model/reserved-tags.js";
 import { noSignatures } from "../model/signatures.js";
 import { Dialability, type DialabilityEvent } from "../nat/dialability.js";
 import { Relays, type RelaysEvent } from "../nat/relays.js";
@@ -168,7 +168,9 @@ export class Components {
     this.config = config;
     this.effects = effects;
     // A topic log is accepted only with its owner's record, so forwarding logs requires the full member list.
-    const capabilities = peerCapabilities & ~(this.hasFullDirectory ? 0 : topicsCapability);
+    // A zone relay needs it too, to find the peers of its zone.
+    const ofZone = zoneOf({ tags: self.tags ?? {} }) === undefined ? 0 : zoneRelaysCapability;
+    const capabilities = this.hasFullDirectory ? peerCapabilities | ofZone : peerCapabilities & ~topicsCapability;
     const links = new ConnectionPool({ ...self, capabilities }, effects, this.timing);
     this.links = links;
     this.history = new History(

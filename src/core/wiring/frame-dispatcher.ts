@@ -150,6 +150,7 @@ export class FrameDispatcher {
     else if (type === "timed-receipt") sessions.receiveTimed(now, connection, message);
     else if (type === "interest" || type === "dropped" || type === "spread")
       fanout.receiver.receive(now, connection, message);
+    else if (type === "ack-request" || type === "pass-failed") fanout.receiver.receive(now, connection, message);
     else if (type === "goodbye") receiveGoodbye(now, this.#components, connection, message);
     else if (type === "dial-request") requestedDials.onTestRequest(now, connection, message);
     else if (type === "dial-report") dialability.onReport(now, connection, message);

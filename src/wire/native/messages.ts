@@ -9,6 +9,7 @@ import {
   interestPageMax,
   listMax,
   type Message,
+  type PassTarget,
   pageMax,
   prefixesMax,
   type Straight,
@@ -127,6 +128,8 @@ export const codecs: { readonly [Type in Message["type"]]: Codec<MessageOf<Type>
   }),
   dropped: plain("dropped", 136, { number: varint, count: varint, seq: varint }),
   spread: plain("spread", 137, { seq: varint, count: varint }),
+  "ack-request": plain("ack-request", 170, { number: varint }),
+  "pass-failed": plain("pass-failed", 171, { process: u32 }),
   progress: plain("progress", 138, {}),
   "dial-request": plain("dial-request", 150, { address }),
   "dial-report": plain("dial-report", 151, { address, outcome: choice(...dialOutcomes) }),
@@ -164,10 +167,11 @@ export const codecs: { readonly [Type in Message["type"]]: Codec<MessageOf<Type>
 
 /**
  * The codec of `straight`. This is the most frequent frame, so its fields are encoded inline for speed. The byte of
- * `wantsReceipt` also says whether a `forward` follows.
+ * `wantsReceipt` also says which of the optional fields follow.
  */
 function straightCodec(): Codec<Straight> {
   const forward = record<Forward>({ tree: peerId, to: list(u32, listMax) });
+  const passTo = list(record<PassTarget>({ process: u32, after: varint }), listMax);
   return {
     code: 133,
     carriesBatch: true,
@@ -178,8 +182,11 @@ function straightCodec(): Codec<Straight> {
       to.varint(message.ageMs);
       to.u32(message.audience);
       to.u8(Number(message.isRetained));
-      to.u8(Number(message.wantsReceipt) + (message.forward === undefined ? 0 : 2));
+      const zoneFlags = (message.after === undefined ? 0 : 4) + (message.passTo === undefined ? 0 : 8);
+      to.u8(Number(message.wantsReceipt) + (message.forward === undefined ? 0 : 2) + zoneFlags);
       if (message.forward !== undefined) forward.write(to, message.forward);
+      if (message.after !== undefined) to.varint(message.after);
+      if (message.passTo !== undefined) passTo.write(to, message.passTo);
     },
     read(from) {
       const number = from.varint();
@@ -189,7 +196,7 @@ function straightCodec(): Codec<Straight> {
       const retained = from.u8();
       if (retained > 1) from.fail("bad-value", `${retained} stands for nothing`);
       const flags = from.u8();
-      if (flags > 3) from.fail("bad-value", `${flags} stands for nothing`);
+      if (flags > 15) from.fail("bad-value", `${flags} stands for nothing`);
       return {
         type: "straight",
         number,
@@ -199,6 +206,8 @@ function straightCodec(): Codec<Straight> {
         isRetained: retained === 1,
         wantsReceipt: (flags & 1) !== 0,
         forward: (flags & 2) === 0 ? undefined : forward.read(from),
+        after: (flags & 4) === 0 ? undefined : from.varint(),
+        passTo: (flags & 8) === 0 ? undefined : passTo.read(from),
         batch: readBatch(from),
       };
     },

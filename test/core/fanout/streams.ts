@@ -3,7 +3,7 @@ import type { Peer } from "../../../src/api/peer.js";
 import type { SubscribeOptions } from "../../../src/api/subscribe/subscription.js";
 import type { PeerTuning } from "../../../src/core/config.js";
 import type { Gap } from "../../../src/core/peer-events.js";
-import { ApiWorld } from "../../support/api/api-world.js";
+import { ApiWorld, type ApiWorldOptions } from "../../support/api/api-world.js";
 
 export const trees: PeerTuning = { broadcast: { straightPeersMax: 0 } };
 
@@ -11,8 +11,8 @@ export const trees: PeerTuning = { broadcast: { straightPeersMax: 0 } };
 export class StraightWorld extends ApiWorld {
   #published = 0;
 
-  constructor(tuning: PeerTuning) {
-    super({ tuning, latencyMs: [5, 5], bandwidth: "unlimited" });
+  constructor(tuning: PeerTuning, options: ApiWorldOptions = {}) {
+    super({ tuning, latencyMs: [5, 5], bandwidth: "unlimited", ...options });
   }
 
   /** Publishes the next of the numbers 1, 2, 3, … */

@@ -6,6 +6,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 import type { Peer } from "../../../src/api/peer.js";
 import { type PeerTuning, peerConfig } from "../../../src/core/config.js";
+import { withZoneTag } from "../../../src/core/model/reserved-tags.js";
 import { noSignatures, type Signatures } from "../../../src/core/model/signatures.js";
 import { virtualClassicSide } from "../../../src/sim/classic-side.js";
 import { messageBytes } from "../../../src/sim/message-bytes.js";
@@ -32,6 +33,8 @@ export interface ApiWorldOptions {
   readonly bandwidth?: Bandwidth | "unlimited";
   /** Whether `await peer.close()` lets time pass by itself. No application runs meanwhile. Default: true. */
   readonly isSettlingByItself?: boolean;
+  /** The zone of each place. Default: none. */
+  readonly zones?: readonly (string | undefined)[];
 }
 
 export class ApiWorld {
@@ -48,6 +51,7 @@ export class ApiWorld {
   alter = (message: AnyMessage): AnyMessage => message;
   readonly #tuning: PeerTuning;
   readonly #signatures: Signatures;
+  readonly #zones: readonly (string | undefined)[];
   readonly #isSettlingByItself: boolean;
   /** Waits of the applications. They end as time passes in `run` and `until`. */
   readonly #waits = new Set<{ readonly endAt: number; isOver(): boolean; resolve(): void }>();
@@ -65,6 +69,7 @@ export class ApiWorld {
     });
     if (bandwidth !== "unlimited") this.network.setBandwidth(bandwidth);
     this.#tuning = tuning;
+    this.#zones = options.zones ?? [];
     this.#isSettlingByItself = options.isSettlingByItself ?? true;
     const verify: Signatures["verify"] = (statement) => {
       if ("topics" in statement) this.verified++;
@@ -91,8 +96,9 @@ export class ApiWorld {
     }
     const contact = { id: idOf(place + 1), address: addressOf(place + 1) };
     const peers = [...contacts].filter((other) => other !== place).map((other) => addressOf(other + 1));
+    const tags = withZoneTag({}, this.#zones[place]);
     const member = new VirtualPeer(network, {
-      self: { contact, epoch: network.now, network: "test", signatures: this.#signatures },
+      self: { contact, epoch: network.now, network: "test", tags, signatures: this.#signatures },
       config: peerConfig(this.#tuning),
       makeClassic: virtualClassicSide,
       beginning: { seeds: [], peers },

@@ -1,0 +1,143 @@
+import { isObserver, isUndialable, zoneOf } from "../model/reserved-tags.js";
+import type { Session, SessionContext } from "../session/session.js";
+import type { Sessions } from "../session/sessions.js";
+import { backoffMs } from "../timing/backoff.js";
+import { longAgo, type Timer } from "../timing/timers.js";
+
+/** A path is in doubt if an ack that should come at once takes this long. */
+const doubtAfterMs = 400;
+/** The same while this peer closes, which gives up after half a second without progress. */
+const closingDoubtAfterMs = 150;
+/** How often the acks are checked while one is due. */
+const checkIntervalMs = 100;
+/** How long a peer gets its batches directly after a doubt. Each attempt that fails delays messages, so the pause grows. */
+const pauses = { firstMs: 2_000, maxMs: 120_000 } as const;
+
+/**
+ * The publisher's side of zone relays: chooses one relay in each other zone, and returns to direct links whenever a path
+ * is in doubt. `session/zone-path.ts` has the rules of a path, and `zone-forwarder.ts` the relay's side.
+ *
+ * A needless doubt costs only bytes, so no attempt is made to tell a failure from a delay.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#zone-relays
+ */
+export class ZoneRelays {
+  readonly #sessions: Sessions;
+  readonly #context: SessionContext;
+  readonly #zone: string | undefined;
+  readonly #timer: Timer;
+  /** For each peer that owes an ack: its oldest unacknowledged frame, and since when that has been the oldest. */
+  readonly #waits = new Map<Session, { readonly number: number; readonly since: number }>();
+  /** The number of recent doubts about each peer, and until when it is neither a relay nor a member. */
+  readonly #doubts = new WeakMap<Session, { readonly count: number; readonly until: number }>();
+  #isClosing = false;
+
+  constructor(sessions: Sessions) {
+    this.#sessions = sessions;
+    this.#context = sessions.context;
+    this.#zone = zoneOf({ tags: this.#context.self.tags ?? {} });
+    this.#timer = this.#context.io.timers.add("check-zone-relays", (now) => this.#check(now));
+  }
+
+  /**
+   * Updates the relays and their members before a retained batch is sent.
+   *
+   * @param all - the present peers, by their hash distance from this one, so that publishers choose different relays
+   * @returns the number of members, which is the number of copies that this peer saves
+   */
+  assign(now: number, all: readonly Session[]): number {
+    if (this.#zone === undefined) return 0;
+    const zones = new Map<string, Session[]>();
+    for (const session of all) {
+      const zone = this.#zoneOf(session);
+      // Trees carry large batches until relays save enough copies, so nothing else may ask for this link.
+      if (zone !== undefined && !this.#sessions.dialer.isLinked(now, session))
+        this.#sessions.dialer.prepare(now, session, all.length);
+      if (zone === this.#zone) continue;
+      if (zone === undefined || !this.#isSound(now, session)) session.broadcastOut.zonePath.fallBack(now);
+      else if (zones.has(zone)) zones.get(zone)!.push(session);
+      else zones.set(zone, [session]);
+    }
+    let count = 0;
+    for (const sessions of zones.values()) count += this.#assignInZone(now, sessions);
+    if (count > 0) this.#watch(now);
+    return count;
+  }
+
+  /** A relay could not pass batches on to the process with this fingerprint. */
+  onPassFailed(now: number, relay: Session, fingerprint: number): void {
+    for (const session of this.#sessions.table.all) {
+      const { via, hasPassed } = session.broadcastOut.zonePath;
+      const isMeant = session.fingerprint >>> 0 === fingerprint && via === relay.broadcastOut.zonePath;
+      if (isMeant && hasPassed) this.doubt(now, session);
+    }
+  }
+
+  /** This peer is about to leave, and waits for its last acks. */
+  hurry(): void {
+    this.#isClosing = true;
+  }
+
+  /** Returns a peer to its direct link for a while. If it is a relay, its members return until they get another. */
+  doubt(now: number, session: Session): void {
+    if (!session.broadcastOut.zonePath.isUsed) return;
+    const last = this.#doubts.get(session);
+    const count = last !== undefined && now < last.until + pauses.maxMs ? last.count : 0;
+    this.#doubts.set(session, { count: count + 1, until: now + backoffMs(count, pauses.firstMs, pauses.maxMs) });
+    session.broadcastOut.zonePath.fallBack(now);
+  }
+
+  /** @returns the number of members */
+  #assignInZone(now: number, sessions: readonly Session[]): number {
+    const relay =
+      sessions.find(({ broadcastOut }) => broadcastOut.zonePath.isRelay) ?? sessions.find((one) => this.#mayRelay(one));
+    if (relay === undefined) return 0;
+    for (const session of sessions) {
+      const { zonePath } = session.broadcastOut;
+      if (session !== relay && zonePath.via === undefined) zonePath.join(now, relay.broadcastOut.zonePath, this.#watch);
+    }
+    return sessions.length - 1;
+  }
+
+  #zoneOf({ process }: Session): string | undefined {
+    const record = this.#context.members.get(process.id);
+    return record?.epoch === process.epoch ? zoneOf(record) : undefined;
+  }
+
+  /** Whether a peer can be a relay or a member. Every fault is left to the rules of the direct link. */
+  #isSound(now: number, session: Session): boolean {
+    const { link, reach, broadcastOut } = session;
+    if (link?.capabilities.zoneRelays !== true || reach !== "healthy" || session.isSuspect) return false;
+    if (broadcastOut.pace !== "prompt" || broadcastOut.isReportingLoss) return false;
+    return now >= (this.#doubts.get(session)?.until ?? longAgo);
+  }
+
+  /** An observer may leave at any moment, and the links of a peer that can't be dialed may lead through other zones. */
+  #mayRelay({ process }: Session): boolean {
+    const record = this.#context.members.get(process.id)!;
+    return !isObserver(record) && !isUndialable(record);
+  }
+
+  readonly #watch = (now: number): void => this.#timer.setBy(now + checkIntervalMs);
+
+  /** Doubts each peer that has owed an ack for too long. */
+  #check(now: number): void {
+    const waits = new Map(this.#waits);
+    this.#waits.clear();
+    for (const session of this.#sessions.table.all) {
+      const { zonePath, queue } = session.broadcastOut;
+      if (!zonePath.owesAck) continue;
+      const { number } = queue.first!.frame;
+      const last = waits.get(session);
+      const wait = last?.number === number ? last : { number, since: now };
+      // A large batch can take longer than the timeout to transfer, so reported progress extends the deadline.
+      const since = Math.max(wait.since, zonePath.isRelay ? (session.link?.progressAt ?? longAgo) : longAgo);
+      const dueAt = this.#isClosing
+        ? since + closingDoubtAfterMs
+        : this.#context.io.delays.deadline(undefined, since, doubtAfterMs);
+      if (now >= dueAt) this.doubt(now, session);
+      else this.#waits.set(session, wait);
+    }
+    if (this.#waits.size > 0) this.#watch(now);
+  }
+}

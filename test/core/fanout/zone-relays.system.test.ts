@@ -1,0 +1,58 @@
+/** Zone relays on real sockets and with real signatures, beside peers of earlier releases. */
+import { pathToFileURL } from "node:url";
+import { expect, test } from "vitest";
+import { createPeer, type Peer } from "../../../src/index.js";
+import { buildRelease, hasRelease, releases } from "../../../tools/build/release.js";
+import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
+import { upTo } from "./streams.js";
+
+const common = { secret: "a secret of the zone test", listen: { host: "127.0.0.1" } };
+const bytes = 20_000;
+
+function read(peer: Peer) {
+  const seen = { got: [] as number[], trouble: [] as unknown[] };
+  peer.listen("news", ({ payload }) => void seen.got.push(Buffer.from(payload).readUInt32BE()));
+  peer.on("gap", (event) => seen.trouble.push(event));
+  peer.on("turned-away", (event) => seen.trouble.push(event));
+  return seen;
+}
+
+test.runIf(hasRelease(releases["0.9"])).each([releases["1.0"], releases["0.9"]])(
+  "a peer of $version gets and sends all messages in order, beside a zone whose relays come and go",
+  async (release) => {
+    const released = await import(pathToFileURL(await buildRelease(release, tempFolder())).href);
+    // The tag was not reserved then. It must not earn that peer any frame that it can't read.
+    const old: Peer = closedAtEnd(await released.createPeer({ ...common, tags: { "hearsay.zone": "b" } }));
+    const peers: Peer[] = [];
+    for (const zone of "abbbb") peers.push(closedAtEnd(await createPeer({ ...common, zone, peers: [old.address] })));
+    const [publisher, ...zoned] = peers as [Peer, Peer, Peer, Peer, Peer];
+    const readers = [old, ...zoned].map(read);
+    await expect.poll(() => publisher.findPeers({ subscribes: "news" })).toHaveLength(5);
+    let count = 0;
+    const publish = async (by: Peer, times: number, isRetained = (_index: number) => true) => {
+      for (let index = 0; index < times; index++) {
+        const payload = Buffer.alloc(bytes);
+        payload.writeUInt32BE(++count);
+        await by.publish("news", payload, { retain: isRetained(index) });
+      }
+    };
+    const expectAll = (some: typeof readers) =>
+      expect.poll(() => some).toEqual(some.map(() => ({ got: upTo(count), trouble: [] })));
+
+    // A busy host makes the publisher doubt a relay, and each doubt adds copies. So this waits for a calm round.
+    const copiesPerMessage = async (): Promise<number> => {
+      const before = publisher.counters().crossZoneBytes!;
+      await publish(publisher, 10);
+      await expectAll(readers);
+      return Math.round((publisher.counters().crossZoneBytes! - before) / (10 * bytes));
+    };
+    // One copy is for the relay, and one for the old peer.
+    await expect.poll(copiesPerMessage, { interval: 500 }).toBe(2);
+
+    await publish(old, 20);
+    await expectAll(readers);
+    await publish(publisher, 50, (index) => index % 3 !== 0);
+    for (const leaving of zoned.slice(1)) await Promise.all([leaving.drain(), publish(publisher, 50)]);
+    await expectAll(readers.slice(0, 2));
+  },
+);
