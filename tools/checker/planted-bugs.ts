@@ -10,6 +10,7 @@ import { incidentBugs } from "./incident-bugs.js";
 import { queueRuleBugs } from "./queue-rule-bugs.js";
 import { voterRuleBugs } from "./voter-rule-bugs.js";
 import type { Workload } from "./workloads.js";
+import { zoneBugs } from "./zone-bugs.js";
 
 /** A change to the sources, and the guarantee that it violates. */
 export interface PlantedBug {
@@ -42,6 +43,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   ...incidentBugs,
   ...queueRuleBugs,
   ...voterRuleBugs,
+  ...zoneBugs,
   // The queue waits for a leader that stalls within its `maxPauseMs`, instead of replacing it.
   "awaited-stall": {
     violates: "a stall is not a crash",

@@ -3,6 +3,7 @@ import { Option } from "commander";
 import { drawBullPlan } from "./bullmq/draw-plan.js";
 import { withDrawnIncident } from "./common/draw-incidents.js";
 import { drawPlan } from "./common/draw-plan.js";
+import { drawZonePlan, isZoneSeed } from "./common/draw-zones.js";
 import { withDrawnHandoffs } from "./common/handoffs.js";
 import type { Plan } from "./common/plan.js";
 import { withDrawnSharedAddress } from "./common/shared-addresses.js";
@@ -17,7 +18,10 @@ export type Workload = "peers" | "queues" | "bullmq" | "stalls" | "directories" 
 
 /** The generator of each workload's plans. */
 export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>> = {
-  peers: (randomSeed) => withDrawnIncident(withDrawnSharedAddress(withDrawnHandoffs(drawPlan(randomSeed)))),
+  peers: (randomSeed) =>
+    isZoneSeed(randomSeed)
+      ? drawZonePlan(randomSeed)
+      : withDrawnIncident(withDrawnSharedAddress(withDrawnHandoffs(drawPlan(randomSeed)))),
   queues: (randomSeed) => withDrawnWaits(drawQueuePlan(randomSeed)),
   bullmq: drawBullPlan,
   stalls: (randomSeed) => withDrawnWaits(drawStallPlan(randomSeed)),

@@ -12,13 +12,15 @@ import type { Plan, Slot, Step } from "./plan.js";
  * A plan usually has 1 to 4 replicas, and occasionally up to 20, with or without seeds, NAT and slow links. They use
  * every method of a peer, and their handlers compute, await, throw and crash. Up to three patterns of faults overlap.
  * From seed 100,000 on, one plan in eight stages an *incident* instead: see `draw-incidents.ts`.
+ * The seeds 900,000 to 909,999 add zones, packet loss and bursts: see `draw-zones.ts`.
  *
  * @param without - faults to remove, by their names in a scenario. `crash` includes handlers that crash
+ * @param replicas - the number of slots. Default: drawn
  */
-export function drawPlan(randomSeed: number, without: readonly string[] = []): Plan {
+export function drawPlan(randomSeed: number, without: readonly string[] = [], replicas?: number): Plan {
   const dice = new Dice(randomSeed * 523 + 17);
   // Some rules of the core apply only above 13 peers.
-  const count = dice.oneIn(40) ? dice.between(14, 20) : dice.pick([1, 2, 2, 2, 2, 3, 3, 3, 4, 4, 5, 7]);
+  const count = replicas ?? (dice.oneIn(40) ? dice.between(14, 20) : dice.pick([1, 2, 2, 2, 2, 3, 3, 3, 4, 4, 5, 7]));
   const seeds = dice.oneIn(2) ? 0 : dice.pick([1, 1, 3]);
   const contacts = seeds > 0 ? 0 : Math.min(count, dice.pick([1, 3]));
   const [service, hasOneWorker] = [dice.between(0, count - 1), dice.oneIn(3)];

@@ -39,7 +39,7 @@ function narrowSubscriptions(dice: Dice, plan: Plan): Plan {
  * A process exports rows as fast as it may, and publishes a small invalidation after each round. A further replica reads
  * only the invalidations, and its link is too slow for the rows.
  */
-function bulkExport(dice: Dice, plan: Plan): Plan {
+export function bulkExport(dice: Dice, plan: Plan): Plan {
   const times = dice.pick([1, 4, 16]);
   const rows: Call = {
     kind: dice.pick(["publish", "publish", "enqueue"]),

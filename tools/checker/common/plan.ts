@@ -174,6 +174,8 @@ export interface Slot {
   readonly isBehindNat?: boolean;
   /** The option `maxPauseMs` of its peer. */
   readonly maxPauseMs?: number;
+  /** The option `zone` of its peer. Earlier releases run without it. */
+  readonly zone?: string;
   /** The only topic of messages that it subscribes to. Default: all. */
   readonly topic?: string;
   /** A third reader, besides the listener and the loop with an unlimited buffer. */

@@ -103,7 +103,7 @@ export class VirtualCluster implements Cluster {
 
   spawn(slot: number, volume: number, library: Library = this.#library): void {
     const { plan } = this.history;
-    const { keepsIdentity, isBehindNat, maxPauseMs, isForeign } = plan.slots[slot]!;
+    const { keepsIdentity, isBehindNat, maxPauseMs, isForeign, zone } = plan.slots[slot]!;
     const clockAheadMs = clockAheadMsOf(this.history, slot, this.#outages);
     const epoch = Math.max(this.network.now + clockAheadMs, (this.#epochs.get(slot) ?? 0) + 1);
     if (keepsIdentity) this.#epochs.set(slot, epoch);
@@ -125,7 +125,7 @@ export class VirtualCluster implements Cluster {
         contact,
         epoch,
         network: isForeign ? "staging" : networkName,
-        tags: library.ownTags({ slot: `${slot}` }, false, maxPauseMs),
+        tags: library.ownTags({ slot: `${slot}` }, false, maxPauseMs, undefined, zone),
         signatures: library.trustingSignatures,
         testsAddress: true,
       },

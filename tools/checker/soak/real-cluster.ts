@@ -118,7 +118,7 @@ class RealCluster implements Cluster {
 
   spawn(slot: number, volume: number): void {
     const { plan } = this.history;
-    const { isForeign, keepsIdentity, maxPauseMs } = plan.slots[slot]!;
+    const { isForeign, keepsIdentity, maxPauseMs, zone } = plan.slots[slot]!;
     const number = this.#peers.length + 1;
     const releases = this.#releasesFor(number, slot, volume);
     const release = releases[(Math.floor(number / 2) + plan.randomSeed) % releases.length];
@@ -130,6 +130,7 @@ class RealCluster implements Cluster {
       ...(isForeign && { network: `${this.#shared.network}-staging`, peers: [], seeds: [] }),
       tags: { slot: `${slot}` },
       ...(maxPauseMs !== undefined && { maxPauseMs }),
+      ...(zone !== undefined && release === undefined && { zone }),
       ...(keepsIdentity && { identity: join(this.#folder, `identity-${slot}.pem`) }),
     };
     const [library, history] = [release?.library ?? "hearsay", join(this.#folder, "history")];

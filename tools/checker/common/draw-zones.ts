@@ -1,0 +1,69 @@
+/**
+ * Zones in the workload `peers`. These plans have enough replicas for zone relays, and keep messages flowing through
+ * packet loss, bursts and the faults of single peers and whole zones.
+ */
+import { Dice } from "./dice.js";
+import { drawPlan } from "./draw-plan.js";
+import { bulkExport } from "./draw-readers.js";
+import { anySlot, fastBytesPerS, startOf } from "./draw-stress.js";
+import type { Call, Plan, Step } from "./plan.js";
+
+/** Whether a seed has a plan of this file. All other seeds keep their plans, because planted bugs and tests name them. */
+export function isZoneSeed(randomSeed: number): boolean {
+  return randomSeed >= 900_000 && randomSeed < 910_000;
+}
+
+/** Draws a plan. By the seed's remainder of 4, all replicas have a zone (0 and 1), some of them (2) or none (3). */
+export function drawZonePlan(randomSeed: number): Plan {
+  const dice = new Dice(randomSeed * 877 + 41);
+  const ordinary = drawPlan(randomSeed, [], dice.oneIn(20) ? dice.between(14, 16) : dice.pick([3, 4, 5, 6, 6, 7, 9]));
+  // The faults of an ordinary plan excuse much, and would hide a relay that harms healthy peers.
+  const base = dice.oneIn(2) ? ordinary : { ...ordinary, steps: [] };
+  const mayExport = base.slots.length < 8 && base.slots.every(({ bytesPerS }) => bytesPerS === undefined);
+  const plan = mayExport && dice.oneIn(4) ? bulkExport(dice, base) : base;
+  const names = ["a", "b", "c"].slice(0, plan.slots.length < 6 ? 2 : dice.between(2, 3));
+  const zones = plan.slots.map((_slot, index) => names[index % names.length]!);
+  const steps = [...plan.steps, ...dice.repeat(1, 3, () => episode(dice, plan, zones)).flat()];
+  const hasZone = (): boolean => randomSeed % 4 < 2 || (randomSeed % 4 === 2 && !dice.oneIn(4));
+  return {
+    ...plan,
+    bytesPerS: plan.bytesPerS ?? fastBytesPerS,
+    slots: plan.slots.map((slot, index) => (hasZone() ? { ...slot, zone: zones[index]! } : slot)),
+    steps: steps.sort((one, other) => one.atMs - other.atMs),
+  };
+}
+
+/** One replica publishes steadily and then in a burst, while a fault strikes another zone. */
+function episode(dice: Dice, plan: Plan, zones: readonly string[]): Step[] {
+  const [startMs, slot] = [startOf(dice, plan) + dice.between(0, 20_000), anySlot(dice, plan)];
+  const callsAt = (atMs: number, ...calls: Call[]): Step => ({ atMs, slot, do: "calls", stages: [calls] });
+  const kinds = dice.pick([["publish"], ["publish", "enqueue"], ["publish", "publish", "live"]]);
+  // The first messages open the connections that relays need.
+  const stream = dice.repeat(30, 60, (index) => callsAt(startMs + 150 * index, { kind: dice.pick(kinds) }));
+  const atMs = startMs + dice.between(3_000, 4_000);
+  const burst: Call = { kind: "publish", ...dice.pick([{ times: 500 }, { times: 100, bytes: 60_000 }]) };
+  const victim = dice.pick([...zones.keys()].filter((other) => zones[other] !== zones[slot]));
+  const fault = faultOf(dice, zones, slot, victim, atMs + dice.between(-100, 100));
+  return [...stream, ...(dice.oneIn(2) ? [callsAt(atMs, burst)] : []), ...fault];
+}
+
+/** The plan can't know which peer is a relay. In zones this small, the victim often is. */
+function faultOf(dice: Dice, zones: readonly string[], publisher: number, slot: number, atMs: number): Step[] {
+  const all = [...zones.keys()];
+  const zone = all.filter((other) => zones[other] === zones[slot]);
+  const forMs = dice.between(300, dice.pick([2_000, 12_000]));
+  const partition = (one: number, others: number[]): Step => ({ atMs, slot: one, do: "partition", others, forMs });
+  const loss = (rate: number): Step[] => all.map((one) => ({ atMs, slot: one, do: "loss", rate, forMs }));
+  const outside = all.filter((other) => !zone.includes(other));
+  const siblings = zone.filter((other) => other !== slot);
+  return dice.pick<Step[]>([
+    [],
+    [{ atMs, slot, do: dice.pick(["crash", "drain", "close"]), downMs: dice.pick([0, 1_000, 5_000]) }],
+    [{ atMs, slot: publisher, do: dice.pick(["crash", "drain", "close"]), downMs: 1_000 }],
+    [{ atMs, slot, do: dice.pick(["freeze", "suspend", "reset"]), forMs }],
+    [partition(slot, dice.pick([[publisher], siblings]))],
+    zone.map((one) => partition(one, outside)),
+    [{ atMs, slot, do: "loss", rate: dice.pick([0.05, 0.2, 0.5]), forMs }],
+    loss(dice.pick([0.01, 0.05, 0.2])),
+  ]);
+}
