@@ -40,7 +40,11 @@ test("HEARSAY_STABLE_NAME names a peer, unless it has the option or is an observ
 
 test("HEARSAY_ZONE gives a peer its zone, unless it has the option or the variable is empty", async () => {
   const zones = [];
-  for (const [ZONE, options] of [["eu-1a", {}], ["eu-1a", { zone: "eu-1b" }], ["", {}]] as const) {
+  for (const [ZONE, options] of [
+    ["eu-1a", {}],
+    ["eu-1a", { zone: "eu-1b" }],
+    ["", {}],
+  ] as const) {
     setVariables({ ZONE });
     await using peer = await createPeer(options);
     peer.setTags({ role: "cache" });
