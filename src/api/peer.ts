@@ -219,13 +219,14 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /**
    * Sends a message to one peer, where `subscribe(topic)` gets it with `isDirect`. Messages between two peers arrive
    * once, and in the order of the calls. If that peer does not read the topic yet, the message waits there for 30
-   * seconds, and is then reported there as `unclaimed`.
+   * seconds, and is then reported there as `unclaimed`. If a reader of the topic has already ended there, the message
+   * is reported at once.
    *
    * @param to - id of the peer, as in `peers()`
    * @returns a promise that resolves when that peer has the message
-   * @throws HearsayError as a rejection: `gone` if that peer has died or left, or is unknown; `busy` if too many
-   *   messages wait for it; `timeout` if it acknowledges nothing for 30 seconds (the message may still arrive);
-   *   `bad-topic`, `bad-payload`, `too-large`, `aborted`, `closed`
+   * @throws HearsayError as a rejection: `gone` if that peer has died or left, is shutting down, or is unknown; `busy`
+   *   if too many messages wait for it; `timeout` if it acknowledges nothing for 30 seconds (the message may still
+   *   arrive); `bad-topic`, `bad-payload`, `too-large`, `aborted`, `closed`
    */
   send<Topic extends TopicOf<Topics>>(
     to: string | undefined,
@@ -798,9 +799,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
-   * Waits until this peer has all messages that the network retained when it joined. If you subscribe then, `buffered`
-   * is the number of these messages, and all later ones are new. Listeners with `history: "retained"` have been called
-   * with them by then. Without other peers, there is nothing to wait for.
+   * Waits until this peer has all messages that the network retained when it joined, or has reported them as a `gap`.
+   * If you subscribe then, `buffered` is the number of these messages, and all later ones are new. Listeners with
+   * `history: "retained"` have been called with them by then. Without other peers, there is nothing to wait for.
    *
    * @throws HearsayError as a rejection: `aborted`; `closed` if the peer is closed first
    */
@@ -850,7 +851,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * are acknowledged. The peer stays usable while responders run, but starts no more responders for other peers, whose
    * `ask` reports `left`. Subscriptions end after the messages in their buffers, and pending `publish` calls reject
    * with `closed`. Further calls return the same promise. Shared maps are flushed, and the event `storage` names the
-   * writes that are lost.
+   * writes that are lost. Unlike {@link drain}, it does not wait for this peer's own requests and jobs.
    *
    * @throws HearsayError `bad-option` as a rejection. The peer then stays open
    */
@@ -871,7 +872,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * then the peer stays usable. Further calls return the same promise.
    *
    * @throws HearsayError as a rejection: `timeout` if work was still unfinished, in which case the peer is closed
-   *   anyway; `bad-option`, in which case it stays open
+   *   anyway; `storage` if jobs or their results could not be saved; `bad-option`, in which case it stays open
    */
   drain(options: DrainOptions = {}): Promise<void> {
     try {
