@@ -121,15 +121,25 @@ export class Scheduler implements Work {
     return this.#hasTakenOver;
   }
 
+  /**
+   * A worker that runs awaited jobs does not count, because a listener of its process may keep awaiting new ones until
+   * the handover has ended. The leader stays for it after the handover: see {@link servesAwaitedJobs}.
+   */
   get awaitsResults(): boolean {
-    return [...this.links.values()].some((link) => link.member.worker === "stopped" && link.attempts.size > 0);
+    return [...this.links.values()].some(
+      ({ member, attempts, awaited }) => member.worker === "stopped" && attempts.size > 0 && awaited === undefined,
+    );
   }
 
   get hasRunningJobs(): boolean {
-    if ([...this.links.values()].some((link) => link.attempts.size > 0 || link.awaited !== undefined)) return true;
+    if ([...this.links.values()].some((link) => link.attempts.size > 0 && link.awaited === undefined)) return true;
     return [...this.#term.copy.store.index.running].some(
       (job) => this.links.get(workerOf(job)!)?.isReconciled === false,
     );
+  }
+
+  get hasAwaitingWorkers(): boolean {
+    return [...this.links.values()].some((link) => link.awaited !== undefined);
   }
 
   /** Whether the draining worker of another process runs awaited jobs, or may ask for more. */

@@ -6,6 +6,10 @@
  * - The last leader, which drains like all others, lets its followers go and keeps the jobs for a successor.
  * - The last leader leaves when the jobs are finished or in a file, or when no successor can come. Completed jobs don't
  *   make it stay, nor does the next run of a schedule: see `LocalCopy.dispensableRuns`.
+ *
+ * A leader keeps serving during its handover. With files, the last replicas wait for running jobs for half of their
+ * timeout, or for all of it if the worker drains too. A later result stays with its worker until a replica is back.
+ * Without files, the last replica also runs jobs in its own worker, so a job that crashes it destroys the last copy.
  */
 import { type Reply, refusal } from "../protocol/messages.js";
 import type { Durability } from "../replication/durability.js";
@@ -46,6 +50,11 @@ export interface Work {
   readonly awaitsResults: boolean;
   /** Whether any worker has jobs. A worker that is not shutting down yet may begin to before another replica starts. */
   readonly hasRunningJobs: boolean;
+  /**
+   * Whether a draining worker runs the jobs that its process awaits, or may ask for more. The two fields above leave such
+   * workers out, because the leader stays for them after its handover. But it may need its followers meanwhile.
+   */
+  readonly hasAwaitingWorkers: boolean;
   /** Whether jobs run, or are due and have a worker. */
   readonly hasDueJobs: boolean;
 }
@@ -179,7 +188,12 @@ export class Handover {
     const isKept = (): boolean => this.isOnDisk || this.#term.replica.state !== "released";
     const ok = await this.#confirm("everywhere", () => this.#isDispensable(member) && this.#mayShutDown(isKept()));
     return ok
-      ? { ok, isAtRisk: this.isOnDisk ? this.#work.hasRunningJobs : this.#placement.reserve.isAtRisk }
+      ? {
+          ok,
+          isAtRisk: this.isOnDisk
+            ? this.#work.hasRunningJobs || this.#work.hasAwaitingWorkers
+            : this.#placement.reserve.isAtRisk,
+        }
       : refusal;
   }
 

@@ -147,6 +147,43 @@ test("a draining leader of dedicated files stays for a responder of another proc
   expect(done).toEqual(["a", "b", "c", "d"]);
 });
 
+test("a drain whose own replica leads ends although a listener keeps awaiting jobs", async () => {
+  const network = closedAtEnd(await createTestNetwork({ peers: 2, latencyMs: [1, 2] }));
+  const [publisher, app] = network.peers;
+  const labels = await network.until(openQueue(app, "labels", { file: new TestDisk(), copies: 1 }));
+  labels.work(() => sleep(app, 1_000), { concurrency: 8 });
+  app.listen("print", () => run(labels, "label"));
+  void (async () => {
+    for (;;) await publisher.publish("print", "").then(() => sleep(publisher, 300));
+  })().catch(() => {});
+  await network.advance(2_000);
+  const begunAt = network.now;
+  await network.until(app.drain());
+  expect(network.now - begunAt).toBeLessThan(5_000);
+});
+
+test.each([0, 2])("three machines that drain together finish the jobs that machine %i awaits", async (index) => {
+  const network = closedAtEnd(await createTestNetwork({ peers: 0, seeds: 1, latencyMs: [1, 2] }));
+  const machines = [];
+  for (const dataDir of ["a", "b", "c"]) {
+    const peer = network.addPeer({ dataDir });
+    await network.advance(1_000);
+    machines.push(await network.until(Promise.all([openQueue(peer, "orders"), openQueue(peer, "parcels")])));
+  }
+  const [orders, parcels] = machines[index];
+  const done = [];
+  parcels.work((job) => void done.push(job.text()));
+  orders.work(async () => {
+    for (const parcel of ["a", "b", "c"]) await run(parcels, parcel, 1_500);
+    done.push("order");
+  });
+  await network.advance(10_000);
+  await network.until(Promise.all([orders.add("order"), parcels.add("unawaited", { delayMs: 1_000 })]));
+  await network.advance(200);
+  await network.until(Promise.all(network.peers.map((peer) => peer.drain())));
+  expect(done).toEqual(["a", "b", "c", "order"]);
+});
+
 test("a listener that awaits a job for each of a stream of messages does not keep a drain going", async () => {
   const { network, app, labels, work, drain } = await shop({ peers: 2 });
   work(labels, () => sleep(app, 1_000), 8);
