@@ -31,7 +31,10 @@ export interface HearsayOptions {
 
 /** Further options of {@link ServerHearsay}. */
 export interface HearsayServerOptions extends HearsayOptions {
-  /** Whether `close` waits until the handlers of all received requests and events have finished. Default: false. */
+  /**
+   * Whether `close` waits until the handlers of all received requests and events have finished. Requests that are still
+   * in transit are handed back to their clients. Default: false.
+   */
   readonly gracefulShutdown?: boolean;
   /** Longest wait of `close`, in milliseconds. Default: 10,000. */
   readonly gracePeriod?: number;

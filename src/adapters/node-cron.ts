@@ -34,6 +34,10 @@ const defaultLeaseMs = 30_000;
 /**
  * Decides whether this process runs a `distributed` task. A peer can have one coordinator, until the peer is closed.
  *
+ * A draining process requests no new runs, but completes those that it has requested. Once the tasks are stopped, it
+ * skips runs that are still in their `maxRandomDelay`. Those of background tasks delay the drain until its timeout. If
+ * `onComplete` has never been called, a drain waits for a run with a custom key until its lease ends, 30 s by default.
+ *
  * ```ts
  * cron.setRunCoordinator(new HearsayRunCoordinator(peer));
  * ```

@@ -74,7 +74,10 @@ export interface StorageEvent extends WithCode {
   readonly path: string;
   /** A human-readable description of what is wrong. */
   readonly message: string;
-  /** The keys of a map, or the IDs of a queue's jobs, that are neither at another peer nor on disk. */
+  /**
+   * The keys of a map, or the IDs of a queue's jobs, that are neither at another peer nor on disk. It may include jobs
+   * that were in transit to another replica.
+   */
   readonly lost?: { readonly map: string; readonly keys: readonly string[] };
   /** The jobs whose results no replica has saved, so they may run again. */
   readonly unsaved?: { readonly queue: string; readonly jobIds: readonly string[] };

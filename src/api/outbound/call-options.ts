@@ -96,7 +96,14 @@ export interface FindOptions extends Abilities, SurveyOptions {
 
 /** Options of `Peer.drain`. */
 export interface DrainOptions {
-  /** Longest wait for unfinished work, in milliseconds. Default: 25,000, as Kubernetes allows 30 s. */
+  /**
+   * Longest wait for unfinished work, in milliseconds. Closing the peer then takes about another second. Default: 25,000,
+   * as Kubernetes allows 30 s.
+   *
+   * A drain first tells callers to go elsewhere, and fetches the retained messages that were published so far. That
+   * takes up to 5 s, or 20 s in a large overloaded network, and at most half of this timeout. It continues while earlier
+   * calls and direct messages are still arriving over a slow link.
+   */
   readonly timeoutMs?: number | undefined;
 }
 

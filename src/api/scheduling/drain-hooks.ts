@@ -19,13 +19,16 @@ type WithBacklog = Added<{
 
 /**
  * See `Peer.onDrain`. A drain waits for these tasks up to its timeout, but does not fail if they are still unfinished.
+ * Each step of the drain but the last gives them at most half of the remaining time. While a task is open, listeners with
+ * `awaitOnDrain: false` keep getting direct messages, such as its replies.
  */
 export interface DrainTasks extends WithBacklog {
   /** The tasks that have not finished yet. */
   tasks(): Iterable<DrainTask>;
   /**
    * Called synchronously by any code that starts awaiting the drain. If that code is one of the tasks, stop listing
-   * it, or the task and the drain wait for each other until the timeout.
+   * it, or the task and the drain wait for each other until the timeout. `AsyncLocalStorage` can tell which task is
+   * calling, but it slows down every `await` before Node.js 24.
    */
   onAwait?(): void;
 }

@@ -35,9 +35,18 @@ const strandedMessage =
 /**
  * One call of `close` or `drain`. All of its waits share the caller's timeout.
  *
- * A drain withdraws the responders and workers, waits until callers know that, finishes the running calls, unsubscribes
- * the listeners, finishes the backlogs, and closes. It never acknowledges a direct message after it has stopped
- * admitting that topic. A close flushes maps and messages, leaves, and stops the runner even if a step has thrown.
+ * A drain has four steps:
+ *
+ * 1. It withdraws the responders and workers, waits until callers know that, and fetches the retained messages that
+ *    were published so far. Messages that are still missing then cause no error and no `gap`.
+ * 2. It waits for the calls that this peer handles, even if their callers are gone, and for its own calls and drain
+ *    hooks that are open at this point.
+ * 3. It unsubscribes the listeners, and waits for their calls, for the remaining calls and hooks, and for the backlogs.
+ *    Direct messages are still admitted, unless their topic has no reader: see also `Listeners.admits`.
+ * 4. It refuses further direct messages, waits for the handlers of those that it has acknowledged, and closes.
+ *
+ * A close waits for running responders, runs the queued listener calls without awaiting their promises, flushes maps and
+ * messages, and tells its neighbors and seeds that it leaves. It stops the runner even if a step has thrown.
  *
  * Specification: docs/internals/protocol/calls.md, "Draining".
  */
@@ -270,6 +279,10 @@ export class GracefulShutdown {
    * With a data directory, `publish` resolves even while all other processes are too busy to acknowledge, so that a
    * stalled worker does not make an API server fail. Such messages must not end with this process. So this waits until
    * they are acknowledged, or are in the receive buffers of subscribers that are certain to read them.
+   *
+   * That is certain only if TCP has acknowledged the bytes (`net/connections/kernel-queues.ts`), the subscriber knows
+   * this publisher, its entry in the directory has `readsToEnd`, and no proxy or relay can be between the two. So a
+   * drain can reject although the message arrives, unless both processes run release 0.9 or later on Node.js and Linux.
    */
   async #awaitBusySubscribers(directory: DataDirectory): Promise<void> {
     const { drainHooks, schedule } = this.#services;

@@ -30,6 +30,8 @@ export interface SyncWait {
  * Before a graceful shutdown, fetches the messages that neighbors have and this peer has not delivered yet.
  *
  * It is done once the drain poll has ended, every neighbor has sent its inventory, and no listed message is awaited.
+ * It gets only what has reached the neighbors if a publisher is suspect, the member list is incomplete, or all neighbors
+ * leave first.
  *
  * Specification: docs/internals/protocol/topics.md#polls
  */

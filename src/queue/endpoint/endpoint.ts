@@ -271,8 +271,8 @@ export class Endpoint implements GroupListener {
   }
 
   /**
-   * Whether a process is about to serve the queue. None is expected after an error, because a file that can't be read
-   * stays unreadable until an operator repairs it.
+   * Whether a process is about to serve the queue. A draining worker then keeps its results until its timeout. None is
+   * expected after an error, because a file that can't be read stays unreadable until an operator repairs it.
    */
   #expectsReplica(): boolean {
     const { queue, hooks } = this.group;
