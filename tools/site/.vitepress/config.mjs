@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { join } from "node:path/posix";
 import { defineConfig } from "vitepress";
 import { anchorOf } from "../../build/anchors.ts";
 import { indexOptions, searchOptions } from "../search-options.mjs";
@@ -60,7 +61,12 @@ function sidebarOf(folder) {
       collapsed: true,
       items: [...section.matchAll(/^- \[([^\]]+)\]\(([^)]+)\.md(#[^)]+)?\)/gm)].map(([, text, path, anchor = ""]) => ({
         text,
-        link: `${folder}${path.replace(/README$/, "")}${anchor}`,
+        link: `${linkOf(join("docs", folder, path))}${anchor}`,
       })),
     }));
+}
+
+/** The link to a page, by its path in the repository. build.mjs puts pages from outside docs/ under /source/. */
+function linkOf(path) {
+  return path.startsWith("docs/") ? path.slice("docs".length).replace(/README$/, "") : `/source/${path}`;
 }
