@@ -17,7 +17,7 @@ import { countsOf } from "./peer-pages.js";
 import { queueMetrics } from "./queue-metrics.js";
 import { linkSecurities } from "./schemas.js";
 import type { PeerPages, Subject } from "./subject.js";
-import { TopicMetrics } from "./topic-metrics.js";
+import { TopicMetrics, topicLabelHelp } from "./topic-metrics.js";
 
 /** What `/metrics` serves. */
 export interface EndpointMetrics {
@@ -136,7 +136,7 @@ export class Metrics {
     if (subject.self().certificateExpiresAt !== null) {
       this.#gauge(
         "hearsay_certificate_expiry_time_seconds",
-        "End of the program's own certificate, in seconds since 1970.",
+        "Expiry of this process's certificate, in seconds since 1970. Absent without one.",
         () => (subject.self().certificateExpiresAt ?? 0) / 1_000,
       );
     }
@@ -145,21 +145,27 @@ export class Metrics {
 
   #addRefusals(): void {
     const read = refusalsOf(this.#subject);
-    this.#counterBy("reason", "hearsay_connections_refused_total", "Refused connections, by reason.", () => [
-      ...authFailures.map((reason): [string, number] => [reason, 0]),
-      ...read(),
-    ]);
+    this.#counterBy(
+      "reason",
+      "hearsay_connections_refused_total",
+      "Refused connections, by the reason of the turned-away event.",
+      () => [...authFailures.map((reason): [string, number] => [reason, 0]), ...read()],
+    );
   }
 
   #addPeers(): void {
     const subject = this.#subject;
     const counted = (of: keyof PeerCounters) => monotonicSum(subject, of);
     this.#counter("hearsay_messages_delivered_total", "Messages received from other peers.", counted("delivered"));
-    this.#counter("hearsay_messages_published_total", "Published messages.", counted("published"));
-    this.#counter("hearsay_messages_duplicate_total", "Payloads that arrived again.", counted("duplicates"));
-    this.#counter("hearsay_messages_lost_total", "Lost messages.", counted("gaps"));
-    this.#counter("hearsay_dials_total", "Connections dialed.", counted("dials"));
-    this.#counter("hearsay_checks_total", "Checks begun of whether a peer is alive.", counted("checks"));
+    this.#counter("hearsay_messages_published_total", "Messages that this peer has published.", counted("published"));
+    this.#counter("hearsay_messages_duplicate_total", "Duplicate payloads received.", counted("duplicates"));
+    this.#counter(
+      "hearsay_messages_lost_total",
+      "Messages that this peer has missed, and could not recover.",
+      counted("gaps"),
+    );
+    this.#counter("hearsay_dials_total", "Outbound connections.", counted("dials"));
+    this.#counter("hearsay_checks_total", "Health checks of other peers.", counted("checks"));
     this.#counter("hearsay_repairs_total", "Repair frames received.", counted("repairs"));
     this.#counter(
       "hearsay_cross_zone_sent_bytes_total",
@@ -174,23 +180,28 @@ export class Metrics {
       "Neighbors that read too slowly.",
       (peer) => peer.neighbors().filter(({ isCongested }) => isCongested).length,
     );
-    sum("hearsay_link_queued_bytes", "Bytes that wait for neighbors.", (peer) =>
+    sum("hearsay_link_queued_bytes", "Bytes queued for neighbors.", (peer) =>
       peer.neighbors().reduce((bytes, { queuedBytes }) => bytes + (queuedBytes ?? 0), 0),
     );
     sum("hearsay_connections", "Open connections, with those that are not links.", ({ connections }) => connections);
-    sum("hearsay_history_messages", "Messages in the history.", (peer) => peer.kept().messages);
-    sum("hearsay_history_bytes", "Size of the history.", (peer) => peer.kept().bytes);
-    sum("hearsay_map_entries", "Entries of shared maps, with deleted ones.", ({ maps }) => maps.entriesHeld);
+    sum("hearsay_history_messages", "Retained messages.", (peer) => peer.kept().messages);
+    sum("hearsay_history_bytes", "Size of the retained messages.", (peer) => peer.kept().bytes);
+    sum("hearsay_map_entries", "Entries of shared maps, including tombstones.", ({ maps }) => maps.entriesHeld);
     sum(
       "hearsay_trees_in_use",
-      "Broadcast trees that carried a message in the last minute.",
+      "Broadcast trees that carried a message in the last minute. Usually 0 with direct fan-out.",
       (peer) => peer.trees().filter(({ isInUse }) => isInUse).length,
     );
-    this.#gaugeBy("security", "hearsay_links", "Links to neighbors, by how they are secured.", () => {
-      const links = subject.peers().flatMap((peer) => peer.neighbors());
-      return linkSecurities.map((security) => [security, links.filter((link) => link.security === security).length]);
-    });
-    this.#gaugeBy("status", "hearsay_directory_peers", "Peers in the directory, by status.", () =>
+    this.#gaugeBy(
+      "security",
+      "hearsay_links",
+      "Links to neighbors, by security: secret, certificate, or the unencrypted plain and classic.",
+      () => {
+        const links = subject.peers().flatMap((peer) => peer.neighbors());
+        return linkSecurities.map((security) => [security, links.filter((link) => link.security === security).length]);
+      },
+    );
+    this.#gaugeBy("status", "hearsay_directory_peers", "Peers in the member list, by status.", () =>
       Object.entries(countsOf(subject.peers()[0]?.directory() ?? [])),
     );
   }
@@ -204,13 +215,13 @@ export class Metrics {
       ["hearsay_jobs_completed_total", "Dispatched jobs that succeeded.", "completedJobs"],
       ["hearsay_jobs_failed_total", "Dispatched jobs that failed permanently, timed out or expired.", "failedJobs"],
     ] as const) {
-      this.#counterBy("topic", name, help, () => topics.byLabel(total));
+      this.#counterBy("topic", name, `${help} ${topicLabelHelp}`, () => topics.byLabel(total));
     }
     for (const [name, help, state] of [
       ["hearsay_requests_running", "Requests and jobs that handlers work on.", "running"],
       ["hearsay_jobs_waiting", "Dispatched jobs that wait for a worker.", "waitingJobs"],
     ] as const) {
-      this.#gaugeBy("topic", name, help, () => topics.byLabel(state));
+      this.#gaugeBy("topic", name, `${help} ${topicLabelHelp}`, () => topics.byLabel(state));
     }
     this.#gauge(
       "hearsay_subscription_buffered_messages",
@@ -228,14 +239,14 @@ export class Metrics {
   #addSeeds(): void {
     const subject = this.#subject;
     const registered = () => subject.seeds().reduce((total, seed) => total + seed.registrations().length, 0);
-    this.#gauge("hearsay_seed_registered_peers", "Registered peers.", registered);
+    this.#gauge("hearsay_seed_registered_peers", "Peers that are registered with the seed.", registered);
     if (subject.kind !== "seed") return;
     const counted = (name: "registrations" | "removals") => () => {
       const counters = subject.counters();
       return counters.kind === "seed" ? counters[name] : 0;
     };
-    this.#counter("hearsay_seed_registrations_total", "New registrations.", counted("registrations"));
-    this.#counter("hearsay_seed_removals_total", "Removed registrations.", counted("removals"));
+    this.#counter("hearsay_seed_registrations_total", "New registrations at the seed.", counted("registrations"));
+    this.#counter("hearsay_seed_removals_total", "Registrations that the seed has removed.", counted("removals"));
   }
 
   /** Keeps the registry equal to the custom metrics, which may come and go at any time. */

@@ -8,6 +8,9 @@ type CallTotal = (typeof totals)[number];
 const labelsMax = 50;
 const otherLabel = "(other)";
 
+/** Explains the label in the help of each metric that has it. */
+export const topicLabelHelp = `By topic, which is ${otherLabel} after the first ${labelsMax}.`;
+
 type Row = Record<CallTotal | "running" | "waitingJobs", number>;
 
 /** Follows the topics of some peers from scrape to scrape. */
