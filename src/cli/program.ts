@@ -94,7 +94,7 @@ Environment variables. Options take precedence, and empty variables are ignored:
   HEARSAY_LISTEN           port, ip or ip:port to listen on
   HEARSAY_ADVERTISE        --advertise of peer and queue replica
   HEARSAY_SERVICE          --service of peer and queue replica
-  HEARSAY_ZONE                     availability zone of a peer
+  HEARSAY_ZONE             availability zone of a peer
   HEARSAY_MAX_PAUSE_MS     longest tolerated event-loop stall of those two
   HEARSAY_STABLE_NAME      --stable-name of peer
   HEARSAY_TLS_CERT, HEARSAY_TLS_KEY, HEARSAY_TLS_CA
