@@ -143,8 +143,17 @@ otherwise as "[topic] ip:port: text". Its log goes to stderr. Observers appear
 there only when they join. "Linked" and "Unlinked" lines are routine, and don't
 imply a join or a failure.
 
-A classic peer treats a wrong port, and options that npm keeps for itself, as a
-seed does: see hearsay seed --help.
+A classic peer needs seeds, and reads config.txt unless --seed is given. It
+listens on all interfaces by default, and warns that anyone can connect, and
+that it ignores a secret in the environment; --insecure suppresses both
+warnings. Its --advertise takes no port. It prints its log on stdout, and treats
+a wrong port, and options that npm keeps for itself, as a seed does: see hearsay
+seed --help.
+
+With --chat, a classic peer sends the line hello as ts:ip:port:GOSSIP hello,
+which the original peers forward. Lines wait until it has joined. It rejects a
+line that makes the message longer than 1,024 bytes, or that would be read as
+several messages. If it prompts for its port, that is the first line.
 
 Examples:
   hearsay peer --seed 127.0.0.1:5001 --chat
