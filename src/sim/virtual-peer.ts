@@ -87,6 +87,8 @@ export class VirtualPeer {
       zone: zoneOf({ tags: self.tags ?? {} }),
     };
     this.peer = new Peer(traits, { ...runnerOf(this.process, network, options), ...options.eventLoop }, this.#services);
+    // A virtual peer can have seeds or peers without the trait `hasContacts`.
+    if (beginning.seeds.length > 0 || beginning.peers?.length) this.#services.isUnconfigured = false;
     this.process.call((core, now) => core.start(now, beginning));
   }
 

@@ -4,8 +4,8 @@ import { createTestNetwork } from "../../../src/index.js";
 import { openQueue } from "../../../src/queue/index.js";
 import { closedAtEnd } from "../../support/cleanup.js";
 
-async function errorsOfFirstPeer(peers: number): Promise<string[]> {
-  const network = closedAtEnd(await createTestNetwork({ peers, seeds: 0 }));
+async function errorsOfFirstPeer(peers: number, seeds = 0): Promise<string[]> {
+  const network = closedAtEnd(await createTestNetwork({ peers, seeds }));
   const [peer, ...others] = network.peers;
   for (const other of others) network.crash(other);
   await network.advance(20_000);
@@ -18,8 +18,11 @@ test("a peer without a data directory, seeds or peers names HEARSAY_DATA_DIR whe
   for (const message of await errorsOfFirstPeer(1)) expect(message).toContain("set HEARSAY_DATA_DIR");
 });
 
-test("a peer whose neighbors have died does not blame its configuration", async () => {
-  const [published, added] = await errorsOfFirstPeer(2);
+test.each([
+  ["whose neighbor has died", 2, 0],
+  ["whose seed knows no other peer", 1, 1],
+])("a peer %s does not blame its configuration", async (_which, peers, seeds) => {
+  const [published, added] = await errorsOfFirstPeer(peers, seeds);
   expect(published).toContain("no other Hearsay peer was found: start one");
   expect(added).toContain("Start the service that stores it");
 });
