@@ -173,11 +173,11 @@ export class PeerServices {
    */
   subscribe(request: SubscriptionRequest, replay: readonly Batch[]): LiveSubscription {
     if (this.schedule.isEnded) throw closedError();
-    const subscription: LiveSubscription = new LiveSubscription(request, replay, {
+    const subscription = new LiveSubscription(request, replay, {
       index: request.order === "origin" ? this.inOrder : this.inAnyOrder,
       schedule: this.schedule,
       overflowed: (dropped) => this.emit({ type: "overflow", topic: request.topic, dropped }),
-      ended: () => this.unclaimed.onReaderEnded(subscription),
+      ended: (one) => this.unclaimed.onReaderEnded(one),
     });
     this.unclaimed.onReaderAdded(subscription);
     return subscription;

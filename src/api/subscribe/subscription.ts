@@ -123,7 +123,7 @@ export interface SubscriptionSources {
   /** Reports how many messages were dropped since the last call. */
   overflowed(dropped: number): void;
   /** Called once, when the subscription takes no more messages. */
-  ended?(): void;
+  ended?(subscription: LiveSubscription): void;
 }
 
 type Next = IteratorResult<ReceivedMessage, undefined>;
@@ -209,7 +209,7 @@ export class LiveSubscription implements Subscription, TopicReader {
     this.#isEnded = true;
     this.#stopListening?.();
     this.#sources.index.remove(this);
-    this.#sources.ended?.();
+    this.#sources.ended?.(this);
     this.request.interest.end();
     this.#finishIfEmpty();
   }
