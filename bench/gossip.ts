@@ -5,20 +5,23 @@
  * Each process has a network namespace, on one bridge without added delay. All systems are encrypted, and otherwise
  * have their default options. The processes take turns to publish four messages per second, and each message makes a
  * *delivery* at every other process. A message has 200 bytes of random text, because Serf compresses its packets.
- * `gossip/parts.ts` has the scenes.
+ * `gossip/parts.ts` has the scenes. The systems play each scene at the same time, on separate hosts, and each figure is
+ * the median of the rounds.
  *
  * - Bytes and packets are those that a host's device sends, with all headers from Ethernet up, TCP's acknowledgements
  *   and ARP. The cost of a delivery includes the upkeep of all processes. CPU and memory come from `/proc`.
+ * - The hosts belong to three zones in turn. Only the system `zones` is told so.
+ * - Only Hearsay makes requests, beside its messages. Each goes to a random other process, which echoes its 200 bytes.
  * - Losses are random, and nftables takes no random seed. So the slowest delivery varies by a factor of two or more.
  * - Serf broadcasts user events without coalescing. Its times include starting `serf event`, but its CPU does not.
  * - gossipsub has no member list, and keeps messages for only a few seconds: see `rivals/gossipsub-member.mjs`.
  */
-import { Cluster } from "./gossip/cluster.js";
+import { Cluster, publishIntervalMs } from "./gossip/cluster.js";
 import { Hosts } from "./gossip/hosts.js";
 import { type GossipPart, play, type Script } from "./gossip/parts.js";
+import { playRounds, type Stage } from "./gossip/rounds.js";
 import type { GossipRow } from "./gossip/rows.js";
 import { type GossipSystem, lackOf, type Programs, prepareSystem } from "./gossip/systems.js";
-import { type Stage, takeTurns } from "./gossip/turns.js";
 import { BenchError, inWorkspace } from "./harness/workspace.js";
 
 /** Options of the benchmark. */
@@ -27,18 +30,19 @@ export interface GossipOptions extends Programs {
   readonly systems: readonly GossipSystem[];
   readonly parts: readonly GossipPart[];
   readonly script: Script;
+  readonly rounds: number;
   /** The limit for the whole run. */
   readonly minutes: number;
   readonly progress: (line: string) => void;
 }
 
 /**
- * Measures one system after the other. It reports and leaves out a system whose programs are missing.
+ * Measures the systems side by side. It reports and leaves out a system whose programs are missing.
  *
  * @throws BenchError if no system can run, or this machine can't provide the hosts
  */
 export function benchGossip(options: GossipOptions): Promise<GossipRow[]> {
-  const { peers, parts, script, minutes, progress } = options;
+  const { peers, parts, script, rounds, minutes, progress } = options;
   return inWorkspace(async (_folder, signal) => {
     const systems = options.systems.filter((system) => {
       const lack = lackOf(system, options);
@@ -49,14 +53,15 @@ export function benchGossip(options: GossipOptions): Promise<GossipRow[]> {
     // A machine without namespaces gets one error, instead of one for each system and part.
     (await Hosts.create(1)).close();
 
-    async function open(system: GossipSystem, turn: AbortSignal): Promise<Stage> {
+    async function open(system: GossipSystem, stop: AbortSignal): Promise<Stage> {
       const startMember = await prepareSystem(system, options, progress);
       // New hosts have none of the earlier stage's sockets, which the kernel would keep retransmitting from.
       const hosts = await Hosts.create(peers);
-      const cluster = new Cluster(hosts, startMember, turn, progress);
+      const cluster = new Cluster(hosts, startMember, stop, progress);
       return {
-        async play(part) {
-          await cluster.restore();
+        restore: () => cluster.restore(),
+        async play(part, phase) {
+          await cluster.pause(phase * publishIntervalMs);
           return play[part](cluster, script);
         },
         async close() {
@@ -66,6 +71,6 @@ export function benchGossip(options: GossipOptions): Promise<GossipRow[]> {
       };
     }
 
-    return takeTurns({ systems, parts, limitMs: 60_000 * minutes, open, signal, progress });
+    return playRounds({ systems, parts, rounds, limitMs: 60_000 * minutes, open, signal, progress });
   });
 }

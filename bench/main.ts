@@ -13,7 +13,7 @@ import { fleetSystems } from "./fleet/systems.js";
 import { benchFleet, type FleetOptions } from "./fleet.js";
 import { fullScript, gossipParts, quickScript } from "./gossip/parts.js";
 import { gossipTable } from "./gossip/rows.js";
-import { gossipSystems, usualGossipSystems } from "./gossip/systems.js";
+import { gossipSystems, isRival, usualGossipSystems } from "./gossip/systems.js";
 import { benchGossip, type GossipOptions } from "./gossip.js";
 import { BenchError } from "./harness/workspace.js";
 import { benchMaps, mapsTable } from "./maps.js";
@@ -84,24 +84,27 @@ program.addCommand(compareCommand).addCommand(everydayCommand);
 
 program
   .command("gossip")
-  .description("traffic, failure detection, packet loss and a partition, beside Serf and gossipsub (Linux, as root)")
+  .description("traffic, zones, failures, packet loss and a partition, beside Serf and gossipsub (Linux, as root)")
   .option("--peers <n>", "number of processes, each in its own network namespace", integer(4, 24), 12)
   .option("--systems <list>", `some of ${gossipSystems.join(", ")}`, someOf("Systems", gossipSystems), [
     ...usualGossipSystems,
   ])
   .option("--parts <list>", "the scenes to play", someOf("Parts", gossipParts), [...gossipParts])
-  .option("--minutes <n>", "limit for the whole run, which the systems share", integer(1, 600), 14)
+  .option("--rounds <n>", "runs with new processes; the result is the median", integer(1, 100), 3)
+  .option("--minutes <n>", "limit for the whole run", integer(1, 600), 30)
   .option("--quick", "play each scene for a few seconds only, to see whether everything runs")
   .addOption(
     new Option("--build <dir>", "the built checkout or package that runs as hearsay")
       .argParser(buildFolder)
       .default(ownBuild, "this one"),
   )
+  .option("--baseline <dir>", "another one, such as the last release, which runs beside the systems", buildFolder)
   .addOption(nodeOption())
   .option("--no-rivals", "leave out Serf, and gossipsub, whose packages would be installed first")
-  .option("--json", "print one JSON object for each system and part")
+  .option("--json", "print one JSON object for each round, system and part")
   .action(async ({ json, quick, rivals, ...plan }: GossipFlags) => {
-    const systems = plan.systems.filter((name) => rivals || name === "hearsay" || name === "trees");
+    const named = new Set(plan.baseline === undefined ? plan.systems : [...plan.systems, "baseline" as const]);
+    const systems = gossipSystems.filter((name) => named.has(name) && (rivals || !isRival(name)));
     const script = quick ? quickScript : fullScript;
     report(await benchGossip({ ...plan, systems, script, progress }), gossipTable, json);
   });

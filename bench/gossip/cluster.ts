@@ -1,5 +1,5 @@
 /** The running members of one system, one on each host. */
-import { randomBytes } from "node:crypto";
+import { randomBytes, randomInt } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { allKilled } from "../children.js";
 import { usageOf } from "../harness/usage.js";
@@ -7,11 +7,13 @@ import { killWithParent } from "../harness/watchdog.js";
 import { BenchError } from "../harness/workspace.js";
 import { sum } from "../statistics.js";
 import { type Hosts, sentByHostOf } from "./hosts.js";
-import { Observations, type Published } from "./observations.js";
+import { Observations, type Published, type Requested } from "./observations.js";
 import type { Member, StartMember } from "./systems.js";
 
 const messageBytes = 200;
-const publishIntervalMs = 250;
+/** The time from one message of the cluster to the next. */
+export const publishIntervalMs = 250;
+const requestIntervalMs = 25;
 const pollMs = 10;
 const joinLimitMs = 60_000;
 
@@ -70,13 +72,28 @@ export class Cluster {
     const startedAt = performance.now();
     while (messages.length * publishIntervalMs < forMs) {
       const message = this.seen.onPublish(messages.length % this.#members.size, performance.now());
-      // The filler is random, because Serf compresses its packets.
-      const filler = randomBytes(messageBytes).toString("base64");
-      this.#members.get(message.from)!.publish(message.id, filler.slice(0, messageBytes - message.id.length - 1));
+      this.#members.get(message.from)!.publish(message.id, fillerFor(message.id));
       messages.push(message);
       await this.pause(startedAt + messages.length * publishIntervalMs - performance.now());
     }
     return messages;
+  }
+
+  /** Lets the members take turns to send a request to a random other one. None if the system has no requests. */
+  async requestFor(forMs: number): Promise<Requested[]> {
+    const requests: Requested[] = [];
+    const { size } = this.#members;
+    const startedAt = performance.now();
+    while (requests.length * requestIntervalMs < forMs) {
+      const from = requests.length % size;
+      const send = this.#members.get(from)!.request;
+      if (send === undefined) break;
+      const request = this.seen.onRequest(performance.now());
+      send((from + randomInt(1, size)) % size, request.id, fillerFor(request.id));
+      requests.push(request);
+      await this.pause(startedAt + requests.length * requestIntervalMs - performance.now());
+    }
+    return requests;
   }
 
   cost(): Cost {
@@ -120,7 +137,8 @@ export class Cluster {
     const member = this.#startMember(this.hosts, place, {
       onMember: (other, isAlive) => this.seen.onMember(place, other, isAlive),
       onMessage: (id) => this.seen.onMessage(place, id, performance.now()),
-      onRefusal: (cause) => this.#progress(`member ${place} could not publish: ${cause}`),
+      onAnswer: (id) => this.seen.onAnswer(id, performance.now()),
+      onRefusal: (cause) => this.#progress(`a call of member ${place} has failed: ${cause}`),
     });
     this.#members.set(place, member);
     killWithParent(member.process);
@@ -134,4 +152,11 @@ export class Cluster {
     };
     member.process.on("error", fail).once("close", (code, signal) => fail(code ?? signal));
   }
+}
+
+/** The text that follows an ID in a message. It is random, because Serf compresses its packets. */
+function fillerFor(id: string): string {
+  return randomBytes(messageBytes)
+    .toString("base64")
+    .slice(0, messageBytes - id.length - 1);
 }

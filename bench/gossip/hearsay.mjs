@@ -1,4 +1,4 @@
-// A Hearsay peer of the gossip benchmark. It publishes the texts that its parent sends, and reports what it observes.
+// A Hearsay peer of the gossip benchmark. It publishes or requests what its parent sends, and reports what it observes.
 
 const { library, secret, contacts, config, place, port, ips } = JSON.parse(process.argv[2]);
 const { createPeer } = await import(library);
@@ -22,4 +22,11 @@ function reportHostOf({ address }) {
 for (const type of ["join", "alive", "dead", "leave"]) peer.on(type, (event) => reportHostOf(event.peer));
 for (const known of peer.peers()) reportHostOf(known);
 peer.listen(topic, (message) => process.send({ id: message.text().split(" ")[0] }), { echo: false });
-process.on("message", (text) => peer.publish(topic, text).catch((error) => process.send({ cause: String(error) })));
+peer.answer(`echo.${place}`, (request) => request.text());
+
+async function carryOut(order) {
+  if (typeof order === "string") await peer.publish(topic, order);
+  else process.send({ answered: (await peer.request(`echo.${order.to}`, order.text)).text().split(" ")[0] });
+}
+
+process.on("message", (order) => carryOut(order).catch((error) => process.send({ cause: String(error) })));

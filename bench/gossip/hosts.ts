@@ -3,10 +3,14 @@ import { execFile, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { runAfterExit } from "../harness/watchdog.js";
 import { BenchError } from "../harness/workspace.js";
+import { sum } from "../statistics.js";
 
 const commandTimeoutMs = 20_000;
 const device = "wire";
 const subnet = "10.79.0";
+const zones = 3;
+/** nftables counts bytes from the IP header on. */
+const ethernetHeaderBytes = 14;
 
 /** The incoming packets that a host drops: a random share of all, or all from some hosts. */
 export type Loss = { readonly percent: number } | { readonly from: readonly number[] };
@@ -27,6 +31,11 @@ export function placeOf(ip: string): number {
   return Number(ip.slice(subnet.length + 1)) - 1;
 }
 
+/** The zone of the host at a place, which counts from 0. */
+export function zoneOf(place: number): number {
+  return place % zones;
+}
+
 /** What the host of a running process has sent so far. */
 export function sentByHostOf(pid: number): Sent {
   const line = new RegExp(`${device}:(.*)`).exec(readFileSync(`/proc/${pid}/net/dev`, "utf8"))![1]!;
@@ -37,8 +46,11 @@ export function sentByHostOf(pid: number): Sent {
 
 /** A set of hosts. Its namespaces are deleted by `close`, or when this process ends. */
 export class Hosts {
+  /** Several sets exist at a time. They have the same IPs, but each has namespaces of its own. */
+  static #created = 0;
   readonly places: readonly number[];
-  readonly #bridge = `hg${process.pid}-bridge`;
+  readonly #prefix = `hg${process.pid}-${++Hosts.#created}`;
+  readonly #bridge = `${this.#prefix}-bridge`;
   readonly #watchdogs: (() => void)[];
 
   private constructor(count: number) {
@@ -51,8 +63,7 @@ export class Hosts {
     const hosts = new Hosts(count);
     try {
       await hosts.#connect();
-      // This shows a missing nftables now, and not minutes into the run.
-      await hosts.drop(() => undefined);
+      await hosts.#countBytesBetweenZones();
       return hosts;
     } catch (error) {
       hosts.close();
@@ -71,6 +82,19 @@ export class Hosts {
     await Promise.all(this.places.map((place) => feed(this.command(place, "nft", "-f", "-"), rulesOf(lossOf(place)))));
   }
 
+  /** The bytes that all hosts have sent to other zones so far, with the same headers as {@link Sent}. */
+  async bytesBetweenZones(): Promise<number> {
+    const listings = await Promise.all(
+      this.places.map((place) => feed(this.command(place, "nft", "list", "table", "ip", "zones"), [])),
+    );
+    return sum(
+      listings.map((listing) => {
+        const [, packets, bytes] = /counter packets (\d+) bytes (\d+)/.exec(listing)!;
+        return Number(bytes) + ethernetHeaderBytes * Number(packets);
+      }),
+    );
+  }
+
   close(): void {
     for (const name of this.#namespaces) spawnSync("ip", ["netns", "del", name]);
     for (const cancel of this.#watchdogs) cancel();
@@ -81,7 +105,7 @@ export class Hosts {
   }
 
   #nameOf(place: number): string {
-    return `hg${process.pid}-${place}`;
+    return `${this.#prefix}-${place}`;
   }
 
   async #connect(): Promise<void> {
@@ -101,6 +125,17 @@ export class Hosts {
       await feed(["ip", "-n", this.#nameOf(place), "-batch", "-"], steps);
     }
   }
+
+  async #countBytesBetweenZones(): Promise<void> {
+    for (const place of this.places) {
+      const own = this.places.filter((other) => zoneOf(other) === zoneOf(place));
+      await feed(this.command(place, "nft", "-f", "-"), [
+        "add table ip zones",
+        "add chain ip zones departure { type filter hook output priority 0; }",
+        `add rule ip zones departure oifname ${device} ip daddr != { ${own.map(ipOf).join(", ")} } counter`,
+      ]);
+    }
+  }
 }
 
 function rulesOf(loss: Loss | undefined): string[] {
@@ -115,11 +150,11 @@ function rulesOf(loss: Loss | undefined): string[] {
   return [...rules, `add rule ip loss arrival iifname ${device} ${match} drop`];
 }
 
-/** Runs a command with these lines as its input. */
-function feed([program, ...words]: readonly [string, ...string[]], lines: readonly string[]): Promise<void> {
+/** Runs a command with these lines as its input. @returns its output */
+function feed([program, ...words]: readonly [string, ...string[]], lines: readonly string[]): Promise<string> {
   return new Promise((resolve, reject) => {
-    const { stdin } = execFile(program, words, { timeout: commandTimeoutMs }, (error) =>
-      error === null ? resolve() : reject(error),
+    const { stdin } = execFile(program, words, { timeout: commandTimeoutMs }, (error, stdout) =>
+      error === null ? resolve(stdout) : reject(error),
     );
     // Writing fails only if the command has ended, which the callback reports.
     stdin!.on("error", () => {}).end(`${lines.join("\n")}\n`);

@@ -9,12 +9,20 @@ export interface Published {
   readonly arrivals: Map<number, number>;
 }
 
+/** A request. Times are in milliseconds. */
+export interface Requested {
+  readonly id: string;
+  readonly at: number;
+  answeredAt: number | undefined;
+}
+
 /** The member lists and deliveries of a cluster. Members are named by their places. */
 export class Observations {
   /** How often a member has stopped counting another one as alive. */
   deaths = 0;
   readonly #alive: Set<number>[];
   readonly #messages = new Map<string, Published>();
+  readonly #requests = new Map<string, Requested>();
 
   constructor(members: number) {
     this.#alive = Array.from({ length: members }, () => new Set());
@@ -53,6 +61,22 @@ export class Observations {
     const message = this.#messages.get(id);
     if (message === undefined || message.from === receiver || message.arrivals.has(receiver)) return;
     message.arrivals.set(receiver, at);
+  }
+
+  /** Numbers a new request. */
+  onRequest(at: number): Requested {
+    const request = { id: `r${this.#requests.size}`, at, answeredAt: undefined };
+    this.#requests.set(request.id, request);
+    return request;
+  }
+
+  onAnswer(id: string, at: number): void {
+    this.#requests.get(id)!.answeredAt = at;
+  }
+
+  /** How long the deliveries of these messages have been waiting that are still missing. */
+  waitsOf(messages: readonly Published[], now: number): number[] {
+    return messages.flatMap(({ at, arrivals }) => new Array(this.#alive.length - 1 - arrivals.size).fill(now - at));
   }
 
   /** The share of the deliveries of these messages that has happened, from 0 to 1. */

@@ -1,28 +1,38 @@
 /** The scenes of the gossip benchmark. Each begins with a whole cluster, and is the same for all systems. */
-import { median } from "../statistics.js";
-import type { Cluster } from "./cluster.js";
+import { quantile } from "../../tools/lab/experiments/rows.js";
+import type { Cluster, Cost } from "./cluster.js";
 import type { Loss } from "./hosts.js";
 import { delaysOf, type Published } from "./observations.js";
 import type { Reading, Readings } from "./rows.js";
 
 /** The parts, in the order in which they run. */
-export const gossipParts = ["idle", "messages", "kill", "freeze", "lossy-peer", "loss", "partition"] as const;
+export const gossipParts = [
+  "idle",
+  "messages",
+  "loss-1",
+  "loss-5",
+  "kill",
+  "freeze",
+  "lossy-peer",
+  "loss",
+  "partition",
+] as const;
 
 /** The name of a part. */
 export type GossipPart = (typeof gossipParts)[number];
 
 /** How long the parts take. */
 export interface Script {
-  /** The wait before the idle cost is measured. Hearsay slows its upkeep down after 30 s without changes. */
+  /** The first period of `idle`. Hearsay slows its upkeep down after 30 s without changes. */
   readonly settleMs: number;
-  /** Messages before their cost is measured. */
+  /** The second period of `idle`. The slowest upkeep of a settled Hearsay repeats every 40 s. */
+  readonly settledMs: number;
+  /** Messages before their cost is measured, or their delay in `loss-1` and `loss-5`. */
   readonly warmUpMs: number;
-  /** The length of `idle`, `messages` and `loss`. */
+  /** The length of `messages` and `loss`. */
   readonly measureMs: number;
-  /** The length of `lossy-peer` and `partition`. */
+  /** The length of `loss-1`, `loss-5`, `lossy-peer` and `partition`. */
   readonly faultMs: number;
-  /** How many members are killed, and how many are frozen. */
-  readonly trials: number;
   /** The longest wait until all have noticed a failure, or have the messages that they missed during a loss. */
   readonly limitMs: number;
   /** The longest wait for the messages of a partition. Serf fetches them in a full sync, which it makes every 30 s. */
@@ -31,11 +41,11 @@ export interface Script {
 
 /** The script for the manual's table. */
 export const fullScript: Script = {
-  settleMs: 32_000,
+  settleMs: 60_000,
+  settledMs: 40_000,
   warmUpMs: 6_000,
   measureMs: 15_000,
   faultMs: 30_000,
-  trials: 3,
   limitMs: 20_000,
   catchUpLimitMs: 60_000,
 };
@@ -43,10 +53,10 @@ export const fullScript: Script = {
 /** A script that only shows whether everything runs. */
 export const quickScript: Script = {
   settleMs: 2_000,
+  settledMs: 2_000,
   warmUpMs: 1_000,
   measureMs: 3_000,
   faultMs: 5_000,
-  trials: 1,
   limitMs: 10_000,
   catchUpLimitMs: 10_000,
 };
@@ -56,32 +66,40 @@ const faultPauseMs = 1_000;
 
 /** Plays a part, and returns its figures. */
 export const play: Readonly<Record<GossipPart, (cluster: Cluster, script: Script) => Promise<Readings>>> = {
-  async idle(cluster, { settleMs, measureMs }) {
+  async idle(cluster, { settleMs, settledMs }) {
+    const start = cluster.cost();
     await cluster.pause(settleMs);
-    const before = cluster.cost();
-    await cluster.pause(measureMs);
-    const after = cluster.cost();
+    const settled = cluster.cost();
+    await cluster.pause(settledMs);
+    const end = cluster.cost();
     const members = cluster.hosts.places.length;
-    const memberSeconds = (members * (after.at - before.at)) / 1_000;
+    const rate = (name: "bytes" | "packets" | "cpuMs", from: Cost, to: Cost): Reading => ({
+      value: (1_000 * (to[name] - from[name])) / (to.at - from.at) / members,
+    });
     return {
-      idleBytes: { value: (after.bytes - before.bytes) / memberSeconds },
-      idlePackets: { value: (after.packets - before.packets) / memberSeconds },
-      idleCpuMs: { value: (after.cpuMs - before.cpuMs) / memberSeconds },
-      idleMiB: { value: after.residentBytes / members / 2 ** 20 },
+      firstMinuteBytes: rate("bytes", start, settled),
+      firstMinutePackets: rate("packets", start, settled),
+      idleBytes: rate("bytes", settled, end),
+      idlePackets: rate("packets", settled, end),
+      idleCpuMs: rate("cpuMs", settled, end),
+      idleMiB: { value: end.residentBytes / members / 2 ** 20 },
     };
   },
 
   async messages(cluster, { warmUpMs, measureMs, limitMs }) {
     await cluster.publishFor(warmUpMs);
+    const crossedBefore = await cluster.hosts.bytesBetweenZones();
     const before = cluster.cost();
     const messages = await cluster.publishFor(measureMs);
     // The cost is taken while the stream is steady. What the last messages still cost, the warm-up's have added.
     const after = cluster.cost();
+    const crossedBytes = (await cluster.hosts.bytesBetweenZones()) - crossedBefore;
     await timeUntilDelivered(cluster, messages, limitMs);
     const deliveries = delaysOf(messages).length;
     return {
       delivered: { value: 100 * cluster.seen.deliveredShare(messages) },
       bytesPerDelivery: { value: (after.bytes - before.bytes) / deliveries },
+      zoneBytesPerMessage: { value: crossedBytes / messages.length },
       cpuMsPerDelivery: { value: (after.cpuMs - before.cpuMs) / deliveries },
     };
   },
@@ -91,12 +109,21 @@ export const play: Readonly<Record<GossipPart, (cluster: Cluster, script: Script
       cluster.kill(place);
       return () => {};
     };
-    return { killNoticedS: await timeToNotice(cluster, script, cluster.hosts.places.toReversed(), fail) };
+    return { killNoticedS: await timeToNotice(cluster, script, cluster.hosts.places.at(-1)!, fail) };
   },
 
   async freeze(cluster, script) {
-    const victims = cluster.hosts.places.slice(1);
-    return { freezeNoticedS: await timeToNotice(cluster, script, victims, (place) => cluster.freeze(place)) };
+    return { freezeNoticedS: await timeToNotice(cluster, script, 1, (place) => cluster.freeze(place)) };
+  },
+
+  async "loss-1"(cluster, script) {
+    const { deliveryMs, requestMs } = await delaysUnderLoss(cluster, script, 1);
+    return { loss1DeliveryMs: deliveryMs, ...(requestMs && { loss1RequestMs: requestMs }) };
+  },
+
+  async "loss-5"(cluster, script) {
+    const { deliveryMs, requestMs } = await delaysUnderLoss(cluster, script, 5);
+    return { loss5DeliveryMs: deliveryMs, ...(requestMs && { loss5RequestMs: requestMs }) };
   },
 
   async "lossy-peer"(cluster, { faultMs, limitMs }) {
@@ -119,22 +146,49 @@ export const play: Readonly<Record<GossipPart, (cluster: Cluster, script: Script
   },
 };
 
-/** The median time until all others count a failed member as dead. `fail` returns a function that ends the failure. */
+/** The time until all others count a failed member as dead. `fail` returns a function that ends the failure. */
 async function timeToNotice(
   cluster: Cluster,
-  { trials, limitMs }: Script,
-  victims: readonly number[],
+  { limitMs }: Script,
+  victim: number,
   fail: (place: number) => () => void,
 ): Promise<Reading> {
-  const timesMs: number[] = [];
-  for (const victim of victims.slice(0, trials)) {
-    await cluster.pause(faultPauseMs);
-    const end = fail(victim);
-    timesMs.push((await cluster.timeUntil(() => cluster.seen.isGone(victim), limitMs)) ?? limitMs);
-    end();
-    await cluster.restore();
-  }
-  return seconds(median(timesMs), limitMs);
+  await cluster.pause(faultPauseMs);
+  const end = fail(victim);
+  const noticedMs = await cluster.timeUntil(() => cluster.seen.isGone(victim), limitMs);
+  end();
+  return seconds(noticedMs ?? limitMs, limitMs);
+}
+
+/**
+ * The 99th percentiles of deliveries and requests while every host loses a share of its packets. The loss begins with
+ * the warm-up, so these are the delays of a lasting loss, without those at its onset.
+ */
+async function delaysUnderLoss(
+  cluster: Cluster,
+  { warmUpMs, faultMs, limitMs }: Script,
+  percent: number,
+): Promise<{ readonly deliveryMs: Reading; readonly requestMs: Reading | undefined }> {
+  const traffic = (forMs: number) => Promise.all([cluster.publishFor(forMs), cluster.requestFor(forMs)]);
+  await cluster.hosts.drop(() => ({ percent }));
+  await traffic(warmUpMs);
+  const [messages, requests] = await traffic(faultMs);
+  const unanswered = () => requests.filter(({ answeredAt }) => answeredAt === undefined);
+  await cluster.timeUntil(() => cluster.seen.deliveredShare(messages) === 1 && unanswered().length === 0, limitMs);
+  const now = performance.now();
+  await cluster.hosts.drop(() => undefined);
+  const answersMs = requests.flatMap(({ at, answeredAt }) => (answeredAt === undefined ? [] : answeredAt - at));
+  const waitsMs = unanswered().map(({ at }) => now - at);
+  return {
+    deliveryMs: p99Of(delaysOf(messages), cluster.seen.waitsOf(messages, now)),
+    requestMs: requests.length === 0 ? undefined : p99Of(answersMs, waitsMs),
+  };
+}
+
+/** The 99th percentile of all times. `waitsMs` belong to what is still missing, which takes at least that long. */
+export function p99Of(doneMs: readonly number[], waitsMs: readonly number[]): Reading {
+  const value = quantile([...doneMs, ...waitsMs], 0.99);
+  return { value, isLowerBound: waitsMs.some((ms) => ms <= value) };
 }
 
 /** Publishes during a loss of packets, ends the loss, and waits for the deliveries. */

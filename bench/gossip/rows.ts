@@ -1,17 +1,25 @@
 /** The figures of the gossip benchmark, and their table. */
+import { median } from "../statistics.js";
 import type { GossipSystem } from "./systems.js";
 
 /** The title of each figure, and its number of decimals. */
 const formats = {
   delivered: ["No faults: delivered (%)", 2],
   bytesPerDelivery: ["Bytes per delivery", 0],
+  zoneBytesPerMessage: ["Bytes between three zones, per message", 0],
   cpuMsPerDelivery: ["CPU per delivery (ms)", 2],
-  idleBytes: ["Idle peer: bytes per second", 0],
-  idlePackets: ["Idle peer: packets per second", 1],
-  idleCpuMs: ["Idle peer: CPU (ms per second)", 1],
-  idleMiB: ["Idle peer: memory (MiB)", 0],
+  firstMinuteBytes: ["Idle peer in its first minute: bytes per second", 0],
+  firstMinutePackets: ["The same: packets per second", 1],
+  idleBytes: ["Idle peer after that: bytes per second", 0],
+  idlePackets: ["The same: packets per second", 1],
+  idleCpuMs: ["The same: CPU (ms per second)", 1],
+  idleMiB: ["The same: memory (MiB)", 0],
   killNoticedS: ["A kill is known to all (s)", 2],
   freezeNoticedS: ["A freeze is known to all (s)", 1],
+  loss1DeliveryMs: ["All lose 1% of their packets: p99 of deliveries (ms)", 0],
+  loss1RequestMs: ["The same: p99 of requests (ms)", 0],
+  loss5DeliveryMs: ["All lose 5% of their packets: p99 of deliveries (ms)", 0],
+  loss5RequestMs: ["The same: p99 of requests (ms)", 0],
   lossDelivered: ["All lose 20% of their packets: delivered (%)", 2],
   lossSlowestS: ["The same: slowest delivery (s)", 1],
   lossDeaths: ["The same: false deaths", 0],
@@ -24,7 +32,9 @@ const formats = {
 
 const systemTitles: Readonly<Record<GossipSystem, string>> = {
   hearsay: "Hearsay",
+  zones: "Hearsay with zones",
   trees: "Hearsay, trees only",
+  baseline: "Baseline",
   serf: "Serf",
   gossipsub: "gossipsub",
 };
@@ -38,8 +48,10 @@ export interface Reading {
 /** Some figures of one system. */
 export type Readings = { readonly [Figure in keyof typeof formats]?: Reading };
 
-/** The outcome of one part for one system. */
+/** The outcome of one part for one system, in one round. */
 export interface GossipRow {
+  /** Counts from 1. */
+  readonly round: number;
   readonly system: GossipSystem;
   readonly part: string;
   readonly readings: Readings;
@@ -49,23 +61,30 @@ export interface GossipRow {
   readonly met: false | null;
 }
 
-/** Formats the figures as a Markdown table for docs/performance.md, followed by the failures. */
+/** Formats the medians of the rounds as a Markdown table for docs/performance.md, followed by the failures. */
 export function gossipTable(rows: readonly GossipRow[]): string {
   const systems = [...new Set(rows.map(({ system }) => system))];
   const line = (cells: readonly string[]): string => `| ${cells.join(" | ")} |`;
   const lines = (Object.keys(formats) as (keyof Readings)[]).flatMap((figure) => {
     const [title, decimals] = formats[figure];
     const measured = rows.filter(({ readings }) => figure in readings);
-    const cells = systems.map((system) =>
-      shown(measured.find((row) => row.system === system)?.readings[figure], decimals),
-    );
+    const readingsOf = (system: GossipSystem): Reading[] =>
+      measured.flatMap((row) => (row.system === system ? row.readings[figure]! : []));
+    const cells = systems.map((system) => shown(medianOf(readingsOf(system)), decimals));
     return measured.length === 0 ? [] : [line([title, ...cells])];
   });
-  const failures = rows.flatMap(({ system, part, failure }) =>
-    failure === undefined ? [] : [`${systemTitles[system]} has no figures for ${part}: ${failure.split("\n")[0]}`],
+  const failures = rows.flatMap(({ round, system, part, failure }) =>
+    failure === undefined
+      ? []
+      : [`${systemTitles[system]} has no figures for ${part} in round ${round}: ${failure.split("\n")[0]}`],
   );
   const head = [`| ${line(systems.map((system) => systemTitles[system]))}`, `|${"---|".repeat(systems.length + 1)}`];
   return [...head, ...lines, ...(failures.length > 0 ? ["", ...failures] : [])].join("\n");
+}
+
+function medianOf(readings: readonly Reading[]): Reading | undefined {
+  const middle = median(readings.map(({ value }) => value));
+  return readings.find(({ value }) => value === middle);
 }
 
 function shown(reading: Reading | undefined, decimals: number): string {

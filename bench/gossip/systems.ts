@@ -6,19 +6,25 @@ import { createInterface } from "node:readline";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { workerEnvironment } from "../harness/workspace.js";
 import { installRivals, isInPath, rivalsNeed, runsRivals } from "../systems/install.js";
-import { type Hosts, ipOf, placeOf } from "./hosts.js";
+import { type Hosts, ipOf, placeOf, zoneOf } from "./hosts.js";
 
 /**
- * The systems, in the order of their turns. In a network of this size, `hearsay` uses direct fan-out. `trees` is
- * Hearsay with only its broadcast trees, as in a large network.
+ * The systems, in the order of their columns. In a network of this size, `hearsay` uses direct fan-out. `zones` is
+ * Hearsay whose peers know their zones, `trees` has only the broadcast trees of a large network, and `baseline` is
+ * another build.
  */
-export const gossipSystems = ["hearsay", "trees", "serf", "gossipsub"] as const;
+export const gossipSystems = ["hearsay", "zones", "trees", "baseline", "serf", "gossipsub"] as const;
 
 /** The systems that play all parts unless others are named. `trees` matters mainly for the part `messages`. */
-export const usualGossipSystems: readonly GossipSystem[] = ["hearsay", "serf", "gossipsub"];
+export const usualGossipSystems: readonly GossipSystem[] = ["hearsay", "zones", "serf", "gossipsub"];
 
 /** The name of a system. */
 export type GossipSystem = (typeof gossipSystems)[number];
+
+/** Whether a system is not Hearsay. */
+export function isRival(system: GossipSystem): boolean {
+  return system === "serf" || system === "gossipsub";
+}
 
 const port = 7946;
 /** Hearsay and Serf join through the first few members. */
@@ -30,7 +36,9 @@ export interface Observer {
   /** The member now counts another one as alive, or no longer does. */
   onMember(place: number, isAlive: boolean): void;
   onMessage(id: string): void;
-  /** A publish has failed. */
+  /** A request of the member has its answer. */
+  onAnswer(id: string): void;
+  /** A publish or a request has failed. */
   onRefusal(cause: string): void;
 }
 
@@ -39,6 +47,8 @@ export interface Member {
   readonly process: ChildProcess;
   /** Broadcasts a message that consists of both texts. */
   publish(id: string, filler: string): void;
+  /** Sends both texts to another member, which echoes them. Undefined if the system has no requests. */
+  readonly request?: ((to: number, id: string, filler: string) => void) | undefined;
 }
 
 /** Starts the member of a host. */
@@ -48,15 +58,22 @@ export type StartMember = (hosts: Hosts, place: number, observer: Observer) => M
 export interface Programs {
   /** The built checkout that runs as Hearsay. */
   readonly build: string;
+  /** The one that runs as `baseline`. */
+  readonly baseline?: string | undefined;
   /** The Node.js binary for Hearsay and gossipsub. */
   readonly node: string;
 }
 
 /** What a member on Node.js reports. */
-type Report = { readonly ip: string; readonly isAlive: boolean } | { readonly id: string } | { readonly cause: string };
+type Report =
+  | { readonly ip: string; readonly isAlive: boolean }
+  | { readonly id: string }
+  | { readonly answered: string }
+  | { readonly cause: string };
 
 /** Says what a system lacks on this machine, and how to get it. Undefined if it can run. */
-export function lackOf(system: GossipSystem, { node }: Programs): string | undefined {
+export function lackOf(system: GossipSystem, { node, baseline }: Programs): string | undefined {
+  if (system === "baseline" && baseline === undefined) return "--baseline must name its build";
   if (system === "serf" && !isInPath("serf")) return "serf is not in PATH (Debian: apt install serf)";
   if (system !== "gossipsub" || runsRivals(node)) return undefined;
   const how = "micromamba create -p DIR -c conda-forge nodejs, then --node DIR/bin/node";
@@ -66,37 +83,46 @@ export function lackOf(system: GossipSystem, { node }: Programs): string | undef
 /** Installs a system's packages if necessary, and makes a key for its members. */
 export async function prepareSystem(
   system: GossipSystem,
-  { build, node }: Programs,
+  { build, baseline, node }: Programs,
   progress: (line: string) => void,
 ): Promise<StartMember> {
   const key = randomBytes(32).toString("base64");
   switch (system) {
     case "hearsay":
-    case "trees": {
-      const library = pathToFileURL(resolve(build, "lib/index.js")).href;
+    case "zones":
+    case "trees":
+    case "baseline": {
+      const library = pathToFileURL(resolve(system === "baseline" ? baseline! : build, "lib/index.js")).href;
       const config = system === "trees" ? { broadcast: { straightPeersMax: 0 } } : undefined;
-      return onNode(node, "./hearsay.mjs", { library, secret: key, contacts, config });
+      return onNode(system, node, "./hearsay.mjs", { library, secret: key, contacts, config });
     }
     case "serf":
       return (hosts, place, observer) => startSerf(hosts, place, observer, key);
     case "gossipsub":
       await installRivals(progress);
-      return onNode(node, "../rivals/gossipsub-member.mjs", {});
+      return onNode(system, node, "../rivals/gossipsub-member.mjs", {});
   }
 }
 
-function onNode(node: string, script: string, options: object): StartMember {
+function onNode(system: GossipSystem, node: string, script: string, options: object): StartMember {
   return (hosts, place, observer) => {
     const settings = JSON.stringify({ ...options, place, port, ips: hosts.places.map(ipOf) });
     const [program, ...words] = hosts.command(place, node, fileURLToPath(new URL(script, import.meta.url)), settings);
-    const child = spawn(program, words, { stdio: ["ignore", "ignore", "pipe", "ipc"], env: workerEnvironment() });
+    const env = { ...workerEnvironment(), ...(system === "zones" && { HEARSAY_ZONE: `zone-${zoneOf(place)}` }) };
+    const child = spawn(program, words, { stdio: ["ignore", "ignore", "pipe", "ipc"], env });
     child.on("message", (report: Report) => {
       if ("ip" in report) observer.onMember(placeOf(report.ip), report.isAlive);
       else if ("id" in report) observer.onMessage(report.id);
+      else if ("answered" in report) observer.onAnswer(report.answered);
       else observer.onRefusal(report.cause);
     });
     // Sending fails only if the process has ended, which the cluster reports.
-    return { process: child, publish: (id, filler) => void child.send(`${id} ${filler}`, () => {}) };
+    const send = (order: string | object): void => void child.send(order, () => {});
+    return {
+      process: child,
+      publish: (id, filler) => send(`${id} ${filler}`),
+      request: isRival(system) ? undefined : (to, id, filler) => send({ to, text: `${id} ${filler}` }),
+    };
   };
 }
 
@@ -123,7 +149,7 @@ function startSerf(hosts: Hosts, place: number, observer: Observer, key: string)
  * Reports what a line of a Serf agent's log says. The agent's event handlers would make Serf look slower, because they
  * get changes of the member list up to 3 s after the log.
  */
-export function readSerfLog(line: string, observer: Observer): void {
+export function readSerfLog(line: string, observer: Pick<Observer, "onMember" | "onMessage">): void {
   const [, change, ip] = /serf: EventMember(Join|Failed|Leave): (\S+)/.exec(line) ?? [];
   if (ip !== undefined) observer.onMember(placeOf(ip), change === "Join");
   const [, id] = /Received event: user-event: (\S+)/.exec(line) ?? [];

@@ -1,68 +1,84 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ipOf } from "../../bench/gossip/hosts.js";
 import { delaysOf, Observations } from "../../bench/gossip/observations.js";
+import { p99Of } from "../../bench/gossip/parts.js";
+import { playRounds } from "../../bench/gossip/rounds.js";
 import { gossipTable } from "../../bench/gossip/rows.js";
 import { lackOf, readSerfLog } from "../../bench/gossip/systems.js";
-import { takeTurns } from "../../bench/gossip/turns.js";
 
 const readings = { killNoticedS: { value: 1 } };
 
-/** Gives two systems ten minutes for two parts. `play` gets the name of the scene, and the signal of the turn. */
-async function turns(play, signal = new AbortController().signal) {
+/** Gives two systems ten minutes for two parts. `play` gets the name of the scene, and the signal of the run. */
+async function played(play, { signal = new AbortController().signal, rounds = 1 } = {}) {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const steps = [];
-  const done = takeTurns({
+  const done = playRounds({
     systems: ["serf", "gossipsub"],
     parts: ["kill", "freeze"],
+    rounds,
     limitMs: 600_000,
     signal,
     progress() {},
-    async open(system, turn) {
+    async open(system, stop) {
       steps.push(`open ${system}`);
-      return { play: (part) => play(`${system} ${part}`, turn), close: async () => void steps.push(`close ${system}`) };
+      return {
+        async restore() {},
+        play: (part) => play(`${system} ${part}`, stop),
+        close: async () => void steps.push(`close ${system}`),
+      };
     },
   });
   await vi.advanceTimersByTimeAsync(600_000);
   return { steps, failures: (await done).map(({ failure }) => failure) };
 }
 
-test("after a part has failed, the next one gets new members, and the next system still has its turn", async () => {
-  const { steps, failures } = await turns(async (scene) => {
+test("the systems play each part at the same time, and each round has new members", async () => {
+  const { steps, failures } = await played(() => new Promise((resolve) => setTimeout(resolve, 149_000, readings)), {
+    rounds: 2,
+  });
+  expect(failures).toEqual(new Array(8).fill(undefined));
+  const round = ["open gossipsub", "open serf", "close gossipsub", "close serf"];
+  expect(steps).toEqual([...round, ...round]);
+});
+
+test("after a part has failed, the next one gets new members, and the other system keeps its figures", async () => {
+  const { steps, failures } = await played(async (scene) => {
     if (scene === "serf kill") throw new Error("member 2 has ended");
     return readings;
   });
   expect(failures).toEqual(["member 2 has ended", undefined, undefined, undefined]);
-  expect(steps).toEqual(["open serf", "close serf", "open serf", "close serf", "open gossipsub", "close gossipsub"]);
+  expect(steps).toEqual(["open gossipsub", "open serf", "close serf", "open serf", "close gossipsub", "close serf"]);
 });
 
-test("a system that hangs uses up only its own share of the time", async () => {
-  const { failures } = await turns(
-    (scene, turn) =>
-      new Promise((resolve, reject) => {
-        turn.addEventListener("abort", () => reject(turn.reason));
-        if (scene.startsWith("gossipsub")) setTimeout(resolve, 149_000, readings);
-      }),
+test("the time limit ends a part that hangs", async () => {
+  const { failures } = await played((scene, stop) =>
+    scene === "serf freeze"
+      ? new Promise((_resolve, reject) => stop.addEventListener("abort", () => reject(stop.reason)))
+      : Promise.resolve(readings),
   );
-  const timeUp = "its share of --minutes was used up";
-  expect(failures).toEqual([timeUp, timeUp, undefined, undefined]);
+  expect(failures).toEqual([undefined, "the time of --minutes was used up", undefined, undefined]);
 });
 
-test("a stopped run keeps its figures, and starts no further system", async () => {
+test("a stopped run keeps its figures, and starts no further round", async () => {
   const stop = new AbortController();
-  const { steps, failures } = await turns(async () => {
+  const play = async () => {
     stop.abort(new Error("stopped"));
     return readings;
-  }, stop.signal);
-  expect(failures).toEqual([undefined, "stopped", "stopped", "stopped"]);
-  expect(steps).toEqual(["open serf", "close serf"]);
+  };
+  const { steps, failures } = await played(play, { signal: stop.signal, rounds: 2 });
+  expect(failures).toEqual([undefined, "stopped", undefined, ...new Array(5).fill("stopped")]);
+  expect(steps).toEqual(["open gossipsub", "open serf", "close gossipsub", "close serf"]);
 });
 
-test("the table marks lower bounds and missing figures, and names each failure", () => {
+test("the table has the medians of the rounds, marks lower bounds and missing figures, and names each failure", () => {
+  const row = (round, system, part, readings) => ({ round, system, part, readings, met: null });
   const table = gossipTable([
-    { system: "hearsay", part: "messages", readings: { bytesPerDelivery: { value: 1_234.4 } }, met: null },
-    { system: "serf", part: "messages", readings: {}, failure: "member 2 has ended\nits stack", met: false },
-    { system: "serf", part: "freeze", readings: { freezeNoticedS: { value: 20, isLowerBound: true } }, met: null },
+    ...[9_000, 1_234.4, 800].map((value, index) =>
+      row(index + 1, "hearsay", "messages", { bytesPerDelivery: { value } }),
+    ),
+    { ...row(2, "serf", "messages", {}), failure: "member 2 has ended\nits stack", met: false },
+    row(1, "serf", "freeze", { freezeNoticedS: { value: 20, isLowerBound: true } }),
   ]);
   expect(table.split("\n")).toEqual([
     "| | Hearsay | Serf |",
@@ -70,8 +86,14 @@ test("the table marks lower bounds and missing figures, and names each failure",
     "| Bytes per delivery | 1,234 | – |",
     "| A freeze is known to all (s) | – | over 20 |",
     "",
-    "Serf has no figures for messages: member 2 has ended",
+    "Serf has no figures for messages in round 2: member 2 has ended",
   ]);
+});
+
+test("missing deliveries count toward the p99, which is then a lower bound", () => {
+  const prompt = new Array(997).fill(5);
+  expect(p99Of(prompt, [900, 900, 900])).toEqual({ value: 5, isLowerBound: false });
+  expect(p99Of(prompt, new Array(30).fill(900))).toEqual({ value: 900, isLowerBound: true });
 });
 
 test("only the first arrival at another member counts as a delivery", () => {
@@ -82,6 +104,7 @@ test("only the first arrival at another member counts as a delivery", () => {
   seen.onMessage(1, message.id, 900);
   expect(delaysOf([message])).toEqual([5]);
   expect(seen.deliveredShare([message])).toBe(0.5);
+  expect(seen.waitsOf([message], 1_000)).toEqual([900]);
 });
 
 test("Serf's log shows its member list and its deliveries, and a member is gone once all have lost it", () => {
@@ -90,7 +113,6 @@ test("Serf's log shows its member list and its deliveries, and a member is gone 
     readSerfLog(`    2024/01/01 00:00:00 [INFO] ${text}`, {
       onMember: (other, isAlive) => seen.onMember(place, other, isAlive),
       onMessage: (id) => seen.onMessage(place, id, 7),
-      onRefusal() {},
     });
   const change = (place, kind, other) => log(place, `serf: EventMember${kind}: ${ipOf(other)} ${ipOf(other)}`);
   for (const place of [0, 1, 2]) for (const other of [0, 1, 2]) change(place, "Join", other);
