@@ -608,7 +608,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * peer's start, first await {@link Latest.ready}.
    *
    * @param name - 1 to 255 bytes of UTF-8, without `*` at the end. The same name is the same map at all peers
-   * @throws HearsayError `bad-topic`; `bad-option` if this peer keeps the map in another file; `closed`
+   * @throws HearsayError `bad-topic`; `bad-option` if this peer keeps the map in another file, or another map in this
+   *   file; `closed`
    */
   latest(name: string, options: LatestOptions = {}): Latest {
     warnOfUnknown("latest", options, { file: true }, this.#runner.warn);

@@ -122,7 +122,10 @@ export const classicTopic = "classic";
 export interface ClassicPeerConfig {
   /** Time between two liveness tests of a neighbor. The original waits 13 s. Default: 13,000. */
   readonly probeIntervalMs: number;
-  /** Time between two registrations with a seed. A restarted seed knows all peers after this time. Default: 10,000. */
+  /**
+   * Time between two registrations with a seed. A restarted seed knows all peers after this time. A peer whose first
+   * list is empty renews after a second. Default: 10,000.
+   */
   readonly renewIntervalMs: number;
   /** The first pause before a failed search for seeds or neighbors is repeated. It doubles each time. Default: 500. */
   readonly retryMinMs: number;

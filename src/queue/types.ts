@@ -385,7 +385,7 @@ export interface QueueCounts {
   readonly delayed: number;
   /** Assigned to a worker. */
   readonly running: number;
-  /** Failed for good, and kept until they are retried or removed. */
+  /** Failed for good, and still stored: see {@link QueueSettings.keepFailed}. */
   readonly failed: number;
 }
 
@@ -444,11 +444,11 @@ export interface ReplicaStatus {
 
 /** A copy whose vote counts. */
 export interface VoterStatus {
-  /** The ID of the copy, which outlasts restarts and changes of address. */
+  /** The ID of the copy. If the copy is on disk, its ID outlasts restarts and changes of address. */
   readonly id: string;
   /** Where it runs, or was last seen. */
   readonly address: string;
-  /** Whether it is running. */
+  /** Whether the leader can reach it. A voter that is not present may still run, beyond a partition. */
   readonly isPresent: boolean;
   /** Why it can't store the queue, although it runs. */
   readonly error?: string | undefined;
@@ -465,7 +465,7 @@ export interface VotingStatus {
    * those of other named services. Before that, it is true only while the queue does wait for its voters.
    */
   readonly needsMajority: boolean;
-  /** Whether a majority of the voters is running. */
+  /** Whether the leader can reach a majority of the voters, counting itself. */
   readonly hasMajority: boolean;
   /** How many more replicas can fail at once without stopping the queue. */
   readonly failuresTolerated: number;
@@ -509,7 +509,7 @@ export interface QueueStatus {
   readonly isPaused: boolean;
   /** The numbers of waiting, delayed, running and failed jobs. */
   readonly counts: QueueCounts;
-  /** Jobs from an outdated file that may already have run. `counts` omits them. */
+  /** The number of doubtful jobs: see {@link JobListState}. `counts` omits them. */
   readonly doubtfulJobs?: number | undefined;
   /** Retained completed jobs. `counts` omits them. */
   readonly completedJobs?: number | undefined;
@@ -542,7 +542,7 @@ export interface QueueStatus {
   readonly copies: number;
   /** The copies that the queue lacks. While this is above 0, `add` waits. */
   readonly missingCopies: number;
-  /** The running replicas. */
+  /** The replicas that the leader knows to be running, with the leader first. */
   readonly replicas: readonly ReplicaStatus[];
   /** Undefined until the queue has first had enough replicas. */
   readonly voting?: VotingStatus | undefined;
@@ -556,7 +556,7 @@ export interface QueueListing {
   readonly name: string;
   /** Number of its running replicas. */
   readonly replicas: number;
-  /** Number of processes that have a worker for it. */
+  /** Number of processes whose worker takes its jobs. */
   readonly workers: number;
 }
 
@@ -568,7 +568,7 @@ export interface LocalQueue {
   readonly role: ReplicaRole | "client";
   /** Id of the leader's peer. Undefined if no replica is running. */
   readonly leader: string | undefined;
-  /** Jobs in this process's memory. */
+  /** The jobs that this process's replica holds, in any state. 0 if it runs no replica. */
   readonly storedJobs: number;
   /** Handlers that are running in this process. */
   readonly runningJobs: number;

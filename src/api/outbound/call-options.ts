@@ -34,7 +34,8 @@ export interface EnqueueOptions extends SendOptions, Pick<PublishOptions, "retai
 export interface RequestOptions extends NoteOptions {
   /**
    * Requests with the same key go to the same responder, from all peers. When a responder exits, only its keys move,
-   * and two peers may briefly serve the same key. Default: the less busy of two random responders.
+   * and two peers may briefly serve the same key. Default: none, so the caller prefers a responder that is nearby
+   * and not busy.
    */
   readonly key?: string | undefined;
   /**
@@ -43,7 +44,10 @@ export interface RequestOptions extends NoteOptions {
   readonly retry?: boolean | undefined;
   /** Only responders that match this filter, as in `Peer.peers`. Default: all. */
   readonly where?: PeersWhere | undefined;
-  /** Timeout for the answer, or with `requestStream` for each chunk, in milliseconds. Default: 30,000. */
+  /**
+   * Timeout for the answer, including retries, or with `requestStream` for each chunk, in milliseconds. Default:
+   * 30,000.
+   */
   readonly timeoutMs?: number | undefined;
   /** Ends the wait with an `AbortError`, and fires the responder's signal. */
   readonly signal?: AbortSignal | undefined;

@@ -11,6 +11,7 @@ import { GlobIndex } from "./glob-index.js";
  * - `glob`: the patterns of Redis, with `*`, `?`, `[a-z]` and `\` anywhere, as in `user:*:updated`. `?` and a set match
  *   one byte. Start with a literal prefix: other peers know only that part, and send everything under it. A glob
  *   without any literal part is tested against every message.
+ *   `[^a]` negates a set, and `\` escapes the next character.
  * - `exact`: no character has a special meaning. For names that come from users.
  */
 export type TopicMatch = "prefix" | "glob" | "exact";

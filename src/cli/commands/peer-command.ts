@@ -60,7 +60,7 @@ export function peerCommand(): Command {
       "--stable-name <name>",
       "name by which this peer owns keys, so that they return to it after a restart (default: the variable HEARSAY_STABLE_NAME)",
     )
-    .option("--zone <name>", "availability zone of this peer, such as eu-west-1a (default: none)")
+    .option("--zone <name>", "availability zone of this peer, such as eu-west-1a (default: the variable HEARSAY_ZONE)")
     .option("--tag <name=value>", "tag that other peers can see, such as role=worker; can be repeated", tagValues)
     .option(
       "--observer",
@@ -68,7 +68,7 @@ export function peerCommand(): Command {
     )
     .option(
       "--max-pause <time>",
-      "longest event-loop stall before other peers may declare this one dead, up to 2m (default: set by --preset)",
+      "longest event-loop stall before other peers may declare this one dead, up to 2m (default: the variable HEARSAY_MAX_PAUSE_MS, or 30s with a data directory, or else set by --preset)",
       durationValue(0, maxPauseLimitMs),
     )
     .option(
@@ -79,7 +79,7 @@ export function peerCommand(): Command {
     .addOption(logLevelOption())
     .option(
       "--log-dir <folder>",
-      `directory for the log file peerlog_<port>.txt (default: no file${classic}the current directory, unless --port is given)`,
+      `directory for the log file peerlog_<port>.txt, created if necessary (default: no file${classic}the current directory, unless --port is given)`,
     )
     .addOption(
       new Option("--dialect <name>", "protocol of this peer: Hearsay's own, or that of the original programs")
@@ -141,14 +141,14 @@ address for others to use. If all its seeds are down, it keeps retrying.
 It prints the messages of others on stdout, as "ip:port: text" for chat, and
 otherwise as "[topic] ip:port: text". Its log goes to stderr. Observers appear
 there only when they join. "Linked" and "Unlinked" lines are routine, and don't
-imply a join or a failure.
+imply a join or a failure. A chat line that can't be delivered causes a warning.
 
 A classic peer needs seeds, and reads config.txt unless --seed is given. It
 listens on all interfaces by default, and warns that anyone can connect, and
 that it ignores a secret in the environment; --insecure suppresses both
-warnings. Its --advertise takes no port. It prints its log on stdout, and treats
-a wrong port, and options that npm keeps for itself, as a seed does: see hearsay
-seed --help.
+warnings. Its --advertise takes no port. It prints "Peer is listening on port
+6001" on stdout when it is ready, and then its log. It treats a wrong port, and
+options that npm keeps for itself, as a seed does: see hearsay seed --help.
 
 With --chat, a classic peer sends the line hello as ts:ip:port:GOSSIP hello,
 which the original peers forward. Lines wait until it has joined. It rejects a

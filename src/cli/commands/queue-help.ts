@@ -51,8 +51,8 @@ missing.
 The file is readable only by its owner, and replaces an existing one only when
 it is complete. Later releases will keep reading it.
 
-If absent replicas may have newer jobs, the command refuses, or at least warns
-if the queue has recovered automatically. Start those replicas, and give the
+If absent replicas may have newer jobs, the command refuses. For a queue that
+recovers automatically, it may only warn. Start those replicas, and give the
 command their secret and peers. If they are lost, --allow-incomplete exports
 what is left.
 

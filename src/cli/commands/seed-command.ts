@@ -32,7 +32,7 @@ export function seedCommand(): Command {
     .addOption(logLevelOption())
     .option(
       "--log-dir <folder>",
-      "directory for the log file seedlog_<port>.txt (default: no file; without --port: ./seedlog.txt)",
+      "directory for the log file seedlog_<port>.txt, created if necessary (default: no file; without --port: ./seedlog.txt)",
     )
     .addOption(httpOption("no dashboard"))
     .addOption(tokenOption())

@@ -56,7 +56,7 @@ export function upCommand(): Command {
     .addOption(livenessOption(" (default: 1s; with --dialect classic: 13s)"))
     .option(
       "--log-dir <folder>",
-      "directory for seedlog_<port>.txt and peerlog_<port>.txt, which are appended to (default: no log files)",
+      "directory for seedlog_<port>.txt and peerlog_<port>.txt, created if necessary; existing files are appended to (default: no log files)",
     )
     .option(
       "--overlay <file>",

@@ -40,6 +40,8 @@ export function checkDeletable({ name, workers, counts }: QueueStatus): void {
  * const { isGone } = await deleteQueue(peer, "tenant-42");
  * ```
  *
+ * `hearsay queue delete` and BullMQ's `obliterate` delete a queue too.
+ *
  * A replica with its own `file` never deletes that file, so stop opening the queue there, and delete the file yourself.
  *
  * You can use the name again at once. A disk that was away during the deletion drops the deleted jobs when it rejoins
