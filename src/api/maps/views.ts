@@ -86,8 +86,8 @@ abstract class SharedMap<Value extends SharedValue> {
 /**
  * A map with one value for each key. The last write wins at all peers. That holds even if their clocks differ.
  *
- * The last 10,000 deletions are remembered, and up to a million for seven days. After that, an old file or a peer that
- * was disconnected for long can bring a deleted key back.
+ * Deletions are remembered only within the limits in docs/api/limits.md#shared-maps. After that, an old file or a peer
+ * that was disconnected for long can bring a deleted key back.
  */
 export class Latest extends SharedMap<SharedValue> {
   /** See {@link Peer.latest}. */
