@@ -34,7 +34,7 @@ export interface PeerScene extends Scene {
 
 export async function peerScene(
   options: Options = {},
-  common: SecurityOptions & { readonly config?: PeerTuning } = {},
+  common: SecurityOptions & { readonly config?: PeerTuning; readonly zone?: string } = {},
 ): Promise<PeerScene> {
   const listen = { host: "127.0.0.1" };
   const first = await startPeer({ ...common, listen, tags: { role: "worker", zone: "a" } });

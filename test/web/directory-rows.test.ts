@@ -40,6 +40,11 @@ describe("the rows of the member list", () => {
     expect(names({ text: "nobody" })).toEqual([]);
   });
 
+  test("can be searched by zone", () => {
+    const zoned = [entry("p1", { zone: "EU-1a" }), entry("p2", { zone: "us-1a" }), entry("p3")];
+    expect(rowsOf(zoned, { ...everything, text: "eu-1" }).map(({ name }) => name)).toEqual(["p1"]);
+  });
+
   test("can be filtered by status", () => {
     expect(names({ statuses: new Set(["dead", "left"]) })).toEqual(["p2"]);
     expect(names({ statuses: new Set() })).toEqual([]);

@@ -256,8 +256,8 @@ export const swarmBugs: readonly SwarmBug[] = [
   {
     name: "direct fan-out accepts a batch with a forged origin",
     file: "src/core/fanout/receiver.ts",
-    from: "if (batch.origin !== origin || batch.epoch !== epoch)",
-    to: "if (now < 0)",
+    from: "if (frame.batch.origin === origin && frame.batch.epoch === epoch)",
+    to: "if (now >= 0)",
     violates: "own name only",
     foundBy: 1_649,
   },

@@ -99,16 +99,17 @@ export class FanoutSender {
     savedCopies = 0,
   ): void {
     const { table, context } = this.#sessions;
+    const bytes = queuedBytesOf(batch);
     let isAnnounced = false;
     let audience = table.ownFingerprint;
     if (forward !== undefined) for (const fingerprint of forward.to) audience += fingerprint;
     for (const reader of readers) {
+      reader.broadcastOut.zonePath.beforeQueueing(now, bytes);
       if (reader.link === undefined) reader.connect(now);
       if (reader.reach === "healthy") audience += reader.fingerprint;
       else isAnnounced = true;
     }
     audience >>>= 0;
-    const bytes = queuedBytesOf(batch);
     const copies = readers.length - savedCopies;
     const isAwaited = wantsAck || (isRetained && this.#bandwidth.needsPromptAck(bytes * copies));
     const asked = isAwaited ? this.#chooseAcker(readers, batch, isRetained) : undefined;

@@ -14,7 +14,7 @@ interface Queued {
 interface Lane {
   readonly queue: Pick<
     LaneQueue<Queued>,
-    "first" | "next" | "at" | "size" | "writtenCount" | "writtenBytes" | "advance"
+    "first" | "next" | "bytes" | "at" | "size" | "writtenCount" | "writtenBytes" | "advance"
   >;
   readonly remote: RemoteProcess;
   write(now: number): void;
@@ -116,6 +116,14 @@ export class ZonePath {
     this.#passedUpTo = this.#askedUpTo = 0;
     if (writes && hasPassed) this.lane.retransmit(now);
     else if (writes) this.lane.write(now);
+  }
+
+  /**
+   * A batch is about to be queued. If it overflows the queue, this lane falls back first, because later frames would
+   * otherwise wait for a relayed one that is dropped and can't be retransmitted.
+   */
+  beforeQueueing(now: number, bytes: number): void {
+    if (this.isUsed && this.lane.queue.bytes + bytes > broadcastLimits.queueBytes) this.fallBack(now);
   }
 
   /** Whether this member leaves a batch to its relay, which has yet to write it. */

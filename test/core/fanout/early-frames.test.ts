@@ -17,7 +17,7 @@ function receiverWithoutRecords() {
   const session = {
     isPresent: true,
     markBroadcastUse() {},
-    broadcastIn: { receive: () => true },
+    broadcastIn: { receive: () => true, holdBack: () => false, takeEarly: () => undefined },
     broadcastOut: { queue: { bytes: 0 } },
   };
   const context = {

@@ -220,6 +220,15 @@ describe("a peer behind a relay", () => {
     expect(scene.world.count(["pass-failed"])).toBe(1);
   });
 
+  test("does not wait for a frozen relay when it collects the publishers' messages for a new neighbor", async () => {
+    const scene = await started("abbb");
+    scene.world.of(scene.relay).process.freeze();
+    await scene.world.stream(scene.publisher, 1, 10);
+    scene.world.start(scene.world.peers.length, [scene.world.peers.indexOf(scene.member)]);
+    await scene.world.run(200);
+    expect(scene.readers.get(scene.member)!.got).toEqual([1]);
+  });
+
   test("gets all messages in order after its whole zone was cut off", async () => {
     const scene = await started("aabbbccc");
     const cutOff = scene.inZone("b");
