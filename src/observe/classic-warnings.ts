@@ -26,8 +26,7 @@ export class PeerWarnings {
   readonly #absentSeeds = new Set<Address>();
   readonly #seedsThatAnswered = new Set<Address>();
   #isAlone = false;
-  /** The neighbor that was the last to miss a test, unless a neighbor has answered since. */
-  #lostNeighbor: Address | undefined;
+  readonly #neighbors = new Set<Address>();
 
   constructor(seeds: readonly Address[]) {
     this.#seeds = seeds;
@@ -44,20 +43,21 @@ export class PeerWarnings {
       case "seed-failed":
         return this.#seedFailed(event);
       case "linked":
-      case "alive":
         this.#isAlone = false;
-        this.#lostNeighbor = undefined;
+        this.#neighbors.add(event.peer);
         return [];
-      case "alone":
-        if (this.#isAlone) return [];
+      case "unlinked":
+        this.#neighbors.delete(event.peer);
+        if (event.reason !== "dead" || this.#neighbors.size > 0) return [];
         this.#isAlone = true;
-        return [this.#aloneWarning(event)];
+        return [`the last neighbor, ${event.peer}, is dead; this peer keeps looking for others`];
+      case "alone":
+        return this.#aloneWarnings(event);
       case "unreached":
         return [
           `this peer reaches ${event.peer}, but no other machine has connected to this peer, so it gets none of their gossip, and they will report it dead: ${reachAdvice}`,
         ];
       case "silent":
-        this.#lostNeighbor = event.peer;
         // The first miss proves little, because the original program asks for links before it listens.
         if (!event.isOneWay || event.silences !== 2) return [];
         return [`${event.peer} has reached this peer, but has never answered it. If it still runs, ${reachAdvice}`];
@@ -76,11 +76,11 @@ export class PeerWarnings {
     }
   }
 
-  #aloneWarning({ isRefused, retryInMs }: Extract<ClassicPeerEvent, { type: "alone" }>): string {
-    const retry = `next try in ${seconds(retryInMs)}`;
-    if (isRefused) return `none of the listed peers accepts a link; ${retry}`;
-    if (this.#lostNeighbor === undefined) return `none of the listed peers answers; ${retry}`;
-    return `the last neighbor, ${this.#lostNeighbor}, does not answer; this peer keeps looking for others`;
+  #aloneWarnings({ isRefused, retryInMs }: Extract<ClassicPeerEvent, { type: "alone" }>): string[] {
+    // A neighbor that has missed a test may only be slow. If it is dead, that event has the warning.
+    if (this.#isAlone || (this.#neighbors.size > 0 && !isRefused)) return [];
+    this.#isAlone = true;
+    return [`none of the listed peers ${isRefused ? "accepts a link" : "answers"}; next try in ${seconds(retryInMs)}`];
   }
 
   #seedFailed(event: Extract<ClassicPeerEvent, { type: "seed-failed" }>): string[] {

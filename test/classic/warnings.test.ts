@@ -14,11 +14,21 @@ function warningsOf(peer: ScriptedPeer, seedList: readonly Address[] = [seeds[0]
 }
 
 describe("a peer without neighbors", () => {
-  test("says that its only neighbor does not answer, and not that its requests are refused", () => {
+  test("says that its only neighbor is dead, and not that its requests are refused", () => {
     const peer = new ScriptedPeer().join(listing(neighbor));
     peer.conduct.set(neighbor, "refused");
     peer.run(120_000);
-    expect(warningsOf(peer)).toEqual([expect.stringContaining(`the last neighbor, ${neighbor}, does not answer`)]);
+    expect(warningsOf(peer)).toEqual([expect.stringContaining(`the last neighbor, ${neighbor}, is dead`)]);
+  });
+
+  test("does not warn if its only neighbor misses one test", () => {
+    const peer = new ScriptedPeer().join(listing(neighbor));
+    peer.conduct.set(neighbor, "frozen");
+    peer.run(20_000);
+    peer.conduct.delete(neighbor);
+    peer.run(60_000);
+    expect(peer.eventsOf("silent")).toHaveLength(1);
+    expect(warningsOf(peer)).toEqual([]);
   });
 
   test.each<[Conduct, string]>([
