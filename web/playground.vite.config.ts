@@ -3,6 +3,7 @@ import { fileURLToPath } from "node:url";
 import { defineConfig } from "vite";
 import { licenses } from "../tools/build/packages.js";
 import { sourcePages } from "../tools/build/source-pages.js";
+import { framesOf } from "./playground/story/classic/frames.js";
 import { classicSteps } from "./playground/story/classic/steps.js";
 import { steps } from "./playground/story/steps.js";
 
@@ -13,6 +14,7 @@ export default defineConfig({
   logLevel: "warn",
   // Vite compiles JSX itself. No plugin is needed.
   oxc: { jsx: { runtime: "automatic", importSource: "preact" } },
+  define: { CLASSIC_FRAMES: Object.fromEntries(classicSteps.map((step) => [step.letter, framesOf(step)])) },
   plugins: [licenses(), sourcePages([...classicSteps, ...steps].map(({ code }) => code))],
   worker: { format: "es", plugins: () => [licenses()] },
   build: {

@@ -95,7 +95,7 @@ describe.skipIf(!hasBrowser())("the story's page, in a browser", () => {
     for (const step of classicSteps) {
       await page.getByRole("heading", { name: `${step.letter}. ${step.title}` }).waitFor();
       for (const [index, { action }] of framesOf(step).entries()) {
-        if (action !== undefined) await press(page.getByRole("link", { name: action }));
+        if (action !== undefined) await press(page.getByRole("link", { name: action, exact: true }));
         await page.locator(`[data-frame="${step.letter}.${index}"]`).waitFor();
       }
       await expectInOrder(page, `step ${step.letter}`);

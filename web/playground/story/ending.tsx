@@ -49,7 +49,7 @@ export function Ending() {
         </details>
       ))}
       <p>
-        All that you saw was the real program, running in this page. In the playground, you can do what you like with
+        All that you saw was the real program, on a simulated network. In the playground, you can do what you like with
         it: kill peers, cut lines, lose messages, and go back in time.
       </p>
       <p class="deeds">

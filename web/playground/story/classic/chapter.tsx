@@ -1,8 +1,11 @@
-import { useMemo } from "preact/hooks";
 import { Paragraph } from "../paragraph.js";
-import { type Frame, framesOf } from "./frames.js";
+import type { Frame } from "./frames.js";
 import { Picture } from "./picture.js";
 import type { ClassicStep } from "./steps.js";
+
+/** The build runs the simulations, so that the first steps appear without downloading the simulator. */
+declare const CLASSIC_FRAMES: Readonly<Record<ClassicStep["letter"], readonly Frame[]>>;
+const recordedFrames = CLASSIC_FRAMES;
 
 /** The step, the number of its frame from 0, and the step that follows. */
 export interface ClassicChapterProps {
@@ -13,7 +16,7 @@ export interface ClassicChapterProps {
 
 /** A step about the classic system: its text, its picture, and the lists that the programs keep. */
 export function ClassicChapter({ step, frame: wanted, next }: ClassicChapterProps) {
-  const frames = useMemo(() => framesOf(step), [step]);
+  const frames = recordedFrames[step.letter];
   const number = Math.min(wanted, frames.length - 1);
   const frame = frames[number]!;
   const action = frames[number + 1]?.action;
