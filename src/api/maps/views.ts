@@ -57,8 +57,9 @@ abstract class SharedMap<Value extends SharedValue> {
    * Resolves when this peer's earlier writes are at another peer, if there is one, and on disk, if the map has a file.
    * An observer does not count as another peer.
    *
-   * @throws HearsayError as a rejection: `timeout` if no other peer has acknowledged anything for 5 s; `storage` if the
-   *   file can't be written; `aborted`; `closed`. The peer still tries to deliver the writes
+   * @throws HearsayError as a rejection: `timeout` if no other peer has acknowledged anything for 5 s, or the last one
+   *   has ended without acknowledging the writes; `storage` if the file can't be written; `aborted`; `closed`. The peer
+   *   still tries to deliver the writes
    */
   flush(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
     warnOfUnknown(`${this.#kind}.flush`, options, { signal: true }, this.maps.warn);

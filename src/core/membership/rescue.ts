@@ -28,6 +28,7 @@ export class Rescue {
   /** Dials other peers if all neighbors are silent. Connected peers come first, because they need no handshake. */
   dialIfNeeded(now: number): void {
     const { views, handshakes, sources, io } = this.#context;
+    // Under overload the neighbors are probably just late, and more dials would add to the load.
     if (!this.#isNeeded || this.#open.length > 0 || !io.admission.permits("redundant")) return;
     const candidates = new Map<string, Contact>();
     for (const contact of [...(sources.connected?.() ?? []), ...sample(io.random, views.passive, dialsMax)]) {

@@ -139,6 +139,7 @@ export class Session extends RemoteProcess {
 
   /**
    * A reliable frame has arrived. Under CPU load, that is enough to conclude that a stuck-looking link was just slow.
+   * Using it again saves the waiting requests a new handshake.
    */
   heardOn(now: number, link: PooledConnection): void {
     this.#writable.reliableUsedAt = now;

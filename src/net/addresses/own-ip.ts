@@ -108,7 +108,8 @@ export class OwnIp {
 
 /**
  * The local IP of the route to a remote IP. It is found by connecting a UDP socket, which sends nothing. Undefined if
- * there is no route, or if the runtime or a sandbox forbids such a socket.
+ * there is no route, or if the runtime or a sandbox forbids such a socket, as Deno's permissions can. The peer's IP
+ * then changes only when the old one has disappeared from the interfaces.
  */
 async function routeTo(ip: string): Promise<string | undefined> {
   let socket: Socket | undefined;

@@ -49,7 +49,10 @@ export function deletionOf({ voters: { lineage }, history }: CopyLog): Deletion 
   return lineage === "" || last === undefined ? undefined : { lineage, term: last.term, position: last.position };
 }
 
-/** The latest deletion in a lineage. Of two at the same log position, it prefers the one that has a time. */
+/**
+ * The latest deletion in a lineage. Release 0.9 records no time for a deletion, so of two at the same log position the
+ * one with a time is preferred: it can tell the deleted jobs from those that were added afterwards.
+ */
 export function lastDeletion(deletions: readonly Deletion[], lineage: string | undefined): Deletion | undefined {
   return deletions
     .filter((deletion) => deletion.lineage === lineage)

@@ -328,8 +328,10 @@ interface Signatures {
     { limitedMs?: number; isOverCrashLimit?: boolean },
   ];
   /**
-   * Ends a claim, and may carry attributes. `claim` says how the attempt began, if the sender has claimed the job
-   * itself. Without a token, the command ends whichever claim is open.
+   * Ends the attempt of a job that a worker has claimed, and moves the job to `destination`. The command's records are
+   * attributes of the job, such as its result. If the sender has claimed the job itself, `claim` identifies that
+   * attempt, so that a leader which has missed the claim can adopt it. Without a token, the command ends whichever
+   * claim is open.
    */
   finish: [
     OfJob & {

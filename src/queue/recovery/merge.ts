@@ -363,9 +363,10 @@ export class Merge {
   }
 
   /**
-   * Whether the later copy has had all confirmed jobs of the older one, so that a job which it no longer knows has
-   * finished. That is so if both belong to one log, or if the older one was handed over. A replica keeps its file when
-   * it drains, so such a file may return long after its jobs have finished.
+   * Whether a job that only the older of the two copies has, and that the later one has forgotten, is known to have
+   * finished. A replica keeps its file when it drains, so that file may return long after its jobs have run elsewhere.
+   * They must not become doubtful if the later copy has had them all. It has if both copies belong to one log, or if
+   * the older one's replica has handed its jobs over, and the later history contains the older one.
    *
    * @param relation - `behind` if the replica's copy is the older one, and `ahead` if the leader's is
    */
