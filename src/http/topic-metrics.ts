@@ -6,6 +6,7 @@ type CallTotal = (typeof totals)[number];
 
 /** Limit of topics with a label of their own. There may be a topic for each user, and each label is a time series. */
 const labelsMax = 50;
+/** The label of all further topics. It undercounts if a peer uses more topics between two scrapes than it counts. */
 const otherLabel = "(other)";
 
 /** Explains the label in the help of each metric that has it. */

@@ -42,6 +42,7 @@ export function isForStandbys(record: QueueRecord): boolean {
   );
 }
 
+/** Limit for the remembered deletions of entries. An outdated file can bring back one that was deleted before those. */
 const tombstonesMax = 10_000;
 
 const compareNames = (one: EntryRecord, other: EntryRecord): number =>
