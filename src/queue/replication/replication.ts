@@ -111,16 +111,18 @@ export class Replication implements Followers, LinkOwner {
 
   /**
    * Whether this leader can be sure that the queue has not continued elsewhere: the other replicas are too few for
-   * that, and those that it sees have voted for it. It is false for a new data directory that is still alone, which
-   * can't know how many other replicas exist. It is also false for a half-filled copy, because the replica that was
-   * filling it has more jobs.
+   * that, and it has merged those that it sees, which may have taken results while it was stalled. It is false for a new
+   * data directory that is still alone, which can't know how many other replicas exist. It is also false for a
+   * half-filled copy, because the replica that was filling it has more jobs.
    */
   get isOnlySide(): boolean {
     const { settings, copy } = this.#term;
     const isNew = settings.directory !== undefined && copy.store.isBlank && copy.store.history.length === 0;
     if (this.consensus.needsMajority || isHalfFilled(copy.store)) return false;
     if (isNew && this.links.length === 0) return false;
-    return !this.replicaCount.allowsOtherSide && this.links.every((link) => link.state !== "voting");
+    return (
+      !this.replicaCount.allowsOtherSide && this.links.every(({ state }) => state !== "voting" && state !== "merging")
+    );
   }
 
   /** The copies that `add` lacks. */
