@@ -165,7 +165,7 @@ function assemble(
  * it has begun, it can't be forced when the drain times out. So the worker is paused first, and closed only after its
  * claims have ended. It also stays open for responders and the jobs of other queues, which may await one of its own.
  */
-async function closeGracefully(worker: BullWorker, connection: Connection, { hooks }: Queues): Promise<void> {
+async function closeGracefully(worker: BullWorker, connection: Connection, { peer, hooks }: Queues): Promise<void> {
   const wasWorking = worker.isRunning() && !worker.isPaused();
   await worker.pause(true);
   const endpoint = connection.queue?.endpoint;
@@ -173,9 +173,12 @@ async function closeGracefully(worker: BullWorker, connection: Connection, { hoo
   const isOver = (): boolean =>
     worker.closing !== undefined || (!endpoint?.awaitedWork.areOthersRunning && hooks.runningResponders === 0);
   if (wasWorking) await endpoint?.awaitedWork.serve({ resume: () => resume(worker, connection, hooks), isOver });
-  await endpoint?.worker.finished();
+  await endpoint?.awaitedWork.finished();
   const { schedule, drainDeadline } = hooks;
-  await worker.close(schedule.isEnded || schedule.now >= drainDeadline);
+  const close = (): Promise<void> => worker.close(schedule.isEnded || schedule.now >= drainDeadline);
+  // Only jobs that the drain has started can be left. They must not keep this hook open: see `AwaitedWork.holdDrain`.
+  if (endpoint?.worker.running) void endpoint.worker.finished().then(() => peer.onDrain(close));
+  else await close();
 }
 
 /** Lets a worker take awaited jobs during a drain. @returns a function that pauses it again */

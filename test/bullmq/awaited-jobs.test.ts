@@ -57,6 +57,38 @@ test("a drain finishes a responder that awaits a delayed job, which itself await
   expect([(await answer).text(), app.errors]).toEqual(["outer of inner", []]);
 });
 
+/** A wait outside of any handler makes the drain start a report, which outlasts the only job from before the drain. */
+async function reportForRequest(report: () => Promise<void>) {
+  const peer = closedAtEnd(await createPeer({ dataDir: tempFolder() }));
+  const app = bullOn(createBackendFactory(peer));
+  const [reports, events] = [app.queue("reports"), app.events("reports")];
+  const [mailStarted, reportStarted, paused] = [deferred(), deferred(), deferred()];
+  const reporter = app.worker(() => Promise.all([reportStarted.resolve(), report()]), {}, "reports");
+  reporter.on("paused", paused.resolve);
+  const mailer = app.worker(() => Promise.all([mailStarted.resolve(), reportStarted.promise]), {}, "mail");
+  await app.queue("mail").add("welcome", {});
+  await Promise.all([mailStarted.promise, events.waitUntilReady(), reporter.waitUntilReady()]);
+  paused.promise.then(async () => (await reports.add("yearly", {})).waitUntilFinished(events)).catch(() => {});
+  return { peer, reporter, mailer };
+}
+
+test("a job that no handler awaits does not make the drain fail if it outlasts the timeout", async () => {
+  let starts = 0;
+  const { peer } = await reportForRequest(() => new Promise(() => starts++));
+  await peer.drain({ timeoutMs: 5_000 });
+  expect(starts).toBe(1);
+});
+
+test("a job that no handler awaits is completed if it ends before the timeout", async () => {
+  const released = deferred();
+  const { peer, reporter, mailer } = await reportForRequest(() => released.promise);
+  const completed: string[] = [];
+  mailer.on("completed", () => setTimeout(released.resolve, 200));
+  reporter.on("completed", ({ name }) => completed.push(name));
+  await peer.drain();
+  expect(completed).toEqual(["yearly"]);
+});
+
 test("a worker that the application has paused stays so, and the timeout names the running job", async () => {
   const { peer, packer, done } = await shop();
   await packer.pause();

@@ -93,7 +93,7 @@ export class Endpoint implements GroupListener {
     this.openAdds = new OpenAdds(sender.name, () => hooks.schedule.now);
     this.worker = new Worker(this.group, this.client, Endpoint.#starterOf(peer, hooks), {
       expectsReplica: () => this.#expectsReplica(),
-      onAwaitedJob: (isRunning) => this.awaitedWork.holdDrain(isRunning),
+      onAwaitedJob: (job, isRunning) => this.awaitedWork.holdDrain(job, isRunning),
     });
     this.awaitedWork = new AwaitedWork({
       peer,

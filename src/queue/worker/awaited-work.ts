@@ -11,6 +11,8 @@
  *   the caller of any wait for another queue that has begun after its start.
  * - A responder, a worker of `Peer.work` or a listener may be the caller of any wait that has begun while one was running.
  *
+ * So a drain can start a job that only an HTTP request awaits. Such a job may finish, but never makes the drain fail.
+ *
  * A leader of release 0.9 or 1.0 ignores the names. It sees only a stopped worker, and gives it no job. A handler then
  * waits for another process's worker or a newer leader, or until the drain times out and hands the handler's job back.
  */
@@ -97,15 +99,25 @@ export class AwaitedWork {
         worker.nameAwaited(this.#awaitedJobs());
         return false;
       });
-      if (--this.#resumed === 0) worker.nameAwaited(undefined);
+      if (--this.#resumed === 0) void this.#endNaming();
       stop();
     }
   }
 
-  /** Makes the drain wait for a job that it has started, and for that job's result. */
-  holdDrain(isRunning: () => boolean): void {
+  /**
+   * Makes the drain wait for a job that it has started, and for that job's result. A handler that awaits the job holds
+   * the drain itself. So the job is only a task, which the timeout hands back without making the drain fail.
+   */
+  holdDrain(job: string, isRunning: () => boolean): void {
     const { peer, group } = this.#parts;
-    peer.onDrain(() => group.changes.until(() => !isRunning()).then(() => this.finished()));
+    const task = { name: `the awaited job ${job} of the queue ${JSON.stringify(group.queue)}` };
+    const endTask = peer.onDrain({ tasks: () => [task] });
+    void group.changes
+      .until(() => !isRunning())
+      .then(() => {
+        peer.onDrain(() => this.finished());
+        endTask();
+      });
     group.changes.notify();
   }
 
@@ -116,6 +128,19 @@ export class AwaitedWork {
   finished(): Promise<void> {
     const { worker } = this.#parts;
     return worker.finished(() => worker.running > 0 && worker.busySince === Number.POSITIVE_INFINITY);
+  }
+
+  /**
+   * Tells the leader that no more jobs are awaited. The list stays empty while jobs run, because the leader's handover
+   * would otherwise wait for them, and could time out.
+   */
+  async #endNaming(): Promise<void> {
+    const { worker } = this.#parts;
+    if (worker.running > 0) {
+      worker.nameAwaited([]);
+      await this.#until(() => worker.running === 0 || this.#resumed > 0);
+    }
+    if (this.#resumed === 0) worker.nameAwaited(undefined);
   }
 
   /** The newest names are kept, because BullMQ's older waits may be for jobs that have finished in another process. */

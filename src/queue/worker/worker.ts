@@ -85,7 +85,7 @@ export interface WorkerHost {
   /** Whether a process is about to serve the queue, once it has read its file. */
   expectsReplica(): boolean;
   /** Called when the worker has taken an awaited job during a drain. */
-  onAwaitedJob(isRunning: () => boolean): void;
+  onAwaitedJob(job: string, isRunning: () => boolean): void;
 }
 
 /** Runs the jobs that the leader assigns to this process, and keeps each result until the leader has replicated it. */
@@ -130,7 +130,7 @@ export class Worker {
       announce: () => this.#announce(),
       record: (result) => this.#record(idOf(result), result),
       awaitedNames: () => this.#awaited?.names,
-      onAwaitedJob: (isRunning) => this.#onAwaitedJob(isRunning),
+      onAwaitedJob: (job, isRunning) => this.#onAwaitedJob(job, isRunning),
     });
   }
 
@@ -360,12 +360,12 @@ export class Worker {
     this.#forgetResult(attempt.job.id);
     this.#attempts.set(attempt.job.id, attempt);
     this.#starter.push(() => void this.#run(attempt, active.handler, timeoutMs));
-    if (isAwaited) this.#onAwaitedJob(() => this.#attempts.get(attempt.job.id) === attempt);
+    if (isAwaited) this.#onAwaitedJob(attempt.job.id, () => this.#attempts.get(attempt.job.id) === attempt);
   }
 
-  #onAwaitedJob(isRunning: () => boolean): void {
+  #onAwaitedJob(job: string, isRunning: () => boolean): void {
     this.#isDismissed = false;
-    this.#host.onAwaitedJob(isRunning);
+    this.#host.onAwaitedJob(job, isRunning);
   }
 
   #sourceOf(name: string): { origin: PeerId; epoch: number; address: Address } {

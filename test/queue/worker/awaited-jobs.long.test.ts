@@ -235,6 +235,21 @@ describe("waits that belong to no handler", () => {
     expect(await drain()).toBeLessThan(5_000);
   });
 
+  test.each([1, 2])("do not make a drain fail if their job outlasts its timeout, with %i processes", async (peers) => {
+    const { network, app, orders, labels, done, work, drain } = await shop({ peers });
+    work(orders, () => sleep(app, 3_000));
+    work(labels, () => sleep(app, 60_000));
+    await network.until(orders.add("order"));
+    await network.advance(100);
+    run(labels, "request", 1_000).catch(() => {});
+    await network.advance(100);
+    expect(await drain(5_000)).toBeGreaterThanOrEqual(5_000);
+    const next = await network.until(openQueue(network.addPeer({ dataDir: "shop" }), "labels"));
+    next.work((job) => void done.push(`attempt ${job.attempt} of ${job.text()}`));
+    await network.advance(5_000);
+    expect(done).toEqual(["order", "attempt 1 of request"]);
+  });
+
   test("start only their own jobs", async () => {
     const { network, app, orders, labels, done, work, drain } = await shop();
     work(orders, () => sleep(app, 18_000));
