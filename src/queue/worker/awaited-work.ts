@@ -157,7 +157,7 @@ export class AwaitedWork {
     });
   }
 
-  /** @returns a test of whether a running handler may be the caller of a wait */
+  /** Returns a function that tells whether a handler that is still running may have begun a given wait for a job. */
   #waitTest(): (origin: WaitOrigin) => boolean {
     const { group, others } = this.#parts;
     const oldestJobAt = Math.min(...others().map(({ busySince }) => busySince));
