@@ -45,7 +45,7 @@ test.each(["request", "dispatch"] as const)("a peer yields to the event loop dur
   expect(inTurn.most).toBeLessThanOrEqual(3);
 });
 
-test("a request behind a backlog fails as busy or moves to another responder, and cancelled requests never start", async () => {
+test("a request behind a backlog fails as busy or goes to another responder, and cancelled requests never start", async () => {
   const [caller, slow, other] = await linkedPeers(3);
   const measured = deferred();
   const clock = workClock();
@@ -62,8 +62,8 @@ test("a request behind a backlog fails as busy or moves to another responder, an
   await expect(caller!.request("t", "", { timeoutMs: 10_000 })).rejects.toMatchObject({ code: "busy" });
   other!.answer("t", () => "");
   await caller!.findPeers({ answers: "t", timeoutMs: patienceMs });
-  const keyed = Array.from({ length: 20 }, (_, i) => caller!.request("t", "", { key: `${i}`, timeoutMs: 5_000 }));
-  expect(new Set((await Promise.all(keyed)).map(({ peer }) => peer.id))).toEqual(new Set([other!.id]));
+  const moved = Array.from({ length: 20 }, () => caller!.request("t", "", { timeoutMs: 5_000 }));
+  expect(new Set((await Promise.all(moved)).map(({ peer }) => peer.id))).toEqual(new Set([other!.id]));
   clock.resume();
   stop.abort();
   await backlog;

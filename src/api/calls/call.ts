@@ -140,12 +140,17 @@ export abstract class Call<Result> implements ReplyHandler {
   }
 
   #startTimer(): void {
-    const { topic, timeoutMs } = this.request;
     const tokens = (): number[] => [this.token];
-    this.#stopTimer = this.sources.unicast.timeout(timeoutMs, tokens, () => {
-      const who = this.provider === undefined ? "no peer has taken" : `${this.provider.peer.address} has not finished`;
-      this.fail(new HearsayError("timeout", `${who} the call on ${JSON.stringify(topic)} within ${timeoutMs} ms`));
-    });
+    this.#stopTimer = this.sources.unicast.timeout(this.request.timeoutMs, tokens, () =>
+      this.fail(this.timeoutError()),
+    );
+  }
+
+  /** The error for a call that is unfinished at its timeout. */
+  protected timeoutError(): HearsayError {
+    const { topic, timeoutMs } = this.request;
+    const who = this.provider === undefined ? "no peer has taken" : `${this.provider.peer.address} has not finished`;
+    return new HearsayError("timeout", `${who} the call on ${JSON.stringify(topic)} within ${timeoutMs} ms`);
   }
 
   protected send(provider: Provider, content: Content, orderingKey: "job" | "none"): void {

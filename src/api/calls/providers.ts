@@ -10,6 +10,7 @@ import type { CallContext } from "./context.js";
 import { type Control, contentOf } from "./control.js";
 import { FailureAccrual } from "./failure-accrual.js";
 import { OfferWatch } from "./offer-watch.js";
+import type { OwnerBacklog } from "./owner-backlog.js";
 import { ResponderLoad } from "./responder-load.js";
 
 /** How long the first calls wait at most to learn of other peers' responders and workers. */
@@ -33,6 +34,8 @@ export class Provider {
    * Polls for the process's responders and workers while the network has peers that don't replicate the topic table.
    */
   watch: OfferWatch | undefined;
+  /** The keyed requests that wait for the process. Undefined until it has refused one. */
+  backlog: OwnerBacklog | undefined;
   #turn = 0;
 
   constructor(peer: NativePeerState) {

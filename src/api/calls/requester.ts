@@ -14,6 +14,7 @@ import type { PeerRequests } from "../runner.js";
 import { AnswerStream } from "./answer-stream.js";
 import { Call, type CallRequest, type CallSources, errorOf, withTimeout } from "./call.js";
 import { inZone, nearest } from "./locality.js";
+import { OwnerBacklog } from "./owner-backlog.js";
 import type { Provider } from "./providers.js";
 
 /** The validated arguments of `request`. */
@@ -39,10 +40,16 @@ const waitsBeforeSecondDial = 3;
  * `busy` replies, a request skips the responders that have recently rejected other requests.
  */
 const refusalsMax = 2;
+/**
+ * A refused keyed request is not resent in the last tenth of its timeout, up to this long. If it were in flight at its
+ * timeout, the caller would get `timeout` instead of `busy`, and could not know that it has never started.
+ */
+const resendMarginMaxMs = 1_000;
 
 /**
  * One request, until its answer or the first chunk of its stream arrives. It is parked while no responder is known, and
- * otherwise in flight at one. Without `retry`, it is rerouted only if it has certainly not started.
+ * otherwise in flight at one. Without `retry`, it is rerouted only if it has certainly not started. A keyed request that
+ * its owner refuses as `busy` waits in that owner's backlog instead.
  *
  * Specification: docs/internals/protocol/calls.md, "Routing".
  */
@@ -57,6 +64,8 @@ export class Request extends Call<Answer | AnswerStream> {
   #check: "due" | "running" | "done" = "due";
   /** Set after a handshake has taken too long. The request then prefers responders that are already connected. */
   #needsLink = false;
+  /** Set while a keyed request waits for its busy owner. */
+  #ownerWait: { readonly describe: () => HearsayError; cancel?: () => void } | undefined;
   #sentAt = 0;
   readonly #deadline: number;
 
@@ -132,6 +141,11 @@ export class Request extends Call<Answer | AnswerStream> {
     provider.load.onEnded();
     this.provider = undefined;
     this.sources.providers.unanswered(provider.peer, reason);
+    if (reason === "busy" && this.request.key !== undefined) {
+      provider.load.onBusy();
+      this.#awaitOwner(provider, () => errorOf(reason, message, topic, provider.peer));
+      return;
+    }
     if (reason !== "no-handler") this.#error = errorOf(reason, message, topic, provider.peer, note);
     if (reason === "busy") {
       provider.load.onBusy();
@@ -155,6 +169,28 @@ export class Request extends Call<Answer | AnswerStream> {
   protected ended(provider: Provider | undefined): void {
     if (provider !== undefined) provider.load.onEnded();
     else this.sources.parked.delete(this);
+    this.#ownerWait?.cancel?.();
+  }
+
+  protected override timeoutError(): HearsayError {
+    return this.#ownerWait?.describe() ?? super.timeoutError();
+  }
+
+  /** Routes the request again later, by which time its key may have another owner. Safe to call during a core input. */
+  #awaitOwner(owner: Provider, describe: () => HearsayError): void {
+    const { schedule } = this.sources;
+    const { note, timeoutMs } = this.request;
+    this.#ownerWait = { describe };
+    schedule.soon(() => {
+      if (this.isSettled) return;
+      owner.backlog ??= new OwnerBacklog(schedule);
+      const cancel = owner.backlog.add(note.call, () => {
+        if (this.#deadline - schedule.now < Math.min(timeoutMs / 10, resendMarginMaxMs)) return;
+        this.#ownerWait = undefined;
+        this.place();
+      });
+      this.#ownerWait = { describe, cancel };
+    });
   }
 
   /**

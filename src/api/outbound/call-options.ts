@@ -34,8 +34,8 @@ export interface EnqueueOptions extends SendOptions, Pick<PublishOptions, "retai
 export interface RequestOptions extends NoteOptions {
   /**
    * Requests with the same key go to the same responder, from all peers. When a responder exits, only its keys move,
-   * and two peers may briefly serve the same key. Default: none, so the caller prefers a responder that is nearby
-   * and not busy.
+   * and two peers may briefly serve the same key. While that responder is overloaded, the request waits in this process,
+   * and rejects with `busy` at its timeout. Default: none, so the caller prefers a responder that is nearby and not busy.
    */
   readonly key?: string | undefined;
   /**

@@ -1,0 +1,69 @@
+/** Keyed requests that wait at their caller, because the owner of their key is busy. No other peer may run them. */
+
+import { Heap } from "../../core/collections/heap.js";
+import { backoffMs } from "../../core/timing/backoff.js";
+import type { Schedule } from "../scheduling/schedule.js";
+
+/** The pause between two rounds. It doubles after each round with a refusal, up to {@link pauseMaxMs}. */
+const pauseMinMs = 25;
+const pauseMaxMs = 250;
+/** The most requests in one round. It bounds those that are resent in vain before the first refusal has come back. */
+const roundMax = 256;
+
+/** One waiting request. */
+interface Waiting {
+  readonly call: number;
+  readonly resend: () => void;
+  place: number;
+}
+
+/**
+ * Resends the requests that one responder has refused, oldest first. If each request had its own timer, a burst would
+ * multiply the load of a responder that is already overloaded. So they go out in rounds. As in TCP's slow start, each
+ * round is twice as large as the one before, and a refusal shrinks it to one request.
+ */
+export class OwnerBacklog {
+  readonly #schedule: Schedule;
+  readonly #waiting = new Heap<Waiting>((one, other) => one.call < other.call);
+  #roundSize = 1;
+  #refusedRounds = 0;
+  #wasRefused = false;
+  #isRoundDue = false;
+
+  constructor(schedule: Schedule) {
+    this.#schedule = schedule;
+  }
+
+  /**
+   * Adds a request that was just refused. Must not be called during a core input.
+   *
+   * @returns a function that removes the request, if it still waits
+   */
+  add(call: number, resend: () => void): () => void {
+    const waiting = { call, resend, place: 0 };
+    this.#waiting.add(waiting);
+    this.#wasRefused = true;
+    this.#planRound();
+    return () => {
+      if (this.#waiting.items[waiting.place] === waiting) this.#waiting.remove(waiting);
+    };
+  }
+
+  #planRound(): void {
+    if (this.#isRoundDue || this.#schedule.isEnded) return;
+    this.#isRoundDue = true;
+    this.#schedule.after(backoffMs(this.#refusedRounds, pauseMinMs, pauseMaxMs), () => this.#runRound());
+  }
+
+  #runRound(): void {
+    const { items } = this.#waiting;
+    this.#isRoundDue = false;
+    this.#roundSize = this.#wasRefused ? 1 : Math.min(roundMax, 2 * this.#roundSize);
+    this.#refusedRounds = this.#wasRefused ? this.#refusedRounds + 1 : 0;
+    this.#wasRefused = false;
+    if (items.length === 0) return;
+    for (let sent = 0; sent < this.#roundSize && items.length > 0; sent++) this.#waiting.remove(items[0]!).resend();
+    // One more round follows the last request, so that a success resets the backoff.
+    this.#planRound();
+  }
+}

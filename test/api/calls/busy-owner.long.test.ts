@@ -1,0 +1,78 @@
+/** A keyed request whose owner is busy. */
+import { expect, onTestFinished, test, vi } from "vitest";
+import { RunQueue } from "../../../src/api/calls/run-queue.js";
+import { codeOf, peersOf } from "./scene.js";
+
+/** A caller and three responders, of which the owner of `key` refuses requests until `load.isBusy` is cleared. */
+async function busyOwner() {
+  const { world, peers } = await peersOf(4);
+  const [caller, ...responders] = peers;
+  const runs: string[] = [];
+  for (const peer of responders) peer.answer("t", () => void runs.push(peer.id));
+  const ask = (options = {}, payload: Uint8Array | string = "") =>
+    caller.request("t", payload, { key: "key", ...options });
+  const { id } = (await world.until(ask())).peer;
+  runs.length = 0;
+  const load = { isBusy: true, refusals: 0 };
+  // In virtual time no handler is slow.
+  const { add } = RunQueue.prototype;
+  const owner = responders.find((peer) => peer.id === id)!;
+  const spy = vi.spyOn(RunQueue.prototype, "add").mockImplementation(function (task, request) {
+    if (!load.isBusy || this !== spy.mock.contexts[0]) return add.call(this, task, request);
+    load.refusals++;
+    return void task.refuse();
+  });
+  onTestFinished(() => spy.mockRestore());
+  return { world, owner, ask, runs, load };
+}
+
+test("a burst waits for its owner without multiplying its load, and runs there once", async () => {
+  const { world, owner, ask, runs, load } = await busyOwner();
+  const burst = Promise.all(Array.from({ length: 300 }, () => ask()));
+  await world.until(world.sleep(5_000));
+  expect(runs).toEqual([]);
+  expect(load.refusals).toBeLessThan(350);
+  load.isBusy = false;
+  await world.until(burst);
+  expect(runs).toEqual(Array(300).fill(owner.id));
+});
+
+test("a request rejects with busy at its timeout, and never runs", async () => {
+  const { world, ask, runs, load } = await busyOwner();
+  const begunAt = world.network.now;
+  expect(await world.until(codeOf(ask({ timeoutMs: 2_000 })))).toBe("busy");
+  expect(world.network.now - begunAt).toBeGreaterThanOrEqual(2_000);
+  load.isBusy = false;
+  await world.until(world.sleep(2_000));
+  expect(runs).toEqual([]);
+});
+
+test("a waiting request can be aborted, and another one follows its key when the owner drains", async () => {
+  const { world, owner, ask, runs } = await busyOwner();
+  const stop = new AbortController();
+  const [aborted, moved] = [codeOf(ask({ signal: stop.signal })), ask()];
+  await world.until(world.sleep(1_000));
+  stop.abort();
+  await world.until(owner.drain());
+  const { peer } = await world.until(moved);
+  await world.until(world.sleep(1_000));
+  expect([await aborted, runs]).toEqual(["aborted", [peer.id]]);
+});
+
+test("a request without a key still moves on from a busy responder", async () => {
+  const { world, owner, ask, runs, load } = await busyOwner();
+  void codeOf(ask());
+  await world.until(world.sleep(200));
+  const { refusals } = load;
+  await world.until(Promise.all(Array.from({ length: 30 }, () => ask({ key: undefined, timeoutMs: 500 }))));
+  expect(load.refusals).toBeGreaterThan(refusals + 3);
+  expect(runs).toHaveLength(30);
+  expect(runs).not.toContain(owner.id);
+});
+
+test("a burst that overfills the outbox reaches the owner alone", async () => {
+  const { world, owner, ask, runs, load } = await busyOwner();
+  load.isBusy = false;
+  await world.until(Promise.all(Array.from({ length: 24 }, () => ask({}, new Uint8Array(1_048_576)))));
+  expect(runs).toEqual(Array(24).fill(owner.id));
+});
