@@ -4,7 +4,7 @@ import { json, type Peer } from "hearsay";
 interface Entry {
   readonly key: string;
   readonly value: string;
-  /** The writer's time, and its id to break ties. The highest version wins. */
+  /** The writer's time, followed by a counter and its id to break ties. The highest version wins. */
   readonly version: string;
 }
 
@@ -15,7 +15,7 @@ export class ShardedCache {
   /** The keys that this process owns, and those that it has yet to hand over. */
   readonly entries = new Map<string, Entry>();
   readonly #peer: Peer;
-  #writtenAt = 0;
+  #writes = 0;
 
   constructor(peer: Peer) {
     this.#peer = peer;
@@ -42,8 +42,9 @@ export class ShardedCache {
 
   /** Resolves when both owners have the value. */
   async set(key: string, value: string): Promise<void> {
-    this.#writtenAt = Math.max(this.#writtenAt + 1, Math.floor(this.#peer.now()));
-    this.#keep({ key, value, version: `${this.#writtenAt}/${this.#peer.id}` });
+    // The counter orders writes within a millisecond. Raising the time instead would outdate other processes' later writes.
+    const count = `${++this.#writes}`.padStart(16, "0");
+    this.#keep({ key, value, version: `${Math.floor(this.#peer.now())}/${count}/${this.#peer.id}` });
     for (let attempt = 0; attempt < 5; attempt++) if (await this.#place(key)) return;
     throw new Error(`the owners of ${key} don't answer`);
   }

@@ -127,3 +127,13 @@ test.each(cases)(
     expect(fleet.calls).toBeGreaterThan(500);
   },
 );
+
+test("a write replaces one that another process has made in a bulk load", async () => {
+  await using network = await createTestNetwork({ peers: 2, latencyMs: [1, 2] });
+  const [loader, writer] = network.peers.map((peer) => new ShardedCache(peer));
+  await network.advance(2_000);
+  await network.until(Promise.all(Array.from({ length: 500 }, (_, index) => loader.set("key", `${index}`))));
+  expect(await network.until(writer.get("key"))).toBe("499");
+  await network.until(writer.set("key", "new"));
+  expect(await network.until(loader.get("key"))).toBe("new");
+});
