@@ -7,6 +7,7 @@
 import { type LookupAddress, type LookupOptions, lookup } from "node:dns";
 import type { LookupFunction } from "node:net";
 import { netDenial } from "../platform/permissions.js";
+import { inLane } from "./lookup-lanes.js";
 
 /** Pending lookups, shared by all peers in the process. Results are not cached, so the next dial resolves again. */
 const underWay = new Map<string, Promise<readonly LookupAddress[]>>();
@@ -19,9 +20,11 @@ export function lookupAll(
   const key = `${name.toLowerCase()} ${family} ${hints}`;
   let answer = underWay.get(key);
   if (answer === undefined) {
-    answer = new Promise<LookupAddress[]>((resolve, reject) => {
-      lookup(name, { family, hints, all: true }, (error, all) => (error ? reject(error) : resolve(all)));
-    }).finally(() => underWay.delete(key));
+    const lookUp = (): Promise<LookupAddress[]> =>
+      new Promise((resolve, reject) => {
+        lookup(name, { family, hints, all: true }, (error, all) => (error ? reject(error) : resolve(all)));
+      });
+    answer = inLane(name.toLowerCase(), lookUp).finally(() => underWay.delete(key));
     underWay.set(key, answer);
   }
   return answer;

@@ -6,6 +6,7 @@ import { bridgeWith } from "../../classic/bridge.js";
 import type { Effects } from "../../core/effects.js";
 import { PeerCore } from "../../core/peer-core.js";
 import type { PeerEvent } from "../../core/peer-events.js";
+import { limitLookups } from "../../net/addresses/lookup-lanes.js";
 import { ownAddress } from "../../net/addresses/socket-address.js";
 import type { AnyMessage } from "../../net/connections/connection.js";
 import { causeOf, expectationOf, type Refusal, Refusals, reasonOf } from "../../net/connections/refusals.js";
@@ -56,6 +57,7 @@ export class PeerNetwork {
     this.#watching = watching;
     this.brokenInvariant = bugWarning((message) => services.warn(message));
     this.joining = new Joining([...settings.seeds, ...settings.peers], security !== undefined);
+    limitLookups(settings.peers);
     this.discovery = typeof options.peers === "function" ? this.#discoveryOf(options.peers) : undefined;
   }
 
@@ -102,6 +104,7 @@ export class PeerNetwork {
       random: systemRandom(options.randomSeed),
       checkAddress: (address) => checkExposure(options, { contacts: [address] }),
       use: (addresses) => {
+        limitLookups(addresses ?? []);
         if (addresses !== undefined && !this.driver.core.isDirectoryKnown) {
           this.joining.dials([...settings.seeds, ...addresses]);
           this.joining.listensAt(this.driver.port);

@@ -1,6 +1,8 @@
 /** Dials to a name, with a resolver that answers only when the test says so. */
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { Address } from "../../../src/core/model/address.js";
+import { limitLookups } from "../../../src/net/addresses/lookup-lanes.js";
+import { lookupAll } from "../../../src/net/addresses/shared-lookup.js";
 import { probeAddress, resolveName } from "../../../src/net/diagnostics/address-probe.js";
 import { until } from "../../support/patience.js";
 import { startToy } from "../native-toys.js";
@@ -36,4 +38,36 @@ test("probes that time out leave one lookup behind", async () => {
   for (let round = 0; round < 3; round++) expect(await resolveName("c.test", 1)).toBe("ETIMEDOUT");
   for (let round = 0; round < 3; round++) await probeAddress("d.test:1" as Address, { timeoutMs: 1 } as never);
   expect(asked.splice(0).map(({ name }) => name)).toEqual(["c.test", "d.test"]);
+});
+
+test("the names of a long list are resolved one at a time, and one that was quick does not wait for the others", async () => {
+  const clock = vi.spyOn(performance, "now").mockReturnValue(0);
+  onTestFinished(() => clock.mockRestore());
+  const names = Array.from({ length: 40 }, (_, index) => `row-${index}.test`);
+  limitLookups(names.map((name) => `${name}:7946` as Address));
+  const outcomes = names.map((name) =>
+    lookupAll(name).then(
+      () => "found",
+      ({ code }) => code,
+    ),
+  );
+  const pending = () => asked.map(({ name }) => name);
+  expect(pending()).toEqual(["row-0.test"]);
+  asked.shift()!.answer(null, []);
+  await outcomes[0];
+  const again = lookupAll("row-0.test");
+  expect(pending()).toEqual(["row-1.test", "row-0.test"]);
+
+  clock.mockReturnValue(10_000);
+  for (const { answer } of asked.splice(0)) answer(null, []);
+  await again;
+  expect((await Promise.all(outcomes)).slice(2)).toEqual(names.slice(2).map(() => "EAI_AGAIN"));
+  expect(pending()).toEqual([]);
+});
+
+test("the names of a short list are resolved side by side", () => {
+  const names = ["e.test", "f.test", "g.test"];
+  limitLookups([...names, "10.0.0.1", "10.0.0.2"].map((host) => `${host}:7946` as Address));
+  for (const name of names) void lookupAll(name);
+  expect(asked.splice(0).map(({ name }) => name)).toEqual(names);
 });

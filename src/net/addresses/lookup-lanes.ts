@@ -1,0 +1,70 @@
+/**
+ * Keeps the names of a long list of peers from using all resolver threads.
+ *
+ * Node.js runs only two lookups at a time, and queues the rest. A table of peers may be full of names that no longer
+ * resolve, or only slowly, and the application's own lookups would wait behind them. So such names are resolved one at a
+ * time. Names that have resolved quickly have a lane of their own, or dials to live members would wait behind the others.
+ */
+import { isIP } from "node:net";
+import { lruSet } from "../../core/collections/lru.js";
+import { Queue } from "../../core/collections/queue.js";
+import { type Address, splitAddress } from "../../core/model/address.js";
+
+/** Up to this many names are resolved side by side, so that one which hangs does not delay the join through another. */
+const fewNames = 4;
+/** The most names that are remembered: two of the longest lists. */
+const namesMax = 20_000;
+/** A lookup that succeeds within this time is quick. */
+const quickMs = 250;
+/** A lookup that has waited this long for its turn fails unstarted, because its dial has timed out. This bounds a lane. */
+const waitMaxMs = 5_000;
+
+/** Runs one lookup at a time, oldest first. */
+class Lane {
+  readonly #waiting = new Queue<() => void>();
+  #isBusy = false;
+
+  async run<Result>(name: string, lookUp: () => Promise<Result>): Promise<Result> {
+    const since = performance.now();
+    if (this.#isBusy) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    this.#isBusy = true;
+    try {
+      if (performance.now() - since < waitMaxMs) return await lookUp();
+      throw Object.assign(new Error(`${name} was not resolved, because other names took too long`), {
+        code: "EAI_AGAIN",
+      });
+    } finally {
+      const next = this.#waiting.shift();
+      this.#isBusy = next !== undefined;
+      next?.();
+    }
+  }
+}
+
+const lanes = { quick: new Lane(), other: new Lane() };
+/** The lane of each name from a long list. All peers of the process share them, as they share the threads. */
+const laneOf = new Map<string, Lane>();
+
+/** Takes note of a list of peers. If it has many names, they use the lanes from now on. */
+export function limitLookups(addresses: readonly Address[]): void {
+  const names = new Set(addresses.map((address) => splitAddress(address).ip).filter((host) => isIP(host) === 0));
+  if (names.size <= fewNames) return;
+  for (const name of names) lruSet(laneOf, name, laneOf.get(name) ?? lanes.other, namesMax);
+}
+
+/** Calls `lookUp` when it is the name's turn, which is at once unless a long list has named it. */
+export function inLane<Result>(name: string, lookUp: () => Promise<Result>): Promise<Result> {
+  const lane = laneOf.get(name);
+  if (lane === undefined) return lookUp();
+  return lane.run(name, async () => {
+    const begunAt = performance.now();
+    let next = lanes.other;
+    try {
+      const result = await lookUp();
+      if (performance.now() - begunAt < quickMs) next = lanes.quick;
+      return result;
+    } finally {
+      lruSet(laneOf, name, next, namesMax);
+    }
+  });
+}
