@@ -94,7 +94,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#components.classic.start(now, beginning.seeds);
     this.#components.registration.start(now, beginning.seeds);
     if (beginning.contacts !== undefined) this.#components.overlay.meet(now, beginning.contacts);
-    this.#components.overlay.start(now, beginning.peers, beginning.awaitsDiscovery);
+    this.#components.overlay.start(now, beginning.peers, beginning.awaitsDiscovery, beginning.joinTimeoutMs);
     this.#router.drain(now);
   }
 

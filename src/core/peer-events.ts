@@ -197,6 +197,8 @@ export interface Beginning {
   readonly peers: readonly Address[];
   /** Whether `PeerCore.discovered` will bring addresses. Until then, this peer does not conclude that it is alone. */
   readonly awaitsDiscovery?: boolean;
+  /** How long the peer may take to dial a long list of addresses, before it concludes that it is alone. At least 5 s. */
+  readonly joinTimeoutMs?: number;
   /** Peers that are known to run. Unlike `peers`, their addresses are forgotten when they end. Default: none. */
   readonly contacts?: readonly Contact[];
   /** Whether the process has had to wait long for a CPU while it was set up. Default: false. */

@@ -19,13 +19,13 @@ class Scene extends ApiWorld {
   readonly warnings: string[] = [];
 
   /** Starts a peer at the address with this number. Without a function, it has no contacts. */
-  enter(number: number, find?) {
+  enter(number: number, find?, beginning = {}) {
     const contact = { id: idOf(this.members.length + 1), address: addressOf(number) };
     const member = new VirtualPeer(this.network, {
       self: { contact, epoch: this.network.now, network: "test" },
       config: peerConfig(),
       makeClassic: virtualClassicSide,
-      beginning: { seeds: [], peers: [], awaitsDiscovery: find !== undefined },
+      beginning: { seeds: [], peers: [], awaitsDiscovery: find !== undefined, ...beginning },
       onActivity: () => {},
       settle: async () => 0,
     });
@@ -107,6 +107,28 @@ describe("in virtual time", () => {
     isMerged = true;
     await scene.pass(25_000);
     expect(scene.peers.map(aliveAt)).toEqual(scene.peers.map(() => 14));
+  });
+
+  test.each(["function", "fixed list"])("a peer finds the one live member among 300 rows of a %s", async (kind) => {
+    const scene = new Scene();
+    scene.enter(1);
+    const table = [...Array.from({ length: 300 }, (_, index) => addressOf(100 + index)), addressOf(1)];
+    for (let number = 2; number < 8; number++) {
+      const beginning = { joinTimeoutMs: 30_000, peers: kind === "function" ? [] : table };
+      const peer = scene.enter(number, kind === "function" ? () => table : undefined, beginning);
+      expect(await scene.until(peer.once("joined"))).toMatchObject({ alone: false });
+      await scene.until(peer.close());
+    }
+  });
+
+  test("a peer with 10,000 outdated rows starts alone when its join times out", async () => {
+    const scene = new Scene();
+    const table = Array.from({ length: 10_000 }, (_, index) => `10.9.${index >> 8}.${index & 255}:7946`);
+    const peer = scene.enter(1, () => table, { joinTimeoutMs: 7_000 });
+    await scene.pass(6_500);
+    expect(peer.isAlone).toBe(false);
+    await scene.pass(4_000);
+    expect(peer.isAlone).toBe(true);
   });
 
   test("an address that has left the list is not dialed any more", async () => {

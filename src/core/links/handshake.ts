@@ -102,13 +102,18 @@ export class Handshakes extends PendingExchanges<Handshake, never, HelloFailure>
     return one.isPassed === true && !this.isConnected(one);
   }
 
-  /** Starts an outgoing handshake. @returns false if too many are in progress, or a search exceeds its rate limit */
-  dial(now: number, purpose: Purpose, to: Contact | Address): boolean {
+  /**
+   * Starts an outgoing handshake.
+   *
+   * @param isListed - whether the application has named the address, which exempts it from the rate limit
+   * @returns false if too many are in progress, or a search exceeds its rate limit
+   */
+  dial(now: number, purpose: Purpose, to: Contact | Address, isListed = false): boolean {
     const dialed = this.all.filter(
       (one) =>
         one.purpose !== "accepted" && one.purpose !== "rescue" && one.state !== "parting" && !this.#isPassed(one),
     );
-    if (dialed.length >= dialedMax || (purpose === "search" && !this.#searches.take(now, 1))) return false;
+    if (dialed.length >= dialedMax || (purpose === "search" && !isListed && !this.#searches.take(now, 1))) return false;
     const [address, contact] = typeof to === "string" ? [to, undefined] : [to.address, to];
     // A pooled connection from before a partition may be stuck in TCP backoff, so a recall dials a new one.
     const link = this.io.dial(address, contact?.id, purpose === "recall");

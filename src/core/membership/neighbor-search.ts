@@ -1,4 +1,5 @@
 import type { Handshake } from "../links/handshake.js";
+import type { Address } from "../model/address.js";
 import type { Contact, PeerId } from "../model/identity.js";
 import { recentContactsMax } from "../model/message.js";
 import { jittered } from "../random.js";
@@ -49,7 +50,7 @@ const likelyAliveMax = 3 * recentContactsMax;
 /** What the search needs of the overlay. */
 export interface SearchOwner {
   isRunning(): boolean;
-  /** No contact is left to dial. */
+  /** No contact is left to dial, or no time for the rest of a long list. */
   onExhausted(now: number): void;
 }
 
@@ -180,7 +181,8 @@ export class NeighborSearch {
 
   /** Dials the next contacts, unless there are enough neighbors or the search is backing off. */
   resume(now: number): void {
-    const { views, handshakes, sources, io } = this.#context;
+    const { views, handshakes, untried, sources, io } = this.#context;
+    if (untried.isOverdue(now)) this.#owner.onExhausted(now);
     const { neighborsMax, isFull } = views;
     const count = views.neighbors.length;
     if (!this.#owner.isRunning() || isFull || this.#timer.isOn) return;
@@ -190,7 +192,9 @@ export class NeighborSearch {
       if (this.#refusals >= refusalsMax && count > 0) break;
       const successor = this.#successor;
       this.#successor = undefined;
-      const next = views.tryNext(successor ?? (isPassing ? this.#nextLikelyAlive() : undefined));
+      const preferred = successor ?? (isPassing ? this.#nextLikelyAlive() : undefined);
+      const listed = this.#nextListed(now);
+      const next = listed ?? views.tryNext(preferred);
       if (next === undefined) break;
       const isSpare = count > 0 && count + searches === neighborsMax - 1 && next !== successor && sources.isLarge?.();
       if (next !== successor && this.#hasEnoughUnderLoad(count + searches)) break;
@@ -202,7 +206,8 @@ export class NeighborSearch {
       const id = typeof next !== "string" && sources.isUndialable?.(next.id) ? next.id : undefined;
       if (handshakes.searches(id).some((one) => one.address === address)) continue;
       if (typeof next !== "string" && !this.#failedDials.take(now, 0)) continue;
-      if (!handshakes.dial(now, "search", next)) {
+      if (!handshakes.dial(now, "search", next, listed !== undefined)) {
+        if (listed !== undefined) untried.putBack(listed);
         // Dials are rate-limited. Contacts are left, so there is no need to ask the seeds for more.
         if (searches === 0 && !isPassing) this.#backOff(now);
         return;
@@ -233,14 +238,23 @@ export class NeighborSearch {
   /** Passes the dials that have been unanswered for too long. */
   #passSilent(now: number): void {
     if (!this.#isUrgent) return;
-    const { handshakes, io } = this.#context;
+    const { handshakes, untried, io } = this.#context;
     let hasPassed = false;
     for (const dial of handshakes.unansweredSearches()) {
       const dueAt = io.load.deadline(dial.since, this.#passAfterMs);
       if (dueAt > now) this.#passTimer.setBy(dueAt);
-      else if (this.#passes.take(now, 1)) dial.isPassed = hasPassed = true;
+      else if (untried.isPending(now) || this.#passes.take(now, 1)) dial.isPassed = hasPassed = true;
     }
     if (hasPassed) this.resume(now);
+  }
+
+  /** The next address of a long list, once all contacts were tried. Those are more likely to be alive. */
+  #nextListed(now: number): Address | undefined {
+    const { views, untried } = this.#context;
+    if (!untried.isPending(now) || !views.passive.every(({ id }) => views.isTried(id))) return undefined;
+    const address = untried.take();
+    views.markTried(address);
+    return address;
   }
 
   /** The next of the contacts that seeds have heard from last. It returns to the passive view, if it was evicted. */

@@ -8,6 +8,7 @@ import type { Contact, Neighbor, PeerId } from "../model/identity.js";
 import type { Message } from "../model/message.js";
 import type { PeerEventOf } from "../peer-events.js";
 import type { Reconnect, ReconnectSources } from "./reconnect.js";
+import type { UntriedAddresses } from "./untried-addresses.js";
 import type { Views } from "./views.js";
 
 /**
@@ -73,6 +74,7 @@ export interface OverlayContext {
   readonly views: Views;
   readonly handshakes: Handshakes;
   readonly reconnect: Reconnect;
+  readonly untried: UntriedAddresses;
   readonly sources: OverlaySources;
   readonly io: ComponentContext<OverlayEvent>;
 }

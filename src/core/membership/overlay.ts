@@ -25,6 +25,7 @@ import {
 import { Reconnect } from "./reconnect.js";
 import { Rescue } from "./rescue.js";
 import { Shuffler } from "./shuffler.js";
+import { UntriedAddresses } from "./untried-addresses.js";
 import { Views } from "./views.js";
 
 /**
@@ -90,7 +91,15 @@ export class Overlay {
       this.#onHandshakeFailed(now, handshake, reason),
     );
     this.#reconnect = new Reconnect(this.#handshakes, sources, io);
-    this.#context = { views: this.#views, handshakes: this.#handshakes, reconnect: this.#reconnect, sources, io };
+    const untried = new UntriedAddresses(io.random);
+    this.#context = {
+      views: this.#views,
+      handshakes: this.#handshakes,
+      reconnect: this.#reconnect,
+      untried,
+      sources,
+      io,
+    };
     this.#discovered = new DiscoveredAddresses(self.contact.id, this.#context);
     this.#shuffler = new Shuffler(this.#context);
     this.#search = new NeighborSearch(this.#context, this.#shuffler, {
@@ -128,10 +137,13 @@ export class Overlay {
   }
 
   /** Joins through any of these addresses. Without addresses this peer is the first one, or gets contacts by `meet`. */
-  start(now: number, addresses: readonly Address[], awaitsDiscovery = false): void {
+  start(now: number, addresses: readonly Address[], awaitsDiscovery = false, joinTimeoutMs = 0): void {
     this.#isRunning = true;
     this.#awaitsDiscovery = awaitsDiscovery;
     this.#shuffler.start(now);
+    this.#context.untried.start(now, joinTimeoutMs);
+    for (const address of addresses) this.meetAddress(address);
+    this.#onListed(now, addresses);
     this.#expect(now, addresses);
   }
 
@@ -148,7 +160,16 @@ export class Overlay {
     const isFirst = this.#awaitsDiscovery;
     this.#awaitsDiscovery = false;
     const hasNews = addresses !== undefined && this.#discovered.replace(now, addresses);
+    if (addresses !== undefined) this.#onListed(now, addresses);
     if ((isFirst || hasNews) && this.#views.isShort) this.#search.restart(now);
+  }
+
+  /** Makes the join dial all addresses that the application has listed. Call it after the views have taken their share. */
+  #onListed(now: number, addresses: readonly Address[]): void {
+    if (this.#isJoined) return;
+    const others = addresses.filter((address) => address !== this.#self.address);
+    const fitsViews = others.every((address) => this.#views.addresses.includes(address));
+    this.#context.untried.replace(now, others, fitsViews);
   }
 
   /** Remembers addresses at which peers are expected. An unknown peer at such an address may be across a partition. */
@@ -195,7 +216,12 @@ export class Overlay {
    * first.
    */
   checkAlone(now: number): void {
-    const hasProspects = this.neighbors.length > 0 || this.passive.length > 0 || Number.isFinite(this.searchingSince);
+    const { untried, handshakes } = this.#context;
+    // The dials of a long list may never all end at once. So after the join timeout, only an answered one counts.
+    const isSearching = untried.isOverdue(now)
+      ? handshakes.awaitedSearches().length > handshakes.unansweredSearches().length
+      : untried.isPending(now) || Number.isFinite(this.searchingSince);
+    const hasProspects = this.neighbors.length > 0 || this.passive.length > 0 || isSearching;
     if (this.#awaitsDiscovery) return;
     if (!hasProspects && !this.#sources.isWaitingForSeeds() && !this.#sources.listsOthers?.()) this.becomeAlone(now);
   }
@@ -211,6 +237,7 @@ export class Overlay {
   #joined(now: number): void {
     if (this.#isJoined) return;
     this.#isJoined = true;
+    this.#context.untried.end();
     this.#io.emit(now, { type: "joined", alone: this.#isAlone });
   }
 

@@ -241,8 +241,8 @@ export class Views {
     return this.#tried.has(id);
   }
 
-  markTried(id: PeerId): void {
-    this.#tried.add(id);
+  markTried(one: PeerId | Address): void {
+    this.#tried.add(one);
   }
 }
 

@@ -36,7 +36,9 @@ export async function joinNetwork(parts: JoiningPeer): Promise<void> {
     const outcome = joining.wait(joinTimeoutMs, signal);
     driver.core.topics.hold();
     const awaitsDiscovery = discovery !== undefined;
-    driver.call((core, at) => core.start(at, { seeds, peers, isOverloaded, awaitsDiscovery, ...contacts }));
+    driver.call((core, at) =>
+      core.start(at, { seeds, peers, isOverloaded, awaitsDiscovery, joinTimeoutMs, ...contacts }),
+    );
     discovery?.start();
     await (directoryPeers === undefined ? outcome : Promise.all([outcome, directoryPeers.refuseOtherMachines()]));
     const hasBusyElders =
