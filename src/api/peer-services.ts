@@ -184,7 +184,8 @@ export class PeerServices {
   }
 
   /**
-   * Rejects pending calls after the core has stopped. Messages and events that are already queued are still delivered.
+   * Rejects pending calls after the core has stopped. Messages and events that are already queued are still delivered,
+   * except `ownership`, whose listeners could no longer look up an owner.
    */
   end(): void {
     this.schedule.end(() => {
@@ -197,6 +198,7 @@ export class PeerServices {
       this.maps.end();
       this.unclaimed.end();
       for (const subscription of this.#readers) subscription.end();
+      this.events.mute(["ownership"]);
       this.events.end();
     });
   }

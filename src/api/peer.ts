@@ -702,6 +702,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /**
    * Calls the listener for each event of this kind. An error in a listener becomes an unhandled rejection.
    *
+   * {@link close} first delivers the queued events. Once the peer refuses calls, events about the member list and about
+   * ownership end, so their listeners can always call the peer. Events about links and lost data still follow.
+   *
    * @returns a function that removes the listener
    * @throws HearsayError `bad-option` for an unknown event
    */

@@ -54,6 +54,7 @@ export class Emitter<Events extends object> {
   #scheduled = 0;
   #isHeld = false;
   #isEnded = false;
+  readonly #muted = new Set<PropertyKey>();
 
   /** @param calls - the queue that runs the listeners. Default: a private queue without time slicing */
   constructor(calls: Pick<HandlerQueue, "push"> = new HandlerQueue(new HandlerSlices({ runner: undefined }))) {
@@ -118,6 +119,16 @@ export class Emitter<Events extends object> {
     this.onRelease();
   }
 
+  /** Like {@link release}, but only if a listener waits for one of these kinds of event. */
+  releaseFor(types: ReadonlySet<keyof Events>): void {
+    if (this.#isHeld && [...types].some((type) => this.has(type))) this.release();
+  }
+
+  /** Calls no more listeners of these kinds, not even for events that are queued. The mirror still gets them. */
+  mute(types: Iterable<keyof Events>): void {
+    for (const type of types) this.#muted.add(type);
+  }
+
   /** Ignores all further events. Those already emitted are still delivered. */
   end(): void {
     if (this.#isEnded) return;
@@ -161,7 +172,7 @@ export class Emitter<Events extends object> {
   /** @returns whether the listener has returned a promise */
   #call(registration: Registration, { type, event }: Queued): boolean {
     // An earlier listener of the same event may have removed this one.
-    if (!this.#registrations.get(type)!.has(registration)) return false;
+    if (this.#muted.has(type) || !this.#registrations.get(type)!.has(registration)) return false;
     let result: unknown;
     try {
       this.isolated(() => {

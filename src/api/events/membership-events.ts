@@ -2,7 +2,11 @@
 import type { Address } from "../../core/model/address.js";
 import type { PeerId } from "../../core/model/identity.js";
 
-/** Keys may have other owners. Changes that arrive together share one event. */
+/**
+ * A result of `Peer.owners` may have changed, under any filter. That includes a suspicion, which moves keys only if the
+ * filter asks for a status. Changes that arrive together share one event. The measurements `seenAt` and `rttMs`, and the
+ * counter `incarnation`, change without an event.
+ */
 export interface OwnershipEvent {
   readonly type: "ownership";
 }

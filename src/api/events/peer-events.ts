@@ -57,6 +57,23 @@ const eventNames: { readonly [Type in keyof PeerEventMap]: true } = {
   unsent: true,
 };
 
+/**
+ * The events whose listeners typically look at the member list or at the owners of keys. A peer that refuses calls would
+ * throw `closed` in such a listener, which ends the process, so it delivers these events no more.
+ */
+export const memberListEvents: ReadonlySet<keyof PeerEventMap> = new Set([
+  "joined",
+  "alone",
+  "caught-up",
+  "join",
+  "update",
+  "suspect",
+  "alive",
+  "dead",
+  "leave",
+  "ownership",
+] as const);
+
 /** @throws HearsayError `bad-option` for an unknown event: its listener would never be called */
 export function checkEvent(type: string): void {
   if (Object.hasOwn(eventNames, type)) return;

@@ -17,7 +17,7 @@ export interface MembershipSources extends ElectionsSources {
 }
 
 /** The events after which `Peer.follow` looks for new owners. */
-const followedEvents: ReadonlySet<string> = new Set(["joined", "join", "update", "alive", "dead", "leave"]);
+const followedEvents: ReadonlySet<string> = new Set(["joined", "join", "update", "suspect", "alive", "dead", "leave"]);
 
 /** The services that choose among the live peers. Their inputs are safe during a core input, except {@link tagsChanged}. */
 export class Membership {
@@ -36,6 +36,7 @@ export class Membership {
     this.followers = new Followers(schedule);
     this.elections = new Elections(sources, table, candidates);
     this.#changes = new OwnershipChanges(sources, table);
+    table.onOwnRecord(() => this.#ownersChanged());
     if (stableName !== undefined) this.#namesakes = new Namesakes(stableName, { schedule, candidates, report });
   }
 
@@ -53,15 +54,14 @@ export class Membership {
     this.elections.invalidate();
     if (!isOfPeers) return;
     this.candidates.invalidate();
-    this.#changes.listChanged();
+    if (this.#changes.hasLearnedList()) this.#ownersChanged();
     this.#namesakes?.reviewSoon();
   }
 
   /** A peer that may own keys has begun to drain or close. It may be this one. */
   drainBegun(): void {
     this.tableChanged(true);
-    this.followers.invalidate();
-    this.#changes.changed();
+    this.#ownersChanged();
   }
 
   /** This peer has replaced its tags, which causes no membership event. */
@@ -69,5 +69,11 @@ export class Membership {
     this.candidates.invalidate();
     this.#changes.changed();
     this.followers.update();
+  }
+
+  /** Reports a change that has no membership event. */
+  #ownersChanged(): void {
+    this.followers.invalidate();
+    this.#changes.changed();
   }
 }

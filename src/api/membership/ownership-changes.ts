@@ -1,5 +1,4 @@
 /** Turns the many kinds of membership change into the one event `ownership`. */
-import type { PeerId } from "../../core/model/identity.js";
 import type { Topics } from "../../core/topics/topics.js";
 import type { Emitter } from "../events/emitter.js";
 import type { OwnershipEvent } from "../events/membership-events.js";
@@ -18,15 +17,13 @@ export class OwnershipChanges {
   readonly #events: OwnershipSources["events"];
   readonly #table: Pick<Topics, "knowsPeers">;
   readonly #emitSoon: () => void;
-  /** A suspect keeps its keys, so its `alive` moves none. That of a dead peer does. */
-  readonly #suspects = new Set<PeerId>();
   #knewPeers = false;
   #isUnreported = false;
 
   constructor(sources: OwnershipSources, table: Pick<Topics, "knowsPeers">) {
     this.#events = sources.events;
     this.#table = table;
-    // An application must not move its data by a partial member list. `listChanged` reports when the list is whole.
+    // An application must not move its data by a partial member list. Another event follows when the list is whole.
     this.#emitSoon = sources.schedule.once(() => {
       this.#isUnreported = false;
       if (table.knowsPeers) sources.emit({ type: "ownership" });
@@ -37,22 +34,19 @@ export class OwnershipChanges {
     };
   }
 
-  /** Takes any event of the core. */
+  /** Takes any event of the core. A suspicion counts too, because a filter may ask for the status `alive`. */
   heard(event: ApplicationEvent): void {
-    if (!("peer" in event) || event.peer.id === undefined || event.peer.isObserver) return;
-    const { id } = event.peer;
-    if (event.type === "suspect") this.#suspects.add(id);
-    else if (event.type === "update" || !this.#suspects.delete(id) || event.type !== "alive") this.changed();
+    if ("peer" in event && event.peer.id !== undefined && !event.peer.isObserver) this.changed();
   }
 
-  /** Notices that the member list has become known: at the join, and again after a long absence. */
-  listChanged(): void {
-    if (this.#knewPeers === this.#table.knowsPeers) return;
+  /** Whether the member list has become known since the last call: at the join, and again after a long absence. */
+  hasLearnedList(): boolean {
+    if (this.#knewPeers === this.#table.knowsPeers) return false;
     this.#knewPeers = !this.#knewPeers;
-    if (this.#knewPeers) this.changed();
+    return this.#knewPeers;
   }
 
-  /** Reports a change that has no membership event: a drain, or new tags of this peer. */
+  /** Schedules the event. */
   changed(): void {
     this.#isUnreported = true;
     if (this.#events.has("ownership")) this.#emitSoon();

@@ -3,6 +3,7 @@
 import type { PeerProcess } from "../../core/session/remote-process.js";
 import { type DataDirectory, processName } from "../data-directory.js";
 import { HearsayError } from "../errors.js";
+import { memberListEvents } from "../events/peer-events.js";
 import type { CloseOptions } from "../outbound/call-options.js";
 import type { PeerServices } from "../peer-services.js";
 import type { PeerRunner } from "../runner.js";
@@ -137,8 +138,10 @@ export class GracefulShutdown {
         await this.#waitUntil(() => running() === 0, stepTimeoutMs, stepTimeoutMs);
       }
       this.#admitMessages(() => false);
+      this.#services.events.releaseFor(memberListEvents);
       if (schedule.queue.isBehind) await this.#finishListeners();
       refuseCalls();
+      this.#services.events.mute(memberListEvents);
       membership.followers.end();
       if (closeHooks.size > 0) await Promise.all([...closeHooks].map((hook) => hook()));
       // A simulated crash may have ended the core during the waits above, and then nothing can be sent.

@@ -70,6 +70,7 @@ export class Topics implements ReplicatedSet {
   readonly #writable: Writable<Topics> = this;
   #onChange: (isOfPeers: boolean) => void = () => {};
   #onDrain: () => void = () => {};
+  #onOwnRecord: () => void = () => {};
   #firstUsers: ((now: number) => void)[] | undefined;
   readonly #self: ComponentSelf;
   readonly #config: DirectoryConfig;
@@ -143,6 +144,11 @@ export class Topics implements ReplicatedSet {
   /** Sets the one listener for drains of other peers, except observers. It runs within the core's input. */
   onDrain(listener: () => void): void {
     this.#onDrain = listener;
+  }
+
+  /** Sets the one listener for changes of this peer's own record, which have no event. It runs within the core's input. */
+  onOwnRecord(listener: () => void): void {
+    this.#onOwnRecord = listener;
   }
 
   /** Whether a process that is alive or suspect has begun to drain or close. */
@@ -283,6 +289,7 @@ export class Topics implements ReplicatedSet {
     this.#fetch.onProgress(now, id);
     this.#polls.changed(now, id);
     this.#peersChanged(now);
+    if (id === this.#self.contact.id && this.knowsPeers) this.#onOwnRecord();
   }
 
   /** The member list was emptied. */

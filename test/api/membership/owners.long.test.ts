@@ -1,4 +1,5 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { extensionKey } from "../../../src/api/extension.js";
 import { ownerOf, successionOf } from "../../../src/api/membership/ownership.js";
 import { PeerStates } from "../../../src/core/directory/peer-states.js";
 import { createPeer, createTestNetwork, type Peer, type PeerState, type TestNetwork } from "../../../src/index.js";
@@ -330,10 +331,63 @@ describe("the event `ownership`", () => {
       network.thaw(other);
       await network.until(watcher.once("alive"));
     };
-    expect(await eventsOf(() => stall("suspect"))).toBe(0);
-    expect(await eventsOf(() => stall("dead"))).toBe(2);
-    expect(await eventsOf(() => network.crash(other), 30_000)).toBe(1);
+    expect(await eventsOf(() => stall("suspect"))).toBe(2);
+    expect(await eventsOf(() => stall("dead"))).toBe(3);
+    expect(await eventsOf(() => network.crash(other), 30_000)).toBe(2);
     expect(await eventsOf(() => draining(network, watcher))).toBe(1);
+  });
+
+  test("a listener and a follower that filter by status see a suspicion and its end", async () => {
+    await using network = await createTestNetwork({ peers: 3 });
+    await network.advance(3_000);
+    const [watcher, other] = network.peers as [Peer, Peer];
+    const where = { status: "alive" } as const;
+    const key = keys.find((one) => watcher.owner(one)!.id === other.id)!;
+    const [sizes, followed] = [[], []];
+    watcher.on("ownership", () => sizes.push(watcher.owners(key, 9, { where }).length));
+    watcher.follow(key, (owner) => followed.push(owner.id === other.id), { where });
+    network.freeze(other);
+    await network.until(watcher.once("suspect"));
+    network.thaw(other);
+    await network.advance(3_000);
+    expect(sizes).toEqual([2, 3]);
+    expect(followed).toEqual([true, false, true]);
+  });
+
+  test("it comes when this peer's own address changes", async () => {
+    await using network = await createTestNetwork({ peers: 2 });
+    await network.advance(3_000);
+    const [peer] = network.peers;
+    const events = counted(peer);
+    peer[extensionKey].schedule.runner.call((core, now) => core.setProfile(now, { address: "10.9.9.9:7946" }));
+    await network.advance(1);
+    expect(events.count).toBe(1);
+  });
+
+  test.each(["ownership", "leave"] as const)("no listener of %s runs once the peer refuses calls", async (type) => {
+    await using network = await createTestNetwork({ peers: 2 });
+    await network.advance(3_000);
+    const [peer, other] = network.peers as [Peer, Peer];
+    const calls = [];
+    peer.on(type, () => calls.push(peer.isDraining));
+    // The close waits for the acknowledgement of this message, and meanwhile hears that the other peer leaves.
+    peer.publish("news", "bye").catch(() => {});
+    peer.setTags({});
+    const closed = peer.close({ timeoutMs: 1_000 });
+    expect(() => peer.owners("key", 1)).toThrow("closed");
+    void other.close();
+    await network.until(closed);
+    await network.advance(1_000);
+    expect(calls).toEqual([]);
+  });
+
+  test("a peer that closes right after its start first delivers the events since the start", async () => {
+    await using first = await createPeer();
+    const second = await createPeer({ peers: [first.address] });
+    const seen = [];
+    second.on("join", () => seen.push(idsOf(second.owners("key", 9))));
+    await second.close();
+    expect(seen).toEqual([[first.id]]);
   });
 
   test("a joining peer gets its first one when the member list is whole", async () => {

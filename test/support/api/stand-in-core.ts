@@ -32,7 +32,7 @@ export class CoreStandIn implements PeerRequests {
   isDownloading = () => false;
   questions = { delete() {}, withdraw: () => false };
   alarms = {} as PeerRequests["alarms"];
-  topics = { onChange() {}, onDrain() {}, announce() {}, own: { withdraw: () => false } };
+  topics = { onChange() {}, onDrain() {}, onOwnRecord() {}, announce() {}, own: { withdraw: () => false } };
   fanout = { subscribed() {}, unsubscribed() {}, propagateInterest() {}, drain: () => 0 };
   maps = { size: 0, watch() {} } as unknown as PeerRequests["maps"];
   isCaughtUp = true;
