@@ -116,7 +116,8 @@ export interface PublishOptions extends SendOptions {
   /**
    * Publish even if there is no neighbor, or if none acknowledges the message within 5 s. The message is kept for peers
    * that join later, within the limits of history. With false, `publish` rejects with `alone` or `timeout`. Default:
-   * true for a peer with `dataDir` and without seeds or peers, otherwise false.
+   * true for a peer with `dataDir` and without seeds or peers, otherwise false. It is also false while all older
+   * processes of that directory have been too busy to let this one join.
    */
   readonly allowAlone?: boolean | undefined;
   /**
