@@ -896,8 +896,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /**
    * Makes {@link drain} call the hook and wait for its promise, while listeners and calls still work. A hook that is
-   * added during a drain is called too. If it throws, `drain` finishes and then rejects with that error.
-   * {@link close} calls no hooks.
+   * added during a drain is called too. If it throws, `drain` finishes and then rejects with that error. If it never
+   * ends, `drain` rejects with `timeout`. Its signal is aborted when the peer closes. {@link close} calls no hooks.
    *
    * For tasks that may never end, pass `{ backlog }`, a function that counts them. `drain` waits while that number
    * falls, for up to 3 s per task, and does not fail if tasks remain.

@@ -5,7 +5,7 @@
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, rmSync } from "node:fs";
+import { chmodSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
 import { build as buildPage } from "vite";
@@ -22,6 +22,15 @@ async function compile(): Promise<boolean> {
   return code === 0;
 }
 
+/** Routes and metrics have no type declarations, so a reader of the package needs these pages. */
+async function writeReference(): Promise<void> {
+  const { routesPage } = await import("./reference/routes.js");
+  const { metricsPage } = await import("./reference/metrics.js");
+  mkdirSync("lib/reference");
+  writeFileSync("lib/reference/routes.md", routesPage());
+  writeFileSync("lib/reference/metrics.md", metricsPage());
+}
+
 const inputs = hashOfInputs();
 if (process.argv.includes("--if-changed") && isBuiltFrom(inputs)) process.exit(0);
 
@@ -32,6 +41,7 @@ const compiled = compile();
 for (const configFile of ["web/vite.config.ts", "web/playground.vite.config.ts"]) await buildPage({ configFile });
 writeDashboardModule();
 await import("./lab.js");
+await writeReference();
 // The bundles take their declarations from the compiler.
 if (!(await compiled)) process.exit(1);
 await build(bundles);

@@ -3,8 +3,8 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { makeProgram } from "../../../src/cli/program.js";
 import { helpOf, withSubcommands } from "../help.js";
-import { allMetrics } from "../metrics.js";
 import { table } from "./markdown.js";
+import { metricsPage } from "./metrics.js";
 import { routesPage } from "./routes.js";
 
 const [folder = "."] = process.argv.slice(2);
@@ -30,11 +30,4 @@ write(
 );
 
 write("routes.md", routesPage());
-
-const metrics = allMetrics().map(
-  ({ name, type, help, kinds }) => `## ${name}\n\n${help}\n\nA ${type}. Endpoints: ${kinds.join(", ")}.\n`,
-);
-write(
-  "metrics.md",
-  `# Metrics\n\nThe [admin endpoint](../operate/monitoring.md#metrics) of a peer, a seed or the network of \`hearsay up\` serves these at \`/metrics\`.\n\n${metrics.join("\n")}`,
-);
+write("metrics.md", metricsPage());

@@ -1,4 +1,4 @@
-/** The site's page of HTTP routes, made from the OpenAPI document that the endpoints serve. */
+/** The page of HTTP routes, made from the OpenAPI document that the endpoints serve. */
 import { describeRoutes } from "../../../src/http/openapi.js";
 import { routesFor } from "../../../src/http/routes.js";
 import { version } from "../../../src/observe/version.js";
