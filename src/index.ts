@@ -13,7 +13,7 @@ export { AnswerError, type ErrorDetail, HearsayError, type HearsayErrorCode } fr
 export type { AttemptFailedEvent } from "./api/events/attempt-failed-event.js";
 export type { HandlerErrorEvent, NoWorkerEvent } from "./api/events/call-events.js";
 export type { Listener, ListenOptions } from "./api/events/emitter.js";
-export type { DuplicateNameEvent, OwnershipEvent } from "./api/events/membership-events.js";
+export type { DuplicateNameEvent, ElectedEvent, OwnershipEvent } from "./api/events/membership-events.js";
 export type { OverflowEvent, PeerEventMap, StorageEvent } from "./api/events/peer-events.js";
 export type { QueueTroubleCause, QueueTroubleEvent } from "./api/events/queue-trouble-event.js";
 export type { UnsentEvent } from "./api/events/send-events.js";

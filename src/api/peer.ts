@@ -561,8 +561,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * rejection that the signal has caused is no failure. {@link drain} waits for the task up to its timeout and then
    * warns, so the task must not await the drain. {@link close} waits for it as for a responder.
    *
-   * **This is no lock.** While the network is split, or a frozen process counts as dead, the task runs twice. When the
-   * two meet, the earlier run is aborted.
+   * **This is no lock.** While the network is split, or a frozen process counts as dead, the task runs twice, which the
+   * option `atLeast` limits. When the two meet, the run that has been replaced is aborted. If one of them has started
+   * without knowing of the other, as in a process that started alone, that one is aborted.
    *
    * @param name - 1 to 255 bytes of UTF-8
    * @param task - must stop when its signal is aborted. The successor waits for its promise, or until this process has
@@ -575,6 +576,18 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     this.#requireFullDirectory("elect");
     if (this.#traits.isObserver) throw new HearsayError("bad-option", "an observer can't be elected");
     return this.#services.membership.elections.add(name, task, options);
+  }
+
+  /**
+   * The process that runs an {@link elect}ed task, as far as gossip has told this peer. Any peer may ask, also one that is
+   * no candidate, and the call sends nothing. Candidates also get the event `elected`.
+   *
+   * @returns undefined if no process runs the task, as during a handover, and until this peer has joined
+   * @throws HearsayError `bad-topic`; `bad-option` if peers know only their neighbors; `closed`
+   */
+  electedPeer(name: string): NativePeerState | undefined {
+    this.#requireFullDirectory("electedPeer");
+    return this.#services.membership.elections.leaderOf(name);
   }
 
   /**

@@ -11,6 +11,7 @@ import type { MessageId } from "./model/batch.js";
 import type { Contact, PeerId } from "./model/identity.js";
 import type { Entry } from "./model/message.js";
 import type { Accusation } from "./model/record.js";
+import { maxPauseMsOf } from "./model/reserved-tags.js";
 import { isInUse, type Tree } from "./plumtree/trees.js";
 import { longAgo } from "./timing/timers.js";
 import type { Components } from "./wiring/components.js";
@@ -115,6 +116,21 @@ export class Inspection {
   get activeSessions(): number {
     const sessions = [...this.#components.sessions.table.all];
     return sessions.filter((one) => one.hasReliableWork || one.isDialing || one.broadcastOut.queue.size > 0).length;
+  }
+
+  /** The pause that this peer has declared, within which no other peer takes it for dead. */
+  get maxPauseMs(): number {
+    return maxPauseMsOf(this.#components.directory.own);
+  }
+
+  /** Whether this process was stopped for about `forMs` or longer at a stretch, after the time `since`. */
+  wasFrozen(since: number, forMs: number): boolean {
+    return this.#components.timing.load.stalledMs(since, forMs) >= forMs;
+  }
+
+  /** See `Topics.tasksOf`. */
+  tasksOf(id: PeerId): string[] {
+    return this.#components.topics.tasksOf(id);
   }
 
   accusationsOf(id: PeerId): readonly Accusation[] {

@@ -48,7 +48,10 @@ export function pagesOf(peer: Peer, watch: PeerWatch, nameOf = nameless): PeerPa
     directory: () =>
       peer
         .peers()
-        .map((state) => entryOf(state, nameOf))
+        .map((state) => {
+          const tasks = state.id === undefined ? [] : watch.inspection.tasksOf(state.id);
+          return { ...entryOf(state, nameOf), ...(tasks.length > 0 && { tasks }) };
+        })
         .sort(byId),
     neighbors() {
       const trees = watch.inspection.trees(now()).filter(({ isInUse }) => isInUse);

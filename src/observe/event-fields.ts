@@ -8,7 +8,17 @@ export function eventFields(event: LoggedEvent): object {
   const { type: _type, ...fields } = event;
   if ("peer" in fields) {
     const { id, address, dialect, status, epoch, incarnation, tags, isObserver } = fields.peer;
-    return { peer: address, id, dialect, status, epoch, incarnation, tags, isObserver };
+    return {
+      peer: address,
+      id,
+      dialect,
+      status,
+      epoch,
+      incarnation,
+      tags,
+      isObserver,
+      ...("name" in fields && { task: fields.name }),
+    };
   }
   // An Error serializes as an empty object, and other thrown values may not serialize at all.
   if (event.type === "handler-error" || event.type === "attempt-failed") {

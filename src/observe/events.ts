@@ -82,6 +82,10 @@ const events: { readonly [Type in keyof PeerEventMap]: EventTexts<PeerEventMap[T
   "duplicate-address": { warning: ({ message }) => printable(message), notice: ({ message }) => message },
   "caught-up": null,
   ownership: null,
+  elected: {
+    line: ({ name, peer }) =>
+      printable(`Elected -- ${peer.address}${peer.isSelf ? " (this process)" : ""} runs ${JSON.stringify(name)}`),
+  },
   join: { line: ({ peer }) => memberLine("Join", peer, peer.tags) ?? `Observer -- ${peer.address}` },
   update: { line: ({ peer }) => memberLine("Update", peer, peer.tags) },
   suspect: { line: ({ peer }) => memberLine("Suspect", peer) },

@@ -45,6 +45,11 @@ describe("the rows of the member list", () => {
     expect(rowsOf(zoned, { ...everything, text: "eu-1" }).map(({ name }) => name)).toEqual(["p1"]);
   });
 
+  test("can be searched by elected task", () => {
+    const rows = rowsOf([entry("p1"), entry("p2", { tasks: ["Backup"] })], { ...everything, text: "backup" });
+    expect(rows.map(({ name }) => name)).toEqual(["p2"]);
+  });
+
   test("can be filtered by status", () => {
     expect(names({ statuses: new Set(["dead", "left"]) })).toEqual(["p2"]);
     expect(names({ statuses: new Set() })).toEqual([]);

@@ -7,7 +7,7 @@ export type SortKey = "name" | "status" | "since" | "rtt" | "tags";
 
 /** The search, the filter and the order of the table. */
 export interface TableSettings {
-  /** Words to search for, in names, addresses, ids, zones and tags (`tag=value`). A row must have all of them. */
+  /** Words to search for, in names, addresses, ids, zones, tasks and tags (`tag=value`). A row must have all of them. */
   readonly text: string;
   readonly statuses: ReadonlySet<DirectoryEntryAnswer["status"]>;
   readonly sort: SortKey;
@@ -81,6 +81,7 @@ function has(entry: DirectoryEntryAnswer, term: string): boolean {
     entry.address.includes(term) ||
     (entry.id?.includes(term) ?? false) ||
     (entry.zone?.toLowerCase().includes(term) ?? false) ||
+    (entry.tasks?.some((task) => task.toLowerCase().includes(term)) ?? false) ||
     Object.entries(entry.tags).some(([key, value]) => `${key}=${value}`.toLowerCase().includes(term))
   );
 }

@@ -142,7 +142,9 @@ function Row({ entry }: { readonly entry: DirectoryEntryAnswer }) {
       <td>{formatDuration(now.value - entry.since)}</td>
       <td class="wide">{formatLatency(entry.rttMs)}</td>
       <td class="wide tags">
-        {entry.zone === undefined ? null : <span class="self">zone {entry.zone}</span>} {tagText(entry.tags)}
+        {entry.zone === undefined ? null : <span class="self">zone {entry.zone}</span>}{" "}
+        {entry.tasks === undefined ? null : <span class="self">runs {entry.tasks.join(", ")}</span>}{" "}
+        {tagText(entry.tags)}
         {entry.dialect === "classic" ? <span class="self">classic</span> : null}
       </td>
     </tr>

@@ -228,7 +228,11 @@ export class EndpointFollower {
       this.#directory.soon();
       return false;
     }
-    this.#entries.set(entryKey(event.peer), event.peer);
+    // Events don't name tasks. A peer keeps its own while it lives, and those of one that has ended move.
+    const { tasks } = this.#entries.get(entryKey(event.peer)) ?? {};
+    const isLive = event.peer.status === "alive" || event.peer.status === "suspect";
+    if (tasks !== undefined && !isLive) this.#directory.soon();
+    this.#entries.set(entryKey(event.peer), tasks !== undefined && isLive ? { ...event.peer, tasks } : event.peer);
     return true;
   }
 

@@ -17,6 +17,7 @@
  */
 
 import { BusyMap } from "../../core/collections/busy-map.js";
+import type { PeerId } from "../../core/model/identity.js";
 import { seededRandom } from "../../core/random.js";
 import { abortError, closedError, HearsayError } from "../errors.js";
 import { isWanted } from "../membership/peer-filter.js";
@@ -31,7 +32,7 @@ import { checkTopic, controlTopic } from "../topics/topic.js";
 import { AnswerStream } from "./answer-stream.js";
 import { type CallRequest, type CallSources, defaultTimeoutMs } from "./call.js";
 import type { CallContext } from "./context.js";
-import type { Credit } from "./control.js";
+import { type Credit, contentOf } from "./control.js";
 import type { InboundCall } from "./inbound-call.js";
 import { DispatchedJob, defaultBackoff, type JobQueues } from "./jobs/dispatched-job.js";
 import { JobQueue } from "./jobs/job-queue.js";
@@ -140,6 +141,20 @@ export class Caller {
     }
     const queues = this.#queues.get(topic) ?? this.#addQueues(topic);
     return new DispatchedJob(Object.assign(call, { attempts, backoff, bytes }), this.#sources, queues).promise;
+  }
+
+  /**
+   * Asks a peer for a sign of life, without a timeout. Every release answers an empty `find` at once, also behind a
+   * backlog of requests.
+   *
+   * @param ended - may be called during a core input
+   * @returns a function that gives up the question
+   */
+  ping(id: PeerId, ended: (isAnswered: boolean) => void): () => void {
+    const { unicast } = this.#sources;
+    const handler = { answered: () => ended(true), missing: () => ended(false) };
+    const token = unicast.question(id, "none", contentOf({ type: "find" }), Number.POSITIVE_INFINITY, handler);
+    return () => unicast.forget(token);
   }
 
   /** Rejects all pending calls with `closed`, after the core has stopped. */

@@ -1,6 +1,7 @@
-/** The events about key ownership. */
+/** The events about key ownership and elections. */
 import type { Address } from "../../core/model/address.js";
 import type { PeerId } from "../../core/model/identity.js";
+import type { PeerState } from "../../core/model/record.js";
 
 /**
  * A result of `Peer.owners` may have changed, under any filter. That includes a suspicion, which moves keys only if the
@@ -9,6 +10,15 @@ import type { PeerId } from "../../core/model/identity.js";
  */
 export interface OwnershipEvent {
   readonly type: "ownership";
+}
+
+/** A process has begun to run a task that this peer has asked for with `Peer.elect`. It may be this process. */
+export interface ElectedEvent {
+  readonly type: "elected";
+  /** The name of the task. */
+  readonly name: string;
+  /** The process that runs it. */
+  readonly peer: PeerState;
 }
 
 /** Another live process has had this peer's stable name for 30 seconds. Emitted once for each such process. */

@@ -4,7 +4,7 @@ import { listenedEvents, type PeerEvent } from "../../core/peer-events.js";
 import { HearsayError } from "../errors.js";
 import type { AttemptFailedEvent } from "./attempt-failed-event.js";
 import type { HandlerErrorEvent, NoWorkerEvent } from "./call-events.js";
-import type { DuplicateNameEvent, OwnershipEvent } from "./membership-events.js";
+import type { DuplicateNameEvent, ElectedEvent, OwnershipEvent } from "./membership-events.js";
 import type { QueueTroubleEvent } from "./queue-trouble-event.js";
 import type { UnicastEvent, UnsentEvent } from "./send-events.js";
 import type { StorageEvent } from "./storage-event.js";
@@ -29,6 +29,7 @@ export type ApplicationEvent =
     >
   | AttemptFailedEvent
   | DuplicateNameEvent
+  | ElectedEvent
   | HandlerErrorEvent
   | NoWorkerEvent
   | OverflowEvent
@@ -47,6 +48,7 @@ const eventNames: { readonly [Type in keyof PeerEventMap]: true } = {
   ...listenedEvents,
   "attempt-failed": true,
   "duplicate-name": true,
+  elected: true,
   "handler-error": true,
   "no-worker": true,
   overflow: true,
@@ -72,6 +74,7 @@ export const memberListEvents: ReadonlySet<keyof PeerEventMap> = new Set([
   "dead",
   "leave",
   "ownership",
+  "elected",
 ] as const);
 
 /** @throws HearsayError `bad-option` for an unknown event: its listener would never be called */

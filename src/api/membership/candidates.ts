@@ -16,6 +16,7 @@ export type OwnerLookup = (key: string, count: number) => NativePeerState[];
 export class Candidates {
   readonly #schedule: Schedule;
   #cached: readonly NativePeerState[] | undefined;
+  #lastDeathAt: number | undefined;
 
   constructor(schedule: Schedule) {
     this.#schedule = schedule;
@@ -27,9 +28,20 @@ export class Candidates {
     // invalidate the cache.
     return this.#schedule.runner.call((core) => {
       if (!core.isDirectoryKnown) return [];
-      this.#cached ??= core.peers().filter(isCandidate);
+      this.#cached ??= this.#read(core.peers());
       return this.#cached;
     });
+  }
+
+  /** When a peer that is still listed as dead has last died, as of the last reading of {@link all}. */
+  get lastDeathAt(): number | undefined {
+    return this.#lastDeathAt;
+  }
+
+  #read(peers: readonly PeerState[]): NativePeerState[] {
+    const dead = peers.filter(({ status, isObserver }) => status === "dead" && !isObserver);
+    this.#lastDeathAt = dead.length === 0 ? undefined : dead.reduce((last, { since }) => Math.max(last, since), 0);
+    return peers.filter(isCandidate);
   }
 
   /** Safe to call during a core input. */

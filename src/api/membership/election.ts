@@ -7,14 +7,17 @@
  *
  * Specification: docs/internals/protocol/topics.md, "Marks".
  */
-import { idOfText } from "../../core/anti-entropy/digest-index.js";
 import { backoffMs } from "../../core/timing/backoff.js";
+import { candidacyTopicOf, phaseTopicOf, runningMark } from "../../core/topics/task-marks.js";
 import type { Topics } from "../../core/topics/topics.js";
 import { closedError, HearsayError } from "../errors.js";
+import type { ElectedEvent } from "../events/membership-events.js";
 import type { DrainTask } from "../scheduling/drain-hooks.js";
-import type { Schedule } from "../scheduling/schedule.js";
+import { noticeMaxMs } from "./contacts.js";
 import { ownerOf } from "./ownership.js";
 import type { NativePeerState } from "./peer-filter.js";
+import { Quorum, type QuorumSources, type QuorumState } from "./quorum.js";
+import { markOfRun, type Standing } from "./seniority.js";
 
 /** The task of `Peer.elect`. It has to stop when the signal is aborted. */
 export type ElectedTask = (signal: AbortSignal) => unknown;
@@ -22,21 +25,22 @@ export type ElectedTask = (signal: AbortSignal) => unknown;
 /** One call of `Peer.elect`. */
 export interface Candidacy {
   readonly task: ElectedTask;
+  readonly atLeast: number;
   onError(error: unknown): void;
 }
 
 /** What an election needs from its peer. */
-export interface ElectionSources {
-  readonly schedule: Schedule;
+export interface ElectionSources extends QuorumSources {
   readonly table: Topics;
   /** The runs that a shutdown waits for. */
   readonly unfinished: Set<DrainTask>;
   reviewSoon(): void;
+  emit(event: ElectedEvent): void;
   warn(message: string): void;
 }
 
-/** The advertised value of each phase. That of `running` is increased by the time at which the task was started. */
-const marks = { absent: 0, standby: 1, claiming: 2, stopping: 3, running: 4 } as const;
+/** The advertised value of each phase. `seniority.ts` has those of `running`, which are higher. */
+const marks = { absent: 0, standby: 1, claiming: 2, stopping: 3 } as const;
 
 /** How long a claim waits for the topics of a live peer, which may show that this peer has the task. */
 const unknownMaxMs = 5_000;
@@ -46,23 +50,36 @@ const stopMaxMs = 10_000;
 const pauseMinMs = 1_000;
 /** The longest such pause. A run that has lasted this long resets the count of failures. */
 const pauseMaxMs = 30_000;
+/** A process counts as frozen if it was stopped for this long beyond its `maxPauseMs`. A newcomer starts alone by then. */
+const frozenMinMs = 5_000;
+/** How long after a freeze its run yields to any other. It meets the other processes again within this time. */
+const yieldMs = 30_000;
 
 /** One call of the task. */
 interface Run extends DrainTask {
   readonly candidacy: Candidacy;
   readonly controller: AbortController;
   readonly startedAt: number;
+  standing: Exclude<Standing, "frozen">;
+  /** Set for a while after a freeze. */
+  isYielding: boolean;
   isSettled: boolean;
 }
 
 type State =
   | { readonly phase: "absent" | "standby" }
-  | { readonly phase: "claiming"; isPolled: boolean; isOverdue: boolean; readonly cancelTimer: () => void }
+  | {
+      readonly phase: "claiming";
+      readonly notBefore: number;
+      isPolled: boolean;
+      isOverdue: boolean;
+      readonly cancelTimer: () => void;
+    }
   | { readonly phase: "running"; readonly run: Run }
   | { readonly phase: "stopping"; readonly run: Run; readonly cancelTimer: () => void };
 
-/** Another participant, and what it advertises. */
-interface Rival {
+/** A participant, and what it advertises. */
+export interface Rival {
   readonly peer: NativePeerState;
   readonly mark: number;
 }
@@ -71,16 +88,23 @@ interface Rival {
 export class Election {
   readonly #name: string;
   readonly #topic: string;
+  readonly #candidacyTopic: string;
   readonly #sources: ElectionSources;
   #candidacy: Candidacy | undefined;
+  /** Undefined without the option `atLeast`. */
+  #quorum: Quorum | undefined;
+  #isCandidacyAdvertised = false;
+  #hasSeenOtherRun = false;
+  /** The process that the last `elected` event has named, while it runs the task. */
+  #reported: NativePeerState | undefined;
   #state: State = { phase: "absent" };
   #failures = 0;
   #isPaused = false;
 
   constructor(name: string, sources: ElectionSources) {
     this.#name = name;
-    // A name may be as long as a topic, so it would not fit behind the prefix.
-    this.#topic = `\u0001hearsay/elect/${idOfText(name)}`;
+    this.#topic = phaseTopicOf(name);
+    this.#candidacyTopic = candidacyTopicOf(name);
     this.#sources = sources;
   }
 
@@ -94,13 +118,22 @@ export class Election {
     return !this.isWanted && this.#state.phase === "absent";
   }
 
+  /** What this process advertises as its phase. */
+  get mark(): number {
+    const state = this.#state;
+    if (state.phase !== "running") return marks[state.phase];
+    return markOfRun(state.run.isYielding ? "frozen" : state.run.standing, state.run.startedAt);
+  }
+
   /** Asks for the task. @returns a function that withdraws the candidacy */
   enter(candidacy: Candidacy): () => void {
     this.#candidacy = candidacy;
+    this.#quorum = candidacy.atLeast > 1 ? new Quorum(this.#name, candidacy.atLeast, this.#sources) : undefined;
     this.#sources.reviewSoon();
     return () => {
       if (this.#candidacy !== candidacy) return;
       this.#candidacy = undefined;
+      this.#quorum?.rest();
       this.#abort(new HearsayError("aborted", "this process has withdrawn from the election"));
       this.#sources.reviewSoon();
     };
@@ -109,36 +142,40 @@ export class Election {
   /** Takes the next step, given all candidates of the member list. */
   review(peers: readonly NativePeerState[]): void {
     const { table } = this.#sources;
-    const state = this.#state;
-    const mayRun = this.isWanted && !this.#isPaused && !table.own.isWithdrawn;
-    if (state.phase === "stopping") return;
-    if (!mayRun) {
-      if (state.phase === "running") this.#abort(new HearsayError("closed", "the peer is shutting down"));
-      else this.#enterPhase({ phase: "absent" });
+    const isCandidate = this.isWanted && !table.own.isWithdrawn;
+    const self = peers.find(({ isSelf }) => isSelf);
+    const rivals = rivalsAmong(peers, table, this.#topic);
+    this.#advertiseCandidacy(isCandidate);
+    this.#hasSeenOtherRun ||= rivals.some(({ mark }) => mark >= marks.stopping);
+    if (isCandidate && self !== undefined) this.#reportLeader([{ peer: self, mark: this.mark }, ...rivals]);
+    if (this.#state.phase === "stopping") return;
+    if (!isCandidate || this.#isPaused) {
+      this.#quorum?.rest();
+      this.#stayOut("closed", "the peer is shutting down");
       return;
     }
-    if (state.phase === "absent") this.#enterPhase({ phase: "standby" });
-    const self = peers.find(({ isSelf }) => isSelf);
+    const quorum = this.#reviewQuorum(peers);
+    if (quorum === "short") {
+      this.#stayOut("aborted", `fewer than ${this.#quorum!.atLeast} candidates for the task are in contact`);
+      return;
+    }
+    if (this.#state.phase === "absent") this.#enterPhase({ phase: "standby" });
     if (self === undefined) return;
-    const rivals = peers
-      .map((peer) => ({
-        peer,
-        mark: peer.isSelf ? 0 : (table.of(peer.id, peer.epoch)?.match("works", this.#topic) ?? 0),
-      }))
-      .filter(({ mark }) => mark > marks.absent);
+    const state = this.#state;
     const outranks = (some: readonly Rival[]): boolean =>
       ownerOf(this.#name, [self, ...some.map(({ peer }) => peer)]) === self;
     const active = rivals.filter(({ mark }) => mark >= marks.claiming);
     if (state.phase === "running") {
-      // After a partition or a freeze, the later run stays. The earlier one has missed what the later one has done.
-      const own = markOf(state);
+      this.#reviewStanding(state.run, peers, active);
+      const own = this.mark;
       if (active.some(({ mark }) => mark > own) || !outranks(active.filter(({ mark }) => mark === own))) {
         this.#abort(new HearsayError("aborted", "another process has taken over the task"));
       }
     } else if (state.phase === "claiming") {
       const isInformed = state.isPolled && (state.isOverdue || peers.every((peer) => this.#areTopicsKnown(peer)));
+      const isAllowed = quorum === "confirmed" && this.#sources.schedule.now >= state.notBefore;
       if (active.some(({ mark }) => mark > marks.claiming) || !outranks(active)) this.#enterPhase({ phase: "standby" });
-      else if (active.length === 0 && isInformed && table.knowsPeers) this.#run(this.#candidacy!);
+      else if (active.length === 0 && isInformed && isAllowed && table.knowsPeers) this.#run(this.#candidacy!);
     } else if (active.length === 0 && outranks(rivals.filter(({ peer }) => peer.status === "alive"))) this.#claim();
   }
 
@@ -152,23 +189,90 @@ export class Election {
     return isSelf || status !== "alive" || table.isMixed || (table.of(id, epoch) !== undefined && !table.isBehind(id));
   }
 
+  /** A process that may not run the task advertises no phase, or lower-ranked processes would wait for it. */
+  #stayOut(code: "closed" | "aborted", reason: string): void {
+    if (this.#state.phase === "running") this.#abort(new HearsayError(code, reason));
+    else this.#enterPhase({ phase: "absent" });
+  }
+
+  #reviewQuorum(peers: readonly NativePeerState[]): QuorumState {
+    if (this.#quorum === undefined) return "confirmed";
+    const state = this.#state;
+    const others = peers.filter(({ id, epoch, isSelf, isDraining }) => {
+      const topics = isSelf || isDraining ? undefined : this.#sources.table.of(id, epoch);
+      // A candidate of 1.0 advertises only its phase.
+      return [this.#candidacyTopic, this.#topic].some((topic) => (topics?.match("works", topic) ?? 0) > 0);
+    });
+    const isDue = state.phase === "running" || (state.phase === "claiming" && state.isOverdue);
+    return this.#quorum.review(
+      others.map(({ id }) => id),
+      isDue ? "now" : state.phase === "claiming" ? "soon" : "none",
+    );
+  }
+
+  /** Updates what a run claims against other runs: see `seniority.ts`. */
+  #reviewStanding(run: Run, peers: readonly NativePeerState[], active: readonly Rival[]): void {
+    const { schedule, reviewSoon } = this.#sources;
+    const before = this.mark;
+    if (run.standing === "alone" && active.length === 0 && this.#hasWitnesses(peers)) run.standing = "first";
+    const wasFrozen = schedule.runner.call(({ inspection }, now) => {
+      const forMs = frozenMinMs + inspection.maxPauseMs;
+      return inspection.wasFrozen(Math.max(run.startedAt, now - yieldMs - forMs), forMs);
+    });
+    if (wasFrozen && !run.isYielding) {
+      run.isYielding = true;
+      schedule.after(yieldMs, () => {
+        if (run.controller.signal.aborted) return;
+        run.isYielding = false;
+        this.#advertise(this.#topic, this.mark);
+        reviewSoon();
+      });
+    }
+    if (this.mark !== before) this.#advertise(this.#topic, this.mark);
+  }
+
+  /** Whether there are other live peers, and all have said which tasks they run. */
+  #hasWitnesses(peers: readonly NativePeerState[]): boolean {
+    const hasOthers = peers.some(({ isSelf, status }) => !isSelf && status === "alive");
+    return hasOthers && peers.every((peer) => this.#areTopicsKnown(peer));
+  }
+
+  #reportLeader(participants: readonly Rival[]): void {
+    const peer = leaderAmong(this.#name, participants);
+    const isNew = peer?.id !== this.#reported?.id || peer?.epoch !== this.#reported?.epoch;
+    this.#reported = peer;
+    if (isNew && peer !== undefined) this.#sources.emit({ type: "elected", name: this.#name, peer });
+  }
+
+  #advertiseCandidacy(isCandidate: boolean): void {
+    if (isCandidate !== this.#isCandidacyAdvertised) this.#advertise(this.#candidacyTopic, Number(isCandidate));
+    this.#isCandidacyAdvertised = isCandidate;
+  }
+
+  #advertise(topic: string, value: number): void {
+    const { schedule, table } = this.#sources;
+    table.own.setMark(topic, value);
+    schedule.runner.call((_core, now) => table.announce(now));
+  }
+
   #enterPhase(state: State): void {
-    const { schedule, table, reviewSoon } = this.#sources;
     if (state.phase === this.#state.phase) return;
     if ("cancelTimer" in this.#state) this.#state.cancelTimer();
     this.#state = state;
-    table.own.setMark(this.#topic, markOf(state));
-    schedule.runner.call((_core, now) => table.announce(now));
-    reviewSoon();
+    this.#advertise(this.#topic, this.mark);
+    this.#sources.reviewSoon();
   }
 
   #claim(): void {
-    const { schedule, table, reviewSoon } = this.#sources;
+    const { schedule, table, candidates, reviewSoon } = this.#sources;
+    // The dead peer may have run the task, and be only cut off. Give it the time to notice that.
+    const diedAt = this.#quorum === undefined ? undefined : candidates.lastDeathAt;
+    const notBefore = diedAt === undefined ? 0 : diedAt + noticeMaxMs;
     const cancelTimer = schedule.after(unknownMaxMs, () => {
       claim.isOverdue = true;
       reviewSoon();
     });
-    const claim = { phase: "claiming" as const, isPolled: false, isOverdue: false, cancelTimer };
+    const claim = { phase: "claiming" as const, notBefore, isPolled: false, isOverdue: false, cancelTimer };
     this.#enterPhase(claim);
     schedule.runner.call((_core, now) =>
       table.poll(now, "read", () => {
@@ -179,9 +283,19 @@ export class Election {
   }
 
   #run(candidacy: Candidacy): void {
-    const { schedule, unfinished } = this.#sources;
+    const { schedule, candidates, unfinished } = this.#sources;
+    // A peer that this process has only known as dead may have run the task too.
+    const standing = this.#hasSeenOtherRun || candidates.lastDeathAt !== undefined ? "successor" : "alone";
     const name = `the elected task ${JSON.stringify(this.#name)}`;
-    const run: Run = { name, candidacy, controller: new AbortController(), startedAt: schedule.now, isSettled: false };
+    const run: Run = {
+      name,
+      candidacy,
+      controller: new AbortController(),
+      startedAt: schedule.now,
+      standing,
+      isYielding: false,
+      isSettled: false,
+    };
     unfinished.add(run);
     this.#enterPhase({ phase: "running", run });
     schedule.runner.isolated(() => void this.#call(run));
@@ -240,8 +354,20 @@ export class Election {
   }
 }
 
-function markOf(state: State): number {
-  return marks[state.phase] + (state.phase === "running" ? Math.floor(state.run.startedAt) : 0);
+/** The other processes that take part in the election with this phase topic. */
+export function rivalsAmong(peers: readonly NativePeerState[], table: Topics, topic: string): Rival[] {
+  return peers
+    .map((peer) => ({ peer, mark: peer.isSelf ? 0 : (table.of(peer.id, peer.epoch)?.match("works", topic) ?? 0) }))
+    .filter(({ mark }) => mark > marks.absent);
+}
+
+/** The participant that runs the task. If several do, the one that will keep it. */
+export function leaderAmong(name: string, participants: readonly Rival[]): NativePeerState | undefined {
+  const highest = participants.reduce((most, { mark }) => Math.max(most, mark), runningMark);
+  return ownerOf(
+    name,
+    participants.filter(({ mark }) => mark === highest).map(({ peer }) => peer),
+  );
 }
 
 /** Whether an error only says that the signal was aborted, as those of `fetch`, timers and Hearsay's calls do. */

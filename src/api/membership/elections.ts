@@ -1,7 +1,9 @@
 /** The elections that one peer takes part in through `Peer.elect`. */
 
+import { phaseTopicOf, runningMark } from "../../core/topics/task-marks.js";
 import type { Topics } from "../../core/topics/topics.js";
 import { HearsayError } from "../errors.js";
+import type { ElectedEvent } from "../events/membership-events.js";
 import { WarningLimit } from "../events/warning-limit.js";
 import { withoutPasswords } from "../messages/redaction.js";
 import { errorCharactersMax, textOf } from "../messages/thrown.js";
@@ -10,19 +12,33 @@ import type { DrainHooks, DrainTask } from "../scheduling/drain-hooks.js";
 import type { Schedule } from "../scheduling/schedule.js";
 import { checkTopic } from "../topics/topic.js";
 import type { Candidates } from "./candidates.js";
-import { type ElectedTask, Election, type ElectionSources } from "./election.js";
+import { type ContactSources, Contacts } from "./contacts.js";
+import { type ElectedTask, Election, type ElectionSources, leaderAmong, rivalsAmong } from "./election.js";
+import type { NativePeerState } from "./peer-filter.js";
 
 /** Options of `Peer.elect`. */
 export interface ElectOptions {
   /** Gets what the task throws or rejects with. By default, the error is printed as a warning. */
   readonly onError?: ((error: unknown) => void) | undefined;
+  /**
+   * Runs the task only while this many processes that have called `elect` with its name are in contact, counting this
+   * one. Those that drain don't count. With a majority of all candidates, a process that is cut off from the others
+   * doesn't run the task: it aborts it within 5 s, plus its `maxPauseMs`. After any peer's death, a successor waits 5 s.
+   *
+   * The process that runs the task asks others for an answer each second. Processes of 1.0 count, but ignore the
+   * option. Default: 1, so a process that is alone runs the task.
+   */
+  readonly atLeast?: number | undefined;
 }
 
 /** What the elections need from their peer. */
 export interface ElectionsSources {
   readonly schedule: Schedule;
   readonly drainHooks: Pick<DrainHooks, "addTasks">;
+  readonly caller: ContactSources["caller"];
+  emit(event: ElectedEvent): void;
   warn(message: string): void;
+  reportStall(message: string): void;
 }
 
 /** Limit for the elections of one peer. Each change of the member list or the topic table reviews all of them. */
@@ -39,7 +55,17 @@ export class Elections {
     const { schedule } = sources;
     const unfinished = new Set<DrainTask>();
     const reviewSoon = schedule.once(() => this.#review());
-    this.#sources = { schedule, table, unfinished, reviewSoon, warn: (message) => sources.warn(message) };
+    this.#sources = {
+      schedule,
+      table,
+      candidates,
+      contacts: new Contacts({ schedule, caller: sources.caller, reviewSoon }),
+      unfinished,
+      reviewSoon,
+      emit: (event) => sources.emit(event),
+      warn: (message) => sources.warn(message),
+      reportStall: (message) => sources.reportStall(message),
+    };
     this.#candidates = candidates;
     sources.drainHooks.addTasks({ tasks: () => unfinished });
     // An abort listener may call `close` again, before the first call has stored its promise. So it runs later.
@@ -61,10 +87,13 @@ export class Elections {
   /** Implements `Peer.elect`. */
   add(name: string, task: ElectedTask, options: ElectOptions): () => void {
     checkTopic(name, "name");
-    checkNames(options, { onError: true });
-    const { onError = (error) => this.#warnOfFailure(name, error) } = options;
+    checkNames(options, { onError: true, atLeast: true });
+    const { atLeast = 1, onError = (error) => this.#warnOfFailure(name, error) } = options;
     if (typeof task !== "function") throw new HearsayError("bad-option", "the task must be a function");
     if (typeof onError !== "function") throw new HearsayError("bad-option", "onError must be a function");
+    if (!Number.isSafeInteger(atLeast) || atLeast < 1) {
+      throw new HearsayError("bad-option", `atLeast must be a whole number of 1 or more, not ${String(atLeast)}`);
+    }
     const election = this.#all.get(name) ?? new Election(name, this.#sources);
     if (election.isWanted) {
       throw new HearsayError("bad-option", `this peer already has a task for ${JSON.stringify(name)}: end that first`);
@@ -73,7 +102,18 @@ export class Elections {
       throw new HearsayError("busy", `this peer takes part in ${electionsMax} elections, which is the limit`);
     }
     this.#all.set(name, election);
-    return election.enter({ task, onError });
+    return election.enter({ task, atLeast, onError });
+  }
+
+  /** Implements `Peer.electedPeer`. */
+  leaderOf(name: string): NativePeerState | undefined {
+    checkTopic(name, "name");
+    const { schedule, table } = this.#sources;
+    const peers = this.#candidates.all;
+    const own = { peer: peers.find(({ isSelf }) => isSelf)!, mark: this.#all.get(name)?.mark ?? 0 };
+    const rivals = rivalsAmong(peers, table, phaseTopicOf(name));
+    const leader = leaderAmong(name, own.mark >= runningMark ? [own, ...rivals] : rivals);
+    return leader && schedule.runner.call((core) => core.peer(leader.id) as NativePeerState | undefined);
   }
 
   #review(): void {

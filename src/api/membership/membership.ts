@@ -46,6 +46,8 @@ export class Membership {
       this.candidates.invalidate();
       this.followers.invalidate();
     }
+    // A leader that was frozen must lower its mark before a new neighbor reads it.
+    if (event.type === "link") this.elections.invalidate();
     this.#changes.heard(event);
   }
 

@@ -37,8 +37,8 @@ const peersHelp = `
 RTT and SEEN are the last round trip and contact, as measured by the queried
 peer, so they can be missing. At a seed, SEEN is the last registration. For a
 peer that is gone, it is the time of its exit. "(can't be dialed)" marks a peer
-behind NAT. The tags show a stable name as hearsay.stableName, and a drain as
-hearsay.isDraining.
+behind NAT. The tags show a stable name as hearsay.stableName, a drain as
+hearsay.isDraining, and the elected tasks that a peer runs as hearsay.tasks.
 
 If the queried peer has a secret, the last lines group the members by the
 fingerprints of their secrets. Use them to follow a rotation.

@@ -10,7 +10,14 @@ import type { Address } from "../model/address.js";
 import type { PeerId } from "../model/identity.js";
 import { type DirectoryEntry, type DirectoryPage, entryKey, pageMax } from "../model/message.js";
 import { emptyProfile, type PeerState, profileOf, recordBytes } from "../model/record.js";
-import { stableNameTag, withDrainingTag, withObserverTag, withRelays, withZoneTag } from "../model/reserved-tags.js";
+import {
+  stableNameTag,
+  withDrainingTag,
+  withObserverTag,
+  withRelays,
+  withTasksTag,
+  withZoneTag,
+} from "../model/reserved-tags.js";
 import type { NeighborState } from "../peer-events.js";
 import { TokenBucket } from "../timing/rate-limits.js";
 
@@ -88,8 +95,8 @@ export function stateWithoutRecord({ address, dialect, since, rttMs }: NeighborS
   };
 }
 
-/** A peer's state as an entry of a member list page. */
-export function entryOf(now: number, state: PeerState): DirectoryEntry {
+/** A peer's state, and the elected tasks that it runs, as an entry of a member list page. */
+export function entryOf(now: number, state: PeerState, tasks: readonly string[] = []): DirectoryEntry {
   const { id, address, dialect, status, epoch, incarnation, since, seenAt, rttMs, stableName } = state;
   const zoned = withZoneTag(state.tags, state.zone);
   const named = stableName === undefined ? zoned : { ...zoned, [stableNameTag]: stableName };
@@ -106,6 +113,6 @@ export function entryOf(now: number, state: PeerState): DirectoryEntry {
     seenAgoMs: seenAt === undefined ? undefined : ago(seenAt),
     rttMs: rttMs === undefined ? undefined : Math.round(rttMs),
     ...profileOf(state),
-    tags: state.isDraining ? withDrainingTag(tags) : tags,
+    tags: withTasksTag(state.isDraining ? withDrainingTag(tags) : tags, tasks),
   };
 }

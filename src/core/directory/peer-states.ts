@@ -15,7 +15,7 @@ interface Sources {
   readonly neighbors: readonly Neighbor[];
   readonly healthChecker: HealthChecker;
   readonly keepalive: Keepalive;
-  readonly topics: { isDraining(id: PeerId, epoch: number): boolean };
+  readonly topics: { isDraining(id: PeerId, epoch: number): boolean; tasksOf(id: PeerId): readonly string[] };
 }
 
 /** Builds {@link PeerState} snapshots, and answers member list queries. */
@@ -46,7 +46,9 @@ export class PeerStates {
     const classic = this.#sources.classic.neighbors().map(stateWithoutRecord);
     const known = [...this.#sources.directory.table.records(), ...classic];
     if (!this.#rateLimit.take(now, known.length)) return undefined;
-    return pageAfter(known, message.after, (one) => entryOf(now, "status" in one ? one : this.stateOf(one)));
+    return pageAfter(known, message.after, (one) =>
+      "status" in one ? entryOf(now, one) : entryOf(now, this.stateOf(one), this.#sources.topics.tasksOf(one.id)),
+    );
   }
 
   of(id: PeerId): PeerState | undefined {

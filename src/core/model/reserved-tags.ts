@@ -104,6 +104,23 @@ export function withDrainingTag(tags: Tags): Tags {
   return tagsFault(marked) === undefined ? marked : tags;
 }
 
+/**
+ * Shows the elected tasks of a peer in the answer to a member list query, as far as the limits for tags allow it, such as
+ * `backup,report,+3`. Records never have this tag either.
+ */
+export function withTasksTag(tags: Tags, tasks: readonly string[]): Tags {
+  if (tasks.length === 0) return tags;
+  for (let shown = Math.min(tasks.length, tasksShownMax); shown >= 0; shown--) {
+    const more = shown < tasks.length ? [`+${tasks.length - shown}`] : [];
+    const marked = { ...tags, "hearsay.tasks": [...tasks.slice(0, shown), ...more].join(",") };
+    if (tagsFault(marked) === undefined) return marked;
+  }
+  return tags;
+}
+
+/** More names rarely fit into the value of a tag. */
+const tasksShownMax = 32;
+
 /** A record's tags without the reserved ones. */
 export function applicationTags(record: Tagged): Tags {
   const { tags } = record;

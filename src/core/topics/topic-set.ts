@@ -1,5 +1,6 @@
 /** The topics that one process uses, built from its pages. `config/*` matches all topics that start with `config/`. */
 import type { TopicEntry, TopicRole } from "../model/message.js";
+import { isTaskMark, TaskMarks } from "./task-marks.js";
 
 /** The value of an entry that may match more topics than its process uses, such as a glob or a shortened topic. */
 export const approximate = 1;
@@ -45,6 +46,8 @@ export class TopicSet {
   subscribedBits = 0;
   /** Whether the set has {@link drainingMark}. The member list reads this for every peer, so it needs no index. */
   isDraining = false;
+  /** Undefined unless the process takes part in an election. */
+  tasks: TaskMarks | undefined;
   /** Changes that are not in the index yet. A peer that never looks a topic up never builds the index. */
   readonly #unindexed: (readonly TopicEntry[])[];
   #index: Record<TopicRole, RoleIndex> | undefined;
@@ -69,6 +72,11 @@ export class TopicSet {
 
   #summarize(entries: readonly TopicEntry[]): void {
     this.isDraining ||= entries.some(({ role, topic }) => role === "works" && topic === drainingMark);
+    for (const entry of entries) {
+      if (!isTaskMark(entry)) continue;
+      this.tasks ??= new TaskMarks();
+      this.tasks.apply(entry);
+    }
     for (let i = 0; i < entries.length && this.subscribedBits !== allBits; i++) {
       const { role, topic } = entries[i]!;
       if (role === "subscribes") this.subscribedBits |= isPattern(role, topic) ? allBits : bitsOf([topic]);

@@ -157,6 +157,24 @@ export class Topics implements ReplicatedSet {
     return this.#table.topicsOf({ id, epoch })?.isDraining === true && this.#members.isPresent(id);
   }
 
+  /**
+   * The names of the elected tasks that a live process runs, sorted. A process of 1.0 advertises only their hashes. If no
+   * newer candidate has the name, it is given as `#` and the start of the hash.
+   */
+  tasksOf(id: PeerId): string[] {
+    const marksOf = (one: PeerId) => (this.#members.isPresent(one) ? this.#table.get(one)?.topics?.tasks : undefined);
+    const marks = marksOf(id);
+    if (marks === undefined) return [];
+    const nameElsewhere = (hash: string): string => {
+      for (const other of this.#members.ids()) {
+        const name = marksOf(other)?.names.get(hash);
+        if (name !== undefined) return name;
+      }
+      return `#${hash.slice(0, 8)}`;
+    };
+    return Array.from(marks.running, (hash) => marks.names.get(hash) ?? nameElsewhere(hash)).sort();
+  }
+
   /** The topics of a process, or undefined until the initial sync of its log is complete. */
   of(id: PeerId, epoch: number): TopicSet | undefined {
     return this.#fetch.isCopying(id) ? undefined : this.#table.topicsOf({ id, epoch });

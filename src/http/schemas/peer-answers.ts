@@ -72,6 +72,10 @@ export const directoryEntrySchema = z
       .optional()
       .describe("a tool that owns no keys, and is `alive` or has `left`; missing in release 0.2"),
     zone: z.string().optional().describe("its availability zone; missing if it has none"),
+    tasks: z
+      .array(z.string())
+      .optional()
+      .describe("the elected tasks that it runs; missing if there are none, and in events"),
   })
   .meta({ id: "DirectoryEntry" });
 

@@ -1,31 +1,8 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { Topics } from "../../../src/core/topics/topics.js";
 import { createTestNetwork, type ElectedTask, type Peer, type TestNetwork } from "../../../src/index.js";
+import { aborted, Runs } from "./runs.js";
 import { peerWithWarnings } from "./warnings.js";
-
-/** Records the runs of one task in all processes. A run lasts until it is aborted, unless `task` is given. */
-class Runs {
-  readonly started: { peer: Peer; signal: AbortSignal }[] = [];
-  /** The most runs that were unaborted at one time. */
-  most = 0;
-
-  get running(): Peer[] {
-    return this.started.filter(({ signal }) => !signal.aborted).map(({ peer }) => peer);
-  }
-
-  elect(peer: Peer, task: ElectedTask = aborted, options = {}): () => void {
-    const recorded = (signal: AbortSignal) => {
-      this.started.push({ peer, signal });
-      this.most = Math.max(this.most, this.running.length);
-      return task(signal);
-    };
-    return peer.elect("report", recorded, options);
-  }
-}
-
-function aborted(signal: AbortSignal): Promise<unknown> {
-  return new Promise((resolve) => signal.addEventListener("abort", resolve));
-}
 
 const never = () => new Promise(() => {});
 
@@ -389,5 +366,52 @@ describe("an elected task that fails", () => {
     await network.advance(1_000);
     await network.until(peer.drain());
     expect(errors).toEqual([failure]);
+  });
+});
+
+describe("a process that has started alone", () => {
+  /** Starts a candidate that reaches nobody, and so runs the task. */
+  async function loner(network: TestNetwork, runs: Runs): Promise<Peer> {
+    const peer = network.addPeer();
+    network.partition([peer]);
+    runs.elect(peer);
+    await network.until(() => runs.running.includes(peer), { limitMs: 60_000 });
+    return peer;
+  }
+
+  test.each([1, 2, 3])("gives way to the healthy leader of %i processes", async (peers) => {
+    for (const randomSeed of seeds.slice(0, 3)) {
+      await using network = await createTestNetwork({ peers, randomSeed });
+      const runs = new Runs();
+      await elected(network, runs);
+      await loner(network, runs);
+      network.heal();
+      await network.advance(30_000);
+      expect(runs.started.map(({ signal }) => signal.aborted)).toEqual([false, true]);
+    }
+  });
+
+  test("gives way to a leader that was elected after its start", async () => {
+    await using network = await createTestNetwork({ peers: 2 });
+    const [runs, group] = [new Runs(), [...network.peers]];
+    await loner(network, runs);
+    for (const peer of group) runs.elect(peer);
+    await network.advance(3_000);
+    network.heal();
+    await network.advance(30_000);
+    expect(runs.started.map(({ signal }) => signal.aborted)).toEqual([true, false]);
+  });
+
+  test("keeps the task against a leader that was frozen meanwhile", async () => {
+    await using network = await createTestNetwork({ peers: 1 });
+    const runs = new Runs();
+    const leader = await elected(network, runs);
+    network.freeze(leader);
+    await loner(network, runs);
+    await network.advance(20_000);
+    network.heal();
+    network.thaw(leader);
+    await network.advance(60_000);
+    expect(runs.started.map(({ signal }) => signal.aborted)).toEqual([true, false]);
   });
 });

@@ -41,3 +41,21 @@ test("the pause before a failed task restarts grows, and a long run resets it", 
   await network.until(() => starts.length === 8, { limitMs: 300_000 });
   expect(starts[7]! - failedAt).toBeLessThan(3_000);
 });
+
+test("every peer can say which process runs a task, and candidates hear when it moves", async () => {
+  await using network = await createTestNetwork({ peers: 3 });
+  const [first, second, bystander] = network.peers as [Peer, Peer, Peer];
+  const heard: unknown[] = [];
+  second.on("elected", ({ name, peer }) => heard.push([name, peer.id]));
+  const named = () => network.peers.map((peer) => peer.electedPeer("report")?.id);
+  expect(named()).toEqual([undefined, undefined, undefined]);
+  const withdraw = first.elect("report", () => {});
+  await network.advance(3_000);
+  second.elect("report", () => {});
+  await network.advance(1_000);
+  expect(named()).toEqual([first.id, first.id, first.id]);
+  withdraw();
+  await network.advance(1_000);
+  expect(bystander.electedPeer("report")).toMatchObject({ id: second.id, address: second.address });
+  expect(heard).toEqual([first, second].map(({ id }) => ["report", id]));
+});

@@ -1,0 +1,96 @@
+/** The option `atLeast` of one election: whether enough candidates are in contact for this process to take part. */
+import type { PeerId } from "../../core/model/identity.js";
+import type { Schedule } from "../scheduling/schedule.js";
+import type { Candidates } from "./candidates.js";
+import type { Contacts } from "./contacts.js";
+
+/**
+ * After a partition, single peers answer before gossip has said who runs the task by now. A process that took part at
+ * once would start a second run, so its contact must first last this long.
+ */
+const settleMs = 5_000;
+/** A wait for more candidates is logged after this long. Processes that start together need a moment to meet. */
+const reportAfterMs = 5_000;
+
+/** What a quorum needs from its peer. */
+export interface QuorumSources {
+  readonly schedule: Schedule;
+  readonly contacts: Contacts;
+  readonly candidates: Pick<Candidates, "lastDeathAt">;
+  reportStall(message: string): void;
+}
+
+/**
+ * - `short`: too few candidates are listed, or too few answer. The process must stay out of the election.
+ * - `listed`: enough are listed, but their contact is not confirmed. The process may claim the task, but not run it.
+ * - `confirmed`: enough are in contact.
+ */
+export type QuorumState = "short" | "listed" | "confirmed";
+
+/** How much an election depends on contact: not at all as a standby, soon during a claim, and now while it runs. */
+export type ContactNeed = "none" | "soon" | "now";
+
+/** Counts the candidates of one election. Only a process that claims or runs the task, or is cut off, sends anything. */
+export class Quorum {
+  readonly atLeast: number;
+  readonly #name: string;
+  readonly #sources: QuorumSources;
+  #isCutOff = false;
+  /** Since when a process that was cut off has been in contact again. */
+  #regainedAt: number | undefined;
+  #cancelReport: (() => void) | undefined;
+
+  constructor(name: string, atLeast: number, sources: QuorumSources) {
+    this.#name = name;
+    this.atLeast = atLeast;
+    this.#sources = sources;
+  }
+
+  /** @param others - the other candidates in the member list */
+  review(others: readonly PeerId[], need: ContactNeed): QuorumState {
+    const { schedule, reportStall } = this.#sources;
+    const state = this.#stateWith(others, need);
+    if (state !== "short") this.#stopReport();
+    else {
+      const task = `the elected task ${JSON.stringify(this.#name)}`;
+      this.#cancelReport ??= schedule.after(reportAfterMs, () =>
+        reportStall(`${task} waits until ${this.atLeast} of its candidates are in contact, counting this process`),
+      );
+    }
+    return state;
+  }
+
+  /** The process has left the election, for now or for good. */
+  rest(): void {
+    this.#sources.contacts.release(this);
+    this.#regainedAt = undefined;
+    this.#stopReport();
+  }
+
+  #stateWith(others: readonly PeerId[], need: ContactNeed): QuorumState {
+    const { schedule, contacts, candidates } = this.#sources;
+    const isListed = others.length + 1 >= this.atLeast;
+    // Dead peers may be on the other side of a partition.
+    if (!isListed) this.#isCutOff ||= candidates.lastDeathAt !== undefined;
+    if (!isListed || (need === "none" && !this.#isCutOff)) {
+      contacts.release(this);
+      this.#regainedAt = undefined;
+      return isListed ? "listed" : "short";
+    }
+    if (!contacts.confirm(this, others, this.atLeast - 1)) {
+      this.#regainedAt = undefined;
+      this.#isCutOff ||= need === "now";
+      return this.#isCutOff ? "short" : "listed";
+    }
+    if (this.#isCutOff) {
+      this.#regainedAt ??= schedule.now;
+      this.#isCutOff = schedule.now - this.#regainedAt < settleMs;
+    }
+    return this.#isCutOff ? "short" : "confirmed";
+  }
+
+  #stopReport(): void {
+    this.#cancelReport?.();
+    this.#cancelReport = undefined;
+  }
+}
