@@ -93,7 +93,8 @@ export interface DirectoryConfig {
   /**
    * Time between two health checks of a random peer, ±25 %. These checks find deaths that no neighbor has seen. The
    * time is four times as long after 30 s without changes, and in networks of more than 13 peers. In such networks,
-   * only one check in four may open a connection. A peer that witnesses a death runs a few checks at a faster rate.
+   * only one check in four may open a connection. In smaller ones, it grows to 16 times as long while the checked peers
+   * are connected and have the same member list. A peer that witnesses a death runs a few checks at a faster rate.
    * Default: 2,000.
    */
   readonly sweepIntervalMs: number;
@@ -118,8 +119,8 @@ export interface DirectoryConfig {
 /** When neighbors are probed, and when they are given up. */
 export interface LinkConfig {
   /**
-   * A neighbor that is silent for this long is probed; up to a fifth sooner if this peer is awake anyway. Default:
-   * 1,000.
+   * A neighbor that is silent for this long is probed; up to a fifth sooner if this peer is awake anyway. From five
+   * peers on, a healthy peer instead contacts about one neighbor per interval, mostly with a heartbeat. Default: 1,000.
    */
   readonly probeIntervalMs: number;
   /** How long an ack may take. After that the next probe is sent. Default: 600. */

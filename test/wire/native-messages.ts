@@ -328,6 +328,7 @@ const byType: { readonly [Type in Message["type"]]: fc.Arbitrary<Extract<Message
   repair: fc.record({ type: fc.constant("repair" as const), ageMs: growing, round: growing, batch }),
   probe: fc.record({ type: fc.constant("probe" as const), nonce: number }),
   ack: fc.record({ type: fc.constant("ack" as const), nonce: number }),
+  heartbeat: fc.record({ type: fc.constant("heartbeat" as const), nextMs: number }),
   register: fc.record({ type: fc.constant("register" as const) }),
   registered: fc.record({
     type: fc.constant("registered" as const),

@@ -180,7 +180,7 @@ function inFlight(flights: readonly number[], at: number): number[] {
 function kindOf(type: string): number {
   if (type === "gossip" || type === "straight" || type === "repair") return 0;
   if (type === "ihave" || type === "graft" || type === "prune") return 1;
-  return type === "probe" || type === "ack" ? 2 : 3;
+  return type === "probe" || type === "ack" || type === "heartbeat" ? 2 : 3;
 }
 
 /** A trace file of `hearsay sim --trace`. */

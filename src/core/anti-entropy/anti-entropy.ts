@@ -48,6 +48,9 @@ export interface AntiEntropyEvent {
   readonly set: SetName;
 }
 
+/** The time near `at` when this peer writes to a neighbor anyway; undefined if there is none. */
+export type WriteNear = (now: number, neighbor: Neighbor, at: number) => number | undefined;
+
 /** The state of one neighbor. */
 interface NeighborState {
   /**
@@ -91,6 +94,7 @@ export class AntiEntropy {
   readonly #sets: Readonly<Record<SetName, ReplicatedSet>>;
   readonly #io: ComponentContext<AntiEntropyEvent>;
   readonly #timer: Timer;
+  readonly #writeNear: WriteNear;
   readonly #idleDetector = new IdleDetector();
   /** The neighbors in round-robin order: each moves to the end after its turn. */
   readonly #neighbors = new Map<Neighbor, NeighborState>();
@@ -101,7 +105,9 @@ export class AntiEntropy {
     intervalMs: number,
     sets: Readonly<Record<SetName, ReplicatedSet>>,
     io: ComponentContext<AntiEntropyEvent>,
+    writeNear: WriteNear = () => undefined,
   ) {
+    this.#writeNear = writeNear;
     this.#intervalMs = intervalMs;
     this.#sets = sets;
     this.#io = io;
@@ -148,15 +154,25 @@ export class AntiEntropy {
 
   /** Starts an anti-entropy round with the next neighbor that is not congested. */
   timeout(now: number): void {
-    this.#timer.setWithSlack(now, this.#nextTurn(now));
     for (const state of this.#neighbors.values()) state.answersLeft = answersMax;
     for (const [neighbor, state] of this.#neighbors) {
       if (neighbor.isCongested) continue;
       this.#neighbors.delete(neighbor);
       this.#neighbors.set(neighbor, state);
       this.compare(neighbor);
-      return;
+      break;
     }
+    this.#scheduleRound(now);
+  }
+
+  /** An idle peer sends its digests along with a heartbeat, which saves a packet and TCP's acknowledgement of it. */
+  #scheduleRound(now: number): void {
+    const at = this.#nextTurn(now);
+    const [next] = this.#neighbors.keys();
+    const isIdle = this.#idleDetector.factor(now) > 1;
+    const sharedAt = isIdle && next !== undefined ? this.#writeNear(now, next, at) : undefined;
+    if (sharedAt === undefined) this.#timer.setWithSlack(now, at);
+    else this.#timer.set(sharedAt);
   }
 
   /** Handles an anti-entropy frame. @returns false if the frame is invalid, which is a protocol violation */

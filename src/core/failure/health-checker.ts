@@ -4,19 +4,20 @@
  * Keepalive probes only neighbors, but a health check can reach any peer. One starts when:
  * - A neighbor's link breaks, or the neighbor stops answering. If the check fails, other neighbors check the peer too
  *   (SWIM's indirect probes), which tells a dead peer from a bad path.
- * - A neighbor asks for it, or too few peers accuse a suspect.
+ * - A neighbor asks for it, as after a missed heartbeat, or too few peers accuse a suspect.
  * - The periodic *sweep* over all members reaches the peer. After a mass failure, some dead peers have no live neighbor
  *   to notice. The sweep prefers pooled connections, and seldom dials unless this peer has witnessed a death.
  *
- * An overloaded peer is silent too, and more checks would make that worse. So silence alone starts no further checks,
- * and checks on behalf of others are rate-limited.
+ * An overloaded peer is silent too, and more checks would make that worse. So checks on behalf of others are
+ * rate-limited, and silence alone starts further checks only for a peer that sends heartbeats, which an overloaded one
+ * does not.
  */
 
 import { lruSet } from "../collections/lru.js";
 import type { ComponentContext } from "../component.js";
-import type { DirectoryConfig } from "../config.js";
+import type { DirectoryConfig, PeerConfig } from "../config.js";
 import type { DownReason, LinkId } from "../effects.js";
-import { isChannel } from "../links/channel-mux.js";
+import { acceptMs, isChannel } from "../links/channel-mux.js";
 import type { ConnectionPool } from "../links/connection-pool.js";
 import type { HelloSelf } from "../links/hello.js";
 import type { Keepalive } from "../links/keepalive.js";
@@ -108,6 +109,15 @@ const unprobedFactor = 1.5;
 const routineFactor = 4;
 /** Member list entries that one step of the sweep may skip. */
 const stepsMax = 64;
+
+/**
+ * Whether a check without a preceding probe gives a peer as much time as a probe and the check that follows it. A
+ * check's timeout restarts when it redials, which it does after `acceptMs`. That adds nothing during a probe's timeout.
+ */
+export function doChecksCoverProbe({ directory, links }: Pick<PeerConfig, "directory" | "links">): boolean {
+  const { probeTimeoutMs } = links;
+  return probeTimeoutMs < acceptMs && probeTimeoutMs <= (unprobedFactor - 1) * directory.checkTimeoutMs;
+}
 
 const silences: ReadonlySet<DownReason> = new Set(["timeout", "unreachable", "reset", "closed"] as const);
 
@@ -204,6 +214,15 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
   confirmSilence(now: number, id: PeerId): void {
     const check = this.all.find(({ record }) => record.id === id);
     if (check !== undefined) this.#onCheckFailed(now, { ...check, isUrgent: false }, "silent");
+  }
+
+  /**
+   * Asks all other neighbors to check a neighbor that has missed its turn. A verdict needs three accusers, and those that
+   * waited for their own turns would make it seconds late.
+   */
+  askNeighborsToCheck(id: PeerId): void {
+    for (const { contact, link } of this.io.neighbors)
+      if (contact.id !== id) this.io.send(link, { type: "probe-request", subject: id });
   }
 
   /** Another component could not dial a peer that should be present. */
@@ -538,9 +557,12 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
    * Slows the sweep down if a pooled peer has the same member list. Connected peers notice each other's deaths anyway.
    */
   #slowDownSweep(now: number, { lower, upper }: Summary): void {
-    const own = this.#sources.members.summary;
+    const { members, idleDetector } = this.#sources;
+    const own = members.summary;
     if (lower !== own.lower || upper !== own.upper || this.#hurried > 0) return;
-    this.#sweepTimer.setWithSlack(now, now + nearly(this.io.random, this.#config.sweepIntervalMs * idleFactor));
+    // An idle small network has slowed down already, and all of its peers are connected.
+    const factor = idleFactor * (members.present <= smallNetworkMax ? idleDetector.factor(now) : 1);
+    this.#sweepTimer.setWithSlack(now, now + nearly(this.io.random, this.#config.sweepIntervalMs * factor));
   }
 
   #sweepPauseMs(now: number): number {

@@ -1,12 +1,13 @@
 import type { ComponentContext } from "../component.js";
 import type { LinkConfig } from "../config.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
-import type { Ack, Probe } from "../model/message.js";
+import type { Ack, Heartbeat, Probe } from "../model/message.js";
 import type { NeighborState } from "../peer-events.js";
 import { longAgo, never, type Timer } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
 import { LinkBarrier } from "./link-barrier.js";
 import { isRoundRobinNonce, noncesMax } from "./probe-nonces.js";
+import { ProbeTurns, roundIntervals } from "./probe-turns.js";
 
 /** Neighbors whose probe is due within this share of `probeIntervalMs` are probed early, to save wake-ups. */
 const earlyShare = 0.2;
@@ -24,13 +25,11 @@ const backoffFactor = 3;
 const transferFactor = 20;
 /** A link that carries messages is still probed after this many intervals, to see whether the neighbor reads. */
 const busyIntervals = 3;
-/**
- * A round-robin cycle lasts this many probe intervals. With fewer than `turnsMin` neighbors, the probes would be too
- * far apart, so round-robin probing is not used.
- */
-const roundIntervals = 5;
-const turnsMin = 4;
-/** A neighbor's round-robin probe may be late by this fraction of `probeIntervalMs` before we probe it ourselves. */
+/** A link is busy once data has arrived this many times since its last ack. Upkeep alone stays below that. */
+const busyArrivals = 16;
+/** Heartbeats measure no round trip, so a turn includes a probe once the last ack is this many rounds old. */
+const measuredRounds = 7.5;
+/** A neighbor's turn may be late by this fraction of `probeIntervalMs` before we probe it ourselves. */
 const slackShare = 0.1;
 
 /** Events of the keepalive. */
@@ -46,6 +45,8 @@ export type KeepaliveEvent =
     }
   /** A probe was not answered in time: the first sign of a failure. */
   | { readonly type: "probe-missed"; readonly neighbor: Neighbor }
+  /** A neighbor that sends heartbeats has fallen silent. Its other neighbors would notice only later. */
+  | { readonly type: "turn-missed"; readonly neighbor: Neighbor }
   /** A probe was not answered in time, and another peer's check has failed too. */
   | { readonly type: "confirmed-silent"; readonly neighbor: Neighbor }
   /** The neighbor must be dropped: it is silent, reads too slowly, or answers no probe. */
@@ -64,7 +65,7 @@ interface Watched {
   ackedAt: number;
   /**
    * When the link was last known to work in both directions. This is when the last answered probe was sent, or when the
-   * neighbor last acknowledged bulk data.
+   * neighbor last sent a heartbeat or acknowledged bulk data.
    */
   confirmedAt: number;
   /** When the oldest unanswered probe was sent. */
@@ -78,11 +79,22 @@ interface Watched {
   silences: number;
   readonly barrier: LinkBarrier;
   rttMs: number;
-  /** When it is this neighbor's turn to be probed. */
-  turnAt: number;
-  /** Whether the neighbor probes round-robin, and when its next probe is overdue. Until then, silence is normal. */
+  /** How often data has arrived since the last ack. */
+  arrivals: number;
+  /** The nonce of the neighbor's last probe. */
+  theirNonce: number;
+  /** When this peer last sent the neighbor a heartbeat; `longAgo` if it has not. */
+  heartbeatAt: number;
+  /** Whether the neighbor takes turns. */
   takesTurns: boolean;
+  /** Until when this peer reports the neighbor's missed turns, and gives it a full check if it is accused. */
+  reportsUntil: number;
+  /** Whether `turn-missed` was emitted, and no heartbeat or ack has arrived since. */
+  isReported: boolean;
+  /** Until when the neighbor's silence is normal, because its turn is not due. Any sign of a failure ends that. */
   expectedAt: number;
+  /** When the turn that the neighbor has announced in a heartbeat is overdue. */
+  announcedAt: number;
   /** Whether another peer has accused the neighbor since its last ack, while it was silent on this link too. */
   isAccused: boolean;
 }
@@ -95,14 +107,15 @@ interface Watched {
  * - `unresponsive`: it sends frames, but has answered no probe for `unresponsiveMaxMs`.
  * - `slow`: its link has been congested for `slowMaxMs`.
  *
- * In a large network a peer probes its neighbors round-robin (they "take turns"), and says so in the nonce. Each
- * neighbor then knows when the next probe is due, and probes back only if it is late. So in every interval some
- * neighbor would notice a frozen peer, at the cost of one probe instead of one per link.
+ * A peer may instead contact one neighbor per interval: it "takes turns", see {@link ProbeTurns}. Each neighbor knows
+ * when its next turn is due, and probes back only if that is late. So in every interval some neighbor would notice a
+ * frozen peer. While all is well, most turns are only a heartbeat, which needs no reply. A link that fails in one
+ * direction is still noticed, because both ends send them.
  *
  * Each neighbor has at most one nonce outstanding. Its ack also completes the {@link LinkBarrier}.
  *
- * Round-robin probing can add about a second to the detection of a freeze. And an idle peer that stalls just as a bad
- * link gets it accused can be dead after only `probeTimeoutMs` + `silentGraceMs`: see {@link onAccused}.
+ * Turns can add about a second to the detection of a freeze. And in a large network, a peer without heartbeats that stalls
+ * just as a bad link gets it accused can be dead after only `probeTimeoutMs` + `silentGraceMs`: see {@link onAccused}.
  *
  * Specification: docs/internals/protocol/connections.md, "Keepalive".
  */
@@ -112,13 +125,25 @@ export class Keepalive {
   readonly #config: LinkConfig;
   readonly #io: ComponentContext<KeepaliveEvent>;
   readonly #timer: Timer;
-  readonly #isLarge: () => boolean;
+  readonly #turns: ProbeTurns;
+  readonly #doChecksCoverProbe: boolean;
   #lastNonce = 0;
-  #takesTurns = false;
+  /** When any link was last known to work in both directions. */
+  #lastConfirmedAt = longAgo;
 
-  /** @param isLarge - whether the network is large enough for round-robin probing instead of probing every idle link */
-  constructor(config: LinkConfig, io: ComponentContext<KeepaliveEvent>, isLarge: () => boolean = () => false) {
-    this.#isLarge = isLarge;
+  /**
+   * @param peerCount - the size of the network; 0 if the member list has only neighbors
+   * @param doChecksCoverProbe - whether a check that another peer runs on request waits as long as a probe and the check
+   * that follows it. If not, `turn-missed` waits for the missed probe, or a shorter stall would be fatal
+   */
+  constructor(
+    config: LinkConfig,
+    io: ComponentContext<KeepaliveEvent>,
+    peerCount: () => number = () => 0,
+    doChecksCoverProbe = true,
+  ) {
+    this.#doChecksCoverProbe = doChecksCoverProbe;
+    this.#turns = new ProbeTurns(config, io.admission, peerCount);
     this.#config = config;
     this.#io = io;
     this.#timer = io.timers.add("probe-neighbors", (now) => this.timeout(now));
@@ -154,20 +179,27 @@ export class Keepalive {
       silences: 0,
       barrier: new LinkBarrier(),
       rttMs: never,
-      turnAt: never,
+      arrivals: 0,
+      theirNonce: 0,
+      heartbeatAt: longAgo,
       takesTurns: false,
+      reportsUntil: longAgo,
+      isReported: false,
       expectedAt: longAgo,
+      announcedAt: never,
       isAccused: false,
     };
     this.#all.set(neighbor, watched);
-    this.#planTurns(now);
+    this.#turns.neighborUp(now, neighbor);
+    this.#updateTurns(now);
     this.#probe(now, watched);
   }
 
   neighborDown(now: number, neighbor: Neighbor): void {
     this.#all.delete(neighbor);
     this.#io.delays.forget(neighbor.contact.id);
-    this.#planTurns(now);
+    this.#turns.neighborDown(now, neighbor);
+    this.#updateTurns(now);
     this.#setTimer(now);
   }
 
@@ -176,6 +208,7 @@ export class Keepalive {
     // Fast path: hundreds of frames may arrive within one millisecond.
     if (watched === undefined || watched.heardAt === now) return;
     watched.heardAt = now;
+    watched.arrivals++;
     if (now - watched.unansweredSince >= unresponsiveSignMs) watched.spokeSince = Math.min(watched.spokeSince, now);
     this.#lastHeardAt = now;
   }
@@ -183,7 +216,9 @@ export class Keepalive {
   /** Bulk data is moving on a neighbor's link. A probe or its ack may be queued behind it, so the timeouts restart. */
   onProgress(now: number, neighbor: Neighbor): void {
     const watched = this.#all.get(neighbor);
-    if (watched === undefined || watched.unansweredSince === never) return;
+    if (watched === undefined) return;
+    watched.arrivals = busyArrivals;
+    if (watched.unansweredSince === never) return;
     if (now - watched.askedAt > transferFactor * this.#config.unresponsiveMaxMs) return;
     watched.unansweredSince = now;
     watched.spokeSince = never;
@@ -199,7 +234,12 @@ export class Keepalive {
   onUploadAcked(now: number, neighbor: Neighbor): void {
     const watched = this.#all.get(neighbor);
     if (watched === undefined || this.hasLostTouch(now, neighbor)) return;
-    if (this.#io.load.stalledMs(watched.confirmedAt) === 0) watched.confirmedAt = now;
+    if (this.#io.load.stalledMs(watched.confirmedAt) === 0) this.#confirm(watched, now);
+  }
+
+  /** The time of a neighbor's turn that is nearest to `at`, if that is more than a round ahead. */
+  turnNear(now: number, neighbor: Neighbor, at: number): number | undefined {
+    return this.#turns.nearest(now, neighbor, at);
   }
 
   /** When the neighbor last sent something; −Infinity if it is not a neighbor. */
@@ -231,12 +271,16 @@ export class Keepalive {
   hasLostTouch(now: number, neighbor: Neighbor): boolean {
     const watched = this.#all.get(neighbor);
     if (watched === undefined) return false;
-    const intervals = watched.turnAt === never && !watched.takesTurns ? busyIntervals : roundIntervals;
-    return now - watched.confirmedAt > (intervals + 2) * this.#intervalMs(watched.confirmedAt);
+    const isOlder = (since: number, intervals: number): boolean =>
+      now - since > (intervals + 2) * this.#intervalMs(since);
+    if (this.#turns.mode === "off" && !watched.takesTurns) return isOlder(watched.confirmedAt, busyIntervals);
+    // Turns confirm each link less often, but some link all the time. That reveals a pause as early as without turns.
+    const isPaused = this.#turns.isNetworkSmall && isOlder(this.#lastConfirmedAt, busyIntervals);
+    return isPaused || isOlder(watched.confirmedAt, roundIntervals);
   }
 
   /**
-   * Whether some neighbor has answered a probe so recently that it cannot have dropped this peer as silent yet. One
+   * Whether some neighbor has confirmed its link so recently that it cannot have dropped this peer as silent yet. One
    * probe timeout is left as a margin for the next frame to reach it.
    */
   hasSureNeighbor(now: number): boolean {
@@ -246,18 +290,30 @@ export class Keepalive {
   }
 
   /**
-   * Another peer reports that a neighbor has failed its health check. With round-robin probing, peers notice a failure
-   * at different times, so to save time, one missed probe here confirms the report. But if we heard from the neighbor
-   * during the accuser's check, only the accuser's link was at fault, and a later silence needs a full check.
+   * Another peer reports that a neighbor has failed its health check. With turns, peers notice a failure at different
+   * times, so to save time in a large network, one missed probe here confirms the report. But if we heard from the
+   * neighbor during the accuser's check, only the accuser's link was at fault, and a later silence needs a full check.
+   * A neighbor that sends heartbeats always gets full checks, which `turn-missed` starts early.
    */
   onAccused(now: number, id: PeerId, checkTimeoutMs: number): void {
     const watched = [...this.#all.values()].find(({ neighbor }) => neighbor.contact.id === id);
     if (watched === undefined || !watched.takesTurns || watched.isAccused) return;
-    watched.isAccused = now - watched.heardAt >= this.#config.probeTimeoutMs + checkTimeoutMs;
+    const wasSilent = now - watched.heardAt >= this.#config.probeTimeoutMs + checkTimeoutMs;
+    watched.isAccused = wasSilent && now >= watched.reportsUntil && !this.#turns.isNetworkSmall;
     watched.expectedAt = longAgo;
     if (watched.isAccused && watched.silences > 0)
       this.#io.emit(now, { type: "confirmed-silent", neighbor: watched.neighbor });
     this.#setTimer(now);
+  }
+
+  /**
+   * A neighbor doubts that some peer is alive. Peers that share a host fail together, and the turns of one may have gone
+   * to another. So this peer probes its silent neighbors, unless its turns do that anyway.
+   */
+  onProbeRequest(now: number): void {
+    if (this.#turns.mode !== "heartbeats") return;
+    for (const { neighbor, heardAt } of this.#all.values())
+      if (now - heardAt >= this.#config.probeIntervalMs) this.probeNow(now, neighbor);
   }
 
   /** Whether a neighbor has been sending messages for long without answering a probe. */
@@ -292,33 +348,75 @@ export class Keepalive {
     this.#probe(now, watched);
   }
 
-  receive(now: number, neighbor: Neighbor, message: Probe | Ack): void {
+  receive(now: number, neighbor: Neighbor, message: Probe | Ack | Heartbeat): void {
+    if (message.type === "probe") this.#io.send(neighbor.link, { type: "ack", nonce: message.nonce });
     const watched = this.#all.get(neighbor);
-    if (message.type === "probe") {
-      this.#io.send(neighbor.link, { type: "ack", nonce: message.nonce });
-      if (watched !== undefined && isRoundRobinNonce(message.nonce)) {
-        const { probeIntervalMs } = this.#config;
-        watched.takesTurns = true;
-        watched.expectedAt =
-          now + this.#roundMs + this.#io.delays.timeoutMs(neighbor.contact.id, now, slackShare * probeIntervalMs);
-        this.#setTimer(now);
-      }
-    } else if (watched !== undefined && message.nonce === watched.nonce) this.#onAck(now, watched);
+    if (watched !== undefined) {
+      if (message.type === "probe") this.#onProbe(now, watched, message);
+      else if (message.type === "heartbeat") this.#onHeartbeat(now, watched, message);
+      else if (message.nonce === watched.nonce) this.#onAck(now, watched);
+    }
     this.#probeEarly(now);
   }
 
   /** Probes silent neighbors, and drops those that have been silent for too long. */
   timeout(now: number): void {
     const forMs = this.#io.load.stalledMs(this.#timer.dueAt);
-    if (forMs > 0) this.#io.emit(now, { type: "was-away", forMs });
-    if (this.#takesTurns !== this.#mayTakeTurns) this.#planTurns(now);
+    if (forMs > 0) this.#onStall(now, forMs);
+    this.#updateTurns(now);
     for (const watched of this.#all.values()) {
-      if (watched.turnAt <= now) this.#takeTurn(now, watched);
+      if (this.#turns.take(now, watched.neighbor)) this.#takeTurn(now, watched);
+      if (this.#turnOverdueAt(watched) <= now) this.#onTurnOverdue(now, watched);
       const why = this.#evaluate(now, watched);
       if (why !== undefined) this.#io.emit(now, { type: why, neighbor: watched.neighbor });
     }
     this.#probeEarly(now);
     this.#setTimer(now);
+  }
+
+  #onStall(now: number, forMs: number): void {
+    this.#io.emit(now, { type: "was-away", forMs });
+    this.#turns.onTrouble(now);
+    // Heartbeats may be waiting unread.
+    for (const one of this.#all.values()) one.announcedAt = Math.max(one.announcedAt, now + this.#slackMs(now, one));
+  }
+
+  #onProbe(now: number, watched: Watched, { nonce }: Probe): void {
+    // A repeated probe suggests that the neighbor hears nothing. Our heartbeats would not reveal that.
+    if (nonce === watched.theirNonce && watched.heartbeatAt > watched.ackedAt) this.probeNow(now, watched.neighbor);
+    watched.theirNonce = nonce;
+    if (!isRoundRobinNonce(nonce)) return;
+    watched.takesTurns = true;
+    watched.expectedAt = now + this.#roundMaxMs + this.#slackMs(now, watched);
+    this.#setTimer(now);
+  }
+
+  #onHeartbeat(now: number, watched: Watched, { nextMs }: Heartbeat): void {
+    // A neighbor that notices a broken link stops its heartbeats, but the other end may accuse it a whole round later.
+    // So the rules for heartbeats outlast them, except in a small network, where all links are probed again at once.
+    const hasEnded = nextMs === 0 && this.#turns.isNetworkSmall;
+    watched.reportsUntil = hasEnded ? longAgo : now + 2 * this.#roundMaxMs;
+    watched.isReported = false;
+    // A neighbor with a longer `probeIntervalMs` must not slow down our detection.
+    if (nextMs === 0 || nextMs > this.#roundMaxMs) {
+      watched.announcedAt = never;
+      // In a large network, the neighbor continues with round-robin probes.
+      if (nextMs > 0 || hasEnded) watched.expectedAt = longAgo;
+    } else {
+      watched.takesTurns = true;
+      watched.expectedAt = watched.announcedAt = now + nextMs + this.#slackMs(now, watched);
+      // After a stall or an outage, the heartbeat may be old, and only an ack can confirm the link.
+      const isStalled =
+        this.#io.load.stalledMs(watched.confirmedAt) > 0 || now - this.#timer.at > this.#slackMs(now, watched);
+      if (isStalled) this.probeNow(now, watched.neighbor);
+      else if (watched.nonce === 0) this.#confirm(watched, now);
+    }
+    this.#setTimer(now);
+  }
+
+  #confirm(watched: Watched, at: number): void {
+    watched.confirmedAt = Math.max(watched.confirmedAt, at);
+    this.#lastConfirmedAt = Math.max(this.#lastConfirmedAt, at);
   }
 
   #onAck(now: number, watched: Watched): void {
@@ -329,10 +427,15 @@ export class Keepalive {
     if (watched.sentAt === askedAt || watched.rttMs === never) watched.rttMs = rttMs;
     const isInTime = delays.measured(now, neighbor.contact.id, rttMs) && watched.silences === 0;
     neighbor.rttMs = delays.baseRttMs(neighbor.contact.id)!;
-    watched.nonce = watched.silences = 0;
+    watched.nonce = watched.silences = watched.arrivals = 0;
     watched.ackedAt = now;
-    watched.confirmedAt = Math.max(watched.confirmedAt, askedAt);
-    watched.isAccused = false;
+    this.#confirm(watched, askedAt);
+    if (!isInTime) this.#turns.onTrouble(now);
+    // While frames trigger all probes early, the timer never fires, so a peer must also become calm here.
+    this.#updateTurns(now);
+    if (watched.announcedAt === never && watched.expectedAt <= now && this.#turns.isNetworkSmall)
+      watched.takesTurns = false;
+    watched.isAccused = watched.isReported = false;
     watched.unansweredSince = watched.spokeSince = never;
     this.#setTimer(now);
     const mark = barrier.onAck();
@@ -350,43 +453,89 @@ export class Keepalive {
     return Math.min(2 * probeIntervalMs, this.#io.load.scale(probeIntervalMs, since));
   }
 
-  get #roundMs(): number {
+  get #roundMaxMs(): number {
     return roundIntervals * this.#config.probeIntervalMs;
   }
 
-  get #mayTakeTurns(): boolean {
-    return this.#all.size >= turnsMin && this.#isLarge();
+  #slackMs(now: number, { neighbor }: Watched): number {
+    return this.#io.delays.timeoutMs(neighbor.contact.id, now, slackShare * this.#config.probeIntervalMs);
   }
 
   /**
-   * Spreads the round-robin probes evenly over a cycle. Their order is kept, so that few neighbors see a late probe.
+   * Tells the neighbors at once if this peer starts or stops sending heartbeats. Otherwise there would be a round in
+   * which some of them wait for a turn, but none would miss one soon after a freeze.
    */
-  #planTurns(now: number): void {
-    this.#takesTurns = this.#mayTakeTurns;
-    const all = [...this.#all.values()].sort((one, other) => one.turnAt - other.turnAt || 0);
-    const firstAt = Math.max(now, Math.min(all[0]?.turnAt ?? never, now + this.#config.probeIntervalMs));
-    for (const [index, watched] of all.entries()) {
-      watched.turnAt = this.#takesTurns ? firstAt + Math.floor((index * this.#roundMs) / all.length) : never;
+  #updateTurns(now: number): void {
+    // A heartbeat would tell a silent neighbor that its link works, and would put off dropping it.
+    for (const { silences } of this.#all.values()) if (silences > 0) this.#turns.onTrouble(now);
+    const wasSending = this.#turns.mode === "heartbeats";
+    this.#turns.update(now);
+    if (wasSending === (this.#turns.mode === "heartbeats")) return;
+    for (const watched of this.#all.values()) {
+      if (!wasSending) this.#sendHeartbeat(now, watched);
+      else if (watched.heartbeatAt !== longAgo) this.#io.send(watched.neighbor.link, { type: "heartbeat", nextMs: 0 });
     }
   }
 
   #takeTurn(now: number, watched: Watched): void {
-    // Advance by whole rounds. Otherwise all neighbors would be probed at the same moment after a stall.
-    watched.turnAt += this.#roundMs * (1 + Math.floor((now - watched.turnAt) / this.#roundMs));
-    if (watched.nonce === 0) this.#probe(now, watched, noncesMax);
+    if (this.#turns.mode === "probes") {
+      if (watched.nonce === 0) this.#probe(now, watched, noncesMax);
+      return;
+    }
+    this.#sendHeartbeat(now, watched);
+    if (this.#needsProbe(now, watched)) this.probeNow(now, watched.neighbor);
   }
 
-  /** More links may be broken, so stop waiting for round-robin probes, and probe every silent neighbor. */
-  #onProbeMissed(now: number, { neighbor, isAccused }: Watched): void {
+  #sendHeartbeat(now: number, watched: Watched): void {
+    watched.heartbeatAt = now;
+    const nextMs = Math.max(1, Math.ceil(this.#turns.dueAt(watched.neighbor) - now));
+    this.#io.send(watched.neighbor.link, { type: "heartbeat", nextMs });
+  }
+
+  /** Whether a heartbeat is not enough for this turn. */
+  #needsProbe(now: number, watched: Watched): boolean {
+    if (isBusy(watched) || watched.announcedAt === never) return true;
+    // The neighbors' heartbeats may all come in one part of the round. An outage must not go unnoticed in the rest.
+    if (now - this.#lastConfirmedAt > this.#config.probeIntervalMs) return true;
+    return now - watched.ackedAt >= measuredRounds * this.#turns.roundMs;
+  }
+
+  #turnOverdueAt({ announcedAt, heardAt }: Watched): number {
+    return Math.max(announcedAt, heardAt + this.#config.probeIntervalMs);
+  }
+
+  /** In a large network each check is a dial, which adds load. So a busy or troubled peer waits for a missed probe. */
+  #onTurnOverdue(now: number, watched: Watched): void {
+    watched.announcedAt = never;
+    const isAffordable = this.#turns.isCalm(now) && this.#io.admission.permits("optional");
+    if (this.#doChecksCoverProbe && (this.#turns.isNetworkSmall || isAffordable)) this.#reportMissedTurn(now, watched);
+  }
+
+  #reportMissedTurn(now: number, watched: Watched): void {
+    if (watched.isReported || now >= watched.reportsUntil) return;
+    watched.isReported = true;
+    this.#io.emit(now, { type: "turn-missed", neighbor: watched.neighbor });
+  }
+
+  /** More links may be broken, so stop waiting for turns, and probe every silent neighbor. */
+  #onProbeMissed(now: number, watched: Watched): void {
+    const { neighbor, isAccused } = watched;
     for (const other of this.#all.values()) other.expectedAt = longAgo;
+    this.#reportMissedTurn(now, watched);
     this.#io.emit(now, { type: "probe-missed", neighbor });
     if (isAccused) this.#io.emit(now, { type: "confirmed-silent", neighbor });
+  }
+
+  /** Until when a silent neighbor is not probed. A small network waits only on links where both ends take turns. */
+  #waitsUntil({ expectedAt }: Watched): number {
+    return this.#turns.mode !== "off" || !this.#turns.isNetworkSmall ? expectedAt : longAgo;
   }
 
   #probeEarly(now: number): void {
     const soon = now + this.#config.probeIntervalMs * earlyShare;
     for (const watched of this.#all.values()) {
-      if (watched.nonce === 0 && watched.expectedAt <= now && this.#dueAt(watched) <= soon) this.#probe(now, watched);
+      if (watched.nonce === 0 && this.#waitsUntil(watched) <= now && this.#dueAt(watched) <= soon)
+        this.#probe(now, watched);
     }
   }
 
@@ -400,8 +549,12 @@ export class Keepalive {
     if (this.#dueAt(watched) > now) return undefined;
     if (watched.nonce !== 0 && watched.heardAt < watched.sentAt) {
       watched.silences++;
+      this.#updateTurns(now);
       if (watched.silences === 1) this.#onProbeMissed(now, watched);
-      if (watched.silences >= this.#config.silencesMax) return "silent";
+      // The neighbor relies on a heartbeat for as long as on an ack: see `hasSureNeighbor`.
+      const { probeIntervalMs, probeTimeoutMs, silencesMax } = this.#config;
+      const keptUntil = watched.heartbeatAt + probeIntervalMs + silencesMax * probeTimeoutMs;
+      if (watched.silences >= silencesMax && now >= keptUntil) return "silent";
     }
     this.#probe(now, watched);
     return undefined;
@@ -411,7 +564,8 @@ export class Keepalive {
     let next = never;
     for (const watched of this.#all.values()) {
       const dropAt = this.#dropAt(watched);
-      next = Math.min(next, this.#dueAt(watched), watched.turnAt, dropAt > now ? dropAt : never);
+      const turnAt = Math.min(this.#turns.dueAt(watched.neighbor), this.#turnOverdueAt(watched));
+      next = Math.min(next, this.#dueAt(watched), turnAt, dropAt > now ? dropAt : never);
     }
     // Timeouts shrink when load drops, which can move a deadline into the past. Clamp it, because a timer that fires
     // late would be mistaken for a stall of this process.
@@ -427,12 +581,19 @@ export class Keepalive {
   }
 
   /** When the next probe is due: after a silence, and from time to time even if the neighbor sends messages. */
-  #dueAt({ neighbor, heardAt, ackedAt, unansweredSince, sentAt, silences, expectedAt }: Watched): number {
+  #dueAt(watched: Watched): number {
+    const { neighbor, heardAt, ackedAt, unansweredSince, sentAt, silences } = watched;
     const { probeTimeoutMs } = this.#config;
     const probeIntervalMs = this.#intervalMs();
     const silentAt = heardAt + probeIntervalMs;
     const unreadAt = ackedAt + busyIntervals * probeIntervalMs;
-    if (unansweredSince === never) return Math.min(Math.max(silentAt, expectedAt), this.#takesTurns ? never : unreadAt);
+    if (unansweredSince === never) {
+      const waitsUntil = this.#waitsUntil(watched);
+      const idleAt = Math.max(silentAt, waitsUntil);
+      if (this.#turns.mode === "off") return Math.min(idleAt, unreadAt);
+      if (!this.#turns.isNetworkSmall) return idleAt;
+      return Math.min(idleAt, isBusy(watched) ? unreadAt : Math.max(unreadAt, waitsUntil));
+    }
     const factor = silences > 0 && this.isIsolated ? backoffFactor ** Math.min(2, silences) : 1;
     return Math.max(
       Math.min(silentAt, unreadAt),
@@ -458,6 +619,11 @@ export class Keepalive {
     this.#io.send(watched.neighbor.link, { type: "probe", nonce: watched.nonce });
     this.#setTimer(now);
   }
+}
+
+/** Whether a link carries enough data for queues to build up, which only probes can measure. */
+function isBusy(watched: Watched): boolean {
+  return watched.arrivals >= busyArrivals || isCongested(watched);
 }
 
 function isCongested({ congestedSince }: Watched): boolean {

@@ -10,7 +10,7 @@ export const noncesMax = 0x1fff_ffff;
 /** The replication streams of the shared maps number their probes from here on. */
 export const streamNonceMin = 2 ** 30;
 
-/** Whether the sender of a probe uses round-robin probing, and so will send the next one a round later. */
+/** Whether a probe announces its sender's next turn, a round later. */
 export function isRoundRobinNonce(nonce: number): boolean {
   return nonce > noncesMax && nonce <= 2 * noncesMax;
 }

@@ -1,5 +1,6 @@
 import {
   ackDelayCapability,
+  heartbeatCapability,
   peerCapabilities,
   sessionCapability,
   straightCapability,
@@ -27,6 +28,8 @@ export interface Capabilities {
   readonly timedAcks: boolean;
   /** Whether the process can be a zone relay, or get batches through one. That needs a zone and release 1.1. */
   readonly zoneRelays: boolean;
+  /** Support for heartbeats. Releases up to 1.0 lack it. */
+  readonly heartbeats: boolean;
 }
 
 /** One shared object for each combination of known bits. */
@@ -43,6 +46,7 @@ export function capabilitiesOf({ capabilities = 0 }: { readonly capabilities?: n
       topicTable: (bits & topicsCapability) !== 0,
       timedAcks: (bits & ackDelayCapability) !== 0,
       zoneRelays: (bits & zoneRelaysCapability) !== 0,
+      heartbeats: (bits & heartbeatCapability) !== 0,
     };
     decoded.set(bits, result);
   }

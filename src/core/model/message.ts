@@ -134,6 +134,13 @@ export interface Ack {
   readonly nonce: number;
 }
 
+/** A sign of life that needs no reply, from a peer that contacts its neighbors in turn. */
+export interface Heartbeat {
+  readonly type: "heartbeat";
+  /** When the sender's next heartbeat on this link is due, in milliseconds from now. 0: it sends no more. */
+  readonly nextMs: number;
+}
+
 /**
  * Ranges of sequence numbers: the first and the last number of each, in ascending order. At least one number is missing
  * between two ranges. `[1, 17, 19, 23]` means 1–17 and 19–23.
@@ -681,6 +688,7 @@ export type Message =
   | Prune
   | Probe
   | Ack
+  | Heartbeat
   | InventoryList
   | WatermarkList
   | Goodbye
@@ -740,6 +748,8 @@ export const ackDelayCapability = 1_024;
  * `after` and `passTo` of {@link Straight}.
  */
 export const zoneRelaysCapability = 4_096;
+/** The capability bit of a peer that understands {@link Heartbeat}. */
+export const heartbeatCapability = 8_192;
 /** The capability bits in every peer's hello. Releases 0.4 to 0.6 check each of them before they use its frames. */
 export const peerCapabilities =
   copiesCapability |
@@ -748,4 +758,5 @@ export const peerCapabilities =
   relayCapability |
   topicsCapability |
   sessionCapability |
+  heartbeatCapability |
   ackDelayCapability;

@@ -24,7 +24,7 @@ const capFactor = 4;
 const jitterMaxMs = 150;
 /** This many late peers indicate overload. Fewer do not: one may just be slow, and two may share a bad path. */
 const latePeersMin = 3;
-/** How long a round-trip sample stays valid: one round-robin probe cycle. */
+/** How long a round-trip sample stays valid: one round of turns. After a late reply, every turn has a probe. */
 const freshMs = 5_000;
 
 /** How long a process may be slow after joining a large network, due to JIT warm-up, history sync and handshakes. */

@@ -12,7 +12,7 @@ import { LocalLoad } from "./local-load.js";
 const timerNames = [
   // This timer runs first, because it detects that this process was stopped, which must be known before any peer is
   // accused.
-  "probe-neighbors", // IDLE: after 1 s of silence on a link (`probeIntervalMs`); in large networks one link in turn
+  "probe-neighbors", // IDLE: after 1 s of silence on a link (`probeIntervalMs`); from 5 peers on, one link in turn
 
   // membership/
   "expire-handshakes",
@@ -37,7 +37,7 @@ const timerNames = [
   "refute-claims",
   "send-pulse", // IDLE: every 10 s; 40 s while quiet. Only the peer with the lowest id sends it
   "expire-checks",
-  "check-next-peer", // IDLE: every 2 s (`sweepIntervalMs`); 8 s while quiet
+  "check-next-peer", // IDLE: every 2 s (`sweepIntervalMs`); 8 to 32 s while quiet
   "judge-suspects",
   "compare-with-neighbor", // IDLE: every 2 s (`reconcileIntervalMs`); 8 s while quiet
   "bury-unmentioned-peers",
@@ -110,7 +110,7 @@ export const longAgo = Number.NEGATIVE_INFINITY;
 
 /**
  * To share a wakeup, periodic work may run early by this fraction of its interval. `slackMaxMs` is the longest gap
- * between round-robin probes, which wake the process anyway.
+ * between the turns of neighbors, which wake the process anyway.
  */
 const slackShare = 0.25;
 const slackMaxMs = 1_250;

@@ -10,7 +10,7 @@ import { DuplicateAddresses } from "../directory/duplicate-addresses.js";
 import { PeerStates } from "../directory/peer-states.js";
 import type { Effects } from "../effects.js";
 import { FlapDamping, type FlapDampingEvent } from "../failure/flap-damping.js";
-import { type HealthCheckEvent, HealthChecker } from "../failure/health-checker.js";
+import { doChecksCoverProbe, type HealthCheckEvent, HealthChecker } from "../failure/health-checker.js";
 import { Suspicion, type SuspicionEvent } from "../failure/suspicion.js";
 import { UntestedPeers } from "../failure/untested-peers.js";
 import { DirectFanout } from "../fanout/direct-fanout.js";
@@ -201,7 +201,8 @@ export class Components {
       emit,
     };
     const isLarge = () => this.hasFullDirectory && this.directory.table.present > smallNetworkMax;
-    this.keepalive = new Keepalive(config.links, io, isLarge);
+    const peerCount = () => (this.hasFullDirectory ? this.directory.table.present : 0);
+    this.keepalive = new Keepalive(config.links, io, peerCount, doChecksCoverProbe(config));
     const { history, sequencer, keepalive, own } = this;
     const isComing: IsComing = (id, knownSince) => this.fanout.receiver.isComing(io.clock.now, id, knownSince);
     const fetch = new RepairFetcher(history, io, isComing, (id) => links.lastDownloadFrom(id));
@@ -259,7 +260,8 @@ export class Components {
       io,
     );
     const sets = { directory: this.directory, messages: this.inventory, entries: this.maps, topics: this.topics };
-    this.antiEntropy = new AntiEntropy(config.reconcile.reconcileIntervalMs, sets, io);
+    const turnNear = keepalive.turnNear.bind(keepalive);
+    this.antiEntropy = new AntiEntropy(config.reconcile.reconcileIntervalMs, sets, io, turnNear);
     const detection = { ...shared, untested: this.untested };
     this.suspicion = new Suspicion(self, config.directory, detection, io);
     this.healthChecker = new HealthChecker(config.directory, self, { ...detection, suspicion: this.suspicion }, io);

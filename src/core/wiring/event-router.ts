@@ -156,6 +156,9 @@ export class EventRouter {
       case "probe-missed":
         this.#failure.onProbeMissed(now, event);
         break;
+      case "turn-missed":
+        components.healthChecker.askNeighborsToCheck(event.neighbor.contact.id);
+        break;
       case "confirmed-silent":
         components.healthChecker.confirmSilence(now, event.neighbor.contact.id);
         break;

@@ -74,7 +74,7 @@ export class FrameDispatcher {
   #fromNeighbor(now: number, neighbor: Neighbor, message: Message): void {
     const { link } = neighbor;
     // Most messages of an idle neighbor are of these types.
-    if (message.type === "probe" || message.type === "ack") {
+    if (message.type === "heartbeat" || message.type === "probe" || message.type === "ack") {
       if (message.type === "ack" && message.nonce >= streamNonceMin)
         this.#components.maps.onAck(now, neighbor, message.nonce);
       else this.#components.keepalive.receive(now, neighbor, message);
@@ -136,6 +136,7 @@ export class FrameDispatcher {
         break;
       case "probe-request":
         components.healthChecker.probe(now, message.subject, { indirect: false });
+        components.keepalive.onProbeRequest(now);
         break;
       default:
         if (!components.overlay.receive(now, link, message)) this.#router.drop(now, neighbor, "misbehaved");

@@ -324,7 +324,7 @@ export class SimulatedPeer {
 
 /** Whether only neighbors get such a message. */
 function isForNeighborsOnly({ type }: AnyMessage): boolean {
-  return type === "probe" || type === "summary" || type === "news";
+  return type === "probe" || type === "heartbeat" || type === "summary" || type === "news";
 }
 
 /**

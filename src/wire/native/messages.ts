@@ -138,6 +138,7 @@ export const codecs: { readonly [Type in Message["type"]]: Codec<MessageOf<Type>
   "call-failed": plain("call-failed", 153, { to: peerId }),
   probe: plain("probe", 32, { nonce: varint }),
   ack: plain("ack", 33, { nonce: varint }),
+  heartbeat: plain("heartbeat", 180, { nextMs: varint }),
   register: plain("register", 40, {}),
   registered: plain("registered", 41, { leaseMs: varint, observedIp: text, contacts, classic: addresses }),
   unregister: plain("unregister", 42, {}),

@@ -1,4 +1,4 @@
-/** In a large network, peers probe their neighbors in turn. */
+/** In a large network, peers contact their neighbors in turn. */
 import { expect, test } from "vitest";
 import { settled } from "../fanout/streams.js";
 
@@ -9,10 +9,11 @@ async function idle() {
   return world;
 }
 
-test("an idle peer sends about one probe per second", async () => {
+test("an idle peer takes about one turn per second, and most turns need no reply", async () => {
   const world = await idle();
-  await world.run(20_000);
-  expect(world.count(["probe"]) / 24 / 20).toBeCloseTo(1, 0);
+  await world.run(40_000);
+  expect(world.count(["heartbeat"]) / 24 / 40).toBeCloseTo(1, 0);
+  expect(world.count(["probe"]) / 24 / 40).toBeLessThan(0.5);
 });
 
 test("a frozen peer is dead within 4.6 s, whichever peer probes next", async () => {
@@ -34,7 +35,9 @@ test("a peer survives a stall of 1.9 s that begins when one broken link gets it 
     for (const type of ["suspect", "dead"]) observer.on(type, ({ peer }) => seen[type].push(peer.id));
   for (const victim of world.peers.slice(0, 8)) {
     await world.run(30_170);
-    const { to } = world.frames.findLast(({ from, message }) => from === victim.address && message.type === "probe");
+    const { to } = world.frames.findLast(
+      ({ from, message }) => from === victim.address && message.type === "heartbeat",
+    );
     world.network.cut(to, victim.address);
     world.network.cut(victim.address, to);
     seen.suspect.length = 0;
