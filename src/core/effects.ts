@@ -45,6 +45,9 @@ export interface ByteCounter {
   bytes: number;
 }
 
+/** The shortest block that {@link Effects.responsiveMs} must notice. Two shorter ones can't mimic a lost packet. */
+export const blockMinMs = 90;
+
 /**
  * The operations through which a core acts on the outside world. The driver implements them.
  *
@@ -88,6 +91,11 @@ export interface Effects<Message, Event> {
    * need this call.
    */
   timingAcks?(): void;
+  /**
+   * For how long the process has not been blocked for {@link blockMinMs} or more, as far as the driver can tell. If the
+   * driver lacks this, no late frame counts as a lost packet.
+   */
+  responsiveMs?(): number;
   /**
    * Whether this process itself may be holding up the answer on a dialed link: it has not polled its sockets since the
    * last call for this link, or the other side runs in this process too, and is behind with its connections.

@@ -2,6 +2,7 @@
 
 import {
   type ByteCounter,
+  blockMinMs,
   type Core,
   type Dialect,
   type DownReason,
@@ -130,6 +131,8 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
   blocked = false;
   /** See {@link Effects.stalledMs}. */
   stalledMs = 0;
+  /** When an input last had to wait for long, by the clock of the event queue. See {@link Effects.responsiveMs}. */
+  blockedAt = 0;
   #frozenAt = 0;
   /** If CPU time is simulated, all inputs and outputs go through this loop. */
   readonly work: EventLoop<Message> | undefined;
@@ -258,6 +261,7 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
   unblock(): void {
     if (!this.blocked) return;
     this.blocked = false;
+    this.blockedAt = this.#world.tcp.queue.now;
     for (const send of this.#unsent.splice(0)) send();
     this.#scheduleWake();
     this.#scheduleDrain();
@@ -380,6 +384,7 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
     if (this.#costMs > 0) this.#work();
     this.#isBusy = true;
     this.stalledMs = this.#world.tcp.queue.now - event.at;
+    if (this.stalledMs >= blockMinMs) this.blockedAt = this.#world.tcp.queue.now;
     try {
       if (event.kind === "datagram") {
         this.#world.trace.add(this.#world.tcp.queue.now, this.#number, traceMessage, noLink);
@@ -580,6 +585,10 @@ class ProcessEffects<Message, C extends Core<Message>, Event> implements Effects
 
   stalledMs(): number {
     return this.#process.stalledMs;
+  }
+
+  responsiveMs(): number {
+    return this.#world.tcp.queue.now - this.#process.blockedAt;
   }
 
   notify(event: Event): void {

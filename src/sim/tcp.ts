@@ -38,6 +38,8 @@ export class Tcp<Message> {
   /** Messages that cores sent on open links. */
   messages = 0;
   retransmissions = 0;
+  /** Whether a later packet can reveal a loss: see {@link #revealLoss}. Otherwise every loss waits for a timeout. */
+  hasFastRetransmit = false;
   /** Data that waits for bandwidth. */
   readonly uplinks = new Uplinks<Message>(this.queue, (end, event) => this.#launch(end, event));
   /** When each message was sent. Set only if a caller needs it. */
@@ -48,6 +50,8 @@ export class Tcp<Message> {
   runMachine: ((number: number) => void) | undefined;
   readonly #paths: Paths;
   readonly #measure: (message: Message) => number;
+  /** Retransmission timers that a fast retransmit has replaced. */
+  readonly #superseded = new WeakSet<SimEvent<Message>>();
   #lastLink = 0;
 
   /** @param measure - size of a message in bytes. Called only if bandwidth is limited, or bytes are counted */
@@ -233,7 +237,7 @@ export class Tcp<Message> {
         this.#sendSyn(event.end!);
         break;
       case "retransmit":
-        this.#retransmit(event.end!);
+        if (!this.#superseded.has(event)) this.#retransmit(event.end!);
         break;
       case "through":
         this.uplinks.dispatch(event);
@@ -328,9 +332,28 @@ export class Tcp<Message> {
 
   /** Sends an event after all earlier ones. While lost data must be sent again, the event waits behind it. */
   #transmit(end: LinkEnd<Message>, event: SimEvent<Message>): void {
-    if (end.unacknowledged !== undefined && end.unacknowledged.held.length > 0) end.unacknowledged.held.push(event);
-    else if (this.uplinks.isOn) this.uplinks.send(end, event);
+    if (end.unacknowledged !== undefined && end.unacknowledged.held.length > 0) {
+      end.unacknowledged.held.push(event);
+      if (this.hasFastRetransmit) this.#revealLoss(end, end.unacknowledged);
+    } else if (this.uplinks.isOn) this.uplinks.send(end, event);
     else this.#launch(end, event);
+  }
+
+  /**
+   * A packet follows a lost one. If it and its selective acknowledgement get through, the held data is sent again after
+   * that round trip. This works once: after a second loss, the congestion window is closed until the timeout.
+   */
+  #revealLoss(end: LinkEnd<Message>, waiting: Unacknowledged<Message>): void {
+    const [here, there, { now }] = [end.owner.address, end.to, this.queue];
+    // Data of the same millisecond shares the lost packet.
+    if (waiting.since === now || waiting.lossesInARow !== 1 || waiting.isRevealed) return;
+    if (!this.#getsThrough(here, there) || !this.#getsThrough(there, here)) return;
+    waiting.isRevealed = true;
+    this.#superseded.add(waiting.timer);
+    waiting.timer = new SimEvent("retransmit", end.owner, end);
+    // The next timeout is twice this, and so the first one.
+    waiting.timeoutMs /= 2;
+    this.queue.schedule(waiting.timer, this.#paths.arrival(this.#paths.arrival(now, here, there), there, here));
   }
 
   /** Sends an event now. If it is lost or the path is closed, it is kept for {@link #retransmit}. */
@@ -439,8 +462,16 @@ export class Tcp<Message> {
   #awaitAcknowledgement(end: LinkEnd<Message>): Unacknowledged<Message> {
     if (end.unacknowledged !== undefined) return end.unacknowledged;
     const { now } = this.queue;
-    end.unacknowledged = { since: now, timeoutMs: retransmitFirstMs, lossesInARow: 0, held: [] };
-    this.queue.schedule(new SimEvent("retransmit", end.owner, end), now + retransmitFirstMs);
+    const timer = new SimEvent<Message>("retransmit", end.owner, end);
+    end.unacknowledged = {
+      since: now,
+      timeoutMs: retransmitFirstMs,
+      lossesInARow: 0,
+      isRevealed: false,
+      timer,
+      held: [],
+    };
+    this.queue.schedule(timer, now + retransmitFirstMs);
     return end.unacknowledged;
   }
 
@@ -483,7 +514,8 @@ export class Tcp<Message> {
     }
     waiting.timeoutMs *= 2;
     const at = Math.min(now + waiting.timeoutMs, waiting.since + giveUpMs);
-    this.queue.schedule(new SimEvent("retransmit", end.owner, end), at);
+    waiting.timer = new SimEvent("retransmit", end.owner, end);
+    this.queue.schedule(waiting.timer, at);
   }
 
   /** Retransmits data through the bandwidth limits, without further random loss. */

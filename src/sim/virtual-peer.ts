@@ -126,6 +126,7 @@ function effectsOn(
     hasArrived: (link) => effects.hasArrived!(link),
     countBytes: (link, counter) => effects.countBytes!(link, counter),
     stalledMs: () => effects.stalledMs!(),
+    responsiveMs: () => effects.responsiveMs!(),
     meetings: effects.meetings,
     fragments: effects.fragments,
     arrived(batch, _round, arrivedAt) {

@@ -270,6 +270,7 @@ const byType: { readonly [Type in Message["type"]]: fc.Arbitrary<Extract<Message
     sentAt: fc.maxSafeNat(),
     delayMs: fc.maxSafeNat(),
   }),
+  late: fc.constant({ type: "late" as const }),
   progress: fc.constant({ type: "progress" as const }),
   spread: fc.record({ type: fc.constant("spread" as const), seq: number, count: number }),
   "dial-request": fc.record({ type: fc.constant("dial-request" as const), address }),

@@ -13,6 +13,7 @@ import {
   type Direct,
   type Goodbye,
   type Hello,
+  type Late,
   type Message,
   type Receipt,
   type RelayMessage,
@@ -251,6 +252,11 @@ export class ConnectionPool {
     return this.#effects.stalledMs?.() ?? 0;
   }
 
+  /** See {@link Effects.responsiveMs}. */
+  get responsiveMs(): number {
+    return this.#effects.responsiveMs?.() ?? 0;
+  }
+
   /** See {@link Effects.timingAcks}. */
   timingAcks(): void {
     this.#effects.timingAcks?.();
@@ -262,7 +268,7 @@ export class ConnectionPool {
 
   sendOnConnection(
     connection: PooledConnection,
-    message: StraightMessage | RelayMessage | Direct | Receipt | TimedReceipt,
+    message: StraightMessage | RelayMessage | Direct | Receipt | TimedReceipt | Late,
   ): void {
     this.#write(connection, message);
   }

@@ -1,6 +1,7 @@
 import {
   ackDelayCapability,
   heartbeatCapability,
+  lateCapability,
   peerCapabilities,
   sessionCapability,
   straightCapability,
@@ -26,6 +27,8 @@ export interface Capabilities {
   readonly topicTable: boolean;
   /** Support for acks that state how long the receiver has delayed them. Releases 0.4 and 0.5 lack them. */
   readonly timedAcks: boolean;
+  /** Support for reports of late frames. Releases up to 1.0 lack it. */
+  readonly lateReports: boolean;
   /** Whether the process can be a zone relay, or get batches through one. That needs a zone and release 1.1. */
   readonly zoneRelays: boolean;
   /** Support for heartbeats. Releases up to 1.0 lack it. */
@@ -45,6 +48,7 @@ export function capabilitiesOf({ capabilities = 0 }: { readonly capabilities?: n
       pooling: (bits & straightCapability) !== 0,
       topicTable: (bits & topicsCapability) !== 0,
       timedAcks: (bits & ackDelayCapability) !== 0,
+      lateReports: (bits & lateCapability) !== 0,
       zoneRelays: (bits & zoneRelaysCapability) !== 0,
       heartbeats: (bits & heartbeatCapability) !== 0,
     };

@@ -265,6 +265,14 @@ export interface TimedReceipt extends AckTiming {
 }
 
 /**
+ * Says that a frame on this pooled connection has arrived as late as a lost packet would, although its receiver was not
+ * busy. Only for {@link lateCapability}.
+ */
+export interface Late {
+  readonly type: "late";
+}
+
+/**
  * Opens, accepts or closes a channel of a pooled connection. After `use`, the sender's frames belong to that channel.
  */
 export interface Channel {
@@ -702,6 +710,7 @@ export type Message =
   | Direct
   | Receipt
   | TimedReceipt
+  | Late
   | Channel
   | StraightMessage
   | Progress
@@ -743,6 +752,8 @@ export const topicsCapability = 256;
 export const sessionCapability = 512;
 /** The capability bit of a peer that understands {@link TimedReceipt}. */
 export const ackDelayCapability = 1_024;
+/** The capability bit of a peer that understands {@link Late}. */
+export const lateCapability = 16_384;
 /**
  * The capability bit of a peer that has a zone, and understands {@link AckRequest}, {@link PassFailed}, and the fields
  * `after` and `passTo` of {@link Straight}.
@@ -759,4 +770,5 @@ export const peerCapabilities =
   topicsCapability |
   sessionCapability |
   heartbeatCapability |
+  lateCapability |
   ackDelayCapability;

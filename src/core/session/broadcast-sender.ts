@@ -8,6 +8,7 @@ import { ackDelayMs, ackEveryBytes, type BroadcastReceiver, retainedAckDelayMs }
 import type { InterestExchange } from "./interest-exchange.js";
 import { LaneQueue, broadcastLimits as limits } from "./lane.js";
 import type { LossReporter } from "./loss-reporter.js";
+import type { NudgedSession } from "./nudger.js";
 import type { ReliableSender } from "./reliable-sender.js";
 import type { LaneContext, RemoteProcess } from "./remote-process.js";
 import { encodeSubject } from "./subject.js";
@@ -67,7 +68,7 @@ export interface BatchObserver {
 export type Pace = "prompt" | "lagging" | "narrow";
 
 /** The parts of its session that the sender uses. */
-interface SessionParts extends RemoteProcess {
+interface SessionParts extends RemoteProcess, Pick<NudgedSession, "broadcastOut"> {
   readonly filter: SubscriptionFilter;
   readonly interest: InterestExchange;
   readonly losses: LossReporter;
@@ -100,7 +101,7 @@ export class BroadcastSender {
   readonly pace: Pace = "prompt";
   /** The number of batches in flight in the reliable lane. Later ones must not overtake them. */
   readonly relayed: number = 0;
-  readonly remote: RemoteProcess;
+  readonly remote: RemoteProcess & NudgedSession;
   readonly filter: SubscriptionFilter;
   readonly zonePath: ZonePath = new ZonePath(this);
   readonly #writable: Writable<BroadcastSender> = this;
@@ -333,7 +334,8 @@ export class BroadcastSender {
       queue.advance();
       // Clocks count whole milliseconds, so a message could seem older than it is. Subtract one to prevent that.
       const ageMs = Math.max(0, now - publishedAt - 1);
-      const wantsReceipt = passTo !== undefined || (isAwaited && (asked === this || asked === undefined));
+      const isWatched = this.#context.nudger.wroteBroadcast(now, this.remote, frame.batch.publishedAt + ageMs);
+      const wantsReceipt = isWatched || passTo !== undefined || (isAwaited && (asked === this || asked === undefined));
       const heard = this.#receiver.ackAt === never ? 0 : this.#receiver.takeAck();
       const isShared = ageMs === 0 && heard === 0 && !wantsReceipt && after === undefined;
       const own = isShared ? frame : { ...frame, heard, ageMs, wantsReceipt, after, passTo };

@@ -11,6 +11,7 @@ import { longAgo, never } from "../timing/timers.js";
 import type { Flow } from "../timing/uplink-window.js";
 import type { Writable } from "../writable.js";
 import { LaneQueue, reliableLimits as limits } from "./lane.js";
+import type { NudgedSession } from "./nudger.js";
 import type { LaneContext, RemoteProcess, Route } from "./remote-process.js";
 import { sliceOf } from "./slicer.js";
 import { isReply } from "./subject.js";
@@ -45,7 +46,7 @@ export interface ReliableMessages {
 type Outcome = number | ((now: number, isAcked: boolean) => void);
 
 /** The parts of its session that the sender uses. */
-interface SessionParts extends RemoteProcess {
+interface SessionParts extends RemoteProcess, Omit<NudgedSession, keyof RemoteProcess> {
   readonly reliableIn: { takeAck(now: number): number };
 }
 
@@ -168,6 +169,11 @@ export class ReliableSender {
     return this.#queue.size > 0 && !this.isParked;
   }
 
+  /** Whether frames that were written on the session's own connection wait for their ack. */
+  get isInFlight(): boolean {
+    return this.#queue.writtenCount > 0 && this.#writtenOn === this.#remote.link;
+  }
+
   send(now: number, messages: ReliableMessages, outcome: Outcome): void {
     const { requests, replies } = this;
     const wasActive = this.isActive;
@@ -238,6 +244,7 @@ export class ReliableSender {
       const frame: Direct = { type: "direct", to, toEpoch, kind, about, first, heard, batch };
       // The signature keeps a relay from forging frames in this peer's name.
       this.#context.send(route, isRelayed ? this.#context.self.signatures.sign(frame) : frame);
+      if (!isRelayed) this.#context.nudger.wroteDirect(now, this.#remote, batch.publishedAt);
     }
   }
 

@@ -13,6 +13,7 @@ import { longAgo } from "../timing/timers.js";
 import type { Topics } from "../topics/topics.js";
 import type { Writable } from "../writable.js";
 import type { OwnInterest } from "./interest.js";
+import type { Nudger } from "./nudger.js";
 import type { PendingRequests } from "./pending-requests.js";
 
 /** One process of a peer, and where it listens. */
@@ -47,6 +48,7 @@ export interface LaneContext extends SessionSources {
   readonly io: Omit<ComponentContext<never>, "dial" | "send" | "close" | "emit">;
   readonly questions: PendingRequests;
   readonly ownInterest: OwnInterest;
+  readonly nudger: Nudger;
   send(route: Route, frame: Direct | Receipt): void;
   /** Schedules a check of the drop-oldest lanes for about this time. */
   checkBy(at: number): void;

@@ -11,6 +11,7 @@ import type { Writable } from "../writable.js";
 import { Dialer, type DialerEvent } from "./dialer.js";
 import { OwnInterest } from "./interest.js";
 import { reliableLimits } from "./lane.js";
+import { Nudger } from "./nudger.js";
 import { PendingRequests } from "./pending-requests.js";
 import type { AdmissionTest, MessageRefusal, RefusalTest } from "./reliable-receiver.js";
 import type { ReliableMessages } from "./reliable-sender.js";
@@ -89,6 +90,7 @@ export class Sessions {
       io,
       questions: this.#requests,
       ownInterest: new OwnInterest(sources.topics.own),
+      nudger: new Nudger(sources.links, io),
       observer: {
         acked: unobserved,
         unwanted: unobserved,

@@ -53,6 +53,7 @@ const timerNames = [
 
   // session/
   "retransmit",
+  "nudge",
 
   // maps/
   "send-entries",

@@ -146,9 +146,11 @@ export class FrameDispatcher {
   #fromConnection(now: number, connection: PooledConnection, message: Message): boolean {
     const { fanout, sessions, requestedDials, dialability, reverseDials } = this.#components;
     const { type } = message;
+    if (type === "direct" || type === "straight") sessions.context.nudger.detector.arrived(now, connection, message);
     if (type === "direct" || type === "receipt") sessions.receive(now, connection, connection.hello.self.id, message);
     else if (type === "straight" || type === "straight-receipt") fanout.receiver.receive(now, connection, message);
     else if (type === "timed-receipt") sessions.receiveTimed(now, connection, message);
+    else if (type === "late") sessions.context.nudger.onLateReport(now);
     else if (type === "interest" || type === "dropped" || type === "spread")
       fanout.receiver.receive(now, connection, message);
     else if (type === "ack-request" || type === "pass-failed") fanout.receiver.receive(now, connection, message);

@@ -5,6 +5,7 @@ import type { LocalLoad } from "../../core/timing/local-load.js";
 import type { AnyMessage } from "../connections/connection.js";
 import { NativeConnection } from "../connections/native-connection.js";
 import type { FaultInjection } from "../faults/fault-injection.js";
+import { Responsiveness } from "../pacing/responsiveness.js";
 import { WriteCoalescing } from "../pacing/write-coalescing.js";
 import { isolatedTimeout } from "../platform/async-context.js";
 import { now } from "../platform/clock.js";
@@ -49,6 +50,7 @@ export class CoreLoop<C extends Core<AnyMessage> = Core<AnyMessage>> {
   /** When the timer fires; `Infinity` if it is not set. */
   timerAt: number = Number.POSITIVE_INFINITY;
   readonly writes: Readonly<WriteCoalescing> = new WriteCoalescing(() => this.flush());
+  readonly responsiveness: Responsiveness = new Responsiveness(now());
   readonly #sources: CoreLoopSources;
   #isFlushScheduled = false;
   /** Connections whose congestion has changed since the core was last notified. */
@@ -107,6 +109,7 @@ export class CoreLoop<C extends Core<AnyMessage> = Core<AnyMessage>> {
       wake();
       this.inputAt = now();
     }
+    this.responsiveness.onInput(this.inputAt);
     return this.inputAt;
   }
 
@@ -159,6 +162,7 @@ export class CoreLoop<C extends Core<AnyMessage> = Core<AnyMessage>> {
     this.inputAt = at;
     const byMs = Math.max(0, at - Math.max(this.timerAt, this.#timerSetAt));
     this.#sources.load.timerFired(at, byMs);
+    this.responsiveness.onTimer(at, byMs);
     if (byMs > reportedStallMs) this.#sources.onStall(byMs);
     this.timerAt = Number.POSITIVE_INFINITY;
     if (this.core.nextWake <= at) this.core.wake(at);

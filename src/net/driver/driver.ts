@@ -293,6 +293,7 @@ export class Driver<C extends Core<AnyMessage>, Event> {
       countBytes: (link, counter) => this.#table.native(link)?.countBytes(counter),
       stalledMs: () => this.#links.stalls.stalledMs,
       timingAcks: () => this.#links.stalls.timingAcks(),
+      responsiveMs: () => this.#loop.responsiveness.responsiveMs,
       fragments: {
         canAwaitAcks: (link) => this.#table.native(link)?.canAwaitAcks === true,
         send: (link, message, from, to) => this.#table.native(link)?.sendFragment(message, from, to),

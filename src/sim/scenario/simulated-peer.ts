@@ -162,6 +162,7 @@ export class SimulatedPeer {
           notify: (event) => effects.notify(event),
           isConnecting: (link) => effects.isConnecting!(link),
           stalledMs: () => effects.stalledMs!(),
+          responsiveMs: () => effects.responsiveMs!(),
           meetings: effects.meetings,
           fragments: {
             ...fragments,

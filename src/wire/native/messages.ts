@@ -112,6 +112,7 @@ export const codecs: { readonly [Type in Message["type"]]: Codec<MessageOf<Type>
   direct: withBatch("direct", 34, { ...directFields, proof: optional(proof) }),
   receipt: plain("receipt", 35, { to: peerId, toEpoch: varint, by: peerId, byEpoch: varint, seq: varint }),
   "timed-receipt": plain("timed-receipt", 143, { seq: varint, ...ackTimingFields }),
+  late: plain("late", 149, {}),
   channel: plain("channel", 132, { action: choice("open", "accept", "use", "close"), number: varint }),
   straight: straightCodec(),
   "straight-receipt": plain("straight-receipt", 134, {
