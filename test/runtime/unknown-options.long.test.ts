@@ -136,7 +136,7 @@ test.each(Object.entries(warning))("%s warns once of an unknown option", async (
 test("every method of a peer is tested above, or has no options", () => {
   const others = Object.getOwnPropertyNames(Peer.prototype).filter((name) => !(name in rejecting || name in logging));
   expect(others.sort().join(" ")).toBe(
-    "counters isAlone isDraining mayAnswer neighbors now off onDrain ownTopics setTags unref",
+    "counters electedPeer isAlone isDraining mayAnswer neighbors now off onDrain ownTopics setTags unref",
   );
 });
 
