@@ -13,8 +13,7 @@
  *
  * So a drain can start a job that only an HTTP request awaits. Such a job may finish, but never makes the drain fail.
  *
- * A leader of release 0.9 or 1.0 ignores the names. It sees only a stopped worker, and gives it no job. A handler then
- * waits for another process's worker or a newer leader, or until the drain times out and hands the handler's job back.
+ * A leader of release 0.9 or 1.0 ignores the names: see `slot-offer.ts`.
  */
 import type { Peer } from "../../api/peer.js";
 import { lruSet } from "../../core/collections/lru.js";
@@ -96,7 +95,10 @@ export class AwaitedWork {
       this.#resumed++;
       await this.#until(() => {
         if (stopped.isOver() || isIdle()) return true;
-        worker.nameAwaited(this.#awaitedJobs());
+        const names = this.#awaitedJobs();
+        worker.nameAwaited(names);
+        // A leader does not dismiss a worker that offers slots, and the drain stops its listeners only after that.
+        worker.offerSlots(names.length > 0 && (this.areOthersRunning || group.hooks.runningResponders > 0));
         return false;
       });
       if (--this.#resumed === 0) void this.#endNaming();
@@ -136,6 +138,7 @@ export class AwaitedWork {
    */
   async #endNaming(): Promise<void> {
     const { worker } = this.#parts;
+    worker.offerSlots(false);
     if (worker.running > 0) {
       worker.nameAwaited([]);
       await this.#until(() => worker.running === 0 || this.#resumed > 0);

@@ -32,6 +32,7 @@ import { jobActions, jsonOf } from "./job-actions.js";
 import type { JobStarter } from "./job-starter.js";
 import { type JobActions, RunningJob } from "./jobs.js";
 import { warnOfLossyResult } from "./lossy-result.js";
+import { SlotOffer } from "./slot-offer.js";
 import { framesOf, messageOf, stackOf } from "./thrown.js";
 
 /** How long a draining worker with unreported results waits for a replica that it has no reason to expect. */
@@ -64,13 +65,15 @@ interface Session {
   isReporting: boolean;
   /** What the leader has last been told about awaited jobs. */
   awaited: AwaitedJobs | undefined;
+  /** Whether the leader ignores {@link awaited}. Undefined until its next request has shown that. */
+  ignoresAwaited?: boolean;
 }
 
 /** What the leader's request says about the jobs in it. */
 interface Assignment extends Pick<Attempt, "session" | "startedAt"> {
   /** How far the queue's clock is ahead of this process's. */
   readonly skewMs: number;
-  /** Whether the leader expects a stopped worker to run the jobs that it has named. */
+  /** Whether a stopped worker may run those of the jobs that it has named. */
   readonly mayBeAwaited: boolean;
 }
 
@@ -95,6 +98,7 @@ export class Worker {
   readonly #group: Group;
   readonly #starter: JobStarter;
   readonly #host: WorkerHost;
+  readonly #offer: SlotOffer;
   readonly #attempts = new Map<string, Attempt>();
   /** Results that the leader has not confirmed as replicated, by job id. */
   readonly #results = new Map<string, ResultRecord>();
@@ -121,6 +125,11 @@ export class Worker {
       const attempt = this.#attempts.get(job.id);
       if (attempt?.job === job) attempt.postponeMs = delayMs;
     });
+    this.#offer = new SlotOffer(group.schedule, () => {
+      if (group.changes.isEnded) return;
+      this.#publishState();
+      this.claims.wake();
+    });
     this.claims = new Claims(group, client, {
       session: () => this.#session?.name,
       restartSession: () => {
@@ -129,7 +138,8 @@ export class Worker {
       },
       announce: () => this.#announce(),
       record: (result) => this.#record(idOf(result), result),
-      awaitedNames: () => this.#awaited?.names,
+      awaitedNames: () => (this.#offer.isPaused ? [] : this.#awaited?.names),
+      onUnawaitedJob: () => this.#offer.pause(),
       onAwaitedJob: (job, isRunning) => this.#onAwaitedJob(job, isRunning),
     });
   }
@@ -198,6 +208,11 @@ export class Worker {
     this.#awaited = names && { names, slots: this.#forAwaited?.slots ?? 0 };
     void this.#group.greet();
     this.claims.wake();
+  }
+
+  /** Says whether the worker should offer its slots if the leader ignores the names: see `slot-offer.ts`. */
+  offerSlots(isWanted: boolean): void {
+    this.#offer.setWanted(isWanted && this.#session?.ignoresAwaited === true);
   }
 
   /**
@@ -273,13 +288,14 @@ export class Worker {
     if (session?.name !== name) return refusal;
     if (op === "attach" || (op === "run" && request.hasJobs)) this.claims.wake();
     if (op === "run") this.#keepsResults = request.keepsResults === true;
+    if (op === "run" && session.awaited !== undefined) session.ignoresAwaited = request.knowsAwaited !== true;
     if (op === "dismiss" && !this.isActive && this.running === 0) {
       this.#isDismissed = true;
       changes.notify();
     }
     if (records.length > 0) {
       session.isReplying = true;
-      this.#take(records, name, now, op === "run" && request.knowsAwaited === true);
+      this.#take(records, name, now, op === "run" && session.awaited !== undefined);
       // Waiting for a moment lets the results of quick jobs travel in this reply, instead of a message of their own.
       await this.#starter.started();
       if (this.running > 0) await schedule.runner.nextTurn();
@@ -291,13 +307,15 @@ export class Worker {
     const page = namesAwaited ? { results: [], records: [] } : this.#takePage(session);
     if (session === this.#session) for (const result of page.results) this.#unreported.delete(result);
     session.isAttaching &&= session.unsent.size > 0;
-    if (!session.isAttaching && session.awaited !== this.#awaited) void this.#group.greet();
+    const needsRequest = session.awaited !== this.#awaited || (namesAwaited && session.ignoresAwaited === undefined);
+    if (!session.isAttaching && needsRequest) void this.#group.greet();
     void this.#report(session);
+    const offeredSlots = this.#offer.isOpen && session.ignoresAwaited ? this.#awaited?.slots : undefined;
     return {
       ok: true,
       records: page.records,
-      slots: this.#active?.slots ?? 0,
-      claims: this.claims.isActive || undefined,
+      slots: this.#active?.slots ?? offeredSlots ?? 0,
+      claims: this.claims.isActive || offeredSlots === 0 || undefined,
       hasMore: session.isAttaching,
       awaited: namesAwaited ? (session.awaited ?? null) : undefined,
     };
@@ -305,7 +323,11 @@ export class Worker {
 
   #announce(): void {
     this.#isDismissed = false;
-    this.#group.announce({ worker: this.isActive ? "active" : "stopped" });
+    this.#publishState();
+  }
+
+  #publishState(): void {
+    this.#group.announce({ worker: this.isActive || this.#offer.isOpen ? "active" : "stopped" });
     void this.#group.greet();
   }
 
@@ -342,6 +364,7 @@ export class Worker {
     const active = isAwaited ? this.#forAwaited : this.#active;
     if (active === undefined || this.#attempts.size >= active.slots) {
       this.#record(idOf(record), resultOf(state, { outcome: "returned" }));
+      this.#offer.pause();
       return;
     }
     const { headers, timeoutMs } = settingsOf(record);

@@ -2,6 +2,7 @@ import { execFileSync } from "node:child_process";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, describe, expect, test } from "vitest";
+import { deferred } from "../../../src/api/scheduling/waiting.js";
 import { AnswerError } from "../../../src/index.js";
 import { buildRelease, hasRelease, releasesSince } from "../../../tools/build/release.js";
 import { expectPlainCalls, start } from "../../queue/support/two-releases.js";
@@ -39,7 +40,7 @@ for (const release of releasesSince("0.9")) {
 
     const kept = { keepResultMs: 600_000 };
 
-    test.runIf(["0.9", "1.0"].includes(release.version))("an older leader gives a draining worker no job", async () => {
+    test.runIf(["0.9", "1.0"].includes(release.version))("an older leader starts no job for a listener", async () => {
       const { peer, open, openOld } = await start(library);
       const stored = await openOld({ store: true, copies: 1 });
       const queue = await open({});
@@ -55,6 +56,31 @@ for (const release of releasesSince("0.9")) {
       await expect(peer.drain({ timeoutMs: 3_000 })).rejects.toThrow('the queue "mail" (awaited job');
       expect([runs, (await stored.counts()).waiting]).toEqual([[], 2]);
     });
+
+    test.runIf(release.version === "1.0")("under an older leader, a drain starts only awaited jobs", async () => {
+      const { peer, open, openOld } = await start(library);
+      const stored = await openOld({ store: true, copies: 1 });
+      const queue = await open({});
+      const runs = [];
+      queue.work((job) => void runs.push(`${job.text()} ${job.attempt}`));
+      await expect.poll(async () => (await stored.status()).workers).toBe(1);
+      const started = deferred();
+      peer.answer("ship", async () => {
+        started.resolve();
+        await expect.poll(async () => (await stored.status()).workers).toBe(0);
+        await queue.waitFor(await queue.add("first", kept));
+        const unawaited = await queue.add("unawaited");
+        const second = queue.waitFor(await queue.add("second", kept));
+        await sleep(1_200);
+        await stored.remove(unawaited);
+        await second;
+      });
+      const answered = peer.request("ship", "", { timeoutMs: 60_000 });
+      await started.promise;
+      await Promise.all([peer.drain(), answered]);
+      expect(runs).toEqual(["first 1", "second 1"]);
+    });
+
     const answer = (job) => (job.text() === "good" ? "sent" : Promise.reject(new AnswerError("no", "refused", [1])));
 
     test.each(["leads", "calls"])("waitFor has results and errors if the older one %s", async (role) => {
