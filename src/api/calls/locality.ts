@@ -6,10 +6,10 @@ import type { Provider } from "./providers.js";
 const sameRegionMs = 20;
 const ownRtt = { minMs: 0, maxMs: 0 };
 
-/** Narrows the responders down to those of the caller's zone that are not busy. Without any, all remain. */
+/** Narrows the responders down to those of the caller's zone that are neither busy nor stuck. Without any, all remain. */
 export function inZone(zone: string | undefined, clockMs: number, all: readonly Provider[]): readonly Provider[] {
   if (zone === undefined) return all;
-  const local = all.filter(({ peer, load }) => peer.zone === zone && !load.isSaturated(clockMs));
+  const local = all.filter(({ peer, load }) => peer.zone === zone && !load.isInDoubt && !load.isSaturated(clockMs));
   return local.length > 0 ? local : all;
 }
 

@@ -67,6 +67,7 @@ export class Request extends Call<Answer | AnswerStream> {
   /** Set while a keyed request waits for its busy owner. */
   #ownerWait: { readonly describe: () => HearsayError; cancel?: () => void } | undefined;
   #sentAt = 0;
+  #isAnswered = false;
   readonly #deadline: number;
 
   constructor(request: RequestArguments, sources: CallSources) {
@@ -124,8 +125,10 @@ export class Request extends Call<Answer | AnswerStream> {
 
   answered(payload: Bytes, note: Note | undefined): void {
     const { peer, failures, load } = this.provider!;
-    failures.succeeded(this.request.topic);
-    load.onAnswered(this.sources.schedule.clockMs(), this.#sentAt);
+    const { topic, timeoutMs } = this.request;
+    this.#isAnswered = true;
+    failures.succeeded(topic);
+    load.onAnswered(this.sources.schedule.clockMs(), this.#sentAt, topic, timeoutMs);
     if (note?.state === undefined) this.succeed(new Answer(peer, payload, note));
     else {
       const stream = new AnswerStream(this.request, this.sources, peer, payload, note);
@@ -152,6 +155,8 @@ export class Request extends Call<Answer | AnswerStream> {
       this.#refusals++;
     }
     const { schedule } = this.sources;
+    if (reason === "expired" || reason === "timeout")
+      provider.load.onAbandoned(schedule.clockMs(), this.#sentAt, topic);
     if (note?.detail !== undefined) provider.failures.succeeded(topic);
     else if (reason === "failed") schedule.soon(() => provider.failures.failed(note?.handler ?? topic, schedule.now));
     // An expired or undeliverable reply may have begun a stream. Cancel it, or it would wait for credit forever.
@@ -167,8 +172,12 @@ export class Request extends Call<Answer | AnswerStream> {
   }
 
   protected ended(provider: Provider | undefined): void {
-    if (provider !== undefined) provider.load.onEnded();
-    else this.sources.parked.delete(this);
+    if (provider === undefined) {
+      this.sources.parked.delete(this);
+      return;
+    }
+    provider.load.onEnded();
+    if (!this.#isAnswered) provider.load.onAbandoned(this.sources.schedule.clockMs(), this.#sentAt, this.request.topic);
     this.#ownerWait?.cancel?.();
   }
 

@@ -2,6 +2,11 @@
 const capacityAtFirst = 4;
 /** An answer is late if it takes twice as long as usual, plus this margin for jitter. */
 const lateMarginMs = 20;
+/**
+ * How long after an overdue request a timely answer ends the doubt about a responder. An answer on another topic says
+ * less, because only one handler may be stuck.
+ */
+const doubtMs = { sameTopic: 10_000, otherTopic: 300_000 } as const;
 
 /**
  * How busy one responder is, judged only by this peer's own requests. Every {@link onSent} is followed by exactly one
@@ -19,6 +24,8 @@ export class ResponderLoad {
   #usualMs: number | undefined;
   /** How many requests the responder has been seen to take at once, without answering late. */
   #capacity = capacityAtFirst;
+  /** The last request that was overdue, until the responder has recovered. */
+  #overdue: { readonly topic: string; readonly at: number } | undefined;
 
   /** Number of requests that the responder has not answered yet. */
   get inFlight(): number {
@@ -49,6 +56,14 @@ export class ResponderLoad {
     return this.#isRejecting || this.#inFlight >= this.#capacity || this.#isLate(clockMs - this.#progressAt);
   }
 
+  /**
+   * Whether the responder has lately failed to answer in time. A caller with one request at a time never sees it
+   * saturated, and would otherwise send every request to a responder of its zone that is stuck, or busy with others.
+   */
+  get isInDoubt(): boolean {
+    return this.#overdue !== undefined;
+  }
+
   #isLate(latencyMs: number): boolean {
     return this.#usualMs !== undefined && latencyMs > 2 * this.#usualMs + lateMarginMs;
   }
@@ -57,7 +72,7 @@ export class ResponderLoad {
     if (this.#inFlight++ === 0) this.#progressAt = this.#idleSentAt = clockMs;
   }
 
-  onAnswered(clockMs: number, sentAt: number): void {
+  onAnswered(clockMs: number, sentAt: number, topic: string, timeoutMs: number): void {
     this.#isRejecting = false;
     this.#progressAt = clockMs;
     const latencyMs = clockMs - sentAt;
@@ -68,6 +83,16 @@ export class ResponderLoad {
     }
     if (this.#isLate(latencyMs)) this.#capacity = Math.ceil(this.#capacity / 2);
     else if (2 * this.#inFlight >= this.#capacity) this.#capacity++;
+    const overdue = this.#overdue;
+    // A queue that keeps growing must be noticed before requests time out in it.
+    if (latencyMs > timeoutMs / 2) this.#overdue = { topic, at: clockMs };
+    else if (overdue && clockMs - overdue.at >= (topic === overdue.topic ? doubtMs.sameTopic : doubtMs.otherTopic))
+      this.#overdue = undefined;
+  }
+
+  /** A request has timed out or was aborted. That counts against the responder only if the answer was due by then. */
+  onAbandoned(clockMs: number, sentAt: number, topic: string): void {
+    if (clockMs - sentAt > (this.#usualMs ?? 0) + lateMarginMs) this.#overdue = { topic, at: clockMs };
   }
 
   onBusy(): void {

@@ -137,6 +137,72 @@ describe("requests without a key", () => {
     expect(await localShare(10, 50)).toBe(0);
   });
 
+  /**
+   * Callers in zone a that make one request at a time, one responder there, and four in zone b.
+   *
+   * @param durationOf - how long the responder with this index takes for its next request. Index 0 is in zone a
+   */
+  async function oneAtATime(network: TestNetwork, callerCount: number, durationOf: (index: number) => number) {
+    const peers = await started(network, [..."abbbb", ..."a".repeat(callerCount)]);
+    const timers: { at: number; fire: () => void }[] = [];
+    const sleep = (ms: number) => new Promise<void>((fire) => timers.push({ at: network.now + ms, fire }));
+    for (const [index, responder] of peers.slice(0, 5).entries())
+      responder.answer("where", () => sleep(durationOf(index)).then(() => (index === 0 ? "local" : "remote")));
+    await network.advance(1_000);
+    /** Makes requests for this long, and gives each up after a second. @returns the outcomes */
+    return async (forMs: number, limit: "timeout" | "signal" = "timeout"): Promise<string[]> => {
+      const outcomes: string[] = [];
+      const endsAt = network.now + forMs;
+      let running = callerCount;
+      const call = async (caller: Peer) => {
+        while (network.now < endsAt) {
+          const controller = new AbortController();
+          void sleep(1_000).then(() => controller.abort());
+          const options = limit === "signal" ? { signal: controller.signal } : { timeoutMs: 1_000 };
+          const answer = await caller.request("where", "", options).catch(() => undefined);
+          outcomes.push(answer?.text() ?? "failed");
+          await sleep(100);
+        }
+        running--;
+      };
+      for (const caller of peers.slice(5)) void call(caller);
+      while (running > 0) {
+        await network.advance(20);
+        for (const timer of timers.splice(0)) timer.at <= network.now ? timer.fire() : timers.push(timer);
+      }
+      return outcomes;
+    };
+  }
+
+  const shareOf = (outcome: string, all: string[]) => all.filter((one) => one === outcome).length / all.length;
+
+  test.each(["timeout", "signal"] as const)(
+    "that end by their %s at a stuck responder of the caller's zone go to all zones until it has recovered",
+    async (limit) => {
+      await using network = await createTestNetwork({ peers: 0 });
+      let localMs = 0;
+      const run = await oneAtATime(network, 1, (index) => (index === 0 ? localMs : 0));
+      expect(shareOf("local", await run(1_000, limit))).toBe(1);
+      localMs = 2_000;
+      // Without zones, one request in five goes to the stuck responder.
+      expect(shareOf("failed", await run(15_000, limit))).toBeLessThan(0.4);
+      localMs = 0;
+      await run(15_000, limit);
+      expect(shareOf("local", await run(2_000, limit))).toBe(1);
+    },
+  );
+
+  test("do not keep timing out in the queue that many callers of one zone share", async () => {
+    await using network = await createTestNetwork({ peers: 0 });
+    const freeAt = [0, 0, 0, 0, 0];
+    const run = await oneAtATime(network, 8, (index) => {
+      freeAt[index] = Math.max(freeAt[index]!, network.now) + 150;
+      return freeAt[index] - network.now;
+    });
+    await run(3_000);
+    expect(shareOf("failed", await run(5_000))).toBe(0);
+  });
+
   test("a request with a key still goes to the key's owner in any zone", async () => {
     await using network = await createTestNetwork({ peers: 0 });
     const { caller, localShare } = await service(network, 1);
