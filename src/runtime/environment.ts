@@ -88,9 +88,16 @@ export const environment = {
     const read = (text: string) => (isStableName(text) ? text : undefined);
     return variable("HEARSAY_STABLE_NAME", read, `a name of at most ${tagTextMaxBytes} bytes`);
   },
-  /** `HEARSAY_ZONE`: the availability zone of the process. */
+  /**
+   * `HEARSAY_ZONE`: the availability zone of the process. Before release 1.1, an application could use this variable for
+   * anything, so a value that is not a zone only warns. The value is not printed, because it may be a credential.
+   */
   get zone(): string | undefined {
-    return variable("HEARSAY_ZONE", (text) => (isZone(text) ? text : undefined), zoneRule);
+    const text = readVariable("HEARSAY_ZONE")?.trim() ?? "";
+    if (isZone(text)) return text;
+    if (text !== "")
+      warnOnce(`the variable HEARSAY_ZONE is ignored, so this process has no zone; expected ${zoneRule}`);
+    return undefined;
   },
   /** `HEARSAY_MAX_PAUSE_MS`: a number of milliseconds. */
   get maxPauseMs(): number | undefined {

@@ -1,4 +1,4 @@
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { type Contacts, readContacts } from "../../src/cli/options/contacts.js";
 import { createPeer } from "../../src/runtime/create-peer.js";
 import { createSeed } from "../../src/runtime/create-seed.js";
@@ -51,8 +51,15 @@ test("HEARSAY_ZONE gives a peer its zone, unless it has the option or the variab
     zones.push(peer.peers()[0]!.zone);
   }
   expect(zones).toEqual(["eu-1a", "eu-1b", undefined]);
-  setVariables({ ZONE: "$(NODE_ZONE)" });
-  await expect(createPeer()).rejects.toThrow("the variable HEARSAY_ZONE is");
+});
+
+test("a program that uses HEARSAY_ZONE for something else starts without a zone, and is warned", async () => {
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  setVariables({ ZONE: "projects/7/zones/us-east1-b" });
+  await using peer = await createPeer();
+  expect("zone" in peer.peers()[0]!).toBe(false);
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining("the variable HEARSAY_ZONE is ignored"), "HearsayWarning");
 });
 
 test("without a variable or an option, the network is called hearsay", async () => {

@@ -118,8 +118,8 @@ export interface PeerState extends PeerProfile {
   readonly isDraining?: AddedBoolean;
   /** The peer's option `stableName`. Missing if it has none. */
   readonly stableName?: string | undefined;
-  /** The peer's option `zone`. Missing if it has none. */
-  readonly zone?: string | undefined;
+  /** The peer's option `zone`, a string. Missing if it has none. */
+  readonly zone?: AddedZone;
 }
 
 /** Limit for the tags of one peer. */
@@ -195,3 +195,7 @@ export function recordBytes(record: PeerProfile & Pick<PeerRecord, "address" | "
  */
 // biome-ignore lint/suspicious/noExplicitAny: see above.
 type AddedBoolean = any;
+
+/** A string. Programs written for release 1.0 extend a peer's state with a `zone` of any type, which only `any` allows. */
+// biome-ignore lint/suspicious/noExplicitAny: see above.
+type AddedZone = any;
