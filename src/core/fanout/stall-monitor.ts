@@ -102,7 +102,9 @@ export class StallMonitor {
     if (session.isPresent) this.requestAnnouncements(now, session);
     else {
       this.#announceFrom(now, session, recentMs);
-      session.broadcastIn.dropEarly();
+      const { broadcastIn } = session;
+      for (const { batch, ageMs } of broadcastIn.endEarly())
+        this.#io.emit(now, { type: "unretained", batch, arrivedAt: broadcastIn.dateUnretained(now - ageMs) });
     }
     // After a partition, TCP's retransmission backoff can last as long as the partition did. Redialing is faster.
     session.detach(now);

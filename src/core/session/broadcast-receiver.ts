@@ -98,9 +98,20 @@ export class BroadcastReceiver {
     return this.#early?.takeAfter(this.#position);
   }
 
-  /** Drops the frames that were held back. They are unacknowledged, so a publisher that returns still has them. */
-  dropEarly(): void {
+  /**
+   * Stops holding frames back, because their publisher has ended. Gossip repairs the retained batches, but nobody else
+   * can supply an unretained one. No frame counts as acknowledged, so a publisher that returns sends them all again.
+   *
+   * @returns the new unretained batches, in order
+   */
+  endEarly(): Straight[] {
+    const frames = this.#early?.frames ?? [];
     this.#early = undefined;
+    return frames.filter((frame) => {
+      if (frame.isRetained || !this.#acceptUnretained(frame.batch)) return false;
+      this.#reportedSeq = this.#accountedSeq;
+      return true;
+    });
   }
 
   /** Acknowledges as soon as the frame with this number has arrived. */

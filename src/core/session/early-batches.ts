@@ -23,6 +23,11 @@ export class EarlyBatches {
   );
   #bytes = 0;
 
+  /** All frames, in the order of their numbers. */
+  get frames(): Straight[] {
+    return this.#heap.items.map(({ frame }) => frame).sort((one, other) => one.number - other.number);
+  }
+
   /** @param frame - must have `after` */
   add({ frame, isPassed }: Arrival, bytes: number): void {
     if (this.#bytes + bytes > maxBytes) return;

@@ -208,6 +208,18 @@ describe("a peer behind a relay", () => {
     scene.expectAll(2);
   });
 
+  test("gets the unretained messages of a killed publisher, although they wait for one at a frozen relay", async () => {
+    const scene = await started("aabbb");
+    await scene.world.stream(scene.publisher, 1, 1_000, { retain: false });
+    scene.world.of(scene.relay).process.freeze();
+    for (const retain of [true, false, false]) await scene.world.stream(scene.publisher, 1, 50, { retain });
+    scene.world.of(scene.publisher).crash();
+    await scene.world.run(8_000);
+    const { got, gaps } = scene.readers.get(scene.member)!;
+    // Retained and unretained messages may overtake each other.
+    expect([got.filter((number) => number !== 2), got.length, gaps]).toEqual([[1, 3, 4], 4, []]);
+  });
+
   test("gets a batch at once if the relay has no connection to it", async () => {
     const scene = await started("abbb");
     scene.world.network.resetLinks(scene.member.address);
