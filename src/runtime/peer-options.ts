@@ -37,7 +37,7 @@ export interface PeerOptions extends SecurityOptions {
   /**
    * The availability zone in which this process runs, such as `eu-west-1a`: 1 to 63 letters, digits, dots, hyphens and
    * underscores. Requests without a key then prefer responders of this zone, a retained message enters each other zone
-   * once, and `owners` can spread copies over zones. The name travels in the tag `hearsay.zone`, which counts toward the
+   * once, and `owners` can spread copies over zones. The name travels in the tag `hearsay.zoneName`, which counts toward the
    * limits for tags. Default: `HEARSAY_ZONE`, or else none.
    */
   readonly zone?: string | undefined;

@@ -16,7 +16,7 @@ test("hearsay peer takes a zone, hearsay peers shows zones, and a peer counts th
   expect(table.stdout()).toMatch(/STATUS +ZONE +RTT/);
   expect(table.stdout()).toMatch(/alive +own .* itself +role=web$/m);
   expect(json.stdout()).toContain('"zone":"of-flag"');
-  expect(json.stdout()).not.toContain("hearsay.zone");
+  expect(json.stdout()).not.toContain("hearsay.zoneName");
 
   const before = peer.counters().crossZoneBytes!;
   await peer.publish("news", new Uint8Array(100_000));

@@ -13,7 +13,7 @@ test("the member list and the overview show zones, and a metric counts the bytes
   const { peers: entries } = directorySchema.parse(await json(await get("/api/v1/directory")));
   expect(entries.map(({ zone }) => zone).sort()).toEqual(["far", "near", "near"]);
   const { peers } = overviewSchema.parse(await json(await get("/api/v1/overview")));
-  expect(peers.map(({ tags }) => tags["hearsay.zone"]).sort()).toEqual(["far", "near", "near"]);
+  expect(peers.map(({ tags }) => tags["hearsay.zoneName"]).sort()).toEqual(["far", "near", "near"]);
   const [, bytes] = /^hearsay_cross_zone_sent_bytes_total (\d+)$/m.exec(await (await get("/metrics")).text())!;
   expect(Number(bytes)).toBeGreaterThan(100_000);
 });

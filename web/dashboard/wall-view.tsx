@@ -34,7 +34,7 @@ const signs: Readonly<Record<IncidentKind, Marker>> = {
 /** With more peers than this, they are shown as icons without names. */
 const namedMax = 80;
 /** The default tags for grouping. The first one that the peers have is used. */
-const usualTags = ["hearsay.zone", "region", "zone", "role"];
+const usualTags = ["hearsay.zoneName", "region", "zone", "role"];
 
 const chosenTag = signal<string | undefined>(undefined);
 const incidents = computed(() => (overview.value === undefined ? [] : incidentsOf(overview.value)));

@@ -82,8 +82,11 @@ export function stableNameOf(record: Tagged): string | undefined {
   return record.tags[stableNameTag];
 }
 
-/** Holds the option `zone`. Applications see `PeerState.zone` instead. */
-export const zoneTag = "hearsay.zone";
+/**
+ * Holds the option `zone`. Applications see `PeerState.zone` instead. The name is not `hearsay.zone`, which programs
+ * written for release 1.0 may use as an ordinary tag.
+ */
+export const zoneTag = "hearsay.zoneName";
 
 /** The zone in a record. Undefined if it has none, or without a record. */
 export function zoneOf(record: Tagged | undefined): string | undefined {

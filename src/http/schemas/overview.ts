@@ -45,7 +45,7 @@ export const overviewPeerSchema = z
     address: z.string(),
     status: peerStatus.describe("in the view of the observer"),
     since: time,
-    tags: z.record(z.string(), z.string()).describe("its tags, and its zone as `hearsay.zone`"),
+    tags: z.record(z.string(), z.string()).describe("its tags, and its zone as `hearsay.zoneName`"),
     port: z
       .enum(["open", "refused", "silent"])
       .nullable()

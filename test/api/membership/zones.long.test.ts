@@ -25,7 +25,19 @@ describe("the option zone", () => {
     for (const zone of ["", "$(ZONE)", "a b", "z".repeat(64), 7, null]) {
       expect(() => network.addPeer({ zone: zone as string })).toThrow("zone must be a name of 1 to 63");
     }
-    expect(() => network.addPeer({ tags: { "hearsay.zone": "a" } })).toThrow("use the option zone");
+    expect(() => network.addPeer({ tags: { "hearsay.zoneName": "a" } })).toThrow("use the option zone");
+  });
+
+  test("tags that programs already used for their zones stay ordinary tags, also beside the option", async () => {
+    await using network = await createTestNetwork({ peers: 0 });
+    const tags = { "hearsay.zone": "rack 7", zone: "eu" };
+    const [plain, zoned] = [network.addPeer({ tags }), network.addPeer({ zone: "a" })];
+    zoned.setTags(tags);
+    await network.advance(3_000);
+    for (const peer of [plain, zoned]) {
+      const seen = peer.peers({ where: { tags } }).map((state) => [state.id, [state.zone, state.tags]]);
+      expect(Object.fromEntries(seen)).toEqual({ [plain.id]: [undefined, tags], [zoned.id]: ["a", tags] });
+    }
   });
 
   test("a peer counts only the bytes that it sends to peers of other zones", async () => {

@@ -22,7 +22,7 @@ test.runIf(hasRelease(releases["0.9"])).each([releases["1.0"], releases["0.9"]])
   async (release) => {
     const released = await import(pathToFileURL(await buildRelease(release, tempFolder())).href);
     // The tag was not reserved then. It must not earn that peer any frame that it can't read.
-    const old: Peer = closedAtEnd(await released.createPeer({ ...common, tags: { "hearsay.zone": "b" } }));
+    const old: Peer = closedAtEnd(await released.createPeer({ ...common, tags: { "hearsay.zoneName": "b" } }));
     const peers: Peer[] = [];
     for (const zone of "abbbb") peers.push(closedAtEnd(await createPeer({ ...common, zone, peers: [old.address] })));
     const [publisher, ...zoned] = peers as [Peer, Peer, Peer, Peer, Peer];
