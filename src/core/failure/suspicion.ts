@@ -243,6 +243,10 @@ export class Suspicion {
     const own = accusations.find(({ accuser }) => accuser === this.#self.contact.id);
     if (from !== undefined && one !== undefined && own !== undefined && this.#quorum.isAgreed(now, decisive(one)))
       this.#accuseAgain(now, record, one, own, now);
+    // Only the peer that has tested a newcomer's address can keep the others from taking its NAT for a lost machine. A
+    // check of its own might end after their verdict, so it reports silence at once, which grants the declared pause.
+    const knowsOfNat = one?.mayHideNat && this.#sources.untested.hasFailed(record.id);
+    if (knowsOfNat && own === undefined && accusations.every(saysUnresponsive)) this.accuse(now, record, "silent");
     return true;
   }
 
@@ -356,9 +360,11 @@ export class Suspicion {
     const { accusations } = one;
     const own = accusations.findIndex((other) => other.accuser === accuser);
     if (own < 0 && accusations.length < accusersMax) accusations.push(accusation);
+    else if (own < 0 && one.mayHideNat && saysSilent(accusation) && accusations.every(saysUnresponsive))
+      accusations[accusersMax - 1] = accusation;
     else {
       // Only the peer that has tested a newcomer's address knows that it is behind NAT, and that peer reports `silent`.
-      // `decisive` relies on this accusation, so another accuser's `unresponsive` must not displace it.
+      // `decisive` relies on this accusation, so it enters even a full list, and no `unresponsive` displaces it.
       if (own < 0 && one.mayHideNat && !saysGone(accusation)) return undefined;
       // Stronger evidence replaces weaker even when the list is full, as when a frozen process is killed.
       const index = own >= 0 ? own : accusations.findIndex((other) => outweighs(accusation, other));
@@ -483,7 +489,7 @@ export class Suspicion {
  * unanswered dials count only if all accusers agree.
  */
 function decisive({ accusations, maxPauseMs, mayHideNat }: Case): readonly Accusation[] {
-  if (mayHideNat && accusations.some(({ evidence }) => evidence === "silent")) return accusations.filter(saysGone);
+  if (mayHideNat && accusations.some(saysSilent)) return accusations.filter(saysGone);
   return maxPauseMs === 0 ? accusations : accusations.filter(({ evidence }) => evidence !== "silent");
 }
 
@@ -492,6 +498,10 @@ const weights: Readonly<Record<Evidence, number>> = { refused: 2, replaced: 2, u
 /** Whether `one` has stronger evidence than `other`, and may therefore replace it. */
 export function outweighs(one: Accusation, other: Accusation): boolean {
   return weights[one.evidence] > weights[other.evidence];
+}
+
+function saysSilent({ evidence }: Accusation): boolean {
+  return evidence === "silent";
 }
 
 /** Whether the accuser received messages from the accused, but no answers. */

@@ -154,7 +154,7 @@ test("an observer's own stall does not use up an announced pause", async () => {
 for (const peers of [2, 5, 12, 20]) {
   seededRuns(
     `among ${peers} peers, a newcomer may pause before it knows that it is behind NAT`,
-    3,
+    peers > 13 ? 8 : 3,
     async (randomSeed) => {
       const { network, others, statuses } = await started(randomSeed, peers - 1);
       const deaths = [];
