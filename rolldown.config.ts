@@ -37,6 +37,7 @@ const entries = {
   "bullmq/register/index": "src/bullmq/register/index.ts",
   "bullmq/test/index": "src/bullmq/test/index.ts",
   "redis/index": "src/redis/index.ts",
+  "shards/index": "src/shards/index.ts",
 };
 /** Each adapter is an entry point. The library that it adapts is not bundled, because its users have installed it. */
 const adapters = Object.fromEntries(

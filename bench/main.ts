@@ -26,6 +26,7 @@ import { benchRecovery, type RecoveryOptions, recoveryLayouts, recoveryParts, us
 import { benchRedis, redisTable } from "./redis.js";
 import { benchRestart, type RestartOptions, restartParts, restartTable } from "./restart.js";
 import { sceneTable } from "./scene-figures.js";
+import { benchShards, type ShardsBenchOptions, shardParts } from "./shards.js";
 import { benchSizing, sizingTable } from "./sizing.js";
 import { benchSocketIo } from "./socket.io.js";
 import { ownBuild } from "./systems/setup.js";
@@ -214,6 +215,18 @@ program
   .option("--json", "print one JSON object for each figure")
   .action(async ({ json, ...plan }: { json?: boolean; rounds: number; jobs: number }) => {
     report(await benchDirectory({ ...plan, progress }), queueTable, json);
+  });
+
+program
+  .command("shards")
+  .description("hearsay/shards: a call compared with a plain request, and many shards at rest and in a move")
+  .option("--parts <list>", "what to measure", someOf("Parts", shardParts), [...shardParts])
+  .option("--shards <n>", "the number of shards", integer(2, 4_096), 1_000)
+  .option("--hosts <n>", "the processes that host them", integer(2, 200), 30)
+  .option("--rounds <n>", "rounds for each median", integer(1, 100), 31)
+  .option("--json", "print one JSON object for each figure")
+  .action(async ({ json, ...plan }: { json?: boolean } & Omit<ShardsBenchOptions, "progress">) => {
+    report(await benchShards({ ...plan, progress }), queueTable, json);
   });
 
 program

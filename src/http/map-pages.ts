@@ -86,6 +86,8 @@ function* current(peer: Peer, entries: Iterable<Entry>): Iterable<Entry> {
   for (const entry of entries) {
     // Queues announce their members through presence, and have their own routes.
     if (entry.map.startsWith(queuePrefix)) continue;
+    // The hosts of shards have a second list, which shows where the shards are.
+    if (entry.map.startsWith("\u0001hearsay/shards/")) continue;
     const isOver = entry.kind === "presence" && epochs.get(entry.origin) !== entry.epoch;
     if (entry.value !== undefined && !isOver) yield entry;
   }

@@ -21,6 +21,8 @@ describe("the examples", () => {
       "config-push.ts",
       "data-directory.ts",
       "faults.ts",
+      // It runs in several processes: test/shards/game-rooms.system.test.ts.
+      "game-rooms.ts",
       "one-job.ts",
       "one-loader.ts",
       "presence.ts",

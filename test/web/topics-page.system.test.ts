@@ -95,6 +95,19 @@ describe.skipIf(!hasBrowser())("the dashboard of an application", () => {
     expect(await page.locator(".actions button").allInnerTexts()).toEqual(["Publish"]);
   });
 
+  test("shows where the shards are", async () => {
+    const { openShards }: typeof import("../../src/shards/index.js") = await import(
+      new URL("../../lib/shards/index.js", import.meta.url).href
+    );
+    const rooms = openShards(mail, "rooms", { count: 5 });
+    const table = async () => (await page.innerText('table[aria-label="Shards of rooms"]')).replace(/\s+/g, " ");
+    rooms.host(() => {});
+    await page.getByRole("tab", { name: "Topics" }).click();
+    await expect.poll(table).toBe("rooms: 5 of 5 shards running on 1 host Host Shards mail 5 shards 0-4");
+    openShards(shop, "rooms", { count: 5 }).host(() => {});
+    await expect.poll(table).toMatch(/5 of 5 shards running on 2 hosts .*shop [23] shards \d/);
+  });
+
   test("fits a phone, and had no errors", async () => {
     await page.setViewportSize({ width: 360, height: 740 });
     await page.locator(".views button", { hasText: "Topics" }).click();

@@ -8,6 +8,7 @@ import { directoryBugs } from "./directory-bugs.js";
 import type { Edit } from "./edits.js";
 import { incidentBugs } from "./incident-bugs.js";
 import { queueRuleBugs } from "./queue-rule-bugs.js";
+import { shardBugs } from "./shard-bugs.js";
 import { voterRuleBugs } from "./voter-rule-bugs.js";
 import type { Workload } from "./workloads.js";
 import { zoneBugs } from "./zone-bugs.js";
@@ -44,6 +45,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   ...queueRuleBugs,
   ...voterRuleBugs,
   ...zoneBugs,
+  ...shardBugs,
   // The queue waits for a leader that stalls within its `maxPauseMs`, instead of replacing it.
   "awaited-stall": {
     violates: "a stall is not a crash",

@@ -1,7 +1,6 @@
 /** The output that `npm run checker` and `npm run soak` share. */
 import { writeFileSync } from "node:fs";
 import type { Violation } from "./common/checks/violation.js";
-import type { History } from "./common/history.js";
 import type { Plan } from "./common/plan.js";
 import type { PeerTally } from "./common/run.js";
 import type { JobTally } from "./queues/durability.js";
@@ -93,6 +92,6 @@ export function formatPlan({ steps, ...rest }: Plan): string {
 }
 
 /** Writes a history as a trace file. */
-export function writeHistory(path: string, { lines }: History): void {
+export function writeHistory(path: string, { lines }: { readonly lines: readonly object[] }): void {
   writeFileSync(path, lines.map((line) => `${JSON.stringify(line)}\n`).join(""));
 }

@@ -10,6 +10,8 @@ import { isMachinePlan } from "./machines/plan.js";
 import { simulateMachines } from "./machines/simulate.js";
 import { exhausted } from "./rate-limits.js";
 import { type Outcome, type Tally, writeHistory } from "./report.js";
+import { isShardPlan } from "./shards/plan.js";
+import { simulateShards } from "./shards/simulate.js";
 import { simulate } from "./simulate.js";
 import type { OtherLibrary } from "./simulator.js";
 
@@ -35,6 +37,12 @@ async function run(
 
 parentPort!.on("message", async ({ plan, trace, library }: Task) => {
   exhausted.clear();
+  if (isShardPlan(plan)) {
+    const { lines, ...outcome } = await simulateShards(plan);
+    if (trace !== undefined) writeHistory(trace, { lines });
+    parentPort!.postMessage({ ...outcome, exhausted: [...exhausted] } satisfies Outcome);
+    return;
+  }
   const { violations, history, jobs, coverage, shortLists, excusedCalls } = await run(plan, library);
   if (trace !== undefined) writeHistory(trace, history);
   parentPort!.postMessage({

@@ -12,9 +12,10 @@ import { drawMachinePlan } from "./machines/draw-plan.js";
 import { drawQueuePlan } from "./queues/draw-plan.js";
 import { drawStallPlan } from "./queues/draw-stalls.js";
 import { withDrawnWaits } from "./queues/waits.js";
+import { drawShardPlan } from "./shards/plan.js";
 
 /** A value of `--workload`. */
-export type Workload = "peers" | "queues" | "bullmq" | "stalls" | "directories" | "machines";
+export type Workload = "peers" | "queues" | "bullmq" | "stalls" | "directories" | "machines" | "shards";
 
 /** The generator of each workload's plans. */
 export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>> = {
@@ -27,6 +28,7 @@ export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>>
   stalls: (randomSeed) => withDrawnWaits(drawStallPlan(randomSeed)),
   directories: (randomSeed) => withDrawnWaits(drawDirectoryPlan(randomSeed)),
   machines: drawMachinePlan,
+  shards: drawShardPlan,
 };
 
 /** `--workload` of the soak, which lacks the other workloads. */
@@ -37,7 +39,7 @@ export const workloadOption: Option = new Option("--workload <name>", "the metho
 /** `--workload` in the simulator. */
 export const simulatedWorkloadOption: Option = new Option(
   "--workload <name>",
-  "the methods of a peer, a durable queue, BullMQ on such a queue, a queue whose replicas stall, shared data directories, machines that an operator changes, or an operator's stories on two releases",
+  "the methods of a peer, a durable queue, BullMQ on such a queue, a queue whose replicas stall, shared data directories, machines that an operator changes, counters in shards, or an operator's stories on two releases",
 )
   .choices([...Object.keys(workloads), "stories"])
   .default("peers");

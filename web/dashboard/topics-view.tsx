@@ -6,6 +6,8 @@ import { open } from "./action-client.js";
 import type { Endpoint } from "./endpoint.js";
 import { counted, formatBytes, formatNumber, formatRate } from "./format.js";
 import { Poller } from "./poller.js";
+import { shardsPrefix } from "./shard-sets.js";
+import { ShardsView } from "./shards-view.js";
 import { connection, nameOf } from "./state.js";
 
 /** The maximum number of topics shown. The others can be found by searching. */
@@ -41,6 +43,9 @@ export function TopicsView({ endpoint }: { readonly endpoint: Endpoint }) {
         <span class="whose">{summary(matching.length)}</span>
       </div>
       <div class="topic-rows">
+        {isLive && matching.some(({ topic }) => topic.startsWith(shardsPrefix)) ? (
+          <ShardsView endpoint={endpoint} />
+        ) : null}
         {matching.length === 0 ? (
           <p class="empty">{emptyText()}</p>
         ) : (

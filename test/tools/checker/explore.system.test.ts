@@ -24,15 +24,15 @@ const explore = (...words: string[]) =>
 
 test("all workloads take turns, and without a failure nothing is saved", async () => {
   const out = tempFolder();
-  expect(await explore("--runs", "7", "--random-seed", "1", "--out", out)).toEqual({
+  expect(await explore("--runs", "8", "--random-seed", "1", "--out", out)).toEqual({
     code: 0,
     events: [
       {
         event: "started",
         firstSeed: 1,
-        workloads: ["peers", "queues", "bullmq", "stalls", "directories", "machines", "swarm"],
+        workloads: ["peers", "queues", "bullmq", "stalls", "directories", "machines", "shards", "swarm"],
       },
-      { event: "summary", runs: 7, failed: 0, firstSeed: 1, lastSeed: 7, out },
+      { event: "summary", runs: 8, failed: 0, firstSeed: 1, lastSeed: 8, out },
     ],
   });
   expect(readdirSync(out)).toEqual([]);

@@ -129,6 +129,14 @@ export const guarantees = [
   // After the faults, all agree on a leader, copies are replaced, and only finished jobs remain.
   // `bullmq`: All processes agree on a leader, and no job remains, not even an abandoned one.
   "queue finishes",
+  // A shard opens only when its previous host has saved it or ended. After a split, this needs `atLeast`.
+  "one host at a time",
+  // A shard opens without saved state only after a crash, a close or a split.
+  "state moves with its shard",
+  // A saved state has seen the shard's last call. After a split, this needs `atLeast`.
+  "no older state",
+  // After the faults, each shard runs once, and the hosts differ by at most one shard.
+  "shards are spread evenly",
   // Every promise settles.
   "calls settle",
   // All survivors have the latest values and the right presence entries.

@@ -1,0 +1,59 @@
+// One process of `bench/shards.ts`. It runs the orders of its parent, and replies to each.
+import { createPeer, json } from "hearsay";
+import { openShards } from "hearsay/shards";
+
+const [count, contact] = process.argv.slice(2);
+// A busy machine stalls processes, which must not count as deaths.
+const peer = await createPeer({ listen: "127.0.0.1", peers: contact ? [contact] : [], maxPauseMs: 60_000 });
+const rooms = openShards(peer, "rooms", { count: Number(count) });
+const payload = json({ player: "ann", move: "e2-e4" });
+const keys = Array.from({ length: 1_024 }, (_, index) => `room-${index}`);
+const usedMs = ({ user, system }) => (user + system) / 1_000;
+let sent = 0;
+let longestMs = 0;
+
+const orders = {
+  host() {
+    peer.answer("plain", () => payload);
+    rooms.host((_shard, { saved }) => {
+      const state = saved?.json() ?? { filler: "x".repeat(1_000) };
+      return { answer: () => payload, save: () => json(state) };
+    });
+  },
+  /** Time in which this process had no core does not count, so each gap is limited to the CPU time in it. */
+  watch() {
+    const read = () => [performance.now(), usedMs(process.threadCpuUsage?.() ?? process.cpuUsage())];
+    let before = read();
+    setInterval(() => {
+      const now = read();
+      longestMs = Math.max(longestMs, Math.min(now[0] - before[0], now[1] - before[1]));
+      before = now;
+    }, 10);
+  },
+  countSent() {
+    peer.intercept({
+      sending({ headers }, next) {
+        sent++;
+        return next(headers);
+      },
+    });
+  },
+  async call({ kind, calls, atOnce }) {
+    let next = 0;
+    const call = kind === "plain" ? () => peer.request("plain", payload) : (key) => rooms.request(key, payload);
+    const loop = async () => {
+      while (next < calls) await call(keys[next++ % keys.length]);
+    };
+    await Promise.all(Array.from({ length: atOnce }, loop));
+  },
+  drain: () => peer.drain(),
+  read() {},
+};
+
+process.on("message", async ({ type, ...rest }) => {
+  await orders[type](rest);
+  const loads = rooms.placement().map(({ shards }) => shards.length);
+  process.send({ cpuMs: usedMs(process.cpuUsage()), sent, longestMs, loads });
+});
+process.on("disconnect", () => process.exit());
+process.send(peer.address);

@@ -1,0 +1,133 @@
+/** The processes that a host must ask before it takes a shard, and the requests to them. */
+import { type Answer, json, type PeerState, type Question } from "../index.js";
+import { type Control, type Holdings, internalName, processOf } from "./protocol.js";
+import { isLive, type Roster } from "./roster.js";
+import type { Runtime } from "./runtime.js";
+
+/** A survey that a contact has not answered by then is repeated. */
+const surveyTimeoutMs = 5_000;
+/** The pause before another try, while the peer is joining. */
+const joinPauseMs = 100;
+
+/** One host's reply to a survey. */
+export interface Report extends Holdings {
+  readonly peer: PeerState;
+}
+
+/** The replies to a survey. */
+export interface Survey {
+  readonly reports: readonly Report[];
+  /** The address or name of a process that may have a copy, and has not answered. */
+  readonly missing: string | undefined;
+}
+
+/** Specification: docs/internals/protocol/shards.md, "Moves". */
+export class Contacts {
+  readonly #runtime: Runtime;
+  readonly #roster: Roster;
+  readonly #topic: string;
+  /** Ids of processes that may be hosts although their entries have not arrived, by process. */
+  readonly #introduced = new Map<string, string>();
+  /** Until when each process may rely on this host's answer to its ping. */
+  readonly #leases = new Map<string, number>();
+
+  constructor(runtime: Runtime, roster: Roster, name: string) {
+    this.#runtime = runtime;
+    this.#roster = roster;
+    this.#topic = internalName(name);
+  }
+
+  /** The live contacts, by process. */
+  get all(): Map<string, PeerState> {
+    const { hosts, peers } = this.#roster.view;
+    const all = new Map(hosts.flatMap(({ peer }) => (peer.isSelf ? [] : [[processOf(peer), peer] as const])));
+    for (const [process, id] of this.#introduced) {
+      const peer = peers.get(id);
+      if (isLive(peer) && processOf(peer) === process) all.set(process, peer);
+      else this.#introduced.delete(process);
+    }
+    return all;
+  }
+
+  /** The processes without whose answer no shard may be taken: the contacts, and those that may still have a lease. */
+  get required(): string[] {
+    const now = this.#runtime.peer.now();
+    for (const [process, until] of this.#leases) if (until <= now) this.#leases.delete(process);
+    return [...new Set([...this.all.keys(), ...this.#leases.keys()])];
+  }
+
+  /** Finds the hosts that have started before this one. This peer's responder must be registered by now. */
+  async discover(): Promise<void> {
+    const { peer } = this.#runtime;
+    for (;;) {
+      try {
+        const found = await peer.findPeers({ answers: this.#topic });
+        await this.#roster.ready();
+        this.#roster.invalidate();
+        // A peer that drains advertises no responders, but may still have copies.
+        for (const one of [...found, ...peer.peers({ where: { isDraining: true } })]) this.#introduce(one);
+        return;
+      } catch (error) {
+        if ((error as { code?: string }).code !== "timeout") throw error;
+        await this.#runtime.sleep(joinPauseMs);
+      }
+    }
+  }
+
+  /**
+   * Makes the sender of a request a contact.
+   *
+   * @returns false if this host's own surveys would not reach the sender, so that it must get no answer
+   */
+  admit({ origin, epoch }: Question): boolean {
+    const peer = this.#roster.view.peers.get(origin);
+    if (!isLive(peer) || peer.epoch !== epoch) return false;
+    this.#introduce(peer);
+    return true;
+  }
+
+  grantLease({ origin, epoch }: Question, forMs: number): void {
+    this.#leases.set(processOf({ id: origin, epoch }), this.#runtime.peer.now() + forMs);
+  }
+
+  /** Asks all contacts what they hold. */
+  async survey(): Promise<Survey> {
+    const { peer } = this.#runtime;
+    // After a long absence, the member list is incomplete until the peer has joined again. No key has an owner then.
+    if (peer.owner(this.#topic) === undefined) return { reports: [], missing: "the member list" };
+    const to = [...this.all.values()].map(({ id }) => id!);
+    const { answers, missing } = await peer.ask(this.#topic, json({ type: "survey" }), {
+      to,
+      timeoutMs: surveyTimeoutMs,
+    });
+    const reports = answers.map((answer) => ({ ...answer.json<Holdings>(), peer: answer.peer }));
+    const empty = missing.filter(({ reason }) => reason === "no-handler" || reason === "left");
+    const heard = new Set([...answers, ...empty].map((one) => processOf(one.peer)));
+    const { peers } = this.#roster.view;
+    let unheard = missing.find((one) => !empty.includes(one))?.peer.address as string | undefined;
+    for (const process of new Set([...this.required, ...reports.flatMap(({ contacts }) => contacts)])) {
+      const [id, epoch] = process.split("/");
+      const known = peers.get(id!);
+      const isSame = known?.epoch === Number(epoch);
+      const hasEnded = known !== undefined && (known.epoch > Number(epoch) || (isSame && known.status === "left"));
+      if (heard.has(process) || hasEnded || id === peer.id) continue;
+      if (isSame) this.#introduce(known);
+      unheard ??= known?.address ?? id;
+    }
+    return { reports, missing: unheard };
+  }
+
+  /** Asks one process. @returns `ended` if it has died or left, and undefined if it has given no answer */
+  async ask(to: PeerState, control: Control, timeoutMs?: number): Promise<Answer | "ended" | undefined> {
+    const known = this.#roster.view.peers.get(to.id!);
+    if (!isLive(known) || known.epoch !== to.epoch) return "ended";
+    // A failure here means that this peer has closed, or has just forgotten the other one.
+    const result = await this.#runtime.peer.ask(this.#topic, json(control), { to: to.id!, timeoutMs }).catch(() => {});
+    const reason = result?.missing[0]?.reason;
+    return reason === "dead" || reason === "left" ? "ended" : result?.answers[0];
+  }
+
+  #introduce(peer: PeerState): void {
+    if (!peer.isSelf && !peer.isObserver) this.#introduced.set(processOf(peer), peer.id!);
+  }
+}

@@ -1,0 +1,291 @@
+/** One shard at one host. This is the only code that calls the application. */
+import { withoutPasswords } from "../api/messages/redaction.js";
+import { errorCharactersMax, textOf } from "../api/messages/thrown.js";
+import { backoffMs } from "../core/timing/backoff.js";
+import { HearsayError, type HearsayErrorCode, text } from "../index.js";
+import { isBytes, stateMaxBytes } from "./protocol.js";
+import type { Runtime } from "./runtime.js";
+import type { OpenShard, SavedState, Shard, ShardQuestion } from "./types.js";
+
+/** The pause after a failed opening doubles with each further failure. An opening that lasts longer resets it. */
+const retryMinMs = 100;
+const retryMaxMs = 30_000;
+
+/** What a call returns. */
+export type Result = ReturnType<NonNullable<Shard["answer"]>>;
+
+/** What a copy needs from its host. */
+export interface CopySources {
+  readonly runtime: Runtime;
+  readonly name: string;
+  readonly open: OpenShard;
+  readonly timeoutMs: number;
+  /** The phase has changed. */
+  changed(): void;
+  report(error: HearsayError): void;
+  /** A number that this host has not used before. */
+  nextVersion(): number;
+}
+
+/** One call of the application's `open`, and what it has returned. */
+interface Run {
+  readonly controller: AbortController;
+  /** Resolves when `open` has returned or thrown. */
+  opened: Promise<void>;
+  shard: Shard | undefined;
+  calls: number;
+  onIdle: (() => void) | undefined;
+  /** Set once the state may no longer change. A call that finishes later must not be confirmed. */
+  isOver: boolean;
+  cancelWatch: (() => void) | undefined;
+}
+
+/**
+ * A copy is `parked`, `opening`, `open`, `closing` and `parked` again. A failed opening parks it at once. From any phase
+ * it can be discarded: it is then `stopping` until the application has ended, and finally `gone`.
+ */
+export class Copy {
+  phase: "parked" | "opening" | "open" | "closing" | "stopping" | "gone" = "parked";
+  /** The saved state. It is forgotten when the shard opens, so it is never older than the last call. */
+  state: Uint8Array | undefined;
+  /** Changes each time that the copy is parked. */
+  version: number;
+  parkedAt: number;
+  /** Whether the copy may know something that a newly opened one would not. */
+  isUsed: boolean;
+  /** Set after a failed opening, until one succeeds. */
+  failure: { readonly count: number; readonly retryAt: number; readonly message: string } | undefined;
+  readonly #number: number;
+  readonly #sources: CopySources;
+  #run: Run | undefined;
+
+  constructor(number: number, state: Uint8Array | undefined, sources: CopySources) {
+    this.#number = number;
+    this.#sources = sources;
+    this.state = state;
+    this.isUsed = state !== undefined;
+    this.version = sources.nextVersion();
+    this.parkedAt = sources.runtime.peer.now();
+  }
+
+  get isRunning(): boolean {
+    return this.phase === "opening" || this.phase === "open";
+  }
+
+  get isDiscarded(): boolean {
+    return this.phase === "stopping" || this.phase === "gone";
+  }
+
+  /** Whether the copy has a state, or may have one when it has closed. */
+  get hasState(): boolean {
+    return this.state !== undefined || (this.phase !== "parked" && this.#run?.shard?.save !== undefined);
+  }
+
+  /** Whether the shard only answers calls, so that it has nothing to finish or save. */
+  get isStateless(): boolean {
+    return this.phase === "open" && !this.hasState && this.#run!.shard!.answer !== undefined;
+  }
+
+  open(): void {
+    const run: Run = {
+      controller: new AbortController(),
+      opened: Promise.resolve(),
+      shard: undefined,
+      calls: 0,
+      onIdle: undefined,
+      isOver: false,
+      cancelWatch: undefined,
+    };
+    this.#run = run;
+    this.#enter("opening");
+    run.opened = this.#open(run);
+  }
+
+  /** Limits the opening, because a call waits for it. Without calls, a pending `open` may be a running task. */
+  watchOpening(): void {
+    const { runtime, timeoutMs } = this.#sources;
+    const run = this.#run;
+    if (this.phase !== "opening" || run === undefined) return;
+    run.cancelWatch ??= runtime.after(timeoutMs, () => {
+      if (this.#isOpening(run)) this.#fail(run, this.#error("timeout", `has not opened within ${timeoutMs} ms`), 0);
+    });
+  }
+
+  /** Runs a call. The copy must be open. */
+  answer(question: ShardQuestion): Result {
+    const run = this.#run!;
+    if (run.shard!.answer === undefined) throw this.#error("failed", "has no answer function");
+    this.isUsed = true;
+    const result = run.shard!.answer(question);
+    const isAsync = typeof (result as PromiseLike<unknown> | undefined)?.then === "function";
+    return isAsync ? this.#finish(run, result) : this.#checked(result);
+  }
+
+  /** Lets the running calls finish, stops the shard, and parks the copy with its state. It must be running. */
+  async close(): Promise<void> {
+    const { runtime, timeoutMs, report } = this.#sources;
+    const run = this.#run!;
+    this.#enter("closing");
+    if (run.calls > 0) {
+      const idle = new Promise<void>((resolve) => {
+        run.onIdle = resolve;
+      });
+      if (!(await runtime.within(timeoutMs, idle))) {
+        report(this.#error("timeout", `closes with ${run.calls} calls unfinished after ${timeoutMs} ms`));
+      }
+    }
+    await runtime.inTurn(() => this.#stop(run, "the shard is closing"));
+    const saving = this.#save(run);
+    let state: Uint8Array | undefined;
+    if (await runtime.within(timeoutMs, saving)) state = await saving;
+    else if (run.shard === undefined) {
+      state = this.state;
+      report(this.#error("timeout", `has not ended ${timeoutMs} ms after its signal, so it may now run twice`));
+    } else report(this.#error("timeout", `has not been saved within ${timeoutMs} ms, so its state is lost`));
+    if (this.phase !== "closing") return;
+    this.state = state;
+    this.#park();
+  }
+
+  /** Stops the shard at once, and forgets its state. */
+  discard(reason: string): void {
+    const { runtime, timeoutMs } = this.#sources;
+    const run = this.#run;
+    if (this.isDiscarded) return;
+    this.state = undefined;
+    this.#enter(run === undefined ? "gone" : "stopping");
+    if (run === undefined) return;
+    this.#stop(run, reason);
+    void runtime.within(timeoutMs, run.opened).then(() => this.#enter("gone"));
+  }
+
+  #isOpening(run: Run): boolean {
+    return this.#run === run && this.phase === "opening";
+  }
+
+  async #open(run: Run): Promise<void> {
+    const { runtime, open, report } = this.#sources;
+    const { signal } = run.controller;
+    const startedAt = runtime.peer.now();
+    try {
+      const saved = this.state && savedStateOf(this.state);
+      const shard = await runtime.inTurn(() =>
+        this.#isOpening(run) ? open(this.#number, { saved, signal }) : undefined,
+      );
+      run.shard = checkedShard(shard);
+    } catch (cause) {
+      if (runtime.isEnded) return;
+      const error = this.#error("failed", `has failed: ${reasonOf(cause)}`, cause);
+      if (this.#isOpening(run)) this.#fail(run, error, runtime.peer.now() - startedAt);
+      else if (cause !== signal.reason && (cause as Error | undefined)?.name !== "AbortError") report(error);
+      return;
+    }
+    if (!this.#isOpening(run)) return;
+    run.cancelWatch?.();
+    this.state = undefined;
+    this.failure = undefined;
+    this.isUsed ||= run.shard.answer === undefined;
+    this.#enter("open");
+  }
+
+  #fail(run: Run, error: HearsayError, lastedMs: number): void {
+    const count = lastedMs >= retryMaxMs ? 0 : (this.failure?.count ?? 0);
+    const retryAt = this.#sources.runtime.peer.now() + backoffMs(count, retryMinMs, retryMaxMs);
+    this.failure = { count: count + 1, retryAt, message: error.message };
+    this.#park();
+    this.#stop(run, "the shard has failed");
+    this.#sources.report(error);
+  }
+
+  async #finish(run: Run, result: Result): Promise<Awaited<Result>> {
+    run.calls++;
+    try {
+      const value = await result;
+      if (run.isOver) throw this.#error("failed", "was closed before the call had finished");
+      return this.#checked(value);
+    } finally {
+      if (--run.calls === 0) run.onIdle?.();
+    }
+  }
+
+  /** A generator would keep running after the shard has been saved. */
+  #checked<Value>(result: Value): Value {
+    if (typeof result !== "object" || result === null || !(Symbol.asyncIterator in result)) return result;
+    throw this.#error("failed", "has returned a stream, which a shard can't");
+  }
+
+  /** The state for the next host. A shard that has never opened passes on the one that it was given. */
+  async #save(run: Run): Promise<Uint8Array | undefined> {
+    const { runtime, report } = this.#sources;
+    await run.opened;
+    if (run.shard?.save === undefined) return this.state;
+    try {
+      // The application may reuse its buffer for the next shard, so a result is copied in the same turn.
+      return await runtime.inTurn(() => {
+        const result = this.#run === run && this.phase === "closing" ? run.shard!.save!() : undefined;
+        return typeof result === "object" && result !== null && "then" in result
+          ? result.then(bytesOf)
+          : bytesOf(result);
+      });
+    } catch (cause) {
+      const code = cause instanceof StateSizeError ? "too-large" : "failed";
+      report(this.#error(code, `could not be saved, so its state is lost: ${reasonOf(cause)}`, cause));
+      return undefined;
+    }
+  }
+
+  #stop(run: Run, reason: string): void {
+    run.isOver = true;
+    run.cancelWatch?.();
+    run.controller.abort(new HearsayError("aborted", reason));
+  }
+
+  #park(): void {
+    const { runtime, nextVersion } = this.#sources;
+    this.#run = undefined;
+    this.version = nextVersion();
+    if (!runtime.isEnded) this.parkedAt = runtime.peer.now();
+    this.#enter("parked");
+  }
+
+  #enter(phase: Copy["phase"]): void {
+    this.phase = phase;
+    this.#sources.changed();
+  }
+
+  #error(code: HearsayErrorCode, what: string, cause?: unknown): HearsayError {
+    const message = `shard ${this.#number} of ${JSON.stringify(this.#sources.name)} ${what}`;
+    return new HearsayError(code, message, cause === undefined ? {} : { cause });
+  }
+}
+
+class StateSizeError extends RangeError {}
+
+function reasonOf(thrown: unknown): string {
+  return withoutPasswords(textOf(thrown, "shard")).slice(0, errorCharactersMax);
+}
+
+/** A task may return anything by accident, such as its timer. That is a shard without functions. */
+function checkedShard(result: unknown): Shard {
+  const shard: Shard = typeof result === "object" && result !== null ? result : {};
+  for (const name of ["answer", "save"] as const) {
+    if (shard[name] !== undefined && typeof shard[name] !== "function")
+      throw new TypeError(`${name} must be a function`);
+  }
+  return shard;
+}
+
+function bytesOf(state: unknown): Uint8Array | undefined {
+  if (state === undefined) return undefined;
+  const bytes = typeof state === "string" ? text(state) : state;
+  if (!isBytes(bytes)) throw new TypeError("save must return a Uint8Array, a string or json(value)");
+  if (bytes.length > stateMaxBytes) {
+    throw new StateSizeError(`it has ${bytes.length} bytes, and the limit is ${stateMaxBytes}`);
+  }
+  return bytes === state ? new Uint8Array(bytes) : bytes;
+}
+
+function savedStateOf(payload: Uint8Array): SavedState {
+  const read = (): string => new TextDecoder("utf-8", { ignoreBOM: true }).decode(payload);
+  return { payload, text: read, json: () => JSON.parse(read()) };
+}

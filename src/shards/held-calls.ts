@@ -1,0 +1,52 @@
+/** The calls that wait at a host until their shard opens there. */
+import type { Reply } from "../index.js";
+import type { Result } from "./copy.js";
+import { refusedHeader } from "./protocol.js";
+import type { ShardQuestion } from "./types.js";
+
+/** Limits for the held calls of one host. Further ones are refused, and wait at their callers. */
+const callsMax = 10_000;
+const callsMaxBytes = 67_108_864;
+
+/** The reply to a call that has not started, so that its caller sends it again. */
+export function refusal(reason: string): Reply {
+  return { payload: "", headers: { [refusedHeader]: reason } };
+}
+
+/** Holds calls by shard, in their order of arrival. */
+export class HeldCalls {
+  readonly #byShard = new Map<number, Set<() => void>>();
+  #calls = 0;
+  #bytes = 0;
+
+  /** The shards that calls wait for. */
+  get shards(): number[] {
+    return [...this.#byShard.keys()];
+  }
+
+  /** @param resume - handles the call when it is released, or its caller has given up */
+  hold(shard: number, question: ShardQuestion, resume: () => Result): Result {
+    const { signal, payload } = question;
+    if (this.#calls >= callsMax || this.#bytes >= callsMaxBytes) return refusal("too many calls wait at its host");
+    const held = this.#byShard.get(shard) ?? new Set();
+    this.#byShard.set(shard, held);
+    this.#calls++;
+    this.#bytes += payload.length;
+    return new Promise((resolve) => {
+      const release = (): void => {
+        signal.removeEventListener("abort", release);
+        held.delete(release);
+        if (held.size === 0) this.#byShard.delete(shard);
+        this.#calls--;
+        this.#bytes -= payload.length;
+        resolve(resume());
+      };
+      held.add(release);
+      signal.addEventListener("abort", release);
+    });
+  }
+
+  release(shard: number): void {
+    for (const release of [...(this.#byShard.get(shard) ?? [])]) release();
+  }
+}

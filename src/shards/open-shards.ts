@@ -1,0 +1,124 @@
+/** `openShards`: checks the arguments, and connects the caller and the host of one set of shards. */
+import { closedError } from "../api/errors.js";
+import { checkedCount, timeLimit } from "../api/options/limits.js";
+import { checkNames, type Known } from "../api/options/option-names.js";
+import { checkTopic } from "../api/topics/topic.js";
+import { HearsayError, type Peer, text } from "../index.js";
+import { shardOfKey } from "./assignment.js";
+import { Caller } from "./caller.js";
+import { refusal } from "./held-calls.js";
+import { Host } from "./host.js";
+import { readPlacement } from "./placement.js";
+import { checkKey, countMax, publicName } from "./protocol.js";
+import { Roster } from "./roster.js";
+import { Runtime } from "./runtime.js";
+import type { HostOptions, OpenShard, Shards, ShardsOptions } from "./types.js";
+
+/** The name must fit into a topic, behind a prefix. */
+const nameMaxBytes = 200;
+/** What one shard can add to the reply to a survey, and room for the rest of that reply. */
+const surveyBytes = { perShard: 36, rest: 8_192 };
+
+const opened = new WeakMap<object, Map<string, { readonly shards: Shards; readonly atLeast: number }>>();
+
+/**
+ * Opens a set of shards, to call them or to host them. A shard has one host at a time, and takes its state along when it
+ * moves gracefully.
+ *
+ * ```ts
+ * const rooms = openShards(peer, "rooms", { count: 64 });
+ * rooms.host((shard, { saved }) => {
+ *   let visits = saved?.json<number>() ?? 0;
+ *   return { answer: () => json(++visits), save: () => json(visits) };
+ * });
+ * const reply = await rooms.request("room-7");
+ * ```
+ *
+ * **After a crash, a shard opens without saved state.** While the network is split, or a frozen process counts as dead,
+ * **a shard can run on both sides**, unless `atLeast` is a majority of the hosts.
+ *
+ * @param name - 1 to 200 bytes of UTF-8, without `*` at the end. The same name is the same set in all processes, and
+ *   returns the same object for one peer
+ * @throws HearsayError `bad-topic` for the name; `bad-option`, also if this peer has opened the name with other options,
+ *   or if peers know only their neighbors; `closed`
+ */
+// biome-ignore lint/suspicious/noExplicitAny: shards use topics of their own, whatever those of the peer are.
+export function openShards(peer: Peer<any>, name: string, options: ShardsOptions): Shards {
+  const runtime = new Runtime(peer);
+  checkName(name);
+  checkNames(options, { count: true, atLeast: true } satisfies Known<ShardsOptions>);
+  const count = checkedCount("count", options.count);
+  const atLeast = checkedCount("atLeast", options.atLeast ?? 1);
+  if (count > countMax) throw new HearsayError("bad-option", `count is ${count}, and the limit is ${countMax}`);
+  if (runtime.isEnded) throw closedError();
+  const byName = opened.get(peer) ?? new Map();
+  const known = byName.get(name) ?? { shards: shardsOf(runtime, name, count, atLeast), atLeast };
+  opened.set(peer, byName.set(name, known));
+  if (known.shards.count === count && known.atLeast === atLeast) return known.shards;
+  throw new HearsayError("bad-option", `this peer has opened the shards ${JSON.stringify(name)} with other options`);
+}
+
+function shardsOf(runtime: Runtime, name: string, count: number, atLeast: number): Shards {
+  const { peer } = runtime;
+  const roster = new Roster(runtime, name, count);
+  let host: Host | undefined;
+  const caller = new Caller(runtime, roster, name, (shard) => host?.isOpen(shard) === true);
+  return {
+    name,
+    count,
+    host(open, options = {}) {
+      const settings = { name, count, atLeast, ...checkedHostOptions(open, options) };
+      if (runtime.isEnded) throw closedError();
+      checkPeer(runtime, count);
+      if (host?.isEnded === false) {
+        throw new HearsayError("bad-option", `this peer already hosts the shards ${JSON.stringify(name)}`);
+      }
+      // The responder outlasts its host. Otherwise a responder for `*` would get the calls that are still on their way.
+      if (host === undefined) {
+        peer.answer(publicName(name), (question) =>
+          host?.isEnded === false ? host.answer(question) : refusal("its host has gone"),
+        );
+      }
+      const started = new Host(runtime, roster, settings);
+      host = started;
+      return () => started.leave();
+    },
+    request: (key, payload = "", options = {}) => caller.request(key, payload, options),
+    shardOf(key) {
+      checkKey(key);
+      return shardOfKey(key, count);
+    },
+    placement: () => (runtime.isEnded ? [] : readPlacement(peer, name)),
+  };
+}
+
+function checkName(name: string): void {
+  checkTopic(name, "name");
+  const bytes = text(name).length;
+  if (bytes > nameMaxBytes) {
+    throw new HearsayError("bad-topic", `the name has ${bytes} bytes of UTF-8, and the limit is ${nameMaxBytes}`);
+  }
+  if (name.endsWith("*")) throw new HearsayError("bad-topic", "the name of shards can't end with *");
+}
+
+function checkedHostOptions(open: OpenShard, options: HostOptions) {
+  checkNames(options, { timeoutMs: true, successorWaitMs: true, onError: true } satisfies Known<HostOptions>);
+  const { timeoutMs = 10_000, successorWaitMs = 3_000, onError } = options;
+  if (typeof open !== "function") throw new HearsayError("bad-option", "host needs a function that opens a shard");
+  if (onError !== undefined && typeof onError !== "function") {
+    throw new HearsayError("bad-option", "onError must be a function");
+  }
+  if (typeof successorWaitMs !== "number" || !(successorWaitMs >= 0)) {
+    throw new HearsayError("bad-option", `successorWaitMs must be a number of 0 or more, not ${successorWaitMs}`);
+  }
+  return { open, timeoutMs: timeLimit(timeoutMs), successorWaitMs, onError };
+}
+
+function checkPeer({ peer, maxPayloadBytes }: Runtime, count: number): void {
+  if (peer.peers({ where: { isSelf: true, isObserver: true } }).length > 0) {
+    throw new HearsayError("bad-option", "an observer can't host shards");
+  }
+  const needed = surveyBytes.rest + count * surveyBytes.perShard;
+  if (maxPayloadBytes >= needed) return;
+  throw new HearsayError("bad-option", `hosting ${count} shards needs a maxPayloadBytes of at least ${needed}`);
+}

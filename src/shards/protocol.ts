@@ -1,0 +1,101 @@
+/** The names and messages that processes exchange about shards. Specification: docs/internals/protocol/shards.md. */
+import { Buffer } from "node:buffer";
+import { HearsayError, type PeerState, type Question } from "../index.js";
+import type { ShardQuestion } from "./types.js";
+
+/** Limit for `count`. It keeps the list of a host's shards within one value of a presence list. */
+export const countMax = 4_096;
+/** Limit for the saved state of one shard. It is held in memory whole, at both hosts. */
+export const stateMaxBytes = 67_108_864;
+const keyMaxLength = 1_024;
+
+/** Marks the reply to a call that has not started. Its value is the reason. */
+export const refusedHeader = "hearsay-refused";
+
+/** The topic of calls, and the presence list that shows where the shards are. */
+export function publicName(name: string): string {
+  return `hearsay/shards/${name}`;
+}
+
+/** The topic of the requests between hosts, and the presence list of the hosts. */
+export function internalName(name: string): string {
+  return `\u0001${publicName(name)}`;
+}
+
+/** Names one process. A peer with a stored identity keeps its id when it restarts. */
+export function processOf({ id, epoch }: Pick<PeerState, "id" | "epoch">): string {
+  return `${id}/${epoch}`;
+}
+
+/** A request between hosts. */
+export type Control =
+  | { readonly type: "survey" | "ping" }
+  | {
+      readonly type: "fetch";
+      readonly shard: number;
+      readonly version: number;
+      readonly start: number;
+      readonly end: number;
+    }
+  | { readonly type: "release"; readonly shard: number; readonly version: number }
+  | { readonly type: "discard"; readonly shards: readonly number[] };
+
+/** A closed shard whose state waits for its next host. */
+export type Parked = readonly [shard: number, version: number, bytes: number];
+
+/** A host's reply to a survey. */
+export interface Holdings {
+  readonly count: number;
+  /** The processes that must answer the survey too. */
+  readonly contacts: readonly string[];
+  readonly claimed: readonly number[];
+  readonly running: readonly number[];
+  readonly parked: readonly Parked[];
+}
+
+/** A key that UTF-8 would change could hash to one shard at the caller, and to another at the host. */
+const unsendable = /[\0\p{Surrogate}]/u;
+
+/** @throws HearsayError `bad-option` for a key that can't be sent */
+export function checkKey(key: string): void {
+  if (typeof key !== "string") throw new HearsayError("bad-option", `the key must be a string, not ${typeof key}`);
+  if (key.length > keyMaxLength) {
+    throw new HearsayError("bad-option", `the key has ${key.length} characters, and the limit is ${keyMaxLength}`);
+  }
+  if (unsendable.test(key)) throw new HearsayError("bad-option", "the key contains U+0000 or an unpaired surrogate");
+}
+
+/** Test runners' sandboxes have their own `Uint8Array`, so `instanceof` alone would reject a `Buffer` there. */
+export function isBytes(value: unknown): value is Uint8Array {
+  return value instanceof Uint8Array || Object.prototype.toString.call(value) === "[object Uint8Array]";
+}
+
+/**
+ * Puts the key in front of a call's payload. A header would be simpler, but costs a good part of a request.
+ *
+ * @throws HearsayError `bad-payload`
+ */
+export function writeCall(key: string, payload: Uint8Array | string): Uint8Array | string {
+  if (typeof payload === "string") return `${key}\0${payload}`;
+  if (!isBytes(payload))
+    throw new HearsayError("bad-payload", "a payload must be a Uint8Array, a string or json(value)");
+  const start = Buffer.byteLength(key) + 1;
+  const call = Buffer.allocUnsafe(start + payload.length);
+  // Most keys are short and ASCII, and a loop copies those faster than a call of native code.
+  if (start > key.length + 1) call.write(key);
+  else for (let index = 0; index < key.length; index++) call[index] = key.charCodeAt(index);
+  call[start - 1] = 0;
+  call.set(payload, start);
+  return call;
+}
+
+/** Moves the key of a call from its payload to the property `key`. */
+export function readCall(question: Question): ShardQuestion {
+  const { payload } = question;
+  const end = payload.indexOf(0);
+  if (end < 0) throw new Error("this topic takes only the calls of hearsay/shards");
+  const call: { key?: string; payload: Uint8Array } = question;
+  call.key = payload.toString("utf8", 0, end);
+  call.payload = payload.subarray(end + 1);
+  return question as ShardQuestion;
+}

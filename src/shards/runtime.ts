@@ -1,0 +1,101 @@
+/**
+ * What shards need of their peer beyond its public methods: timers that follow virtual time, the logger, and two limits.
+ * Everything that they send goes through the public API.
+ */
+import { type ExtensionHooks, extensionKey } from "../api/extension.js";
+import { HearsayError, type Peer } from "../index.js";
+
+/** The longest time for which the application's functions are called back to back. */
+const sliceMs = 8;
+
+/** The timers and the logger of one peer. No timer fires after the peer has ended. */
+export class Runtime {
+  readonly peer: Peer;
+  readonly #hooks: ExtensionHooks;
+  readonly #jobs: (() => void)[] = [];
+  #isWorking = false;
+
+  /** @throws HearsayError `bad-option` if `peer` is not a peer */
+  constructor(peer: Peer) {
+    const hooks = (peer as { [extensionKey]?: ExtensionHooks } | undefined)?.[extensionKey];
+    if (hooks === undefined)
+      throw new HearsayError("bad-option", "openShards needs a peer, as createPeer resolves with");
+    this.peer = peer;
+    this.#hooks = hooks;
+  }
+
+  get isEnded(): boolean {
+    return this.#hooks.schedule.isEnded;
+  }
+
+  get maxPayloadBytes(): number {
+    return this.#hooks.maxPayloadBytes;
+  }
+
+  /** When the peer's drain times out. Infinity until it begins. */
+  get drainDeadline(): number {
+    return this.#hooks.drainDeadline;
+  }
+
+  warn(message: string): void {
+    this.#hooks.warn(message);
+  }
+
+  /** Calls the listener, in a microtask, once the peer has closed or crashed. @returns a function that removes it */
+  onEnd(listener: () => void): () => void {
+    return this.#hooks.schedule.whenEnded(() => void Promise.resolve().then(listener));
+  }
+
+  /** Returns a trigger that runs `code` in a microtask. Triggers before that are merged. */
+  once(code: () => void): () => void {
+    return this.#hooks.schedule.once(code);
+  }
+
+  /** @returns a function that cancels the timer */
+  after(delayMs: number, code: () => void): () => void {
+    return this.isEnded ? () => {} : this.#hooks.schedule.after(delayMs, code);
+  }
+
+  sleep(delayMs: number): Promise<void> {
+    return new Promise((resolve) => this.after(delayMs, resolve));
+  }
+
+  /** Waits for a promise, for at most `limitMs`. @returns whether it has resolved in time */
+  within(limitMs: number, promise: Promise<unknown>): Promise<boolean> {
+    return new Promise((resolve, reject) => {
+      const cancel = this.after(limitMs, () => resolve(false));
+      promise.then(() => resolve(true), reject).finally(cancel);
+    });
+  }
+
+  /** Runs jobs in order and in time slices, so that opening or saving a thousand shards does not block the event loop. */
+  inTurn<Result>(job: () => Result | PromiseLike<Result>): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      this.#jobs.push(() => {
+        try {
+          resolve(job());
+        } catch (error) {
+          reject(error);
+        }
+      });
+      if (!this.#isWorking) void this.#work();
+    });
+  }
+
+  async #work(): Promise<void> {
+    this.#isWorking = true;
+    await undefined;
+    let sliceEnd: number | undefined;
+    while (this.#jobs.length > 0) {
+      for (const job of this.#jobs.splice(0)) {
+        if (this.isEnded) return;
+        sliceEnd ??= this.peer.now() + sliceMs;
+        this.#hooks.schedule.runner.isolated(job);
+        if (this.isEnded || this.peer.now() < sliceEnd) continue;
+        await this.sleep(1);
+        sliceEnd = undefined;
+      }
+    }
+    this.#isWorking = false;
+  }
+}

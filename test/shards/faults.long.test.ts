@@ -1,0 +1,148 @@
+/** Crashes, partitions and processes that disagree. */
+import { describe, expect, test } from "vitest";
+import { openShards } from "../../src/shards/index.js";
+import { peerWithWarnings } from "../api/membership/warnings.js";
+import { counters, type Host, loadsOf, Rooms } from "./rooms.js";
+
+/** Crashes a host when the taker gets the reply to this step of a move. */
+function crashAt(rooms: Rooms, victim: Host, taker: Host, step: "fetched" | "released"): void {
+  let replies = 0;
+  taker.peer.intercept({
+    async sending({ headers, payloadBytes }, next) {
+      const result = await next(headers);
+      const isTransfer = payloadBytes > JSON.stringify({ type: "survey" }).length;
+      if (isTransfer && ++replies === (step === "fetched" ? 1 : 2)) rooms.network.crash(victim.peer);
+      return result;
+    },
+  });
+}
+
+describe("after a crash", () => {
+  test("the host's shards open without state, although they have had one, and the others keep theirs", async () => {
+    const rooms = await Rooms.start({ count: 4 });
+    await rooms.host();
+    await rooms.countAll();
+    const second = await rooms.host();
+    await rooms.countAll();
+    const lost = new Set(second.running);
+    rooms.network.crash(second.peer);
+    const calls = rooms.keys.map((key) => rooms.client.request(key, "", { retry: true }));
+    const counts = (await rooms.network.until(Promise.all(calls))).map((answer) => answer.json());
+    expect(counts).toEqual(rooms.keys.map((_, shard) => (lost.has(shard) ? 1 : 3)));
+    expect(second.running.size).toBe(0);
+  });
+
+  test("a call that may have run rejects with gone", async () => {
+    const rooms = await Rooms.start({ count: 1 });
+    const host = await rooms.host({ open: () => ({ answer: () => new Promise(() => {}) }) });
+    const call = rooms.client.request("key");
+    await rooms.network.advance(100);
+    rooms.network.crash(host.peer);
+    rooms.add();
+    await expect(rooms.network.until(call)).rejects.toMatchObject({ code: "gone" });
+  });
+
+  test.each([
+    ["the old host", "fetched", 2],
+    ["the old host", "released", 2],
+    ["the new host", "fetched", 2],
+    ["the new host", "released", 1],
+  ] as const)("of %s, once the state is %s, the next call counts %i", async (who, step, count) => {
+    const rooms = await Rooms.start({ count: 1 });
+    const old = await rooms.host();
+    await rooms.countAll();
+    const next = rooms.add();
+    const victim = who === "the old host" ? old : next;
+    crashAt(rooms, victim, next, step);
+    void old.withdraw();
+    await rooms.network.until(() => victim.peer.peers().length === 0);
+    await rooms.host();
+    await rooms.network.advance(10_000);
+    expect(await rooms.countAll()).toEqual([count]);
+  });
+
+  test("of a host that is saving, its shard opens without state", async () => {
+    const rooms = await Rooms.start({ count: 1 });
+    const save = (): string => {
+      rooms.network.crash(old.peer);
+      return "{}";
+    };
+    const old: Host = await rooms.host({ open: (...given) => ({ ...counters(...given), save }) });
+    await rooms.countAll();
+    void old.withdraw();
+    await rooms.host();
+    expect(await rooms.countAll()).toEqual([1]);
+  });
+});
+
+describe("in a partition", () => {
+  test("both sides run the shards, and those that both have used then open without state", async () => {
+    const rooms = await Rooms.start({ count: 6 });
+    const hosts = [await rooms.host(), await rooms.host(), await rooms.host(), await rooms.host()];
+    await rooms.countAll();
+    rooms.network.partition(hosts.slice(2).map(({ peer }) => peer));
+    await rooms.network.until(() => loadsOf(...hosts).join() === "3,3,3,3", { limitMs: 200_000 });
+    await rooms.countAll();
+    await rooms.countAll(hosts[3]!.shards);
+    rooms.network.heal();
+    await rooms.network.until(() => loadsOf(...hosts).join() === "1,1,2,2", { limitMs: 200_000 });
+    await rooms.network.advance(3_000);
+    expect(await rooms.countAll()).toEqual([1]);
+    expect(hosts.flatMap(({ errors }) => errors)[0]).toMatchObject({ code: "aborted" });
+  });
+
+  test("a process that has started alone costs the others no state", async () => {
+    const rooms = await Rooms.start({ count: 4 });
+    const healthy = await rooms.host();
+    await rooms.countAll();
+    const late = rooms.add();
+    rooms.network.partition([late.peer]);
+    await rooms.network.until(() => late.running.size === 4);
+    rooms.network.heal();
+    await rooms.network.until(() => loadsOf(healthy, late).join() === "2,2" || rooms.client.placement().length === 2);
+    expect(await rooms.countAll()).toEqual([2]);
+  });
+
+  test("with atLeast, a cut-off host aborts its shards before the majority opens them", async () => {
+    const rooms = await Rooms.start({ count: 6, atLeast: 2 });
+    const first = await rooms.host();
+    expect(first.running.size).toBe(0);
+    const hosts = [first, await rooms.host(), await rooms.host()];
+    expect(loadsOf(...hosts)).toEqual([2, 2, 2]);
+    rooms.network.partition([first.peer]);
+    await rooms.network.until(() => first.running.size === 0, { limitMs: 5_000 });
+    expect(loadsOf(...hosts)).toEqual([0, 2, 2]);
+    await rooms.network.until(() => loadsOf(...hosts).join() === "0,3,3");
+    expect(first.errors).toMatchObject([{ code: "alone" }]);
+    await rooms.countAll();
+    rooms.network.heal();
+    await rooms.network.until(() => loadsOf(...hosts).join() === "2,2,2", { limitMs: 200_000 });
+    expect(await rooms.countAll()).toEqual([2]);
+  });
+
+  test("with atLeast, a host that was frozen runs no call on its old state", async () => {
+    const rooms = await Rooms.start({ count: 3, atLeast: 2 });
+    const hosts = [await rooms.host(), await rooms.host(), await rooms.host()];
+    await rooms.countAll();
+    const key = rooms.keys[[...hosts[0]!.running][0]!]!;
+    rooms.network.freeze(hosts[0]!.peer);
+    await rooms.network.until(() => hosts[1]!.running.size + hosts[2]!.running.size === 3);
+    for (const count of [1, 2, 3]) expect((await rooms.network.until(rooms.client.request(key))).json()).toBe(count);
+    rooms.network.thaw(hosts[0]!.peer);
+    expect((await rooms.network.until(hosts[0]!.shards.request(key))).json()).toBe(4);
+  });
+});
+
+test("the first count applies until its last host has gone, and no state passes to the next", async () => {
+  const rooms = await Rooms.start({ count: 4 });
+  const [first, odd, third] = [await rooms.host(), await rooms.host({ count: 7 }), await rooms.host()];
+  const [peer, warnings] = peerWithWarnings(rooms.network);
+  const oddCaller = openShards(peer, "rooms", { count: 9 });
+  expect([await rooms.countAll(), await rooms.countAll(oddCaller)]).toEqual([[1], [2]]);
+  expect(warnings).toEqual([expect.stringContaining("hosted with count 4, but this process has count 9")]);
+  await rooms.network.until(first.peer.drain());
+  expect([await rooms.countAll(odd.shards), odd.running.size, third.running.size]).toEqual([[3], 0, 4]);
+  await rooms.network.until(third.peer.drain());
+  expect([await rooms.countAll(), odd.running.size]).toEqual([[1], 7]);
+  expect(third.errors).toMatchObject([{ code: "alone" }]);
+});

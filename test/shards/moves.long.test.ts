@@ -1,0 +1,229 @@
+/** Graceful moves, and an application that fails in them. */
+import { describe, expect, test } from "vitest";
+import { json } from "../../src/index.js";
+import type { OpenShard } from "../../src/shards/index.js";
+import { peerWithWarnings } from "../api/membership/warnings.js";
+import { counters, type Host, loadsOf, Rooms } from "./rooms.js";
+
+const never = new Promise<never>(() => {});
+const codesOf = ({ errors }: Host): string[] => errors.map(({ code }) => code);
+
+describe("a graceful move", () => {
+  test("finishes the running call, aborts, saves and opens in this order, while a later call waits", async () => {
+    const rooms = await Rooms.start({ count: 1 });
+    const steps: string[] = [];
+    const old: Host = await rooms.host({
+      open(_shard, { signal }) {
+        signal.addEventListener("abort", () => steps.push("aborted"));
+        return {
+          answer: () => old.sleep(2_000).then(() => void steps.push("answered")),
+          save: () => old.sleep(1_000).then(() => String(steps.push("saved"))),
+        };
+      },
+    });
+    const running = rooms.client.request("key");
+    await rooms.network.advance(100);
+    const drained = old.peer.drain();
+    await rooms.host({ open: (_shard, { saved }) => ({ answer: () => `${steps} with ${saved?.text()}` }) });
+    const [, , later] = await rooms.network.until(Promise.all([running, drained, rooms.client.request("key")]));
+    expect(later.text()).toBe("answered,aborted,saved with 3");
+  });
+
+  test("brings the same shards back to a stable name after a rolling restart", async () => {
+    const rooms = await Rooms.start({ count: 12 });
+    const hosts = [];
+    for (const name of ["a", "b", "c"]) hosts.push(await rooms.host({ name }));
+    const before = hosts.map(({ running }) => new Set(running));
+    for (const [index, name] of ["a", "b", "c"].entries()) {
+      await rooms.network.until(hosts[index]!.peer.drain());
+      hosts[index] = await rooms.host({ name });
+      expect(await rooms.countAll()).toEqual([index + 1]);
+    }
+    expect(hosts.map(({ running }) => running)).toEqual(before);
+  });
+
+  test("follows a withdrawal, after which the process can host again", async () => {
+    const rooms = await Rooms.start({ count: 4 });
+    const [first, second] = [await rooms.host(), await rooms.host()];
+    await rooms.countAll();
+    await rooms.network.until(first.withdraw());
+    expect(await rooms.countAll(first.shards)).toEqual([2]);
+    expect(loadsOf(first, second)).toEqual([0, 4]);
+    expect(loadsOf(await rooms.host({ peer: first.peer }), second)).toEqual([2, 2]);
+    expect(await rooms.countAll()).toEqual([3]);
+  });
+
+  test("never overlaps two tasks that run until their signal", async () => {
+    const rooms = await Rooms.start({ count: 6 });
+    const consumers = [0, 0, 0, 0, 0, 0];
+    let most = 0;
+    const start = async (): Promise<Host> => {
+      const host: Host = await rooms.host({
+        async open(shard, { signal }) {
+          most = Math.max(most, ++consumers[shard]!);
+          await new Promise((resolve) => signal.addEventListener("abort", resolve));
+          await host.sleep(300);
+          consumers[shard]!--;
+        },
+      });
+      return host;
+    };
+    const hosts = [await start(), await start(), await start()];
+    await rooms.network.advance(20_000);
+    expect(loadsOf(...hosts)).toEqual([2, 2, 2]);
+    await rooms.network.until(hosts[0]!.peer.drain());
+    await rooms.network.advance(1_000);
+    expect([loadsOf(...hosts), consumers, most]).toEqual([[0, 3, 3], [1, 1, 1, 1, 1, 1], 1]);
+    expect(hosts.flatMap(codesOf)).toEqual([]);
+  });
+
+  test.each([0, 3_000_001, 67_108_864])("carries a state of %i bytes", async (bytes) => {
+    const rooms = await Rooms.start({ count: 1 });
+    const state = Buffer.alloc(bytes, "0123456789abc");
+    const old = await rooms.host({ open: () => ({ save: () => state }) });
+    const drained = old.peer.drain();
+    rooms.add({ open: (_shard, { saved }) => ({ answer: () => json(saved && state.equals(saved.payload)) }) });
+    await rooms.network.until(drained);
+    expect((await rooms.network.until(rooms.client.request("key"))).json()).toBe(true);
+  });
+
+  test("is followed by silence", async () => {
+    const rooms = await Rooms.start({ count: 12 });
+    const hosts = [await rooms.host(), await rooms.host(), await rooms.host()];
+    const topics: string[] = [];
+    for (const { peer } of hosts) {
+      peer.intercept({ sending: ({ topic, headers }, next) => (topics.push(topic) ? next(headers) : never) });
+    }
+    await rooms.network.advance(30_000);
+    expect(topics).toEqual([]);
+  });
+});
+
+describe("a drain", () => {
+  test.each([0, 5, 20, 2_500])("hands over to a host that begins %i ms after it", async (laterMs) => {
+    const rooms = await Rooms.start({ count: 4 });
+    const old = await rooms.host();
+    await rooms.countAll();
+    const drained = old.peer.drain();
+    await rooms.network.advance(laterMs);
+    rooms.add();
+    expect(await rooms.countAll()).toEqual([2]);
+    await rooms.network.until(drained);
+    expect(old.errors).toEqual([]);
+  });
+
+  test("of the last host serves its own calls while it waits, saves, and says that nobody can take over", async () => {
+    const rooms = await Rooms.start({ count: 3 });
+    let saves = 0;
+    const last = await rooms.host({ open: () => ({ answer: () => "7", save: () => String(saves++) }) });
+    const startedAt = rooms.network.now;
+    const drained = last.peer.drain({ timeoutMs: 2_000 });
+    await rooms.network.advance(500);
+    expect(await rooms.countAll(last.shards)).toEqual([7]);
+    await rooms.network.until(drained);
+    expect(rooms.network.now - startedAt).toBeLessThan(2_000);
+    const message = expect.stringContaining('no other process can take the shards 0-2 of "rooms"');
+    expect([saves, last.errors]).toMatchObject([3, [{ code: "alone", message }]]);
+    const call = rooms.client.request("key", "", { timeoutMs: 1_000 });
+    await expect(rooms.network.until(call)).rejects.toMatchObject({ code: "no-responder" });
+  });
+
+  test("of the last host does not wait if its shards save nothing, and warns without onError", async () => {
+    const rooms = await Rooms.start({ count: 3 });
+    const [peer, warnings] = peerWithWarnings(rooms.network);
+    const last = await rooms.host({ peer, open: () => ({ answer: () => "" }), onError: undefined });
+    await rooms.network.until(last.peer.drain(), { limitMs: 500 });
+    expect(warnings).toEqual([expect.stringContaining("no other process can take")]);
+    expect(last.running.size).toBe(0);
+  });
+
+  test("of a caller waits for its call to a shard that is moving", async () => {
+    const rooms = await Rooms.start({ count: 1 });
+    const old = await rooms.host();
+    void old.peer.drain();
+    await rooms.network.advance(100);
+    const call = rooms.client.request("key");
+    const drained = rooms.network.peers[0]!.drain();
+    await rooms.network.advance(1_000);
+    rooms.add();
+    const [answer] = await rooms.network.until(Promise.all([call, drained]));
+    expect(answer.json()).toBe(1);
+  });
+});
+
+describe("an application that fails", () => {
+  test.each<[string, string, () => Uint8Array | Promise<never>]>([
+    ["throws", "failed", () => JSON.parse("{")],
+    ["returns an object", "failed", () => ({}) as never],
+    ["hangs", "timeout", () => never],
+    ["returns more than 64 MiB", "too-large", () => new Uint8Array(67_108_865)],
+  ])("with a save that %s is told so, and its shard opens without state", async (_what, code, save) => {
+    const rooms = await Rooms.start({ count: 1 });
+    const first = await rooms.host();
+    await rooms.countAll();
+    const drained = first.peer.drain();
+    const second = await rooms.host({ open: (...given) => ({ ...counters(...given), save }), timeoutMs: 2_000 });
+    await rooms.network.until(drained);
+    expect(await rooms.countAll()).toEqual([2]);
+    const drainedToo = second.peer.drain();
+    rooms.add();
+    await rooms.network.until(drainedToo);
+    expect([await rooms.countAll(), codesOf(second)]).toEqual([[1], [code]]);
+  });
+
+  test.each<[string, string, OpenShard]>([
+    ["throws", "failed", () => JSON.parse("{")],
+    ["hangs", "timeout", () => never],
+  ])("with an open that %s gets the same state again, while calls wait", async (_what, code, broken) => {
+    const rooms = await Rooms.start({ count: 1 });
+    const first = await rooms.host();
+    await rooms.countAll();
+    let tries = 0;
+    void first.peer.drain();
+    const second = rooms.add({ open: (...given) => (++tries < 3 ? broken : counters)(...given), timeoutMs: 2_000 });
+    expect([await rooms.countAll(), codesOf(second)]).toEqual([[2], [code, code]]);
+  });
+
+  test("to open for good makes calls time out with the cause, and passes the state on in a drain", async () => {
+    const rooms = await Rooms.start({ count: 1 });
+    const first = await rooms.host();
+    await rooms.countAll();
+    void first.peer.drain();
+    const broken = await rooms.host({ open: () => Promise.reject(new Error("no database")) });
+    await expect(rooms.network.until(rooms.client.request("key", "", { timeoutMs: 1_000 }))).rejects.toMatchObject({
+      code: "timeout",
+      message: expect.stringContaining("no database"),
+    });
+    void broken.peer.drain();
+    rooms.add();
+    expect(await rooms.countAll()).toEqual([2]);
+  });
+
+  test("to finish a call in time loses the shard, and the call is not confirmed", async () => {
+    const rooms = await Rooms.start({ count: 1 });
+    const slow: Host = await rooms.host({ open: () => ({ answer: () => slow.sleep(5_000), save: () => "{}" }), timeoutMs: 1_000 });
+    const late = rooms.client.request("key").catch((error) => error);
+    await rooms.network.advance(100);
+    void slow.peer.drain();
+    rooms.add();
+    expect(await rooms.countAll()).toEqual([1]);
+    expect(await rooms.network.until(late)).toMatchObject({
+      code: "failed",
+      message: expect.stringContaining("closed"),
+    });
+    expect(codesOf(slow)).toEqual(["timeout"]);
+  });
+
+  test("to open in time never runs the calls that have timed out or were aborted", async () => {
+    const rooms = await Rooms.start({ count: 1 });
+    const host: Host = rooms.add({ open: (...given) => host.sleep(5_000).then(() => counters(...given)) });
+    const controller = new AbortController();
+    const calls = [{ timeoutMs: 2_000 }, { signal: controller.signal }].map((options) =>
+      rooms.client.request(rooms.keys[0]!, "", options).catch(({ code }) => code),
+    );
+    await rooms.network.advance(1_000);
+    controller.abort();
+    expect(await rooms.network.until(Promise.all(calls))).toEqual(["timeout", "aborted"]);
+    expect(await rooms.countAll()).toEqual([1]);
+  });
+});

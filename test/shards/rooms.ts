@@ -1,0 +1,105 @@
+/** Counters in shards on a test network, and a record of what their hosts do. */
+import { onTestFinished } from "vitest";
+import { createTestNetwork, type HearsayError, json, type Peer, type TestNetwork } from "../../src/index.js";
+import {
+  type HostOptions,
+  type OpenShard,
+  openShards,
+  type Shards,
+  type ShardsOptions,
+} from "../../src/shards/index.js";
+import { Runtime } from "../../src/shards/runtime.js";
+
+/** A process that hosts the counters. */
+export interface Host {
+  readonly peer: Peer;
+  readonly shards: Shards;
+  /** The shards whose signal has not fired. */
+  readonly running: Set<number>;
+  readonly errors: HearsayError[];
+  withdraw(): Promise<void>;
+  /** Waits in virtual time. */
+  sleep(ms: number): Promise<void>;
+}
+
+/** How a host differs from the default one. */
+export interface HostPlan extends Partial<ShardsOptions>, HostOptions {
+  readonly name?: string;
+  readonly open?: OpenShard;
+  /** A peer that is already running. */
+  readonly peer?: Peer;
+}
+
+/** Counts the calls of each key. */
+export const counters: OpenShard = (_shard, { saved }) => {
+  const state = saved?.json<Record<string, number>>() ?? {};
+  return {
+    answer({ key }) {
+      state[key] = (state[key] ?? 0) + 1;
+      return json(state[key]);
+    },
+    save: () => json(state),
+  };
+};
+
+/** A network whose first peer calls the shards, and hosts none. */
+export class Rooms {
+  readonly network: TestNetwork;
+  readonly client: Shards;
+  /** One key for each shard. */
+  readonly keys: string[] = [];
+  readonly #options: ShardsOptions;
+
+  private constructor(network: TestNetwork, options: ShardsOptions) {
+    this.network = network;
+    this.#options = options;
+    this.client = openShards(network.peers[0]!, "rooms", options);
+    for (let number = 0, found = 0; found < options.count; number++) {
+      const shard = this.client.shardOf(`room-${number}`);
+      if (this.keys[shard] === undefined) found++;
+      this.keys[shard] ??= `room-${number}`;
+    }
+  }
+
+  static async start(options: ShardsOptions): Promise<Rooms> {
+    const network = await createTestNetwork({ peers: 1, latencyMs: [1, 3] });
+    onTestFinished(() => network.close());
+    return new Rooms(network, options);
+  }
+
+  /** Starts a host, without letting time pass. */
+  add({ name, open = counters, peer: given, count, atLeast, ...options }: HostPlan = {}): Host {
+    const peer = given ?? this.network.addPeer({ stableName: name });
+    const shards = openShards(peer, "rooms", {
+      count: count ?? this.#options.count,
+      atLeast: atLeast ?? this.#options.atLeast,
+    });
+    const running = new Set<number>();
+    const errors: HearsayError[] = [];
+    const watched: OpenShard = (shard, context) => {
+      running.add(shard);
+      context.signal.addEventListener("abort", () => running.delete(shard));
+      return open(shard, context);
+    };
+    const withdraw = shards.host(watched, { onError: (error) => errors.push(error as HearsayError), ...options });
+    return { peer, shards, running, errors, withdraw, sleep: (ms) => new Runtime(peer).sleep(ms) };
+  }
+
+  /** Starts a host, and lets it take its shards. */
+  async host(plan: HostPlan = {}): Promise<Host> {
+    const host = this.add(plan);
+    await this.network.advance(1_000);
+    return host;
+  }
+
+  /** Calls each shard once. @returns the different counts */
+  async countAll(from = this.client): Promise<number[]> {
+    const answers = await this.network.until(Promise.all(this.keys.map((key) => from.request(key))));
+    return [...new Set(answers.map((answer) => answer.json<number>()))].sort();
+  }
+}
+
+/** The number of shards that each host runs, in ascending order. */
+export function loadsOf(...hosts: Host[]): number[] {
+  return hosts.map(({ running }) => running.size).sort((one, other) => one - other);
+}

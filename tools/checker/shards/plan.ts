@@ -1,0 +1,80 @@
+/** The plans of the workload `shards`: counters in shards, while an operator deploys their hosts and faults hit them. */
+import { Dice } from "../common/dice.js";
+import type { Plan } from "../common/plan.js";
+
+/** A change of the hosts, or a fault. */
+export interface ShardOperation {
+  /**
+   * - `start`, `stop`, `restart`: one host. A restart keeps the stable name.
+   * - `surge`: a new host starts, and an old one stops `forMs` later, whether or not the new one is ready.
+   * - `stop-two`: two hosts stop at once.
+   * - `crash-in-move`: a host starts, and `forMs` after the next `save` or opening, that one or another crashes.
+   * - `split`, `freeze`: one host is cut off or frozen for `forMs`.
+   */
+  readonly do: "start" | "stop" | "restart" | "surge" | "stop-two" | "crash-in-move" | "split" | "freeze";
+  /** Selects the host, modulo their number. */
+  readonly host: number;
+  /** How a host is stopped. */
+  readonly how: "drain" | "withdraw" | "close" | "crash";
+  readonly forMs: number;
+  /** The pause before the next operation. */
+  readonly thenMs: number;
+}
+
+/** A plan with shards. It has operations instead of timed steps, because an operator waits for each drain. */
+export interface ShardPlan extends Plan {
+  readonly shards: {
+    readonly count: number;
+    readonly hosts: number;
+    /** If set, it is a majority, and the number of hosts never grows. */
+    readonly atLeast?: number;
+    /** How long opening, a call and saving each take at most. With 0, they are synchronous. */
+    readonly workMaxMs: number;
+  };
+  readonly changes: readonly ShardOperation[];
+}
+
+/** Whether a plan belongs to this workload. */
+export function isShardPlan(plan: Plan): plan is ShardPlan {
+  return "shards" in plan;
+}
+
+/** Two in five plans are graceful, one has crashes, and the others also have splits, with or without `atLeast`. */
+export function drawShardPlan(randomSeed: number): ShardPlan {
+  const dice = new Dice(randomSeed);
+  const kind = dice.pick(["graceful", "graceful", "crashes", "splits", "majority"]);
+  const deploys = ["start", "stop", "restart", "surge", "stop-two"] as const;
+  const operations = {
+    graceful: deploys,
+    crashes: [...deploys, "crash-in-move", "crash-in-move"],
+    splits: [...deploys, "split", "split", "freeze"],
+    majority: ["restart", "split", "freeze"],
+  } as const;
+  const hosts = kind === "majority" ? dice.pick([3, 5]) : dice.between(1, 4);
+  const changes = dice.repeat(3, 7, (): ShardOperation => {
+    const operation = dice.pick<ShardOperation["do"]>(operations[kind]);
+    const isFault = operation === "split" || operation === "freeze";
+    return {
+      do: operation,
+      host: dice.between(0, 59),
+      how: kind === "graceful" ? dice.pick(["drain", "drain", "withdraw"]) : dice.pick(["drain", "close", "crash"]),
+      forMs: isFault ? dice.pick([500, 4_000, 9_000, 15_000]) : dice.between(0, dice.pick([5, 50, 400])),
+      thenMs: dice.pick([0, 0, 50, 300, 1_500]),
+    };
+  });
+  return {
+    randomSeed,
+    latencyMaxMs: dice.pick([1, 3, 20, 60]),
+    seeds: 1,
+    contacts: 0,
+    slots: [],
+    steps: [],
+    shards: {
+      count: dice.pick([1, 5, 12, 32]),
+      hosts,
+      ...(kind === "majority" && { atLeast: (hosts + 1) / 2 }),
+      workMaxMs: dice.pick([0, 10, 200]),
+    },
+    changes,
+  };
+}
