@@ -73,6 +73,19 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     needs: ({ slots }) => slots.some(({ handoff }) => handoff !== undefined),
     edits: [{ file: "src/api/core-event-sink.ts", from: "unclaimed.keep(batch);", to: "" }],
   },
+  // A direct message whose listener has ended waits for the next one.
+  "late-handoff": {
+    violates: "no late delivery",
+    foundBy: 100_009,
+    needs: ({ slots }) => slots.some(({ handoff }) => handoff?.hadListener && handoff.listenMs !== undefined),
+    edits: [
+      {
+        file: "src/api/subscribe/unclaimed-messages.ts",
+        from: "this.#endedTopics.add(reader.filter, handling);",
+        to: "void handling;",
+      },
+    ],
+  },
   // Nobody notices that two live members advertise one address.
   "unnamed-shared-address": {
     violates: "shared addresses are named",

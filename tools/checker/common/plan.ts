@@ -197,8 +197,11 @@ export interface Slot {
   readonly clockAheadMs?: number;
   /** Whether it subscribes to no message, and takes no part in the queue. */
   readonly isBystander?: boolean;
-  /** It sends that many `messages` to each member that joins, and listens for its own after `listenMs`, if ever. */
-  readonly handoff?: { readonly messages: number; readonly listenMs?: number };
+  /**
+   * It sends that many `messages` to each member that joins, and listens for its own after `listenMs`, if ever. With
+   * `hadListener`, an earlier listener has ended at its start.
+   */
+  readonly handoff?: { readonly messages: number; readonly listenMs?: number; readonly hadListener?: boolean };
   /** What it advertises instead of its address: a container's private one, or that of another slot. Simulator only. */
   readonly advertises?: "private" | number;
 }

@@ -44,6 +44,16 @@ test.each([
   expect(await violated(drained)).toEqual(["acknowledged means delivered"]);
 });
 
+test("it is a violation if a handoff whose listener has ended reaches the next one", async () => {
+  const plan = planOf(
+    { handoff: { messages: 1, listenMs: 0 } },
+    { handoff: { messages: 1, listenMs: 300, hadListener: true } },
+  );
+  expect(await violated(plan)).toEqual([]);
+  vi.spyOn(UnclaimedMessages.prototype, "onReaderEnded").mockImplementation(() => {});
+  expect(await violated(plan)).toEqual(["no late delivery"]);
+});
+
 test.each([
   ["containers", planOf({ advertises: "private" }, { advertises: "private" })],
   ["a copied address", planOf({}, {}, { advertises: 1 })],

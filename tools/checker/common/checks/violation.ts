@@ -22,6 +22,8 @@ export const guarantees = [
   "progress",
   // A confirmed `send` reaches its surviving readers, even one that listens only later, or is reported as `unclaimed`.
   "acknowledged means delivered",
+  // A direct message that arrives after its reader has ended never reaches a later reader.
+  "no late delivery",
   // A surviving reader gets each published message or a `gap`.
   "no silent loss",
   // A `gap` has a stated cause.
