@@ -1,8 +1,14 @@
 /** A classic peer: a member of the classic network that also sends messages of its own. */
 
-import { type ClassicMessage, type ClassicPeerConfig, classicTimestamp, type Gossip } from "../core/classic.js";
+import {
+  type ClassicMessage,
+  type ClassicPeerConfig,
+  classicTimestamp,
+  type Gossip,
+  ipField,
+} from "../core/classic.js";
 import type { Dialect, Effects, LinkId } from "../core/effects.js";
-import { type Address, joinAddress } from "../core/model/address.js";
+import { type Address, joinAddress, splitAddress } from "../core/model/address.js";
 import type { Random } from "../core/random.js";
 import { ClassicMember, type MemberEvent } from "./member.js";
 import type { Neighbor } from "./neighbors.js";
@@ -118,11 +124,17 @@ export class ClassicPeerCore extends ClassicMember {
   }
 
   override linkUp(now: number, link: LinkId, remote: Address, dialect?: Dialect, outerIp?: string): void {
-    if (outerIp !== undefined && !this.owns(link)) {
-      this.#mayBeUnreached = false;
-      this.#reachedBy = Number.POSITIVE_INFINITY;
-    }
+    if (outerIp !== undefined && !this.owns(link)) this.#markReached();
     super.linkUp(now, link, remote, dialect, outerIp);
+  }
+
+  override receive(now: number, link: LinkId, message: ClassicMessage): void {
+    // Behind a local proxy, such as a sidecar, all connections come from this machine. Only the text names the sender.
+    if (this.#mayBeUnreached && message.type === "liveness-request") {
+      const isSender = ({ address }: Neighbor) => ipField(splitAddress(address).ip) === message.ip;
+      if (this.links.all.some((neighbor) => neighbor.isOtherMachine && isSender(neighbor))) this.#markReached();
+    }
+    super.receive(now, link, message);
   }
 
   override wake(now: number): void {
@@ -157,6 +169,11 @@ export class ClassicPeerCore extends ClassicMember {
     if (!isLinked && !isFirst && event.type !== "alone") return;
     this.#joined = true;
     this.#effects.notify({ type: "joined", own, alone: !isLinked });
+  }
+
+  #markReached(): void {
+    this.#mayBeUnreached = false;
+    this.#reachedBy = Number.POSITIVE_INFINITY;
   }
 
   /** A neighbor on another machine that answers. */

@@ -52,7 +52,7 @@ describe("a peer with a neighbor on another machine", () => {
 
   test("names its firewall once if no other machine connects, whatever comes from its own", () => {
     const peer = linked("10.2.0.99");
-    peer.say("127.0.0.1:40000" as Address, liveness);
+    peer.say("127.0.0.1:40000" as Address, { ...liveness, ip: "10.2.0.99" });
     peer.run(120_000);
     expect(peer.eventsOf("unreached")).toMatchObject([{ peer: neighbor, at: 16_000 }]);
     expect(warningsOf(peer)).toEqual([expect.stringContaining("its firewall")]);
@@ -62,6 +62,14 @@ describe("a peer with a neighbor on another machine", () => {
     const peer = linked("10.2.0.99");
     peer.run(13_500);
     peer.say(neighbor, liveness);
+    peer.run(120_000);
+    expect(warningsOf(peer)).toEqual([]);
+  });
+
+  test("says nothing if that neighbor's test arrives through a proxy on its own machine", () => {
+    const peer = linked("10.2.0.99");
+    peer.run(13_500);
+    peer.say("127.0.0.6:40000" as Address, { ...liveness, ip: neighbor.split(":")[0]! });
     peer.run(120_000);
     expect(warningsOf(peer)).toEqual([]);
   });
