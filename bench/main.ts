@@ -219,7 +219,7 @@ program
 
 program
   .command("shards")
-  .description("hearsay/shards: a call compared with a plain request, and many shards at rest and in a move")
+  .description("hearsay/shards: a call compared with a plain request, and many shards at rest and in a move (Linux)")
   .option("--parts <list>", "what to measure", someOf("Parts", shardParts), [...shardParts])
   .option("--shards <n>", "the number of shards", integer(2, 4_096), 1_000)
   .option("--hosts <n>", "the processes that host them", integer(2, 200), 30)

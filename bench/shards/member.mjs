@@ -1,4 +1,5 @@
 // One process of `bench/shards.ts`. It runs the orders of its parent, and replies to each.
+import { readFileSync } from "node:fs";
 import { createPeer, json } from "hearsay";
 import { openShards } from "hearsay/shards";
 
@@ -9,6 +10,8 @@ const rooms = openShards(peer, "rooms", { count: Number(count) });
 const payload = json({ player: "ann", move: "e2-e4" });
 const keys = Array.from({ length: 1_024 }, (_, index) => `room-${index}`);
 const usedMs = ({ user, system }) => (user + system) / 1_000;
+/** The CPU time of the main thread, without the threads of the compiler and the garbage collector. Needs Linux. */
+const threadMs = () => Number.parseInt(readFileSync("/proc/thread-self/schedstat", "latin1"), 10) / 1e6;
 let sent = 0;
 let longestMs = 0;
 
@@ -22,13 +25,13 @@ const orders = {
   },
   /** Time in which this process had no core does not count, so each gap is limited to the CPU time in it. */
   watch() {
-    const read = () => [performance.now(), usedMs(process.threadCpuUsage?.() ?? process.cpuUsage())];
+    const read = () => [performance.now(), threadMs()];
     let before = read();
     setInterval(() => {
       const now = read();
       longestMs = Math.max(longestMs, Math.min(now[0] - before[0], now[1] - before[1]));
       before = now;
-    }, 10);
+    }, 5);
   },
   countSent() {
     peer.intercept({

@@ -9,6 +9,9 @@ import { Copy, type CopySources } from "./copy.js";
 import type { Control, Holdings, Parked } from "./protocol.js";
 import { Transfers } from "./transfer.js";
 
+/** Beginning to take a thousand shards at once would block the event loop. */
+const takesPerTurn = 100;
+
 /** What the custody needs from its host. */
 export interface CustodySources extends CopySources {
   readonly count: number;
@@ -79,7 +82,7 @@ export class Custody {
    * @returns what has kept it from finishing that, if anything has
    */
   async round(shards: readonly number[]): Promise<string | undefined> {
-    const { contacts, count, atLeast, isWanted } = this.#sources;
+    const { runtime, contacts, count, atLeast, isWanted } = this.#sources;
     const resets = this.#resets;
     const before = new Map(this.copies);
     const unsettled = new Set(shards);
@@ -103,7 +106,8 @@ export class Custody {
           parked.set(copy[0], { peer, copy });
         }
       }
-      for (const shard of shards) {
+      for (const [index, shard] of shards.entries()) {
+        if (index % takesPerTurn === takesPerTurn - 1) await runtime.sleep(1);
         if (busy.has(shard) || !isWanted(shard) || resets !== this.#resets) continue;
         const source = parked.get(shard);
         if (source === undefined) this.#open(shard, undefined);

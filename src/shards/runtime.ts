@@ -46,9 +46,13 @@ export class Runtime {
     return this.#hooks.schedule.whenEnded(() => void Promise.resolve().then(listener));
   }
 
-  /** Returns a trigger that runs `code` in a microtask. Triggers before that are merged. */
+  /**
+   * Returns a trigger that runs `code` in a later turn of the event loop. Triggers before that are merged. In a
+   * microtask, it would run again for each of the hundreds of requests that one turn can handle.
+   */
   once(code: () => void): () => void {
-    return this.#hooks.schedule.once(code);
+    const { schedule } = this.#hooks;
+    return schedule.once(code, (run) => schedule.soon(() => this.after(1, run)));
   }
 
   /** @returns a function that cancels the timer */
