@@ -28,7 +28,7 @@ async function written(events: readonly PeerEvent[]): Promise<{ lines: string[];
   const snapshot = () => undefined as never;
   const runner = {
     address,
-    call: () => Object.assign([], { watch() {}, onChange() {}, onDrain() {} }) as never,
+    call: () => Object.assign([], { watch() {}, onChange() {}, onDrain() {}, onOwnRecord() {} }) as never,
     nextTurn: nothing,
     soon() {},
     settle: async () => 0,

@@ -1,8 +1,15 @@
 /** What a peer confirms and finishes while it drains or closes. */
 import { expect, test } from "vitest";
+import { ackDelayCapability } from "../../../src/core/model/message.js";
 import { codeOf, peersOf } from "./scene.js";
 
 const pair = () => peersOf(2, { isSettlingByItself: false });
+
+/** Releases up to 0.4 lack timed acks. They ignore a reply to a message, as today's does with any other kind of reply. */
+function asOldRelease(frame) {
+  if (frame.type === "hello") return { ...frame, capabilities: frame.capabilities & ~ackDelayCapability };
+  return frame.type === "direct" && frame.kind === "no-handler" ? { ...frame, kind: "failure" } : frame;
+}
 
 test.each([
   { end: "drain", reader: "listen", bytes: 1, isOld: false },
@@ -12,11 +19,8 @@ test.each([
   { end: "close", reader: "listen", bytes: 1, isOld: false },
   { end: "close", reader: "subscribe", bytes: 1, isOld: false },
 ] as const)("exactly the confirmed messages are handled: %o", async ({ end, reader, bytes, isOld }) => {
-  const { world, peers } = await pair();
+  const { world, peers } = await peersOf(2, { isSettlingByItself: false, ...(isOld && { alter: asOldRelease }) });
   const [sender, receiver] = peers;
-  // Releases up to 0.4 ignore a reply to a message, as today's does with any other kind of reply.
-  if (isOld)
-    world.alter = (one) => (one.type === "direct" && one.kind === "no-handler" ? { ...one, kind: "failure" } : one);
   const handled: number[] = [];
   const handle = ({ payload }: { payload: Uint8Array }): Promise<void> => {
     handled.push(payload[0]!);

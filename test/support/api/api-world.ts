@@ -35,6 +35,8 @@ export interface ApiWorldOptions {
   readonly hasFastRetransmit?: boolean;
   /** Whether `await peer.close()` lets time pass by itself. No application runs meanwhile. Default: true. */
   readonly isSettlingByItself?: boolean;
+  /** Changes frames on their way, from the first hello on. Default: none. */
+  readonly alter?: (message: AnyMessage) => AnyMessage;
   /** The zone of each place. Default: none. */
   readonly zones?: readonly (string | undefined)[];
 }
@@ -72,6 +74,7 @@ export class ApiWorld {
     });
     if (bandwidth !== "unlimited") this.network.setBandwidth(bandwidth);
     this.#tuning = tuning;
+    this.alter = options.alter ?? this.alter;
     this.#zones = options.zones ?? [];
     this.#isSettlingByItself = options.isSettlingByItself ?? true;
     const verify: Signatures["verify"] = (statement) => {
