@@ -174,11 +174,11 @@ export class Request extends Call<Answer | AnswerStream> {
   protected ended(provider: Provider | undefined): void {
     if (provider === undefined) {
       this.sources.parked.delete(this);
+      this.#ownerWait?.cancel?.();
       return;
     }
     provider.load.onEnded();
     if (!this.#isAnswered) provider.load.onAbandoned(this.sources.schedule.clockMs(), this.#sentAt, this.request.topic);
-    this.#ownerWait?.cancel?.();
   }
 
   protected override timeoutError(): HearsayError {

@@ -59,6 +59,21 @@ test("a waiting request can be aborted, and another one follows its key when the
   expect([await aborted, runs]).toEqual(["aborted", [peer.id]]);
 });
 
+test("requests that were aborted while they waited don't hold up a later one", async () => {
+  const { world, ask, load } = await busyOwner();
+  const stop = new AbortController();
+  const aborted = Promise.all(Array.from({ length: 1_500 }, () => codeOf(ask({ signal: stop.signal }))));
+  const later = ask();
+  await world.until(world.sleep(1_000));
+  stop.abort();
+  await world.until(aborted);
+  load.isBusy = false;
+  const freedAt = world.network.now;
+  await world.until(later);
+  // The longest pause between two rounds, and a round trip.
+  expect(world.network.now - freedAt).toBeLessThan(300);
+});
+
 test("a request without a key still moves on from a busy responder", async () => {
   const { world, owner, ask, runs, load } = await busyOwner();
   void codeOf(ask());
