@@ -55,6 +55,7 @@ export class Emitter<Events extends object> {
   #isHeld = false;
   #isEnded = false;
   readonly #muted = new Set<PropertyKey>();
+  #unfinishedType: keyof Events | undefined;
 
   /** @param calls - the queue that runs the listeners. Default: a private queue without time slicing */
   constructor(calls: Pick<HandlerQueue, "push"> = new HandlerQueue(new HandlerSlices({ runner: undefined }))) {
@@ -124,6 +125,11 @@ export class Emitter<Events extends object> {
     if (this.#isHeld && [...types].some((type) => this.has(type))) this.release();
   }
 
+  /** Whether an event of one of these kinds has reached some of its listeners, but not all. */
+  isDelivering(types: ReadonlySet<keyof Events>): boolean {
+    return this.#unfinishedType !== undefined && types.has(this.#unfinishedType);
+  }
+
   /** Calls no more listeners of these kinds, not even for events that are queued. The mirror still gets them. */
   mute(types: Iterable<keyof Events>): void {
     for (const type of types) this.#muted.add(type);
@@ -160,6 +166,7 @@ export class Emitter<Events extends object> {
         }
         const registration = left.pop();
         call.hasMore = left.length > 0;
+        this.#unfinishedType = call.hasMore ? (queued!.type as keyof Events) : undefined;
         const waiting = this.#waiting.size;
         const isAsync = registration !== undefined && this.#call(registration, queued!);
         // If the listener resolved a promise of `once`, the code that awaits it must run before the next call.

@@ -139,7 +139,9 @@ export class GracefulShutdown {
       }
       this.#admitMessages(() => false);
       this.#services.events.releaseFor(memberListEvents);
-      if (schedule.queue.isBehind) await this.#finishListeners();
+      // A listener may have called `close`, and the other listeners of its event must still get that event.
+      if (schedule.queue.isBehind || this.#services.events.isDelivering(memberListEvents))
+        await this.#finishListeners();
       refuseCalls();
       this.#services.events.mute(memberListEvents);
       membership.followers.end();

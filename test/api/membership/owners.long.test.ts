@@ -381,6 +381,19 @@ describe("the event `ownership`", () => {
     expect(calls).toEqual([]);
   });
 
+  test.each(["dead", "leave"] as const)("a listener of %s that closes the peer silences no other", async (type) => {
+    await using network = await createTestNetwork({ peers: 3 });
+    await network.advance(3_000);
+    const [peer, other, third] = network.peers as [Peer, Peer, Peer];
+    const seen = [];
+    peer.on(type, () => peer.close());
+    peer.on(type, () => seen.push(idsOf(peer.owners("key", 9))));
+    if (type === "dead") network.crash(other);
+    else void other.close();
+    await network.advance(30_000);
+    expect(seen).toEqual([[third.id]]);
+  });
+
   test("a peer that closes right after its start first delivers the events since the start", async () => {
     await using first = await createPeer();
     const second = await createPeer({ peers: [first.address] });
