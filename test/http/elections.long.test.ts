@@ -21,3 +21,11 @@ test("the log, the endpoint and a member list query say which process runs a tas
   const answer = await queryDirectory({ address: first.peer.address, network: first.peer.network, timeoutMs: 60_000 });
   expect(answer.entries.find(({ id }) => id === worker.id).tags).toEqual({ "hearsay.tasks": `backup\u001b,${cut},+1` });
 });
+
+test("a member list query keeps an application's own tag hearsay.tasks", async () => {
+  const tags = { "hearsay.tasks": "mine" };
+  const peer = closedAtEnd(await createPeer({ tags }));
+  await new Promise((resolve) => peer.elect("backup", resolve));
+  const answer = await queryDirectory({ address: peer.address, network: peer.network, timeoutMs: 60_000 });
+  expect(answer.entries.find(({ id }) => id === peer.id).tags).toEqual(tags);
+});

@@ -109,18 +109,19 @@ export function withDrainingTag(tags: Tags): Tags {
 
 /**
  * Shows the elected tasks of a peer in the answer to a member list query, as far as the limits for tags allow it, such as
- * `backup,report,+3`. Records never have this tag either.
+ * `backup,report,+3`. Release 1.0 left this tag to applications, so an application's own value stays.
  */
 export function withTasksTag(tags: Tags, tasks: readonly string[]): Tags {
-  if (tasks.length === 0) return tags;
+  if (tasks.length === 0 || Object.hasOwn(tags, tasksTag)) return tags;
   for (let shown = Math.min(tasks.length, tasksShownMax); shown >= 0; shown--) {
     const more = shown < tasks.length ? [`+${tasks.length - shown}`] : [];
-    const marked = { ...tags, "hearsay.tasks": [...tasks.slice(0, shown), ...more].join(",") };
+    const marked = { ...tags, [tasksTag]: [...tasks.slice(0, shown), ...more].join(",") };
     if (tagsFault(marked) === undefined) return marked;
   }
   return tags;
 }
 
+const tasksTag = "hearsay.tasks";
 /** More names rarely fit into the value of a tag. */
 const tasksShownMax = 32;
 
