@@ -18,26 +18,53 @@ const namesMax = 20_000;
 const quickMs = 250;
 /** A lookup that has waited this long for its turn fails unstarted, because its dial has timed out. This bounds a lane. */
 const waitMaxMs = 5_000;
+/** A lookup that has run this long is stuck. A resolver waits 5 s for a lost answer, as long as a join lasts. */
+const stuckMs = 500;
+/** After two lookups were stuck together, none is overtaken for this long. */
+const cautionMs = 60_000;
 
-/** Runs one lookup at a time, oldest first. */
+/**
+ * Runs one lookup at a time, oldest first. One name that hangs must not hold up the others, so they overtake it, also one
+ * at a time. If one of those gets stuck too, the list probably has many slow names, which must not take both threads.
+ */
 class Lane {
   readonly #waiting = new Queue<() => void>();
-  #isBusy = false;
+  #running = 0;
+  #stuck = 0;
+  #cautiousUntil = Number.NEGATIVE_INFINITY;
 
   async run<Result>(name: string, lookUp: () => Promise<Result>): Promise<Result> {
     const since = performance.now();
-    if (this.#isBusy) await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    this.#isBusy = true;
+    if (this.#hasRoom && this.#waiting.size === 0) this.#running++;
+    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    let isStuck = false;
+    const timer = setTimeout(() => {
+      isStuck = true;
+      if (++this.#stuck > 1) this.#cautiousUntil = performance.now() + cautionMs;
+      this.#startNext();
+    }, stuckMs);
     try {
       if (performance.now() - since < waitMaxMs) return await lookUp();
       throw Object.assign(new Error(`${name} was not resolved, because other names took too long`), {
         code: "EAI_AGAIN",
       });
     } finally {
-      const next = this.#waiting.shift();
-      this.#isBusy = next !== undefined;
-      next?.();
+      clearTimeout(timer);
+      this.#running--;
+      if (isStuck) this.#stuck--;
+      this.#startNext();
     }
+  }
+
+  get #hasRoom(): boolean {
+    if (this.#running === 0) return true;
+    return this.#running === 1 && this.#stuck === 1 && performance.now() >= this.#cautiousUntil;
+  }
+
+  #startNext(): void {
+    if (this.#waiting.size === 0 || !this.#hasRoom) return;
+    this.#running++;
+    this.#waiting.shift()!();
   }
 }
 

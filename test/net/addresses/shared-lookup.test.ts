@@ -65,6 +65,25 @@ test("the names of a long list are resolved one at a time, and one that was quic
   expect(pending()).toEqual([]);
 });
 
+test("a name that hangs is overtaken, but many slow names take only one thread", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const names = Array.from({ length: 6 }, (_, index) => `pod-${index}.test`);
+  limitLookups(names.map((name) => `${name}:7946` as Address));
+  for (const name of names) void lookupAll(name);
+  const pendingAfter = async (ms: number, ...answered: number[]) => {
+    for (const index of answered) asked.splice(index, 1)[0]!.answer(null, []);
+    await vi.advanceTimersByTimeAsync(ms);
+    return asked.map(({ name }) => names.indexOf(name));
+  };
+  expect(await pendingAfter(500)).toEqual([0, 1]);
+  expect(await pendingAfter(0, 1)).toEqual([0, 2]);
+  expect(await pendingAfter(500)).toEqual([0, 2]);
+  expect(await pendingAfter(500, 0)).toEqual([2]);
+  for (const index of [3, 4, 5]) expect(await pendingAfter(600, 0)).toEqual([index]);
+  expect(await pendingAfter(0, 0)).toEqual([]);
+});
+
 test("the names of a short list are resolved side by side", () => {
   const names = ["e.test", "f.test", "g.test"];
   limitLookups([...names, "10.0.0.1", "10.0.0.2"].map((host) => `${host}:7946` as Address));
