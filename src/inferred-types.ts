@@ -5,7 +5,7 @@
 
 export type { Bivariant } from "./api/added.js";
 export type { Returned } from "./api/calls/inbound-call.js";
-export type { OwnerOptions } from "./api/membership/peer-filter.js";
+export type { OwnerOptions, OwnersOptions } from "./api/membership/peer-filter.js";
 export type { WithPayload } from "./api/messages/payload.js";
 export type { Survey } from "./api/topic-survey.js";
 export type { AnsweredValue, AnswerOf, PayloadAnd, PayloadOf, ReadValue, ValueOf } from "./api/topics/topic-types.js";

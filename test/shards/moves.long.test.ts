@@ -201,7 +201,10 @@ describe("an application that fails", () => {
 
   test("to finish a call in time loses the shard, and the call is not confirmed", async () => {
     const rooms = await Rooms.start({ count: 1 });
-    const slow: Host = await rooms.host({ open: () => ({ answer: () => slow.sleep(5_000), save: () => "{}" }), timeoutMs: 1_000 });
+    const slow: Host = await rooms.host({
+      open: () => ({ answer: () => slow.sleep(5_000), save: () => "{}" }),
+      timeoutMs: 1_000,
+    });
     const late = rooms.client.request("key").catch((error) => error);
     await rooms.network.advance(100);
     void slow.peer.drain();

@@ -43,6 +43,8 @@ const rules = {
 
   AddedBoolean: (node) => (refersTo(node, "AddedBoolean") ? "boolean" : undefined),
 
+  AddedZone: (node) => (refersTo(node, "AddedZone") ? "string" : undefined),
+
   "& Bivariant": (node, textOf) =>
     ts.isIntersectionTypeNode(node) && refersTo(node.types[1], "Bivariant") ? textOf(node.types[0]) : undefined,
 
