@@ -121,6 +121,20 @@ describe("in virtual time", () => {
     }
   });
 
+  test("a peer that is blocked for longer than its join still dials a long list", async () => {
+    const scene = new Scene();
+    const table = Array.from({ length: 70 }, (_, index) => addressOf(index + 1));
+    for (let number = 1; number <= 8; number++) scene.enter(number, undefined, { peers: table.slice(0, number - 1) });
+    await scene.pass(2_000);
+    const peer = scene.enter(100, undefined, { joinTimeoutMs: 5_000, peers: table });
+    const joined = peer.once("joined");
+    const { process } = scene.members.at(-1)!;
+    process.freeze();
+    await scene.pass(8_000);
+    process.thaw();
+    expect(await scene.until(joined)).toMatchObject({ alone: false });
+  });
+
   test("a peer with 10,000 outdated rows starts alone when its join times out", async () => {
     const scene = new Scene();
     const table = Array.from({ length: 10_000 }, (_, index) => `10.9.${index >> 8}.${index & 255}:7946`);

@@ -91,7 +91,7 @@ export class Overlay {
       this.#onHandshakeFailed(now, handshake, reason),
     );
     this.#reconnect = new Reconnect(this.#handshakes, sources, io);
-    const untried = new UntriedAddresses(io.random);
+    const untried = new UntriedAddresses(io);
     this.#context = {
       views: this.#views,
       handshakes: this.#handshakes,

@@ -1,10 +1,13 @@
 /** The addresses of a long list that a joining peer has yet to dial. */
 
+import type { ComponentContext } from "../component.js";
 import type { Address } from "../model/address.js";
-import { type Random, sample } from "../random.js";
+import { sample } from "../random.js";
 
 /** The time for a long list, even with a shorter join timeout. A peer that gave up at once would always start alone. */
 const searchMinMs = 5_000;
+
+type Sources = Pick<ComponentContext<never>, "random" | "load" | "timers">;
 
 /**
  * The views hold only a few dozen addresses, but a table may have thousands, most of them of processes that have ended.
@@ -13,18 +16,20 @@ const searchMinMs = 5_000;
  * from other peers don't apply.
  */
 export class UntriedAddresses {
-  readonly #random: Random;
+  readonly #io: Sources;
   readonly #taken = new Set<Address>();
   #untried: Address[] = [];
+  #startedAt = 0;
   #joinEndsAt = 0;
   /** When the search gives up. Undefined unless this peer is joining through a long list. */
   #deadline: number | undefined;
 
-  constructor(random: Random) {
-    this.#random = random;
+  constructor(io: Sources) {
+    this.#io = io;
   }
 
   start(now: number, joinTimeoutMs: number): void {
+    this.#startedAt = now;
     this.#joinEndsAt = now + joinTimeoutMs;
   }
 
@@ -33,7 +38,7 @@ export class UntriedAddresses {
     if (fitsViews && this.#deadline === undefined) return;
     this.#deadline ??= Math.max(this.#joinEndsAt, now + searchMinMs);
     const untried = [...new Set(listed)].filter((address) => !this.#taken.has(address));
-    this.#untried = sample(this.#random, untried, untried.length);
+    this.#untried = sample(this.#io.random, untried, untried.length);
   }
 
   /** Whether an address is untried, and time remains to dial it. */
@@ -41,9 +46,15 @@ export class UntriedAddresses {
     return this.#untried.length > 0 && !this.isOverdue(now);
   }
 
-  /** Whether the time for a long list is over, and this peer has not joined. */
+  /**
+   * Whether the time for a long list is over, and this peer has not joined. A process dials nothing while its event loop
+   * is blocked, as by the rest of its startup, so that time does not count. Only a late timer reveals a stall, so
+   * the time since a timer became due does not count until that timer has run.
+   */
   isOverdue(now: number): boolean {
-    return this.#deadline !== undefined && now >= this.#deadline;
+    if (this.#deadline === undefined) return false;
+    const { load, timers } = this.#io;
+    return Math.min(now, timers.next) >= this.#deadline + load.stalledMs(this.#startedAt);
   }
 
   /** The next address to dial. Call it only while {@link isPending}. */
