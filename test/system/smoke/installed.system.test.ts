@@ -29,6 +29,7 @@ describe("the package", () => {
       /^(README|CHANGELOG)\.md$/,
       /^lib\/THIRD-PARTY-LICENSES\.md$/,
       /^lib\/sbom\.cdx\.json$/,
+      /^lib\/reference\/(routes|metrics)\.md$/,
       /^lib\/(?!web\/).+\.c?js$/,
       /^lib\/.+\.d\.c?ts$/,
       /^lib\/playground\/.+\.(html|css|svg)$/,
