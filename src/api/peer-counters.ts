@@ -1,8 +1,8 @@
-/** The public types of a peer's counters. A peer sets all of them, but test doubles for release 0.3 lack three. */
+/** The public types of a peer's counters. A peer sets all of them, but test doubles for earlier releases lack some. */
 import type { PeerCounters as CoreCounters } from "../core/peer-events.js";
 import type { Added } from "./added.js";
 
-type Later = Pick<CoreCounters, "dials" | "checks" | "repairs">;
+type Later = Pick<CoreCounters, "dials" | "checks" | "repairs" | "crossZoneBytes">;
 type Earlier = Omit<CoreCounters, keyof Later>;
 
 // biome-ignore lint/suspicious/noExplicitAny: code for 0.3 reads each counter as a number, and code for 0.4 may assign undefined.

@@ -59,7 +59,7 @@ export function routesPage(): string {
   });
   return [
     "# HTTP routes",
-    "The [admin endpoint](../operate/monitoring.md#json-api) of a peer, a seed or the network of `hearsay up` serves these routes. A `?` marks what is optional.",
+    "The admin endpoint of a peer, a seed or the network of `hearsay up` serves these routes. A `?` marks what is optional.",
     prose(info.description),
     "## Routes",
     ...operations,
