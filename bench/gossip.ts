@@ -5,8 +5,7 @@
  * Each process has a network namespace, on one bridge without added delay. All systems are encrypted, and otherwise
  * have their default options. The processes take turns to publish four messages per second, and each message makes a
  * *delivery* at every other process. A message has 200 bytes of random text, because Serf compresses its packets.
- * `gossip/parts.ts` has the scenes. The systems play each scene at the same time, on separate hosts, and each figure is
- * the median of the rounds.
+ * `gossip/parts.ts` has the scenes. The systems take turns, and each figure is the median of the rounds.
  *
  * - Bytes and packets are those that a host's device sends, with all headers from Ethernet up, TCP's acknowledgements
  *   and ARP. The cost of a delivery includes the upkeep of all processes. CPU and memory come from `/proc`.
@@ -16,12 +15,12 @@
  * - Serf broadcasts user events without coalescing. Its times include starting `serf event`, but its CPU does not.
  * - gossipsub has no member list, and keeps messages for only a few seconds: see `rivals/gossipsub-member.mjs`.
  */
-import { Cluster, publishIntervalMs } from "./gossip/cluster.js";
+import { Cluster } from "./gossip/cluster.js";
 import { Hosts } from "./gossip/hosts.js";
 import { type GossipPart, play, type Script } from "./gossip/parts.js";
-import { playRounds, type Stage } from "./gossip/rounds.js";
 import type { GossipRow } from "./gossip/rows.js";
 import { type GossipSystem, lackOf, type Programs, prepareSystem } from "./gossip/systems.js";
+import { type Stage, takeTurns } from "./gossip/turns.js";
 import { BenchError, inWorkspace } from "./harness/workspace.js";
 
 /** Options of the benchmark. */
@@ -37,7 +36,7 @@ export interface GossipOptions extends Programs {
 }
 
 /**
- * Measures the systems side by side. It reports and leaves out a system whose programs are missing.
+ * Measures the systems in turns. It reports and leaves out a system whose programs are missing.
  *
  * @throws BenchError if no system can run, or this machine can't provide the hosts
  */
@@ -59,9 +58,8 @@ export function benchGossip(options: GossipOptions): Promise<GossipRow[]> {
       const hosts = await Hosts.create(peers);
       const cluster = new Cluster(hosts, startMember, stop, progress);
       return {
-        restore: () => cluster.restore(),
-        async play(part, phase) {
-          await cluster.pause(phase * publishIntervalMs);
+        async play(part) {
+          await cluster.restore();
           return play[part](cluster, script);
         },
         async close() {
@@ -71,6 +69,6 @@ export function benchGossip(options: GossipOptions): Promise<GossipRow[]> {
       };
     }
 
-    return playRounds({ systems, parts, rounds, limitMs: 60_000 * minutes, open, signal, progress });
+    return takeTurns({ systems, parts, rounds, limitMs: 60_000 * minutes, open, signal, progress });
   });
 }

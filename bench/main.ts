@@ -91,15 +91,15 @@ program
     ...usualGossipSystems,
   ])
   .option("--parts <list>", "the scenes to play", someOf("Parts", gossipParts), [...gossipParts])
-  .option("--rounds <n>", "runs with new processes; the result is the median", integer(1, 100), 3)
-  .option("--minutes <n>", "limit for the whole run", integer(1, 600), 30)
+  .option("--rounds <n>", "turns of each system; the result is the median", integer(1, 100), 3)
+  .option("--minutes <n>", "limit for the whole run", integer(1, 600), 120)
   .option("--quick", "play each scene for a few seconds only, to see whether everything runs")
   .addOption(
     new Option("--build <dir>", "the built checkout or package that runs as hearsay")
       .argParser(buildFolder)
       .default(ownBuild, "this one"),
   )
-  .option("--baseline <dir>", "another one, such as the last release, which runs beside the systems", buildFolder)
+  .option("--baseline <dir>", "another one, such as the last release, which takes turns too", buildFolder)
   .addOption(nodeOption())
   .option("--no-rivals", "leave out Serf, and gossipsub, whose packages would be installed first")
   .option("--json", "print one JSON object for each round, system and part")

@@ -11,8 +11,7 @@ import { Observations, type Published, type Requested } from "./observations.js"
 import type { Member, StartMember } from "./systems.js";
 
 const messageBytes = 200;
-/** The time from one message of the cluster to the next. */
-export const publishIntervalMs = 250;
+const publishIntervalMs = 250;
 const requestIntervalMs = 25;
 const pollMs = 10;
 const joinLimitMs = 60_000;

@@ -2,18 +2,18 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { ipOf } from "../../bench/gossip/hosts.js";
 import { delaysOf, Observations } from "../../bench/gossip/observations.js";
 import { p99Of } from "../../bench/gossip/parts.js";
-import { playRounds } from "../../bench/gossip/rounds.js";
 import { gossipTable } from "../../bench/gossip/rows.js";
 import { lackOf, readSerfLog } from "../../bench/gossip/systems.js";
+import { takeTurns } from "../../bench/gossip/turns.js";
 
 const readings = { killNoticedS: { value: 1 } };
 
-/** Gives two systems ten minutes for two parts. `play` gets the name of the scene, and the signal of the run. */
+/** Gives two systems ten minutes for two parts. `play` gets the name of the scene, and the signal of the turn. */
 async function played(play, { signal = new AbortController().signal, rounds = 1 } = {}) {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const steps = [];
-  const done = playRounds({
+  const done = takeTurns({
     systems: ["serf", "gossipsub"],
     parts: ["kill", "freeze"],
     rounds,
@@ -23,7 +23,6 @@ async function played(play, { signal = new AbortController().signal, rounds = 1 
     async open(system, stop) {
       steps.push(`open ${system}`);
       return {
-        async restore() {},
         play: (part) => play(`${system} ${part}`, stop),
         close: async () => void steps.push(`close ${system}`),
       };
@@ -33,12 +32,12 @@ async function played(play, { signal = new AbortController().signal, rounds = 1 
   return { steps, failures: (await done).map(({ failure }) => failure) };
 }
 
-test("the systems play each part at the same time, and each round has new members", async () => {
-  const { steps, failures } = await played(() => new Promise((resolve) => setTimeout(resolve, 149_000, readings)), {
+test("each system runs alone in its turn, and each round has new members", async () => {
+  const { steps, failures } = await played(() => new Promise((resolve) => setTimeout(resolve, 74_000, readings)), {
     rounds: 2,
   });
   expect(failures).toEqual(new Array(8).fill(undefined));
-  const round = ["open gossipsub", "open serf", "close gossipsub", "close serf"];
+  const round = ["open serf", "close serf", "open gossipsub", "close gossipsub"];
   expect(steps).toEqual([...round, ...round]);
 });
 
@@ -48,27 +47,27 @@ test("after a part has failed, the next one gets new members, and the other syst
     return readings;
   });
   expect(failures).toEqual(["member 2 has ended", undefined, undefined, undefined]);
-  expect(steps).toEqual(["open gossipsub", "open serf", "close serf", "open serf", "close gossipsub", "close serf"]);
+  expect(steps).toEqual(["open serf", "close serf", "open serf", "close serf", "open gossipsub", "close gossipsub"]);
 });
 
-test("the time limit ends a part that hangs", async () => {
+test("a system that hangs uses up only its own share of the time", async () => {
   const { failures } = await played((scene, stop) =>
     scene === "serf freeze"
       ? new Promise((_resolve, reject) => stop.addEventListener("abort", () => reject(stop.reason)))
       : Promise.resolve(readings),
   );
-  expect(failures).toEqual([undefined, "the time of --minutes was used up", undefined, undefined]);
+  expect(failures).toEqual([undefined, "its share of --minutes was used up", undefined, undefined]);
 });
 
-test("a stopped run keeps its figures, and starts no further round", async () => {
+test("a stopped run keeps its figures, and starts no further turn", async () => {
   const stop = new AbortController();
   const play = async () => {
     stop.abort(new Error("stopped"));
     return readings;
   };
   const { steps, failures } = await played(play, { signal: stop.signal, rounds: 2 });
-  expect(failures).toEqual([undefined, "stopped", undefined, ...new Array(5).fill("stopped")]);
-  expect(steps).toEqual(["open gossipsub", "open serf", "close gossipsub", "close serf"]);
+  expect(failures).toEqual([undefined, ...new Array(7).fill("stopped")]);
+  expect(steps).toEqual(["open serf", "close serf"]);
 });
 
 test("the table has the medians of the rounds, marks lower bounds and missing figures, and names each failure", () => {
