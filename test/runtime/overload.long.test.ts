@@ -7,8 +7,8 @@ import { patienceMs } from "../support/patience.js";
 const block = (ms: number) => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 
 /**
- * Stops the clocks, except for the time that a handler spends in `work`. A request's timeout must be shorter than the
- * backlog, and a busy host could otherwise use it up.
+ * Stops the clocks, except for the time that a handler spends in `work`. A busy host could otherwise use up a request's
+ * timeout, or make a turn of the event loop so slow that the next time slice is longer.
  */
 function workClock() {
   const realNow = performance.now.bind(performance);
@@ -32,16 +32,18 @@ function workClock() {
 
 test.each(["request", "dispatch"] as const)("a peer yields to the event loop during a burst of %s", async (call) => {
   const [caller, server] = await linkedPeers(2);
+  const clock = workClock();
   const inTurn = { now: 0, most: 0 };
   const handle = async () => {
     await undefined;
-    block(12);
+    clock.work(12);
     inTurn.most = Math.max(inTurn.most, ++inTurn.now);
     setImmediate(() => (inTurn.now = 0));
   };
   server!.answer("t", handle);
   server!.work("t", handle, { concurrency: 20 });
   await Promise.all(Array.from({ length: 20 }, () => caller![call]("t")));
+  clock.resume();
   expect(inTurn.most).toBeLessThanOrEqual(3);
 });
 
