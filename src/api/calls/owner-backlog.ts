@@ -20,7 +20,8 @@ interface Waiting {
 /**
  * Resends the requests that one responder has refused, oldest first. If each request had its own timer, a burst would
  * multiply the load of a responder that is already overloaded. So they go out in rounds. As in TCP's slow start, each
- * round is twice as large as the one before, and a refusal shrinks it to one request.
+ * round is twice as large as the one before, and a refusal shrinks it to one request. Between rounds, each request that
+ * the responder finishes lets one more go out.
  */
 export class OwnerBacklog {
   readonly #schedule: Schedule;
@@ -49,6 +50,20 @@ export class OwnerBacklog {
     };
   }
 
+  /**
+   * The responder has finished a request, which makes room for one. A caller that keeps many requests open would fill
+   * that room with a new one, and those that wait would starve. So call this before the finished request settles. Safe to
+   * call during a core input.
+   */
+  onFinished(): void {
+    if (this.#waiting.items.length > 0) this.#schedule.soon(() => this.#resend(1));
+  }
+
+  #resend(count: number): void {
+    const { items } = this.#waiting;
+    for (let sent = 0; sent < count && items.length > 0; sent++) this.#waiting.remove(items[0]!).resend();
+  }
+
   #planRound(): void {
     if (this.#isRoundDue || this.#schedule.isEnded) return;
     this.#isRoundDue = true;
@@ -56,13 +71,12 @@ export class OwnerBacklog {
   }
 
   #runRound(): void {
-    const { items } = this.#waiting;
     this.#isRoundDue = false;
     this.#roundSize = this.#wasRefused ? 1 : Math.min(roundMax, 2 * this.#roundSize);
     this.#refusedRounds = this.#wasRefused ? this.#refusedRounds + 1 : 0;
     this.#wasRefused = false;
-    if (items.length === 0) return;
-    for (let sent = 0; sent < this.#roundSize && items.length > 0; sent++) this.#waiting.remove(items[0]!).resend();
+    if (this.#waiting.items.length === 0) return;
+    this.#resend(this.#roundSize);
     // One more round follows the last request, so that a success resets the backoff.
     this.#planRound();
   }

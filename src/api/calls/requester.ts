@@ -124,9 +124,10 @@ export class Request extends Call<Answer | AnswerStream> {
   }
 
   answered(payload: Bytes, note: Note | undefined): void {
-    const { peer, failures, load } = this.provider!;
+    const { peer, failures, load, backlog } = this.provider!;
     const { topic, timeoutMs } = this.request;
     this.#isAnswered = true;
+    backlog?.onFinished();
     failures.succeeded(topic);
     load.onAnswered(this.sources.schedule.clockMs(), this.#sentAt, topic, timeoutMs);
     if (note?.state === undefined) this.succeed(new Answer(peer, payload, note));
@@ -149,6 +150,7 @@ export class Request extends Call<Answer | AnswerStream> {
       this.#awaitOwner(provider, () => errorOf(reason, message, topic, provider.peer));
       return;
     }
+    if (reason === "failed") provider.backlog?.onFinished();
     if (reason !== "no-handler") this.#error = errorOf(reason, message, topic, provider.peer, note);
     if (reason === "busy") {
       provider.load.onBusy();

@@ -1,6 +1,7 @@
 /** A keyed request whose owner is busy. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { RunQueue } from "../../../src/api/calls/run-queue.js";
+import { AnswerError } from "../../../src/api/errors.js";
 import { codeOf, peersOf } from "./scene.js";
 
 /** A caller and three responders, of which the owner of `key` refuses requests until `load.isBusy` is cleared. */
@@ -91,3 +92,35 @@ test("a burst that overfills the outbox reaches the owner alone", async () => {
   await world.until(Promise.all(Array.from({ length: 24 }, () => ask({}, new Uint8Array(1_048_576)))));
   expect(runs).toEqual(Array(24).fill(owner.id));
 });
+
+test.each(["answers", "throws"])(
+  "a request that waits is not starved by a caller that keeps its owner full, if the owner %s",
+  async (outcome) => {
+    const { world, peers } = await peersOf(2, { latencyMs: [1, 1] });
+    const [caller, owner] = peers;
+    // The owner has room for 10 requests, and finishes one each 10 ms.
+    let queued = 0;
+    let last: Promise<unknown> = Promise.resolve();
+    owner.answer("t", async () => {
+      last = last.then(() => world.sleep(10));
+      await last;
+      queued--;
+      if (outcome === "throws") throw new AnswerError("no such user");
+    });
+    const { add } = RunQueue.prototype;
+    const spy = vi.spyOn(RunQueue.prototype, "add").mockImplementation(function (task, request) {
+      if (queued === 10) return void task.refuse();
+      queued++;
+      return add.call(this, task, request);
+    });
+    onTestFinished(() => spy.mockRestore());
+    // In turns, each of 200 open requests takes two seconds.
+    const codes = new Set<string>();
+    let left = 1_000;
+    const keepAsking = async () => {
+      while (left-- > 0) codes.add(await codeOf(caller.request("t", "", { key: "key", timeoutMs: 4_000 })));
+    };
+    await world.until(Promise.all(Array.from({ length: 200 }, keepAsking)));
+    expect([...codes]).toEqual([outcome === "throws" ? "failed" : "resolved"]);
+  },
+);
