@@ -12,6 +12,11 @@ import { type Address, splitAddress } from "../../core/model/address.js";
 
 /** Up to this many names are resolved side by side, so that one which hangs does not delay the join through another. */
 const fewNames = 4;
+/**
+ * In a list of up to this many names, the first lookups run two at a time. One after the other, a few slow names would
+ * outlast the dial to a live member, and its peer would start alone. The application's own lookup waits for one at most.
+ */
+const someNames = 16;
 /** The most names that are remembered: two of the longest lists. */
 const namesMax = 20_000;
 /** A lookup that succeeds within this time is quick. */
@@ -28,10 +33,16 @@ const cautionMs = 60_000;
  * at a time. If one of those gets stuck too, the list probably has many slow names, which must not take both threads.
  */
 class Lane {
+  readonly #width: number;
   readonly #waiting = new Queue<() => void>();
   #running = 0;
   #stuck = 0;
   #cautiousUntil = Number.NEGATIVE_INFINITY;
+
+  /** @param width - with 2, a second lookup need not wait until the first is stuck */
+  constructor(width: 1 | 2) {
+    this.#width = width;
+  }
 
   async run<Result>(name: string, lookUp: () => Promise<Result>): Promise<Result> {
     const since = performance.now();
@@ -57,7 +68,7 @@ class Lane {
   }
 
   get #hasRoom(): boolean {
-    if (this.#running === 0) return true;
+    if (this.#running < this.#width) return true;
     return this.#running === 1 && this.#stuck === 1 && performance.now() >= this.#cautiousUntil;
   }
 
@@ -68,7 +79,7 @@ class Lane {
   }
 }
 
-const lanes = { quick: new Lane(), other: new Lane() };
+const lanes = { first: new Lane(2), quick: new Lane(1), other: new Lane(1) };
 /** The lane of each name from a long list. All peers of the process share them, as they share the threads. */
 const laneOf = new Map<string, Lane>();
 
@@ -76,13 +87,15 @@ const laneOf = new Map<string, Lane>();
 export function limitLookups(addresses: readonly Address[]): void {
   const names = new Set(addresses.map((address) => splitAddress(address).ip).filter((host) => isIP(host) === 0));
   if (names.size <= fewNames) return;
-  for (const name of names) lruSet(laneOf, name, laneOf.get(name) ?? lanes.other, namesMax);
+  const laneOfNew = names.size <= someNames ? lanes.first : lanes.other;
+  for (const name of names) lruSet(laneOf, name, laneOf.get(name) ?? laneOfNew, namesMax);
 }
 
 /** Calls `lookUp` when it is the name's turn, which is at once unless a long list has named it. */
 export function inLane<Result>(name: string, lookUp: () => Promise<Result>): Promise<Result> {
   const lane = laneOf.get(name);
   if (lane === undefined) return lookUp();
+  if (lane === lanes.first) laneOf.set(name, lanes.other);
   return lane.run(name, async () => {
     const begunAt = performance.now();
     let next = lanes.other;

@@ -68,9 +68,9 @@ test("the names of a long list are resolved one at a time, and one that was quic
 test("a name that hangs is overtaken, but many slow names take only one thread", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
-  const names = Array.from({ length: 6 }, (_, index) => `pod-${index}.test`);
+  const names = Array.from({ length: 40 }, (_, index) => `pod-${index}.test`);
   limitLookups(names.map((name) => `${name}:7946` as Address));
-  for (const name of names) void lookupAll(name);
+  for (const name of names.slice(0, 6)) void lookupAll(name);
   const pendingAfter = async (ms: number, ...answered: number[]) => {
     for (const index of answered) asked.splice(index, 1)[0]!.answer(null, []);
     await vi.advanceTimersByTimeAsync(ms);
@@ -82,6 +82,26 @@ test("a name that hangs is overtaken, but many slow names take only one thread",
   expect(await pendingAfter(500, 0)).toEqual([2]);
   for (const index of [3, 4, 5]) expect(await pendingAfter(600, 0)).toEqual([index]);
   expect(await pendingAfter(0, 0)).toEqual([]);
+});
+
+test("a list of six slow names is resolved two at a time for the join, and later one at a time", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const names = Array.from({ length: 6 }, (_, index) => `web-${index}.test`);
+  const threadsPerStep = async (stepMs: number) => {
+    limitLookups(names.map((name) => `${name}:7946` as Address));
+    for (const name of names) lookupAll(name).catch(() => {});
+    const threads: number[] = [];
+    while (asked.length > 0) {
+      await vi.advanceTimersByTimeAsync(stepMs);
+      threads.push(asked.length);
+      for (const { answer } of asked.splice(0)) answer(new Error("not found"));
+      await vi.advanceTimersByTimeAsync(0);
+    }
+    return threads;
+  };
+  expect(await threadsPerStep(1_200)).toEqual([2, 2, 2]);
+  expect(await threadsPerStep(400)).toEqual([1, 1, 1, 1, 1, 1]);
 });
 
 test("the names of a short list are resolved side by side", () => {
