@@ -364,7 +364,7 @@ describe.runIf(hasServers).each(directions)("from %s to %s", (from, to) => {
       await target.upsertJobScheduler("both", { every: day }, { name: "new", data: "both", ...deleted });
       hasCrashed = await moveQueue(...crashingAfter(changes, source, target)).then(
         () => false,
-        (error) => error.message === "crashed" || Promise.reject(error),
+        (error) => error.message.startsWith("crashed") || Promise.reject(error),
       );
       const runs = await runAll(target);
       expect(await moveQueue(source, target), `${changes}`).toMatchObject({ isComplete: true, left: nothing });
