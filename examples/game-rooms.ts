@@ -1,7 +1,7 @@
 /**
  * Game rooms that live in memory, and keep their scores through a deployment. `POST /<room>` gives a point to the player
  * in the body, `GET /<room>` shows the scores, and `GET /` shows where the shards are. Start several, each with its own
- * `PORT` and `HEARSAY_STABLE_NAME`. Runs until SIGTERM or Ctrl-C.
+ * `PORT` and `HEARSAY_STABLE_NAME`, and with the others' addresses in `HEARSAY_PEERS`. Runs until SIGTERM or Ctrl-C.
  */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -30,15 +30,18 @@ rooms.host((_shard, { saved }) => {
 
 const server = createServer(async (request, response) => {
   const room = request.url!.slice(1);
+  // A keep-alive connection that stays in use would hold up `server.close`, and so the drain.
+  const reply = (status: number, body?: string | Uint8Array): void =>
+    void response.writeHead(status, server.listening ? {} : { connection: "close" }).end(body);
   try {
     if (room === "") {
       const hosts = rooms.placement().map(({ peer, shards }) => [peer.stableName ?? peer.address, shards]);
-      return void response.end(json(Object.fromEntries(hosts)));
+      return reply(200, json(Object.fromEntries(hosts)));
     }
     const answer = await rooms.request(room, request.method === "POST" ? await text(request) : "");
-    response.end(answer.payload);
+    reply(200, answer.payload);
   } catch (error) {
-    response.writeHead(503).end(String(error));
+    reply(503, String(error));
   }
 });
 server.listen(Number(process.env.PORT ?? 0), "127.0.0.1", () => {

@@ -13,13 +13,16 @@ const cache = new ShardedCache(peer);
 
 const server = createServer(async (request, response) => {
   const key = request.url!.slice(1);
+  // A keep-alive connection that stays in use would hold up `server.close`, and so the drain.
+  const reply = (status: number, body?: string | Uint8Array): void =>
+    void response.writeHead(status, server.listening ? {} : { connection: "close" }).end(body);
   try {
-    if (key === "") return void response.end(JSON.stringify([...cache.entries.keys()]));
+    if (key === "") return reply(200, JSON.stringify([...cache.entries.keys()]));
     if (request.method === "PUT") await cache.set(key, await text(request));
     const value = request.method === "PUT" ? "" : await cache.get(key);
-    response.writeHead(value === undefined ? 404 : 200).end(value);
+    reply(value === undefined ? 404 : 200, value);
   } catch (error) {
-    response.writeHead(503).end(String(error));
+    reply(503, String(error));
   }
 });
 server.listen(Number(process.env.PORT ?? 0), "127.0.0.1", () => {

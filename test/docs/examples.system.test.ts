@@ -1,9 +1,12 @@
-import { execFile } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
 import { readdirSync } from "node:fs";
+import { Agent, request } from "node:http";
+import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import { describe, expect, test } from "vitest";
-import { tempFolder } from "../support/cleanup.js";
-import { patienceMs } from "../support/patience.js";
+import { killedAtEnd, tempFolder } from "../support/cleanup.js";
+import { inTime, patienceMs } from "../support/patience.js";
 
 const run = promisify(execFile);
 
@@ -32,6 +35,27 @@ describe("the examples", () => {
       "sharded-cache-server.ts",
       "sharded-cache.ts",
     ]);
+  });
+
+  test.each([
+    ["game-rooms", "POST"],
+    ["sharded-cache-server", "PUT"],
+  ])("%s closes a keep-alive connection that is in use at SIGTERM, and exits", async (name, method) => {
+    const env = { ...process.env, PORT: "0", HEARSAY_LISTEN: "127.0.0.1" };
+    const child = killedAtEnd(spawn(process.execPath, ["--import", "tsx", `examples/${name}.ts`], { env }));
+    const [line] = await inTime(once(createInterface(child.stdout), "line"), "the start");
+    const url: string = line.split(" ")[0];
+    const agent = new Agent({ keepAlive: true });
+    const running = request(`${url}/tea`, { method, agent, headers: { expect: "100-continue" } });
+    await inTime(once(running, "continue"), "the start of the request");
+
+    const exit = once(child, "exit");
+    child.kill("SIGTERM");
+    await expect.poll(() => fetch(url, { method: "HEAD" }).catch(() => "closed")).toBe("closed");
+    const [response] = await inTime(once(running.end("green"), "response"), "the response");
+    response.resume();
+    expect(response.headers.connection).toBe("close");
+    expect(await inTime(exit, "the exit")).toEqual([0, null]);
   });
 
   test("a write on one server invalidates the other's cache", async () => {
