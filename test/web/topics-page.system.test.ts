@@ -26,7 +26,7 @@ describe.skipIf(!hasBrowser())("the dashboard of an application", () => {
     const { createAdmin }: typeof import("../../src/admin/index.js") = await built("admin/index.js");
     const listen = { host: "127.0.0.1" };
     shop = closedAtEnd(await createPeer({ listen, tags: { name: "shop" } }));
-    mail = closedAtEnd(await createPeer({ listen, tags: { name: "mail" }, peers: [shop.address] }));
+    mail = closedAtEnd(await createPeer({ listen, tags: { name: "mail" }, zone: "eu-1a", peers: [shop.address] }));
     mail.subscribe("orders", { bufferMax: 100, overflow: "drop-oldest" });
     mail.answer("price", () => "3");
     await Promise.all(Array.from({ length: 120 }, () => shop.publish("orders", "two apples")));
@@ -95,7 +95,7 @@ describe.skipIf(!hasBrowser())("the dashboard of an application", () => {
     expect(await page.locator(".actions button").allInnerTexts()).toEqual(["Publish"]);
   });
 
-  test("shows where the shards are", async () => {
+  test("shows where the shards are, and searches their sets", async () => {
     const { openShards }: typeof import("../../src/shards/index.js") = await import(
       new URL("../../lib/shards/index.js", import.meta.url).href
     );
@@ -106,6 +106,19 @@ describe.skipIf(!hasBrowser())("the dashboard of an application", () => {
     await expect.poll(table).toBe("rooms: 5 of 5 shards running on 1 host Host Shards mail 5 shards 0-4");
     openShards(shop, "rooms", { count: 5 }).host(() => {});
     await expect.poll(table).toMatch(/5 of 5 shards running on 2 hosts .*shop [23] shards \d/);
+
+    openShards(mail, "feeds", { count: 1 }).host(() => {});
+    const captions = () => page.locator(".shards caption").allInnerTexts();
+    await expect.poll(captions).toHaveLength(2);
+    await page.fill("#search-topics", "ROOMS");
+    await expect.poll(captions).toEqual([expect.stringMatching(/^rooms: /)]);
+    await page.fill("#search-topics", "");
+  });
+
+  test("shows a peer's zone in its panel, because a phone has no column for it", async () => {
+    await page.locator(".shards .link", { hasText: "mail" }).first().click();
+    await expect.poll(() => page.innerText(".panel")).toMatch(/Zone\s+eu-1a/);
+    await page.keyboard.press("Escape");
   });
 
   test("fits a phone, and had no errors", async () => {

@@ -141,6 +141,7 @@ function PeerSummary({ name, point, entry, peer, seed, link }: PeerSummaryProps)
   if (address !== undefined && address !== name) rows.push(["Address", address]);
   const id = peer?.id ?? entry?.id ?? null;
   if (id !== null) rows.push(["Id", id]);
+  if (entry?.zone !== undefined) rows.push(["Zone", entry.zone]);
   if (entry?.tasks !== undefined) rows.push(["Elected for", entry.tasks.join(", ")]);
   if (link !== undefined) rows.push(["Link", securityText(link)]);
   if (seed !== undefined) rows.push(["Registered", counted(seed.registered, "peer")]);

@@ -15,12 +15,19 @@ const hostsMax = 500;
 
 const sets = signal<readonly ShardSet[]>([]);
 
+interface ShardsViewProps {
+  readonly endpoint: Endpoint;
+  /** The search for topics, in lower case. A set is shown if its topic matches. */
+  readonly wanted: string;
+}
+
 /** Where the shards of `hearsay/shards` are: one table for each set. They are read only while they are shown. */
-export function ShardsView({ endpoint }: { readonly endpoint: Endpoint }) {
+export function ShardsView({ endpoint, wanted }: ShardsViewProps) {
   useEffect(() => follow(endpoint), [endpoint]);
+  const matching = sets.value.filter(({ name }) => `${shardsPrefix}${name}`.toLowerCase().includes(wanted));
   return (
     <>
-      {sets.value.map(({ name, count, running, hosts }) => (
+      {matching.map(({ name, count, running, hosts }) => (
         <table key={name} class="shards" aria-label={`Shards of ${name}`}>
           <caption class={running === count ? "" : "bad"}>
             {name}: {formatNumber(running)} of {counted(count, "shard")} running on {counted(hosts.length, "host")}

@@ -44,7 +44,7 @@ export function TopicsView({ endpoint }: { readonly endpoint: Endpoint }) {
       </div>
       <div class="topic-rows">
         {isLive && matching.some(({ topic }) => topic.startsWith(shardsPrefix)) ? (
-          <ShardsView endpoint={endpoint} />
+          <ShardsView endpoint={endpoint} wanted={wanted} />
         ) : null}
         {matching.length === 0 ? (
           <p class="empty">{emptyText()}</p>
