@@ -500,8 +500,15 @@ export class Keepalive {
     return now - watched.ackedAt >= measuredRounds * this.#turns.roundMs;
   }
 
+  /**
+   * When a missed turn is reported. In a large network, the peers that are then asked to check have no connection to the
+   * silent one, and such checks fail sooner. The report waits for half a probe timeout, or shorter stalls would be fatal
+   * than without heartbeats.
+   */
   #turnOverdueAt({ announcedAt, heardAt }: Watched): number {
-    return Math.max(announcedAt, heardAt + this.#config.probeIntervalMs);
+    const { probeIntervalMs, probeTimeoutMs } = this.#config;
+    const waitMs = this.#turns.isNetworkSmall ? 0 : Math.ceil(probeTimeoutMs / 2);
+    return Math.max(announcedAt, heardAt + probeIntervalMs) + waitMs;
   }
 
   /** In a large network each check is a dial, which adds load. So a busy or troubled peer waits for a missed probe. */

@@ -232,7 +232,7 @@ describe("waiting for turns", () => {
   });
 
   test.each([
-    ["a calm peer reports a missed turn at once", false, 34_600],
+    ["a calm peer reports a missed turn after half a probe timeout", false, 34_900],
     ["a troubled peer reports a missed turn only with the missed probe", true, 35_200],
   ])("in a large network, %s", (_what, isTroubled, at) => {
     const scene = new Scene({ size: "large" });

@@ -52,13 +52,13 @@ test("a peer survives a stall of 1.9 s that begins when one broken link gets it 
   expect(seen.dead).toEqual([]);
 });
 
-test("a peer survives a stall of 2.5 s, whichever peer probes next", async () => {
+test("a peer survives a stall of 2.9 s, whichever peer probes next", async () => {
   const world = await idle();
   const dead = [];
   for (const peer of world.peers) peer.on("dead", (event) => dead.push(event.peer.id));
   for (const victim of world.peers.slice(0, 12)) {
     world.of(victim).process.freeze();
-    await world.run(2_500);
+    await world.run(2_900);
     world.of(victim).process.thaw();
     await world.run(30_170);
   }
