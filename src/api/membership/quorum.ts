@@ -50,7 +50,8 @@ export class Quorum {
   review(others: readonly PeerId[], need: ContactNeed): QuorumState {
     const { schedule, reportStall } = this.#sources;
     const state = this.#stateWith(others, need);
-    if (state !== "short") this.#stopReport();
+    // While a regained contact settles, no candidate is missing.
+    if (state !== "short" || this.#regainedAt !== undefined) this.#stopReport();
     else {
       const task = `the elected task ${JSON.stringify(this.#name)}`;
       this.#cancelReport ??= schedule.after(reportAfterMs, () =>

@@ -90,6 +90,21 @@ test("a pause within maxPauseMs does not end the task", async () => {
   expect([runs.started.length, runs.running]).toEqual([1, [leader]]);
 });
 
+test("a leader that resumes after a freeze does not say that it lacks candidates", async () => {
+  const start = vi.spyOn(PeerServices.prototype, "start");
+  await using network = await createTestNetwork({ peers: 3 });
+  const stalls = [];
+  for (const services of start.mock.contexts as PeerServices[])
+    services.reportStall = (message) => void stalls.push(message);
+  start.mockRestore();
+  const { runs, leader } = await elected(network, 2);
+  network.freeze(leader);
+  await network.advance(15_000);
+  network.thaw(leader);
+  await network.advance(30_000);
+  expect([runs.running.length, stalls]).toEqual([1, []]);
+});
+
 test("a drain hands the task over at once, and a crash after the wait", async () => {
   await using network = await createTestNetwork({ peers: 4 });
   const { runs, leader } = await elected(network, 2);
