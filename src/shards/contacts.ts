@@ -117,14 +117,14 @@ export class Contacts {
     return { reports, missing: unheard };
   }
 
-  /** Asks one process. @returns `ended` if it has died or left, and undefined if it has given no answer */
+  /** Asks one process. @returns `ended` if it has died, left or stopped hosting, and undefined if it has given no answer */
   async ask(to: PeerState, control: Control, timeoutMs?: number): Promise<Answer | "ended" | undefined> {
     const known = this.#roster.view.peers.get(to.id!);
     if (!isLive(known) || known.epoch !== to.epoch) return "ended";
     // A failure here means that this peer has closed, or has just forgotten the other one.
     const result = await this.#runtime.peer.ask(this.#topic, json(control), { to: to.id!, timeoutMs }).catch(() => {});
     const reason = result?.missing[0]?.reason;
-    return reason === "dead" || reason === "left" ? "ended" : result?.answers[0];
+    return reason === "dead" || reason === "left" || reason === "no-handler" ? "ended" : result?.answers[0];
   }
 
   #introduce(peer: PeerState): void {

@@ -135,13 +135,9 @@ export class Copy {
       }
     }
     await runtime.inTurn(() => this.#stop(run, "the shard is closing"));
-    const saving = this.#save(run);
-    let state: Uint8Array | undefined;
-    if (await runtime.within(timeoutMs, saving)) state = await saving;
-    else if (run.shard === undefined) {
-      state = this.state;
-      report(this.#error("timeout", `has not ended ${timeoutMs} ms after its signal, so it may now run twice`));
-    } else report(this.#error("timeout", `has not been saved within ${timeoutMs} ms, so its state is lost`));
+    let { state } = this;
+    if (await runtime.within(timeoutMs, run.opened)) state = await this.#save(run);
+    else report(this.#error("timeout", `has not ended ${timeoutMs} ms after its signal, so it may now run twice`));
     if (this.phase !== "closing") return;
     this.state = state;
     this.#park();
@@ -216,16 +212,18 @@ export class Copy {
 
   /** The state for the next host. A shard that has never opened passes on the one that it was given. */
   async #save(run: Run): Promise<Uint8Array | undefined> {
-    const { runtime, report } = this.#sources;
-    await run.opened;
+    const { runtime, timeoutMs, report } = this.#sources;
     if (run.shard?.save === undefined) return this.state;
     try {
-      // The application may reuse its buffer for the next shard, so a result is copied in the same turn.
-      return await runtime.inTurn(() => {
-        const result = this.#run === run && this.phase === "closing" ? run.shard!.save!() : undefined;
-        return typeof result === "object" && result !== null && "then" in result
-          ? result.then(bytesOf)
-          : bytesOf(result);
+      // The application may reuse its buffer for the next shard, so a result is copied in the same turn. The timeout
+      // also begins in that turn, because the saves of a thousand other shards may come first.
+      return await runtime.inTurn(async () => {
+        const result = this.phase === "closing" ? run.shard!.save!() : undefined;
+        if (typeof result !== "object" || result === null || !("then" in result)) return bytesOf(result);
+        const saving = Promise.resolve(result.then(bytesOf));
+        if (await runtime.within(timeoutMs, saving)) return saving;
+        report(this.#error("timeout", `has not been saved within ${timeoutMs} ms, so its state is lost`));
+        return undefined;
       });
     } catch (cause) {
       const code = cause instanceof StateSizeError ? "too-large" : "failed";

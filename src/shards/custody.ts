@@ -23,6 +23,14 @@ export interface CustodySources extends CopySources {
   duplicated(shards: readonly number[]): void;
 }
 
+/** The outcome of {@link Custody.round}. */
+export interface Round {
+  /** Whether all contacts have answered, and all duplicates are resolved. */
+  readonly isAudited: boolean;
+  /** What has kept the round from finishing, if anything has. */
+  readonly blocker: string | undefined;
+}
+
 /** The claims and copies of one host. */
 export class Custody {
   readonly copies = new Map<number, Copy>();
@@ -76,12 +84,8 @@ export class Custody {
     }
   }
 
-  /**
-   * Claims shards, surveys the other hosts, resolves duplicates, and begins to take the shards that are free.
-   *
-   * @returns what has kept it from finishing that, if anything has
-   */
-  async round(shards: readonly number[]): Promise<string | undefined> {
+  /** Claims shards, surveys the other hosts, resolves duplicates, and begins to take the shards that are free. */
+  async round(shards: readonly number[]): Promise<Round> {
     const { runtime, contacts, count, atLeast, isWanted } = this.#sources;
     const resets = this.#resets;
     const before = new Map(this.copies);
@@ -95,8 +99,9 @@ export class Custody {
         (report) => report.count !== count && copiesOf(report).length + report.claimed.length > 0,
       );
       const blocker = missing ?? stranger?.peer.address ?? undecided.find((address) => address !== undefined);
-      if (blocker !== undefined) return blocker;
-      if (resets !== this.#resets || alike.length < atLeast - 1) return `${atLeast} hosts`;
+      if (blocker !== undefined) return { isAudited: false, blocker };
+      if (resets !== this.#resets || alike.length < atLeast - 1)
+        return { isAudited: false, blocker: `${atLeast} hosts` };
       const busy = new Map<number, PeerState>();
       const parked = new Map<number, { readonly peer: PeerState; readonly copy: Parked }>();
       for (const { peer, ...holdings } of alike) {
@@ -113,7 +118,7 @@ export class Custody {
         if (source === undefined) this.#open(shard, undefined);
         else if (unsettled.delete(shard)) void this.#take(source.peer, source.copy);
       }
-      return busy.get(shards.find((shard) => busy.has(shard)) ?? -1)?.address;
+      return { isAudited: true, blocker: busy.get(shards.find((shard) => busy.has(shard)) ?? -1)?.address };
     } finally {
       for (const shard of unsettled) this.claims.delete(shard);
     }

@@ -23,6 +23,10 @@ const parkedMaxMs = 1_000;
 const stallMs = 15_000;
 /** Each change of the placement goes to all peers, so those of one move are written together. */
 const placementDelayMs = 100;
+/** A start that takes longer than this is announced, so that the last host waits for it. */
+const slowStartMs = 100;
+/** How much longer the last host waits then. A single frozen peer delays a start by 3 s. */
+const startMaxMs = 10_000;
 /** Limit for the list of shards in a message. */
 const listMaxLength = 200;
 
@@ -62,6 +66,11 @@ export class Host {
   /** A new contact may have been cut off, and have the same shards. `done` catches up after a survey for duplicates. */
   readonly #audits = { due: 0, done: 0 };
   /**
+   * The audit that was due when each used copy was closed. A copy without state is kept until that one is done. Otherwise
+   * its duplicate would go unnoticed, and keep answering from a memory that lacks this copy's updates.
+   */
+  readonly #auditOf = new WeakMap<Copy, number>();
+  /**
    * A host that has started alone may only have been cut off. When it meets the network, callers can learn of it before
    * it learns of their hosts, and one call to an unused copy would cost the other copy its state. So such calls wait
    * while it is `alone`, then `meeting` the other hosts, and then until the audit of this number is done.
@@ -69,8 +78,8 @@ export class Host {
   #isolation: "alone" | "meeting" | number = 0;
   readonly #rounds = { isRunning: false, pauses: 0, nextAt: 0, blockedSince: Infinity };
   #cancelTimer = (): void => {};
-  /** When a leaving host stops waiting for a successor. Undefined while it has one. */
-  #giveUpAt: number | undefined;
+  /** Since when a leaving host has had no successor. */
+  #aloneSince: number | undefined;
   readonly #abandoned = new Set<number>();
   readonly #placement = { written: "", isDue: false };
 
@@ -101,6 +110,7 @@ export class Host {
       peer.onDrain(() => this.leave()),
       roster.onChange(this.#reviewSoon),
       runtime.onEnd(() => this.#peerEnded()),
+      runtime.after(slowStartMs, () => this.#phase === "starting" && this.#write(() => roster.announceStart())),
     ];
     void this.#discover();
   }
@@ -186,14 +196,19 @@ export class Host {
     this.#noteChanges(view);
     this.#lease.check();
     if (view.count !== this.#settings.count) this.#discardAll("aborted", `other hosts have count ${view.count}`);
-    const mustGiveUp = this.#mustGiveUp(view, now);
+    const giveUpAt = this.#giveUpAt(view, now);
+    const mustGiveUp = now >= giveUpAt;
     // The handlers of a draining process may still call its shards, so those with nothing to finish stay open.
     const mayStay = view.owners.length === 0 && this.#runtime.peer.isDraining;
     for (const [shard, copy] of copies) {
       if (copy.phase === "gone") copies.delete(shard);
       if (copy.isDiscarded || this.#isWanted(shard)) continue;
       if (view.owners.length === 0 && !mustGiveUp) continue;
-      if (copy.isRunning && !(mayStay && copy.isStateless)) void copy.close();
+      if (copy.isRunning && !(mayStay && copy.isStateless)) {
+        if (copy.isUsed) this.#auditOf.set(copy, this.#audits.due);
+        void copy.close();
+      }
+      if (this.#phase === "hosting" && this.#audits.done < (this.#auditOf.get(copy) ?? 0)) continue;
       if (copy.phase === "parked" && (copy.state === undefined || mustGiveUp)) {
         copies.delete(shard);
         if (mustGiveUp) this.#abandoned.add(shard);
@@ -205,7 +220,7 @@ export class Host {
       if (this.#isReady(copy, true) || hasFailed || !this.#isWanted(shard)) this.#held.release(shard);
       else copy?.watchOpening();
     }
-    const nextAt = Math.min(this.#survey(view, now), mustGiveUp ? Infinity : (this.#giveUpAt ?? Infinity));
+    const nextAt = Math.min(this.#survey(view, now), mustGiveUp ? Infinity : giveUpAt);
     this.#cancelTimer();
     this.#cancelTimer = this.#runtime.after(nextAt - now, this.#reviewSoon);
     this.#writePlacementSoon();
@@ -227,14 +242,16 @@ export class Host {
     this.#known = known;
   }
 
-  /** Whether this host leaves, and has waited long enough for a successor that may still be starting. */
-  #mustGiveUp(view: View, now: number): boolean {
+  /** When a leaving host stops waiting for a successor that may still be starting. Infinity while it has one. */
+  #giveUpAt(view: View, now: number): number {
     if (this.#phase !== "leaving" || view.owners.length > 0) {
-      this.#giveUpAt = undefined;
-      return false;
+      this.#aloneSince = undefined;
+      return Infinity;
     }
-    this.#giveUpAt ??= now + Math.min(this.#settings.successorWaitMs, (this.#runtime.drainDeadline - now) / 2);
-    return now >= this.#giveUpAt || ![...this.#custody.copies.values()].some(({ hasState }) => hasState);
+    this.#aloneSince ??= now;
+    if (![...this.#custody.copies.values()].some(({ hasState }) => hasState)) return now;
+    const waitMs = this.#settings.successorWaitMs + (view.isHostStarting ? startMaxMs : 0);
+    return this.#aloneSince + Math.min(waitMs, (this.#runtime.drainDeadline - this.#aloneSince) / 2);
   }
 
   /** Starts a round of the custody, if one is due. @returns when to look again */
@@ -266,12 +283,14 @@ export class Host {
     // A copy that is still on its way here can't be compared with those of the others.
     const audit = this.#custody.claims.size === 0 ? this.#audits.due : this.#audits.done;
     rounds.isRunning = true;
-    const blocker = await this.#custody.round(shards).catch((error: Error) => `a survey (${error.message})`);
+    const { isAudited, blocker } = await this.#custody
+      .round(shards)
+      .catch((error: Error) => ({ isAudited: false, blocker: `a survey (${error.message})` }));
     rounds.isRunning = false;
     if (this.#runtime.isEnded) return;
     const now = this.#runtime.peer.now();
     if (view === this.#view) rounds.nextAt = now + backoffMs(rounds.pauses++, pauseMinMs, pauseMaxMs);
-    if (blocker === undefined) this.#audits.done = Math.max(this.#audits.done, audit);
+    if (isAudited) this.#audits.done = Math.max(this.#audits.done, audit);
     rounds.blockedSince = blocker === undefined || shards.length === 0 ? Infinity : Math.min(now, rounds.blockedSince);
     if (now - rounds.blockedSince >= stallMs)
       this.#warn("stall", `${this.#describe(shards)} are still waiting for ${blocker}`);

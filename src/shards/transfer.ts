@@ -6,9 +6,13 @@ import type { Runtime } from "./runtime.js";
 
 /** States are fetched in parts, several at a time. All together stay well below what a session buffers. */
 const partMaxBytes = 262_144;
-const windowBytes = 4_194_304;
-/** What a small part counts as, so that the window also limits their number. */
-const partMinBytes = 16_384;
+const partsMax = 256;
+const windowMaxBytes = 4_194_304;
+/**
+ * The window starts at one part, grows with each part that arrives within this time, and else starts over. On a slow
+ * link, the last parts of a full window would time out, and so would those of every further try.
+ */
+const partSlowMs = 2_000;
 const releasePauseMs = 100;
 
 /** The transfers to one host, which share one window. */
@@ -16,7 +20,8 @@ export class Transfers {
   readonly #runtime: Runtime;
   readonly #contacts: Contacts;
   readonly #waiting: (() => void)[] = [];
-  #bytesInFlight = 0;
+  readonly #inFlight = { parts: 0, bytes: 0 };
+  #windowBytes = partMaxBytes;
 
   constructor(runtime: Runtime, contacts: Contacts) {
     this.#runtime = runtime;
@@ -54,23 +59,35 @@ export class Transfers {
   }
 
   async #inWindow<Result>(bytes: number, fetch: () => Promise<Result>): Promise<Result> {
-    const weight = Math.max(bytes, partMinBytes);
+    const inFlight = this.#inFlight;
     await new Promise<void>((resolve) => {
       this.#waiting.push(() => {
-        this.#bytesInFlight += weight;
+        inFlight.parts++;
+        inFlight.bytes += bytes;
         resolve();
       });
       this.#admit();
     });
+    let isSlow = false;
+    const cancel = this.#runtime.after(partSlowMs, () => {
+      isSlow = true;
+      this.#windowBytes = partMaxBytes;
+    });
     try {
       return await fetch();
     } finally {
-      this.#bytesInFlight -= weight;
+      cancel();
+      if (!isSlow) this.#windowBytes = Math.min(this.#windowBytes + bytes, windowMaxBytes);
+      inFlight.parts--;
+      inFlight.bytes -= bytes;
       this.#admit();
     }
   }
 
   #admit(): void {
-    while (this.#bytesInFlight < windowBytes && this.#waiting.length > 0) this.#waiting.shift()!();
+    const inFlight = this.#inFlight;
+    while (inFlight.parts < partsMax && inFlight.bytes < this.#windowBytes && this.#waiting.length > 0) {
+      this.#waiting.shift()!();
+    }
   }
 }

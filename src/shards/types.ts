@@ -85,13 +85,14 @@ export type OpenShard = (shard: number, context: ShardContext) => MaybePromise<S
 export interface HostOptions {
   /**
    * Longest wait for the application in each step, in milliseconds: for a shard to open while calls wait, for its last
-   * calls to finish, and for it to stop and save. A call that finishes later rejects with `failed`, because the saved
+   * calls to finish, for it to stop, and for `save`. A call that finishes later rejects with `failed`, because the saved
    * state may lack its update. Default: 10,000.
    */
   readonly timeoutMs?: number | undefined;
   /**
    * How long the last host waits for another one to start before it gives up its saved states, in milliseconds. It waits
-   * only if a shard has `save`, and for at most half of a drain's remaining time. Default: 3,000.
+   * up to 10 s more for a process that has called `host` and is still joining. It waits only if a shard has `save`, and
+   * for at most half of a drain's remaining time. Default: 3,000.
    */
   readonly successorWaitMs?: number | undefined;
   /**

@@ -1,8 +1,9 @@
 /** Crashes, partitions and processes that disagree. */
 import { describe, expect, test } from "vitest";
-import { openShards } from "../../src/shards/index.js";
+import { json } from "../../src/index.js";
+import { type OpenShard, openShards } from "../../src/shards/index.js";
 import { peerWithWarnings } from "../api/membership/warnings.js";
-import { counters, type Host, loadsOf, Rooms } from "./rooms.js";
+import { counters, type Host, type HostPlan, loadsOf, Rooms } from "./rooms.js";
 
 /** Crashes a host when the taker gets the reply to this step of a move. */
 function crashAt(rooms: Rooms, victim: Host, taker: Host, step: "fetched" | "released"): void {
@@ -89,6 +90,51 @@ describe("in a partition", () => {
     await rooms.network.advance(3_000);
     expect(await rooms.countAll()).toEqual([1]);
     expect(hosts.flatMap(({ errors }) => errors)[0]).toMatchObject({ code: "aborted" });
+  });
+
+  test("a shard without save that both sides have used opens again, and so reads the database again", async () => {
+    const rooms = await Rooms.start({ count: 4 });
+    const database = new Map<string, number>();
+    const open: OpenShard = () => {
+      const cache = new Map(database);
+      return {
+        answer({ key }) {
+          const count = (cache.get(key) ?? 0) + 1;
+          for (const store of [cache, database]) store.set(key, count);
+          return json(count);
+        },
+      };
+    };
+    const [first, second] = [await rooms.host({ open }), await rooms.host({ open })];
+    expect(await rooms.countAll()).toEqual([1]);
+    rooms.network.freeze(first.peer);
+    await rooms.network.until(() => second.running.size === 4);
+    expect(await rooms.countAll()).toEqual([2]);
+    rooms.network.thaw(first.peer);
+    await rooms.network.until(() => second.running.size === 2);
+    await rooms.network.advance(1_000);
+    expect(await rooms.countAll()).toEqual([3]);
+  });
+
+  test("a state is not lost if its release is confirmed too late, and its old host has withdrawn by then", async () => {
+    const rooms = await Rooms.start({ count: 1 });
+    const patient = (): HostPlan => ({ peer: rooms.network.addPeer({ maxPauseMs: 60_000 }) });
+    const old = await rooms.host(patient());
+    await rooms.countAll();
+    const next = rooms.add(patient());
+    const remove = old.peer.intercept({
+      handling({ message }, handle) {
+        if (message.json<{ type: string }>().type === "release") rooms.network.partition([next.peer]);
+        return handle();
+      },
+    });
+    await rooms.network.until(old.withdraw());
+    remove();
+    await rooms.network.advance(35_000);
+    expect(next.running.size).toBe(0);
+    rooms.network.heal();
+    await rooms.network.until(() => next.running.size === 1);
+    expect(await rooms.countAll()).toEqual([2]);
   });
 
   test("a process that has started alone costs the others no state", async () => {

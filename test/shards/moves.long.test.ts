@@ -1,7 +1,8 @@
 /** Graceful moves, and an application that fails in them. */
-import { describe, expect, test } from "vitest";
-import { json } from "../../src/index.js";
-import type { OpenShard } from "../../src/shards/index.js";
+import { describe, expect, test, vi } from "vitest";
+import { createPeer, type HearsayError, json } from "../../src/index.js";
+import { type OpenShard, openShards } from "../../src/shards/index.js";
+import { VirtualNetwork } from "../../src/sim/network.js";
 import { peerWithWarnings } from "../api/membership/warnings.js";
 import { counters, type Host, loadsOf, Rooms } from "./rooms.js";
 
@@ -87,6 +88,44 @@ describe("a graceful move", () => {
     expect((await rooms.network.until(rooms.client.request("key"))).json()).toBe(true);
   });
 
+  test("carries a state over a link that needs longer for it than a request may take", async () => {
+    const rooms = await Rooms.start({ count: 1 });
+    const old = await rooms.host({ open: () => ({ save: () => new Uint8Array(5_000_000) }) });
+    const heal = vi.spyOn(VirtualNetwork.prototype, "heal");
+    rooms.network.heal();
+    (heal.mock.contexts[0] as VirtualNetwork<never>).setBandwidth({ peerBytesPerS: 100_000 });
+    heal.mockRestore();
+    rooms.add({ open: (_shard, { saved }) => ({ answer: () => json(saved?.payload.length) }) });
+    await rooms.network.until(old.withdraw(), { limitMs: 70_000 });
+    expect((await rooms.network.until(rooms.client.request("key"))).json()).toBe(5_000_000);
+  });
+
+  test("of shards without save is quick and reports nothing, also if several hosts start at once", async () => {
+    const rooms = await Rooms.start({ count: 12 });
+    const open: OpenShard = () => ({ answer: () => "1" });
+    const hosts = [await rooms.host({ open }), await rooms.host({ open })];
+    await rooms.countAll();
+    hosts.push(rooms.add({ open }), rooms.add({ open }));
+    await rooms.network.advance(500);
+    expect([loadsOf(...hosts), hosts.flatMap(codesOf)]).toEqual([[3, 3, 3, 3], []]);
+  });
+
+  test("gives each save its own timeout, however long the saves before it have blocked the process", async () => {
+    await using peer = await createPeer({ listen: "127.0.0.1" });
+    const shards = openShards(peer, "rooms", { count: 30 });
+    const codes: string[] = [];
+    let saves = 0;
+    const save = (): string => {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
+      return String(++saves);
+    };
+    const onError = (error: Error): void => void codes.push((error as HearsayError).code);
+    const withdraw = shards.host(() => ({ save }), { timeoutMs: 100, successorWaitMs: 0, onError });
+    await expect.poll(() => shards.placement()[0]?.shards.length).toBe(30);
+    await withdraw();
+    expect([saves, codes]).toEqual([30, ["alone"]]);
+  });
+
   test("is followed by silence", async () => {
     const rooms = await Rooms.start({ count: 12 });
     const hosts = [await rooms.host(), await rooms.host(), await rooms.host()];
@@ -110,6 +149,27 @@ describe("a drain", () => {
     expect(await rooms.countAll()).toEqual([2]);
     await rooms.network.until(drained);
     expect(old.errors).toEqual([]);
+  });
+
+  test("waits longer for a host whose start is delayed by a frozen peer", async () => {
+    const rooms = await Rooms.start({ count: 4 });
+    const bystander = rooms.network.addPeer();
+    const old = await rooms.host();
+    await rooms.countAll();
+    rooms.network.freeze(bystander);
+    rooms.add();
+    await rooms.network.until(old.peer.drain());
+    expect([await rooms.countAll(), old.errors]).toEqual([[2], []]);
+  });
+
+  test("gives up on a host that never finishes its start", async () => {
+    const rooms = await Rooms.start({ count: 4 });
+    const old = await rooms.host();
+    const peer = rooms.network.addPeer();
+    peer.findPeers = () => never;
+    await rooms.host({ peer });
+    await rooms.network.until(old.withdraw(), { limitMs: 14_000 });
+    expect(codesOf(old)).toEqual(["alone"]);
   });
 
   test("of the last host serves its own calls while it waits, saves, and says that nobody can take over", async () => {
