@@ -36,6 +36,11 @@ export const shardBugs: Readonly<Record<string, ShardBug>> = {
   ),
   // A shard is saved while its last calls still run.
   "shard-saved-early": bug("no older state", 1, "copy", "if (run.calls > 0) {", "if (run.calls < 0) {"),
+  // The last host does not wait for one that is known to be starting.
+  "shard-start-ignored": {
+    ...bug("graceful shutdown", 7, "host", "view.isHostStarting ? startMaxMs : 0", "0"),
+    needs: (plan) => isShardPlan(plan) && plan.shards.hasBystander === true,
+  },
   // The others do not wait for the lease of a host that is cut off.
   "shard-lease-ignored": {
     ...bug("one host at a time", 14, "lease", "this.#until = since + leaseMs;", "this.#until = since + 4 * leaseMs;"),

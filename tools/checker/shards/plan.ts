@@ -30,6 +30,8 @@ export interface ShardPlan extends Plan {
     readonly atLeast?: number;
     /** How long opening, a call and saving each take at most. With 0, they are synchronous. */
     readonly workMaxMs: number;
+    /** Whether a peer that hosts nothing is frozen during each surge. That delays the new host, and excuses no loss. */
+    readonly hasBystander?: boolean;
   };
   readonly changes: readonly ShardOperation[];
 }
@@ -74,6 +76,7 @@ export function drawShardPlan(randomSeed: number): ShardPlan {
       hosts,
       ...(kind === "majority" && { atLeast: (hosts + 1) / 2 }),
       workMaxMs: dice.pick([0, 10, 200]),
+      hasBystander: kind === "graceful" && dice.pick([false, true]),
     },
     changes,
   };

@@ -169,9 +169,11 @@ class Run {
     } else if (what === "start") this.#start();
     else if (what === "surge" || hosts.length === 1) {
       const old = take();
+      const bystander = this.#plan.shards.hasBystander ? await this.#freezeBystander() : undefined;
       this.#start();
       await network.advance(forMs);
       await network.until(this.#stop(old, how));
+      if (bystander !== undefined) network.crash(bystander);
     } else {
       const stopped = what === "stop-two" && hosts.length > 2 ? [take(), take()] : [take()];
       await network.until(Promise.all(stopped.map((one) => this.#stop(one, how))));
@@ -179,6 +181,14 @@ class Run {
       await network.advance(forMs);
       this.#start(name);
     }
+  }
+
+  async #freezeBystander(): Promise<Peer> {
+    const peer = this.#network.addPeer();
+    await this.#network.advance(1_000);
+    this.#network.freeze(peer);
+    this.ledger.record({ event: "bystander frozen", address: peer.address });
+    return peer;
   }
 
   async #call(key: string): Promise<number> {
