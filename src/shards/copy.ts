@@ -41,7 +41,7 @@ interface Run {
 }
 
 /**
- * A copy is `parked`, `opening`, `open`, `closing` and `parked` again. A failed opening parks it at once. From any phase
+ * A copy is `parked`, `opening`, `open`, `closing` and `parked` again. An `open` that throws parks it at once. From any phase
  * it can be discarded: it is then `stopping` until the application has ended, and finally `gone`.
  */
 export class Copy {
@@ -101,13 +101,18 @@ export class Copy {
     run.opened = this.#open(run);
   }
 
-  /** Limits the opening, because a call waits for it. Without calls, a pending `open` may be a running task. */
+  /**
+   * Limits the opening, because a call waits for it. A pending `open` may also be a running task, which must not run
+   * twice. So the copy is closed as in a move before it opens again.
+   */
   watchOpening(): void {
     const { runtime, timeoutMs } = this.#sources;
     const run = this.#run;
     if (this.phase !== "opening" || run === undefined) return;
     run.cancelWatch ??= runtime.after(timeoutMs, () => {
-      if (this.#isOpening(run)) this.#fail(run, this.#error("timeout", `has not opened within ${timeoutMs} ms`), 0);
+      if (!this.#isOpening(run)) return;
+      this.#noteFailure(this.#error("timeout", `has not opened within ${timeoutMs} ms`), 0);
+      void this.close();
     });
   }
 
@@ -185,11 +190,15 @@ export class Copy {
   }
 
   #fail(run: Run, error: HearsayError, lastedMs: number): void {
+    this.#noteFailure(error, lastedMs);
+    this.#park();
+    this.#stop(run, "the shard has failed");
+  }
+
+  #noteFailure(error: HearsayError, lastedMs: number): void {
     const count = lastedMs >= retryMaxMs ? 0 : (this.failure?.count ?? 0);
     const retryAt = this.#sources.runtime.peer.now() + backoffMs(count, retryMinMs, retryMaxMs);
     this.failure = { count: count + 1, retryAt, message: error.message };
-    this.#park();
-    this.#stop(run, "the shard has failed");
     this.#sources.report(error);
   }
 

@@ -76,8 +76,9 @@ export interface Shard {
  * Opens the shard with this number, from 0 to `count - 1`. Calls wait until its promise resolves. A task may instead run
  * until its signal fires, and the next host then waits for its promise.
  *
- * If it throws, or has kept a call waiting for the host's `timeoutMs`, its signal fires and the error is reported. The
- * same host then tries again with the same saved state, after 100 ms, doubling up to 30 s.
+ * If it throws, or has kept a call waiting for the host's `timeoutMs`, its signal fires and the error is reported. Once
+ * it has ended, or after another `timeoutMs`, the same host tries again with the same saved state. The pause between two
+ * tries is 100 ms, doubling up to 30 s.
  */
 export type OpenShard = (shard: number, context: ShardContext) => MaybePromise<Shard | Nothing>;
 

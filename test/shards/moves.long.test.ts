@@ -1,4 +1,5 @@
 /** Graceful moves, and an application that fails in them. */
+import { once } from "node:events";
 import { describe, expect, test, vi } from "vitest";
 import { createPeer, type HearsayError, json } from "../../src/index.js";
 import { type OpenShard, openShards } from "../../src/shards/index.js";
@@ -76,6 +77,24 @@ describe("a graceful move", () => {
     await rooms.network.advance(1_000);
     expect([loadsOf(...hosts), consumers, most]).toEqual([[0, 3, 3], [1, 1, 1, 1, 1, 1], 1]);
     expect(hosts.flatMap(codesOf)).toEqual([]);
+  });
+
+  test("never overlaps two runs of a task that is called by mistake", async () => {
+    const rooms = await Rooms.start({ count: 1 });
+    const runs = { started: 0, now: 0, most: 0 };
+    const host: Host = await rooms.host({
+      async open(_shard, { signal }) {
+        runs.started++;
+        runs.most = Math.max(runs.most, ++runs.now);
+        await once(signal, "abort");
+        await host.sleep(500);
+        runs.now--;
+      },
+    });
+    await expect(rooms.network.until(rooms.client.request("key"))).rejects.toMatchObject({ code: "timeout" });
+    await rooms.network.advance(20_000);
+    expect(runs.started).toBeGreaterThan(1);
+    expect(runs).toMatchObject({ now: 1, most: 1 });
   });
 
   test.each([0, 3_000_001, 67_108_864])("carries a state of %i bytes", async (bytes) => {
@@ -231,17 +250,18 @@ describe("an application that fails", () => {
     expect([await rooms.countAll(), codesOf(second)]).toEqual([[1], [code]]);
   });
 
-  test.each<[string, string, OpenShard]>([
-    ["throws", "failed", () => JSON.parse("{")],
-    ["hangs", "timeout", () => never],
-  ])("with an open that %s gets the same state again, while calls wait", async (_what, code, broken) => {
+  test.each<[string, string[], OpenShard]>([
+    ["throws", ["failed"], () => JSON.parse("{")],
+    ["hangs until its signal", ["timeout"], (_shard, { signal }) => once(signal, "abort").then(() => {})],
+    ["hangs for good", ["timeout", "timeout"], () => never],
+  ])("with an open that %s gets the same state again, while calls wait", async (_what, codes, broken) => {
     const rooms = await Rooms.start({ count: 1 });
     const first = await rooms.host();
     await rooms.countAll();
     let tries = 0;
     void first.peer.drain();
     const second = rooms.add({ open: (...given) => (++tries < 3 ? broken : counters)(...given), timeoutMs: 2_000 });
-    expect([await rooms.countAll(), codesOf(second)]).toEqual([[2], [code, code]]);
+    expect([await rooms.countAll(), codesOf(second)]).toEqual([[2], [...codes, ...codes]]);
   });
 
   test("to open for good makes calls time out with the cause, and passes the state on in a drain", async () => {
