@@ -30,3 +30,8 @@ test.each(workloads)("the same sources have the same fingerprint of %s, without 
   const run = { workload, randomSeed: firstSeeds[workload] };
   expect(await firstDifference(base, new Build(code, newCache()), run)).toBeUndefined();
 });
+
+test("a build is refused if the file of an edit is missing", async () => {
+  const edit = { file: "src/moved-away.ts", from: "before", to: "after" };
+  await expect(bundleWorkingTree([edit])).rejects.toThrow("src/moved-away.ts cannot be edited");
+});

@@ -43,6 +43,11 @@ export async function bundleCommit(
 }
 
 async function bundleSources(folder: string, exports: readonly Export[], edits: readonly Edit[]): Promise<string> {
+  // An edit of a file that has moved would never be applied, and the build would run without it.
+  for (const { file, formerFile = file } of edits) {
+    if (![file, formerFile].some((path) => existsSync(join(folder, path))))
+      throw new Error(`${file} cannot be edited, because these sources have no such file`);
+  }
   const patch: Plugin = {
     name: "patch",
     setup: (bundler) =>
