@@ -66,7 +66,7 @@ export interface Act {
 }
 
 /** The peer with the largest subtree in "A tree can break". It changes with the protocol's random draws. */
-const hub = 8;
+const hub = 3;
 
 /** A paper. */
 export interface Source {
