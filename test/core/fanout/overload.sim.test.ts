@@ -215,9 +215,12 @@ test.each([0, 1])("a starved caller's first request does not wait for stalled re
 });
 
 test("all requests that wait for a handshake share one second dial", async () => {
-  const { world, caller } = await unlinkedCaller(6);
+  const { world, caller, responders } = await unlinkedCaller(6);
   const { dials } = caller.counters();
-  world.network.setLatency([900, 900]);
+  // Only the paths to the responders are slow. Late heartbeats elsewhere would add the dials of health checks.
+  const [own, ...theirs] = [caller, ...responders].map((peer) => world.of(peer).process.address);
+  const isSlow = (from, to) => from === own && theirs.includes(to);
+  world.network.setLatencyDraw((_, from, to) => (isSlow(from, to) || isSlow(to, from) ? 900 : 5));
   const answers = upTo(20).map(() => caller.request("price", "", { timeoutMs: 20_000 }));
   await starve(world, caller, 1_200);
   expect(caller.counters().dials - dials).toBe(1);
