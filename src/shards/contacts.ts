@@ -1,6 +1,6 @@
 /** The processes that a host must ask before it takes a shard, and the requests to them. */
 import { type Answer, json, type PeerState, type Question } from "../index.js";
-import { type Control, type Holdings, internalName, processOf } from "./protocol.js";
+import { type Control, type Holdings, internalName, type Memory, processOf } from "./protocol.js";
 import { isLive, type Roster } from "./roster.js";
 import type { Runtime } from "./runtime.js";
 
@@ -30,11 +30,18 @@ export class Contacts {
   readonly #introduced = new Map<string, string>();
   /** Until when each process may rely on this host's answer to its ping. */
   readonly #leases = new Map<string, number>();
+  /** Ids of the present and former contacts, by process, until they leave or the member list forgets them. */
+  readonly #met = new Map<string, string>();
+  readonly #startedAt: number;
+  readonly #grantMs: number;
 
-  constructor(runtime: Runtime, roster: Roster, name: string) {
+  /** @param grantMs - how long the sender of a ping may rely on its answer */
+  constructor(runtime: Runtime, roster: Roster, name: string, grantMs: number) {
     this.#runtime = runtime;
     this.#roster = roster;
     this.#topic = internalName(name);
+    this.#startedAt = runtime.peer.now();
+    this.#grantMs = grantMs;
   }
 
   /** The live contacts, by process. */
@@ -46,7 +53,20 @@ export class Contacts {
       if (isLive(peer) && processOf(peer) === process) all.set(process, peer);
       else this.#introduced.delete(process);
     }
+    for (const [process, id] of this.#met) {
+      const peer = peers.get(id);
+      if (peer === undefined || peer.status === "left" || processOf(peer) !== process) this.#met.delete(process);
+    }
+    for (const [process, { id }] of all) this.#met.set(process, id!);
     return all;
+  }
+
+  get memory(): Memory {
+    const { peers } = this.#roster.view;
+    return {
+      isNew: this.#runtime.peer.now() < this.#startedAt + this.#grantMs,
+      hasDeadContact: [...this.#met.values()].some((id) => peers.get(id)?.status === "dead"),
+    };
   }
 
   /** The processes without whose answer no shard may be taken: the contacts, and those that may still have a lease. */
@@ -86,8 +106,8 @@ export class Contacts {
     return true;
   }
 
-  grantLease({ origin, epoch }: Question, forMs: number): void {
-    this.#leases.set(processOf({ id: origin, epoch }), this.#runtime.peer.now() + forMs);
+  grantLease({ origin, epoch }: Question): void {
+    this.#leases.set(processOf({ id: origin, epoch }), this.#runtime.peer.now() + this.#grantMs);
   }
 
   /** Asks all contacts what they hold. */

@@ -6,6 +6,7 @@
 import { json, type PeerState } from "../index.js";
 import type { Contacts, Report } from "./contacts.js";
 import { Copy, type CopySources } from "./copy.js";
+import { mayHideLease } from "./lease.js";
 import type { Control, Holdings, Parked } from "./protocol.js";
 import { Transfers } from "./transfer.js";
 
@@ -111,10 +112,13 @@ export class Custody {
           parked.set(copy[0], { peer, copy });
         }
       }
+      const mayRunElsewhere = mayHideLease([contacts.memory, ...alike], atLeast);
       for (const [index, shard] of shards.entries()) {
         if (index % takesPerTurn === takesPerTurn - 1) await runtime.sleep(1);
         if (busy.has(shard) || !isWanted(shard) || resets !== this.#resets) continue;
         const source = parked.get(shard);
+        // A parked copy is the only one, so only a shard without any copy can be at a host that is cut off.
+        if (mayRunElsewhere && source === undefined && !this.copies.has(shard)) continue;
         if (source === undefined) this.#open(shard, undefined);
         else if (unsettled.delete(shard)) void this.#take(source.peer, source.copy);
       }
@@ -161,7 +165,7 @@ export class Custody {
       else running.push(shard);
     }
     const { count, contacts } = this.#sources;
-    return { count, contacts: contacts.required, claimed: [...claimed], running, parked };
+    return { count, contacts: contacts.required, ...contacts.memory, claimed: [...claimed], running, parked };
   }
 
   /**

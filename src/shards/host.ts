@@ -89,7 +89,7 @@ export class Host {
     this.#roster = roster;
     this.#settings = settings;
     this.#reviewSoon = runtime.once(() => this.#review());
-    this.#contacts = new Contacts(runtime, roster, settings.name);
+    this.#contacts = new Contacts(runtime, roster, settings.name, grantMs);
     this.#lease = new Lease(runtime, this.#contacts, settings.atLeast, (isHeld) => this.#leaseChanged(isHeld));
     let version = Math.floor(peer.now());
     this.#custody = new Custody({
@@ -176,7 +176,7 @@ export class Host {
     if (!this.#contacts.admit(question)) throw new AnswerError("unknown-host", "the sender is not known to be alive");
     if (!this.#known.has(processOf({ id: question.origin, epoch: question.epoch }))) this.#reviewSoon();
     if (control.type !== "ping") return this.#custody.answer(control);
-    this.#contacts.grantLease(question, grantMs);
+    this.#contacts.grantLease(question);
     return undefined;
   }
 

@@ -1,7 +1,7 @@
 /** The option `atLeast`: a host may have shards only while enough others answer its pings. */
 import type { PeerState } from "../index.js";
 import type { Contacts } from "./contacts.js";
-import { processOf } from "./protocol.js";
+import type { Memory } from "./protocol.js";
 import type { Runtime } from "./runtime.js";
 
 const pingIntervalMs = 1_000;
@@ -10,14 +10,27 @@ const leaseMs = 5_000;
 /** How long a host that answers a ping holds back other hosts. The margin is for late timers and drifting clocks. */
 export const grantMs = leaseMs + 500;
 
+/**
+ * Whether a cut-off host may have a lease that none of these hosts knows of. A host that ends takes the record of its
+ * answers with it, and its replacement completes a majority. So only a majority of older hosts rules such a lease out.
+ */
+export function mayHideLease(hosts: readonly Memory[], atLeast: number): boolean {
+  if (atLeast === 1 || !hosts.some(({ hasDeadContact }) => hasDeadContact)) return false;
+  return hosts.filter(({ isNew }) => !isNew).length < atLeast;
+}
+
+/** The pings that were sent to all contacts at one time. */
+interface Round {
+  readonly sentAt: number;
+  answers: number;
+}
+
 /** Specification: docs/internals/protocol/shards.md, "Partitions". */
 export class Lease {
   readonly #runtime: Runtime;
   readonly #contacts: Contacts;
   readonly #atLeast: number;
   readonly #changed: (isHeld: boolean) => void;
-  /** When the latest ping that each process has answered was sent. */
-  readonly #confirmed = new Map<string, number>();
   #until: number | undefined;
   #cancelExpiry = (): void => {};
   #cancelPings: (() => void) | undefined;
@@ -45,7 +58,9 @@ export class Lease {
     if (this.#atLeast === 1) return;
     this.#cancelPings?.();
     this.#cancelPings = this.#runtime.after(pingIntervalMs, () => this.renew());
-    for (const peer of this.#contacts.all.values()) void this.#ping(peer);
+    // Answers count only within their round. Across rounds, a host and its replacement would count as two.
+    const round: Round = { sentAt: this.#runtime.peer.now(), answers: 0 };
+    for (const peer of this.#contacts.all.values()) void this.#ping(peer, round);
   }
 
   stop(): void {
@@ -54,17 +69,13 @@ export class Lease {
     this.#cancelExpiry();
   }
 
-  async #ping(peer: PeerState): Promise<void> {
-    const sentAt = this.#runtime.peer.now();
+  async #ping(peer: PeerState, round: Round): Promise<void> {
     const answer = await this.#contacts.ask(peer, { type: "ping" }, leaseMs);
     if (typeof answer !== "object" || this.#runtime.isEnded || this.#cancelPings === undefined) return;
     const wasHeld = this.check();
     const now = this.#runtime.peer.now();
-    const confirmed = this.#confirmed;
-    confirmed.set(processOf(peer), Math.max(sentAt, confirmed.get(processOf(peer)) ?? 0));
-    for (const [process, at] of confirmed) if (at + leaseMs <= now) confirmed.delete(process);
-    const since = [...confirmed.values()].sort((one, other) => other - one)[this.#atLeast - 2];
-    if (since === undefined || since + leaseMs === this.#until) return;
+    const since = round.sentAt;
+    if (++round.answers < this.#atLeast - 1 || since + leaseMs <= (this.#until ?? now)) return;
     this.#until = since + leaseMs;
     this.#cancelExpiry();
     this.#cancelExpiry = this.#runtime.after(this.#until - now, () => this.check());

@@ -43,8 +43,16 @@ export type Control =
 /** A closed shard whose state waits for its next host. */
 export type Parked = readonly [shard: number, version: number, bytes: number];
 
+/** What a host can tell about the leases of hosts that are cut off. */
+export interface Memory {
+  /** Whether a lease may be older than this host, and so rest on the answer of a host that it has replaced. */
+  readonly isNew: boolean;
+  /** Whether a former contact is listed as dead. It may only be cut off. */
+  readonly hasDeadContact: boolean;
+}
+
 /** A host's reply to a survey. */
-export interface Holdings {
+export interface Holdings extends Memory {
   readonly count: number;
   /** The processes that must answer the survey too. */
   readonly contacts: readonly string[];

@@ -166,6 +166,50 @@ describe("in a partition", () => {
     expect(await rooms.countAll()).toEqual([2]);
   });
 
+  test.each(["drain", "crash"] as const)(
+    "with atLeast, the majority waits for a cut-off host whose last ping was answered by a host that has ended in a %s",
+    async (how) => {
+      const rooms = await Rooms.start({ count: 6, atLeast: 2 });
+      const [cutOff, replaced, other] = [await rooms.host(), await rooms.host(), await rooms.host()];
+      rooms.network.partition([cutOff.peer, replaced.peer]);
+      const isDead = ({ peer }: Host): boolean =>
+        other.peer.peers().some(({ id, status }) => id === peer.id && status === "dead");
+      await rooms.network.until(() => isDead(cutOff) && isDead(replaced), { limitMs: 200_000 });
+      await rooms.network.advance(6_000);
+      if (how === "crash") rooms.network.crash(replaced.peer);
+      else await rooms.network.until(replaced.peer.drain());
+      const next = rooms.add();
+      expect(cutOff.running.size).toBeGreaterThan(0);
+      await rooms.network.until(() => next.running.size + other.running.size > 0, { limitMs: 7_000 });
+      expect(cutOff.running.size).toBe(0);
+    },
+  );
+
+  test("with atLeast, a host and its replacement don't count as two contacts", async () => {
+    const rooms = await Rooms.start({ count: 10, atLeast: 3 });
+    const [cutOff, replaced] = [await rooms.host(), await rooms.host()];
+    const majority = [await rooms.host(), await rooms.host(), await rooms.host()];
+    const spare = rooms.network.addPeer();
+    await rooms.network.advance(6_000);
+    rooms.network.partition([cutOff.peer, replaced.peer, spare]);
+    await rooms.network.advance(3_000);
+    rooms.network.crash(replaced.peer);
+    rooms.add({ peer: spare });
+    await rooms.network.until(() => cutOff.running.size === 0, { limitMs: 2_001 });
+    await rooms.network.until(() => loadsOf(...majority).join() === "3,3,4");
+  });
+
+  test("with atLeast, new hosts don't wait if no host is dead, or if enough older ones answer", async () => {
+    const rooms = await Rooms.start({ count: 6, atLeast: 2 });
+    const open: OpenShard = () => ({ answer: () => "" });
+    const hosts = [rooms.add({ open }), await rooms.host({ open })];
+    expect(loadsOf(...hosts)).toEqual([3, 3]);
+    rooms.network.crash((await rooms.host({ open })).peer);
+    await rooms.network.until(() => loadsOf(...hosts).join() === "3,3");
+    hosts.push(await rooms.host({ open }));
+    expect(loadsOf(...hosts)).toEqual([2, 2, 2]);
+  });
+
   test("with atLeast, a host that was frozen runs no call on its old state", async () => {
     const rooms = await Rooms.start({ count: 3, atLeast: 2 });
     const hosts = [await rooms.host(), await rooms.host(), await rooms.host()];
