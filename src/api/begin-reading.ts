@@ -12,7 +12,7 @@ import type { ReaderInterest, SubscriptionRequest } from "./subscribe/subscripti
 /** What a new reader needs from its peer. */
 export interface ReadingSources {
   readonly runner: PeerRunner;
-  readonly services: Pick<PeerServices, "schedule" | "announceSoon">;
+  readonly services: Pick<PeerServices, "schedule" | "announceSoon" | "earlyEvictions">;
   /** Waits for a condition, which is checked now and at each `caught-up` event. */
   until(isDone: () => boolean): Promise<void>;
 }
@@ -70,6 +70,8 @@ export function beginReading(
       },
     };
     if (history === "none") return { interest, since: now, replay: [] };
+    // An evicted batch that waits for an earlier one still reaches an ordered reader.
+    services.earlyEvictions.report((epoch) => (order === "any" ? Number.POSITIVE_INFINITY : core.releasedUpTo(epoch)));
     const kept = core.retained(order, interests.length === 1 && interests[0] !== "*" ? interests[0] : undefined);
     const replay = reassembled(kept.filter(({ topics }) => topics.some((topic) => filter.matches(topic))));
     return { interest, since: Number.NEGATIVE_INFINITY, replay };

@@ -14,6 +14,7 @@ import type { Publications } from "./outbound/publications.js";
 import type { Unicast } from "./outbound/unicast.js";
 import type { Schedule } from "./scheduling/schedule.js";
 import type { InternalCalls } from "./short-path/internal-calls.js";
+import type { EarlyEvictions } from "./subscribe/early-evictions.js";
 import type { SubscriptionIndex } from "./subscribe/subscription-index.js";
 import type { UnclaimedMessages } from "./subscribe/unclaimed-messages.js";
 
@@ -29,6 +30,7 @@ export interface EventConsumers {
   readonly inOrder: SubscriptionIndex;
   readonly inAnyOrder: SubscriptionIndex;
   readonly unclaimed: UnclaimedMessages;
+  readonly earlyEvictions: EarlyEvictions;
   readonly parts: MultipartAssembler;
   readonly publications: Publications;
   readonly unicast: Unicast;
@@ -70,6 +72,11 @@ export class CoreEventSink {
   unretained(batch: Batch, arrivedAt: number): void {
     this.arrived(batch, arrivedAt);
     this.ordered(batch, arrivedAt);
+  }
+
+  /** A size limit has evicted a batch of another process, so no later replay includes it. */
+  evicted(batch: Batch): void {
+    this.#services.earlyEvictions.add(batch);
   }
 
   /** Routes any event other than a published batch. */

@@ -28,6 +28,7 @@ import type { PeerRunner } from "./runner.js";
 import { DrainHooks } from "./scheduling/drain-hooks.js";
 import { Schedule } from "./scheduling/schedule.js";
 import { InternalCalls } from "./short-path/internal-calls.js";
+import { EarlyEvictions } from "./subscribe/early-evictions.js";
 import { Listeners } from "./subscribe/listeners.js";
 import { LiveSubscription, type SubscriptionRequest } from "./subscribe/subscription.js";
 import { adminReaders, type Reader, SubscriptionIndex } from "./subscribe/subscription-index.js";
@@ -57,6 +58,7 @@ export class PeerServices {
   readonly unicast = new Unicast(this.schedule);
   readonly unclaimed: UnclaimedMessages = new UnclaimedMessages(this);
   readonly listeners: Listeners = new Listeners(this, this.inOrder);
+  readonly earlyEvictions: EarlyEvictions = new EarlyEvictions(this);
   readonly maps = new SharedMaps(this.schedule, (event) => this.emitLoss(event, event.lost !== undefined));
   readonly parts = new MultipartAssembler((gap, part, isDirect) =>
     isDirect ? this.unclaimed.onAbandoned(part) : this.emit({ type: "gap", ...gap }),

@@ -11,7 +11,7 @@ import type { EntryRequest } from "./maps/replica.js";
 import type { ReplicatedMaps } from "./maps/replicated-maps.js";
 import type { StoreLimit } from "./maps/store.js";
 import type { Address } from "./model/address.js";
-import type { Batch } from "./model/batch.js";
+import type { Batch, EpochId } from "./model/batch.js";
 import type { Contact, PeerId } from "./model/identity.js";
 import type { Entry, Message } from "./model/message.js";
 import type { PeerProfile, PeerState } from "./model/record.js";
@@ -339,6 +339,11 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     const batches = this.#components.history.retained(topic);
     if (order === "any") return batches;
     return inReleaseOrder(batches.filter((batch) => this.#components.sequencer.hasReleased(batch)));
+  }
+
+  /** The number up to which all messages of an epoch were released to ordered readers, or given up. */
+  releasedUpTo(epoch: EpochId): number {
+    return this.#components.sequencer.releasedUpTo(epoch);
   }
 
   linkUp(now: number, link: LinkId, remote: Address, dialect: Dialect, outerIp?: string): void {

@@ -141,6 +141,7 @@ function effectsOn(
       services.sink.ordered(batch, arrivedAt);
       onActivity();
     },
+    evicted: (batch) => services.sink.evicted(batch),
   };
 }
 

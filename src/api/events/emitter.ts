@@ -62,6 +62,11 @@ export class Emitter<Events extends object> {
     this.#calls = calls;
   }
 
+  /** Whether events are kept for later listeners: see {@link hold}. */
+  get isHeld(): boolean {
+    return this.#isHeld;
+  }
+
   /** @returns a function that removes the listener */
   on<Type extends keyof Events>(type: Type, listener: Listener<Events[Type]>, options?: ListenOptions): () => void {
     const signal = options?.signal;

@@ -115,6 +115,12 @@ export class Sequencer {
     return lastOfBatch(batch) <= this.#history.frontier(batch.origin, batch.epoch) && !this.holdsUpTo(batch, batch.seq);
   }
 
+  /** The number up to which all messages of an epoch were released or given up. */
+  releasedUpTo(id: EpochId): number {
+    const lowest = this.#waiting.get(epochKey(id))?.lowest ?? Number.POSITIVE_INFINITY;
+    return Math.min(this.#history.frontier(id.origin, id.epoch), lowest - 1);
+  }
+
   /** Whether a message with this number or a lower one still waits. */
   holdsUpTo(epoch: EpochId, seq: number): boolean {
     return this.size > 0 && (this.#waiting.get(epochKey(epoch))?.lowest ?? Number.POSITIVE_INFINITY) <= seq;

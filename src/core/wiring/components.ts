@@ -68,6 +68,11 @@ export interface PeerEffects extends Effects<Message | ClassicMessage, PeerEvent
   ordered(batch: Batch, arrivedAt: number): void;
   /** Called for each batch that no peer retains, in the order of its origin. Own batches are included. */
   unretained?(batch: Batch, arrivedAt: number): void;
+  /**
+   * Called for each batch that leaves the history before it expires. Own batches and classic messages are left out, and
+   * so is everything in a peer that wants no replay.
+   */
+  evicted?(batch: Batch): void;
   /** Reads the machine's clock, which may be set back. Default: the time of the input. */
   readonly clockMs?: () => number;
   /** Asks for the input `work` in a later turn of the event loop. Default: the core sets a timer for it. */
@@ -177,7 +182,13 @@ export class Components {
       config.history,
       timers,
       (now, gap) => this.gaps.emitSkipped(now, gap),
-      (now, retained, isLast) => this.watermarks.dropped(now, retained, isLast),
+      (now, retained, isLast) => {
+        this.watermarks.dropped(now, retained, isLast);
+        const { batch, arrivedAt } = retained;
+        const isExpired = now - arrivedAt >= config.history.retainedMaxAgeMs;
+        if (isExpired || retained.from === "self" || batch.epoch === 0 || config.reconcile.history === "none") return;
+        effects.evicted?.(batch);
+      },
     );
     this.own = new OwnEpoch(self, this.history);
     this.sequencer = new Sequencer(

@@ -173,6 +173,7 @@ export class PeerNetwork {
             },
       unretained: sink.unretained.bind(sink),
       ordered: sink.ordered.bind(sink),
+      evicted: sink.evicted.bind(sink),
     });
   }
 }
