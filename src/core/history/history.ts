@@ -10,7 +10,7 @@
 import { type Digest, DigestIndex, hashOf } from "../anti-entropy/digest-index.js";
 import { partitionPoint } from "../collections/binary-search.js";
 import { lruSet } from "../collections/lru.js";
-import { holesOf, lastOf, rangesMax, SequenceRanges, union } from "../collections/ranges.js";
+import { holesOf, intersect, lastOf, rangesMax, SequenceRanges, union } from "../collections/ranges.js";
 import type { HistoryConfig, HistoryLimits } from "../config.js";
 import { type Batch, lastOfBatch, type MessageId } from "../model/batch.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
@@ -57,6 +57,8 @@ class EpochLog {
   count = 0;
   /** The epoch's last batch, if it was exempted from eviction: see `History.#spare`. */
   spared: Kept | undefined = undefined;
+  /** This process's batches that have left `batches` before their first ack, by sequence number: see `History.#drop`. */
+  unacked: { readonly seqs: SequenceRanges; readonly batches: Map<number, Kept> } | undefined = undefined;
   /** When the epoch's last message arrived. */
   heardAt = 0;
   /** Since when the epoch has had holes, if it has any. */
@@ -142,6 +144,7 @@ export class History {
   readonly #lost: (now: number, gap: Gap) => void;
   readonly #gaps: Gap[] = [];
   readonly #dropped: Dropped;
+  readonly #awaitsAck: (batch: Batch) => boolean;
   readonly #evicted: EvictionBuffer<Retained>;
   /** Built when a subscriber first requests a replay, which many processes never do. */
   #byTopic: TopicIndex<Kept> | undefined;
@@ -150,14 +153,18 @@ export class History {
   /**
    * @param timers - `give-up-holes` is set to when holes need attention
    * @param lost - called with each hole of an epoch that had to be forgotten
+   * @param awaitsAck - whether this process's publisher holds a batch for its first ack. If so, it must call
+   * {@link settled} before it releases the batch
    */
   constructor(
     config: HistoryConfig & Partial<HistoryLimits>,
     timers = new Timers(),
     lost: (now: number, gap: Gap) => void = () => {},
     dropped: Dropped = () => {},
+    awaitsAck: (batch: Batch) => boolean = () => false,
   ) {
     this.#dropped = dropped;
+    this.#awaitsAck = awaitsAck;
     this.#evicted = new EvictionBuffer(config.retainedMaxBytes / 2);
     this.#expiryTimer = timers.add("expire-history", (now) => this.wake(now));
     this.#holeTimer = timers.get("give-up-holes");
@@ -178,22 +185,46 @@ export class History {
     return kept?.batch.seq === seq ? kept : undefined;
   }
 
-  /** The first batch that starts at or after this number, including those in the eviction buffer. */
+  /** The first batch that starts at or after this number, including evicted ones that are still on offer. */
   next(origin: PeerId, epoch: number, seq: number): Retained | undefined {
     const log = this.#find(origin, epoch);
     if (log === undefined) return undefined;
     const kept = log.batches[placeOf(log.batches, seq)];
-    const evicted = this.#evicted.next(log, seq);
-    return evicted === undefined || (kept !== undefined && kept.batch.seq < evicted.batch.seq) ? kept : evicted;
+    const first = earlierOf(kept, this.#evicted.next(log, seq));
+    const { unacked } = log;
+    if (unacked === undefined || seq > unacked.seqs.last) return first;
+    return earlierOf(first, unacked.batches.get(intersect(unacked.seqs.bounds, [seq, unacked.seqs.last])[0]!));
   }
 
-  /** The sequence numbers that a neighbor can fetch: the retained ones, and those in the {@link EvictionBuffer}. */
+  /**
+   * The sequence numbers that a neighbor can fetch: the retained ones, those in the {@link EvictionBuffer}, and this
+   * process's own that await their first ack.
+   */
   offered(origin: PeerId, epoch: number, neighbor: Pick<Neighbor, "since" | "epoch">): Ranges {
     // Evicted batches are offered only to neighbors that were running at the time. A burst can force a reconnect, so
     // use the start of the process (`epoch`) rather than of the link, unless the neighbor's clock is ahead.
     const startedAt = Math.min(neighbor.since, neighbor.epoch);
     const log = this.#find(origin, epoch);
-    return log === undefined ? [] : union(log.kept.bounds, this.#evicted.seqs(log, startedAt)).slice(-2 * rangesMax);
+    if (log === undefined) return [];
+    const seqs = union(log.kept.bounds, this.#evicted.seqs(log, startedAt));
+    return (log.unacked === undefined ? seqs : union(seqs, log.unacked.seqs.bounds)).slice(-2 * rangesMax);
+  }
+
+  /**
+   * The publisher no longer waits for the first ack of this batch.
+   *
+   * @param isGossiped - whether it was sent only to neighbors. They announce it a moment later, and until then the other
+   * peers would take it for lost, so a batch that has left the history moves to the eviction buffer
+   */
+  settled(now: number, batch: Batch, isGossiped: boolean): void {
+    const log = this.#find(batch.origin, batch.epoch);
+    const kept = log?.unacked?.batches.get(batch.seq);
+    if (log?.unacked === undefined || kept === undefined) return;
+    log.unacked.seqs.remove(batch.seq, lastOfBatch(batch));
+    log.unacked.batches.delete(batch.seq);
+    if (log.unacked.batches.size === 0) log.unacked = undefined;
+    if (isGossiped || wasJustAnnounced(now, kept)) this.#buffer(now, kept);
+    this.#dropped(now, kept, log.kept.last < batch.seq);
   }
 
   /** Records that this batch was announced to a neighbor instead of sent, so the neighbor may request it soon. */
@@ -481,14 +512,25 @@ export class History {
    * of the epoch.
    */
   #evict(now: number, kept: Kept): void {
-    const { log, arrivedAt } = kept;
-    if (now - Math.min(arrivedAt, log.announcedAt) < evictionGraceMs) {
-      this.#evicted.add(now, log, kept);
-      this.#expiryTimer.setBy(this.#evicted.dueAt);
-    }
+    if (wasJustAnnounced(now, kept) && !this.#isUnacked(kept)) this.#buffer(now, kept);
     this.#drop(now, kept);
   }
 
+  #buffer(now: number, kept: Kept): void {
+    this.#evicted.add(now, kept.log, kept);
+    this.#expiryTimer.setBy(this.#evicted.dueAt);
+  }
+
+  #isUnacked({ from, batch }: Kept): boolean {
+    return from === "self" && this.#awaitsAck(batch);
+  }
+
+  /**
+   * Ends the retention of a batch. On a slow uplink, that can happen to this process's own batch before any other peer
+   * has it. If an inventory or a watermark then showed it as gone, all peers would give it up, and discard the copy that
+   * is still on its way. So it stays on offer until its first ack, and counts as dropped only then. That costs no memory,
+   * because the send window holds it anyway.
+   */
   #drop(now: number, kept: Kept): void {
     const { log, batch } = kept;
     const { batches } = log;
@@ -506,7 +548,11 @@ export class History {
       this.#sparedSize -= batch.count;
       this.#sparedBytes -= batch.payloadBytes + overheadBytes;
     }
-    this.#dropped(now, kept, log.kept.last < batch.seq);
+    if (this.#isUnacked(kept)) {
+      log.unacked ??= { seqs: new SequenceRanges(), batches: new Map() };
+      log.unacked.seqs.add(batch.seq, lastOfBatch(batch));
+      log.unacked.batches.set(batch.seq, kept);
+    } else this.#dropped(now, kept, log.kept.last < batch.seq);
     batch.release?.();
     if (log.count === 0) this.#changed.add(log);
   }
@@ -515,6 +561,14 @@ export class History {
 /** Describes the loss of all messages from `first` to `last`, inclusive. */
 export function gapOf(origin: PeerId, epoch: number, first: number, last: number): Gap {
   return { origin, epoch, first, last, count: last - first + 1 };
+}
+
+function wasJustAnnounced(now: number, { log, arrivedAt }: Kept): boolean {
+  return now - Math.min(arrivedAt, log.announcedAt) < evictionGraceMs;
+}
+
+function earlierOf(one: Retained | undefined, other: Retained | undefined): Retained | undefined {
+  return other === undefined || (one !== undefined && one.batch.seq < other.batch.seq) ? one : other;
 }
 
 /** The index of the first batch that starts at or after `seq`. The common case, past the end, is checked first. */

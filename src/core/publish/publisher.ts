@@ -12,6 +12,7 @@ import { includes } from "../collections/ranges.js";
 import type { ComponentContext } from "../component.js";
 import type { PublishConfig } from "../config.js";
 import type { DirectFanout } from "../fanout/direct-fanout.js";
+import type { History } from "../history/history.js";
 import type { ConnectionPool } from "../links/connection-pool.js";
 import type { Keepalive } from "../links/keepalive.js";
 import type { Batch, Content } from "../model/batch.js";
@@ -60,6 +61,7 @@ export type PublisherEvent = PeerEventOf<"published" | "publish-failed">;
 /** What the publisher needs from the other components. */
 export interface PublisherSources {
   readonly own: Pick<OwnEpoch, "next" | "has" | "copiesPayloads">;
+  readonly history: Pick<History, "settled">;
   readonly plumtree: Pick<Plumtree, "publish" | "keep" | "resend">;
   readonly fanout: Pick<DirectFanout, "sender" | "publish" | "publishUnretained" | "bandwidth" | "routes">;
   readonly keepalive: Pick<Keepalive, "request">;
@@ -173,6 +175,11 @@ export class Publisher {
     }
   }
 
+  /** Whether one of this process's retained batches is in the send window. */
+  awaitsAck({ seq }: Batch): boolean {
+    return this.#sent.has(seq);
+  }
+
   /** A neighbor has received everything that was sent before this mark was requested. */
   onBarrierAcked(now: number, neighbor: Neighbor, mark: number): void {
     this.#lastAcker = neighbor;
@@ -189,7 +196,7 @@ export class Publisher {
   onFanoutAcked(now: number, batch: Batch, readers: number): void {
     const sent = this.#sent.get(batch.seq) ?? this.#unretained.get(batch.seq);
     if (sent === undefined) return;
-    this.#settle(sent);
+    this.#settle(now, sent);
     if (sent.token !== undefined)
       this.#io.emit(now, { type: "published", token: sent.token, batch, neighbors: readers });
   }
@@ -324,7 +331,7 @@ export class Publisher {
 
   /** Ends the wait for an ack. The code is never `alone`, which tells the caller that nothing was sent. */
   #giveUp(now: number, sent: Pick<Sent, "token" | "allowAlone" | "batch">): void {
-    this.#settle(sent);
+    this.#settle(now, sent);
     const { token, allowAlone, batch } = sent;
     if (!allowAlone) this.#fail(now, token, "timeout");
     else if (token !== undefined) this.#io.emit(now, { type: "published", token, batch, neighbors: 0 });
@@ -483,7 +490,7 @@ export class Publisher {
   /** Completes a publish after a neighbor's ack, and passes the ack delay to the bandwidth estimator. */
   #acked(now: number, sent: Sent): void {
     const { token, batch, neighbors, sentAt } = sent;
-    this.#settle(sent);
+    this.#settle(now, sent);
     const upload = { bytes: batch.payloadBytes, readers: sent.holders.length, publishedAt: sentAt, isAwaited: true };
     const { links, fanout } = this.#sources;
     const isBusy = sent.holders.every(({ link }) => links.pooledConnectionOf(link)?.queue.isWaitingForProcess);
@@ -492,8 +499,9 @@ export class Publisher {
   }
 
   /** Removes a batch that was acknowledged, or has failed. */
-  #settle({ batch }: Pick<Sent, "batch">): void {
+  #settle(now: number, { batch, holders }: Pick<Sent, "batch"> & Partial<Pick<Sent, "holders">>): void {
     if (this.#unretained.delete(batch.seq)) return;
+    this.#sources.history.settled(now, batch, holders !== undefined && holders.length > 0);
     this.#sent.delete(batch.seq);
     this.#sentBytes -= batch.payloadBytes;
     batch.release?.();

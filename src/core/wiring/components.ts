@@ -189,6 +189,7 @@ export class Components {
         if (isExpired || retained.from === "self" || batch.epoch === 0 || config.reconcile.history === "none") return;
         effects.evicted?.(batch);
       },
+      (batch) => this.publisher.awaitsAck(batch),
     );
     this.own = new OwnEpoch(self, this.history);
     this.sequencer = new Sequencer(
@@ -298,7 +299,7 @@ export class Components {
     const isAlone = () => this.overlay.isAlone;
     const listsOthers = () => members.present > 1;
     const hasSilentSuspect = () => this.suspicion.hasSilentSuspect;
-    const publishing = { ...shared, own, plumtree, fanout, isAlone, listsOthers, hasSilentSuspect };
+    const publishing = { ...shared, own, history, plumtree, fanout, isAlone, listsOthers, hasSilentSuspect };
     this.publisher = new Publisher(config.publish, publishing, io);
     this.registration = new Registration(self, io);
     this.joinStatus = new JoinStatus(this.registration);

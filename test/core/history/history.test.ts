@@ -1,7 +1,9 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { intersect } from "../../../src/core/collections/ranges.js";
 import { peerDefaults } from "../../../src/core/config.js";
-import { History } from "../../../src/core/history/history.js";
+import { evictionGraceMs } from "../../../src/core/history/eviction-buffer.js";
+import { type Dropped, History } from "../../../src/core/history/history.js";
 import type { Gap } from "../../../src/core/peer-events.js";
 import { seededRandom } from "../../../src/core/random.js";
 import { Timers } from "../../../src/core/timing/timers.js";
@@ -29,6 +31,27 @@ describe("the history", () => {
     expect(history.has(batch(1, 1, 1))).toBe(true);
     expect(history.get(batch(1, 1, 1))).toBeUndefined();
     expect(history.get(batch(5_000 % 3, 1, Math.ceil(5_000 / 3)))).toBeDefined();
+  });
+
+  test.each([
+    ["eviction", (history: History) => history.add(0, batch(1, 1, 3), 0, "self")],
+    ["expiry", (history: History) => history.wake(2 * config.retainedMaxAgeMs)],
+  ])("an own batch stays on offer after its %s, until its first ack", (_how, drop) => {
+    const limits = { ...config, retainedMax: 1 };
+    const dropped: number[] = [];
+    const onDropped: Dropped = (_now, retained) => dropped.push(retained.batch.seq);
+    const history = new History(limits, undefined, undefined, onDropped, ({ seq }) => seq <= 2);
+    const offered = () => intersect(history.offered(idOf(1), 1, { since: 0, epoch: 0 }), [1, 2]);
+    for (const seq of [1, 2]) history.add(0, batch(1, 1, seq), 0, "self");
+    drop(history);
+    expect([offered(), history.get(batch(1, 1, 2))?.batch.seq, dropped]).toEqual([[1, 2], 2, []]);
+    const now = 2 * config.retainedMaxAgeMs;
+    history.settled(now, batch(1, 1, 2), false);
+    // The neighbor that has acknowledged this batch has yet to announce it.
+    history.settled(now, batch(1, 1, 1), true);
+    expect([offered(), history.get(batch(1, 1, 2)), dropped]).toEqual([[1, 1], undefined, [2, 1]]);
+    history.wake(now + evictionGraceMs);
+    expect(offered()).toEqual([]);
   });
 
   test("a quiet publisher's last batch survives a flood until its next one arrives", () => {

@@ -41,6 +41,7 @@ function scene(config: Partial<PublishConfig> = {}): Scene {
         next: (_at, contents) => new NewBatch({ ...own(++seq), publishedAt: 0, address: "a:1" as never }, contents),
         has: ({ origin }) => origin === ("0" as PeerId),
       },
+      history: { settled() {} },
       plumtree: {
         publish(_now, batch) {
           log.push(`spread #${batch.seq}`);
