@@ -137,6 +137,7 @@ export class FanoutSender {
       savedCopies,
       lanes: 0,
       isAcked: false,
+      ackedAt: undefined,
       isAnnounced,
       sentOffset: isRetained ? sentBytes : 0,
       inFlightBytes: isRetained ? sentBytes - ackedBytes : 0,
@@ -258,6 +259,7 @@ export class FanoutSender {
   #settle(now: number, outbound: Writable<OutboundBatch>): void {
     if (outbound.isAcked) return;
     outbound.isAcked = true;
+    outbound.ackedAt = now;
     outbound.isAwaited = false;
     this.#awaited.delete(outbound);
     if (outbound === this.#partlyAsked) {

@@ -1,8 +1,10 @@
 import { isObserver, isUndialable, zoneOf } from "../model/reserved-tags.js";
+import type { OutboundBatch } from "../session/broadcast-sender.js";
 import type { Session, SessionContext } from "../session/session.js";
 import type { Sessions } from "../session/sessions.js";
+import type { ZonePath } from "../session/zone-path.js";
 import { backoffMs } from "../timing/backoff.js";
-import { longAgo, type Timer } from "../timing/timers.js";
+import { longAgo, never, type Timer } from "../timing/timers.js";
 
 /** A path is in doubt if an ack that should come at once takes this long. */
 const doubtAfterMs = 400;
@@ -12,6 +14,15 @@ const closingDoubtAfterMs = 150;
 const checkIntervalMs = 100;
 /** How long a peer gets its batches directly after a doubt. Each attempt that fails delays messages, so the pause grows. */
 const pauses = { firstMs: 2_000, maxMs: 120_000 } as const;
+
+/** A peer's debt of acks. */
+interface Wait {
+  /** Its oldest unacknowledged frame, and since when that has been the oldest. */
+  readonly number: number;
+  readonly since: number;
+  /** Since when it has owed an ack for any frame. */
+  readonly owingSince: number;
+}
 
 /**
  * The publisher's side of zone relays: chooses one relay in each other zone, and returns to direct links whenever a path
@@ -26,8 +37,8 @@ export class ZoneRelays {
   readonly #context: SessionContext;
   readonly #zone: string | undefined;
   readonly #timer: Timer;
-  /** For each peer that owes an ack: its oldest unacknowledged frame, and since when that has been the oldest. */
-  readonly #waits = new Map<Session, { readonly number: number; readonly since: number }>();
+  /** The peers that owe an ack. */
+  readonly #waits = new Map<Session, Wait>();
   /** The number of recent doubts about each peer, and until when it is neither a relay nor a member. */
   readonly #doubts = new WeakMap<Session, { readonly count: number; readonly until: number }>();
   #isClosing = false;
@@ -124,12 +135,14 @@ export class ZoneRelays {
   #check(now: number): void {
     const waits = new Map(this.#waits);
     this.#waits.clear();
+    const behind = new Set<ZonePath>();
     for (const session of this.#sessions.table.all) {
       const { zonePath, queue } = session.broadcastOut;
       if (!zonePath.owesAck) continue;
-      const { number } = queue.first!.frame;
+      const oldest = queue.first!;
+      const { number } = oldest.frame;
       const last = waits.get(session);
-      const wait = last?.number === number ? last : { number, since: now };
+      const wait = last?.number === number ? last : { number, since: now, owingSince: last?.owingSince ?? now };
       // A large batch can take longer than the timeout to transfer, so reported progress extends the deadline.
       const since = Math.max(wait.since, zonePath.isRelay ? (session.link?.progressAt ?? longAgo) : longAgo);
       const dueAt = this.#isClosing
@@ -137,7 +150,32 @@ export class ZoneRelays {
         : this.#context.io.delays.deadline(undefined, since, doubtAfterMs);
       if (now >= dueAt) this.doubt(now, session);
       else this.#waits.set(session, wait);
+      const expectedAt = Math.max(wait.owingSince, directAckAt(oldest));
+      if (expectedAt < now && now >= this.#context.io.delays.deadline(undefined, expectedAt, doubtAfterMs))
+        behind.add(zonePath);
     }
+    if (behind.size > 0) this.#doubtSlowRelays(now, behind);
     if (this.#waits.size > 0) this.#watch(now);
   }
+
+  /**
+   * A relay with a slow link acknowledges steadily, but holds its whole zone to that speed. If it receives slowly, it
+   * falls behind itself. If it sends slowly, all its members do, whereas a single member may just be busy.
+   */
+  #doubtSlowRelays(now: number, behind: ReadonlySet<ZonePath>): void {
+    for (const session of this.#sessions.table.all) {
+      const { zonePath } = session.broadcastOut;
+      if (zonePath.isRelay && (behind.has(zonePath) || zonePath.members.every((member) => behind.has(member))))
+        this.doubt(now, session);
+    }
+  }
+}
+
+/**
+ * When a batch would have been acknowledged without relays. A batch's age alone would blame a relay for the publisher's
+ * own uplink. So this takes the delay of the first ack, and scales it to the copies that the uplink would have to carry.
+ */
+function directAckAt({ publishedAt, ackedAt, readers, savedCopies }: OutboundBatch): number {
+  if (ackedAt === undefined) return never;
+  return publishedAt + ((ackedAt - publishedAt) * readers) / Math.max(1, readers - savedCopies);
 }

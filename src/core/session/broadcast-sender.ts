@@ -37,6 +37,8 @@ export interface OutboundBatch {
   /** A reference count, maintained by the lanes. The batch's memory is held while it is positive. */
   lanes: number;
   readonly isAcked: boolean;
+  /** When the first ack arrived. */
+  readonly ackedAt: number | undefined;
   /** Whether readers announce the batch to their neighbors, because some peer may not receive it directly. */
   readonly isAnnounced: boolean;
   /** The total bytes sent up to this batch, and how many of them were in flight. Both are 0 if it is unretained. */

@@ -61,6 +61,11 @@ export class ZonePath {
     return this.#members !== undefined && this.#members.size > 0;
   }
 
+  /** The paths of this relay's members. */
+  get members(): ZonePath[] {
+    return [...(this.#members ?? [])];
+  }
+
   /** Whether this lane is a relay or a member. */
   get isUsed(): boolean {
     return this.via !== undefined || this.isRelay;

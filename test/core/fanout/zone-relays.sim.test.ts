@@ -174,6 +174,34 @@ describe.each(Object.entries(faults))("if a relay %s", (_name, strike) => {
   });
 });
 
+describe("a slow link", () => {
+  /** Publishes 6 MB at once, which is too little for backpressure. */
+  function publishAtOnce({ world, publisher }: Scene): void {
+    for (let i = 0; i < 100; i++) void world.publish(publisher, "news", { bytes: 60_000, ack: false });
+  }
+
+  const limits: Record<string, (scene: Scene) => void> = {
+    to: ({ world, relay }) => world.network.setIncomingBandwidth(relay.address, 1_500_000),
+    from: ({ world, relay }) => world.network.setBandwidth({ peerBytesPerS: 3_000_000 }, [relay.address]),
+  };
+
+  test.each(Object.entries(limits))("%s a relay delays its zone by less than 1.5 s", async (_name, limit) => {
+    const scene = await started("aabbb", {}, { bandwidth: fastLinks });
+    limit(scene);
+    publishAtOnce(scene);
+    await scene.world.run(1_500);
+    scene.expectAll(100, scene.relay);
+  });
+
+  test.each(["aabbb", "abbbbb"])("from the publisher causes no further copies in the zones %s", async (letters) => {
+    const scene = await started(letters, {}, { bandwidth: { peerBytesPerS: 10_000_000 } });
+    publishAtOnce(scene);
+    await scene.world.run(5_000);
+    scene.expectAll(100);
+    expect(scene.entered("b")).toBe(100);
+  });
+});
+
 describe("a peer behind a relay", () => {
   test("slows the publisher down if it is busy, and loses nothing", async () => {
     const scene = await started("abbb", shortRetention, { bandwidth: fastLinks });
