@@ -216,7 +216,7 @@ export class SendQueue {
   /** Drops the queued frames and frees their flow's window. Retransmission or repair recovers the data later. */
   close(): void {
     for (const entry of this.#waiting.takeAll()) this.#release(entry);
-    this.#flow?.release(this.#flow.usedBytes);
+    this.#flow?.abandon();
     this.#flow = this.#pending = undefined;
   }
 

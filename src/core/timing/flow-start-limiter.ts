@@ -5,6 +5,10 @@
  * the last of many receivers then hears nothing for seconds, and takes the sender for dead. So only two such windows
  * are written at once. Other flows start with one slice, whose ack shows how long the queue is.
  *
+ * Closing a connection does not take its window off the wire. After a stall, a process finds many connections that the
+ * other side has given up, and would write a window to each in turn. So flows also start with one slice once more than
+ * one window has been abandoned, however few receivers there are.
+ *
  * Small frames are exempt, so that light traffic never waits for an ack. But a stream of them to many receivers fills
  * the uplink just as well, long before any one flow has enough bytes to request an ack. So they are counted together,
  * and an occasional ack on any flow confirms that the uplink has carried all that came before it.
@@ -57,6 +61,8 @@ export class FlowStartLimiter {
   /** The number of connected peers. */
   #receiverCount = 0;
   #bytes = 0;
+  /** What the connections that have closed since the last ack have left on the wire. */
+  #abandonedBytes = 0;
   readonly #untracked: InFlight[] = [];
   #untrackedSince = 0;
   /** Whether a flow was limited since the last ack. If so, untracked bytes may still be queued, and must not expire. */
@@ -76,9 +82,9 @@ export class FlowStartLimiter {
    */
   limitBytes(now: number, flow: InFlight): number {
     this.#expire(now);
-    if (this.#receiverCount <= unlimitedMax) return Number.POSITIVE_INFINITY;
+    const othersBytes = this.#receiverCount <= unlimitedMax ? 0 : this.#bytes - onWire(flow);
     const bytes = admitted(now, flow);
-    const hasStarted = bytes >= firstWindowBytes || this.#bytes - onWire(flow) <= firstWindowBytes;
+    const hasStarted = bytes >= firstWindowBytes || Math.max(othersBytes, this.#abandonedBytes) <= firstWindowBytes;
     this.#awaitsAck ||= !hasStarted;
     return hasStarted ? Number.POSITIVE_INFINITY : bytes;
   }
@@ -86,6 +92,11 @@ export class FlowStartLimiter {
   /** Counts bytes that await an ack. A negative number releases them. */
   track(flow: InFlight, bytes: number): void {
     this.#add(flow, bytes, 0);
+  }
+
+  /** A flow's connection has closed. Call this before its bytes are released. */
+  abandon(flow: InFlight): void {
+    this.#abandonedBytes += Math.min(firstWindowBytes, flow.trackedBytes);
   }
 
   /** Admits a frame that requests no ack, and briefly counts it as in flight. @returns false if the flow is limited */
@@ -115,6 +126,7 @@ export class FlowStartLimiter {
   acked(now: number, flow: InFlight, bytes: number, delayMs: number, ackDelayMs: number): void {
     flow.admittedBytes = admitted(now, flow) + (delayMs - ackDelayMs <= promptMs ? firstWindowBytes : bytes);
     this.#awaitsAck = false;
+    this.#abandonedBytes = 0;
     flow.admittedUntil = now + recentMs + delayMs;
     const { checkpoint } = flow;
     // The delay is at least 1 ms, even if the ack came within the same millisecond.

@@ -191,6 +191,12 @@ export class Flow {
     this.take(-bytes);
   }
 
+  /** Frees all of this flow's window space, because its connection has closed. */
+  abandon(): void {
+    this.#uplink.starts.abandon(this.#inFlight);
+    this.release(this.usedBytes);
+  }
+
   /**
    * Adjusts the window toward the target delay on an ack, at most doubling it per round trip. Call this before
    * {@link release}.

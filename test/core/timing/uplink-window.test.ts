@@ -148,3 +148,27 @@ test("on a fast uplink, small frames never wait, and need one ack per 16 KiB of 
 test("small frames to four receivers need no shared ack", () => {
   expect(streamSmallFrames(1_000, 4)).toEqual({ admitted: 150, requested: 0 });
 });
+
+/** Opens a flow, and writes all that it may before an ack. */
+function start(uplink) {
+  const flow = uplink.open(4_194_304);
+  while (flow.nextSliceBytes(0) > 0) flow.take(flow.nextSliceBytes(0));
+  return flow;
+}
+
+test.each([1, 4, 12])("with %i receivers, connections that close in turn write only two whole windows", (count) => {
+  const uplink = new UplinkWindow({ lagMs: 0 });
+  uplink.starts.setReceiverCount(count);
+  const written = Array.from({ length: 5 }, () => {
+    const flow = start(uplink);
+    const { usedBytes } = flow;
+    flow.abandon();
+    return usedBytes;
+  });
+  expect(written).toEqual([16_384, 16_384, 512, 512, 512]);
+
+  const next = start(uplink);
+  next.measured(2, next.usedBytes, 0);
+  next.release(next.usedBytes);
+  expect(start(uplink).usedBytes).toBe(16_384);
+});
