@@ -817,8 +817,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /**
    * Waits until this peer has all messages that the network retained when it joined, or has reported them as a `gap`.
-   * If you subscribe then, `buffered` is the number of these messages, and all later ones are new. Listeners with
-   * `history: "retained"` have been called with them by then. Without other peers, there is nothing to wait for.
+   * If you subscribe then, `buffered` is the number of those that it still retains, and all later ones are new. Listeners
+   * with `history: "retained"` have been called with them by then. Without other peers, there is nothing to wait for.
    *
    * @throws HearsayError as a rejection: `aborted`; `closed` if the peer is closed first
    */
