@@ -201,6 +201,21 @@ test("f follows each peer in turn, with its links and its part in a message, and
   expect(view.render()).toEqual(all);
 });
 
+test("the removal of a followed peer stays on the screen, however many neighbors report it", () => {
+  const view = watching();
+  for (const neighbor of ["p1", "p3", "p4", "p5"]) {
+    view.miss(neighbor, "p2", 3);
+    view.event({ type: "reported", observer: neighbor, peer: "p2" });
+    if (neighbor === "p1") view.event({ type: "removed", seed: "s1", peer: "p2", evidence: "refused" });
+  }
+  const removal = "s1 removed p2 from its list: it refuses connections";
+  const missOf = (neighbor) => `${neighbor}→p2  Liveness Request:${ts}:127.0.0.1  miss 3 of 3`;
+  view.press("f", "f");
+  expect(view.others()).toEqual([missOf("p1"), removal]);
+  view.press("f");
+  expect(view.others()).toEqual([removal, missOf("p3"), "p3 reports p2 dead"]);
+});
+
 test("a followed peer has a row in a table that is too short for all", () => {
   const view = watching(40);
   view.press(...Array(30).fill("f"));

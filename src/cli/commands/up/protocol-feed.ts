@@ -48,6 +48,8 @@ interface Silence {
 interface Entry extends FeedLine {
   /** For a miss or a report. */
   readonly silence?: Silence | undefined;
+  /** The neighbor that has missed a reply, or has reported a death. */
+  readonly observer?: string | undefined;
   readonly order: number;
   readonly level: Level;
   /** The peers and seeds that the line is about. Empty if it concerns all. */
@@ -94,7 +96,8 @@ export class ProtocolFeed {
     if (text === undefined) return;
     const isDetail = event.type === "joined" || event.type === "reported" || event.type === "unlinked";
     const about = isDetail ? [event.peer, ...("observer" in event ? [event.observer] : [])] : [];
-    this.#add({ atMs, text, tone: toneOf(event) }, isDetail ? "detail" : "main", about);
+    const observer = event.type === "reported" ? event.observer : undefined;
+    this.#add({ atMs, text, tone: toneOf(event), observer }, isDetail ? "detail" : "main", about);
   }
 
   snapshot(): FeedSnapshot {
@@ -125,8 +128,9 @@ export class ProtocolFeed {
     const note = noteOf(event);
     const about = [from, to, ...(event.dead === undefined ? [] : [event.dead])];
     const silence = this.#silenceOf(event);
+    const observer = silence && from;
     this.#add(
-      { atMs, text, tone, silence, route: { from, to: [to] }, ...(note !== undefined && { note }) },
+      { atMs, text, tone, silence, observer, route: { from, to: [to] }, ...(note !== undefined && { note }) },
       level,
       about,
     );
@@ -162,13 +166,16 @@ function firstOf(values: Map<string, string>, key: string, offered: string): str
   return values.get(key)!;
 }
 
-function isRepetition({ silence, route }: Entry): boolean {
-  return silence !== undefined && silence.witness !== route?.from;
+function isRepetition({ silence, observer }: Entry): boolean {
+  return silence !== undefined && silence.witness !== observer;
 }
 
-function isShown({ level, about }: Entry, { following, showsRoutine }: FeedFilter): boolean {
+function isShown({ level, about, observer }: Entry, { following, showsRoutine }: FeedFilter): boolean {
   if (following !== undefined && about.length > 0 && !about.includes(following)) return false;
-  return level === "main" || showsRoutine || (level === "detail" && following !== undefined);
+  if (level === "main" || showsRoutine) return true;
+  // All neighbors report a death within one frame, and their lines would push the seeds' answers off the screen. So a
+  // repetition is shown only with the neighbor that it comes from.
+  return level === "detail" && following !== undefined && (observer ?? following) === following;
 }
 
 function noteOf({ kind, text, outcome, misses }: TextEvent): string | undefined {
