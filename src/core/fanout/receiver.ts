@@ -1,5 +1,5 @@
 import type { ComponentContext } from "../component.js";
-import type { PooledConnection } from "../links/connection.js";
+import { type PooledConnection, transferPauseMs } from "../links/connection.js";
 import type { MessageId } from "../model/batch.js";
 import type { Direct, Straight, StraightMessage } from "../model/message.js";
 import { queuedBytesOf } from "../session/broadcast-receiver.js";
@@ -69,6 +69,20 @@ export class FanoutReceiver {
     const { retainedSeq, retainedAt } = session.broadcastIn;
     const since = seq === retainedSeq + 1 ? Math.max(retainedAt, knownSince) : retainedAt;
     return retainedSeq > 0 && seq > retainedSeq && now < since + this.#io.load.scale(3 * holdMs);
+  }
+
+  /**
+   * Whether a message may still be queued at its publisher, behind data that is arriving. On a slow link, one batch takes
+   * longer than {@link isComing} allows, and the queue can hold more than any history retains.
+   *
+   * @param batchMaxMs - how long one batch may take. Bulk data of another kind must not hide a loss for longer
+   */
+  isInTransfer(now: number, { origin, epoch, seq }: MessageId, batchMaxMs: number): boolean {
+    const session = this.#table.find(origin, epoch);
+    if (session?.link === undefined || !session.isPresent) return false;
+    const { retainedSeq, retainedAt } = session.broadcastIn;
+    if (seq <= retainedSeq || now >= retainedAt + batchMaxMs) return false;
+    return now < this.#io.load.after(this.#context.links.lastDownloadFrom(origin), transferPauseMs);
   }
 
   receive(now: number, connection: PooledConnection, frame: StraightMessage): void {

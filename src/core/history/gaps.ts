@@ -3,7 +3,8 @@
  *
  * Only holes are skipped: missing sequence numbers below one that has arrived. So a false claim of a billion more
  * messages cannot make this peer skip them. When a hole is a second old, all neighbors are asked what they have.
- * - **Gone**: all have answered, one has seen the message, and none keeps it. The message is given up at once.
+ * - **Gone**: all have answered, one has seen the message, and none keeps it. The message is given up at once,
+ *   unless its publisher is still sending it.
  * - **Lost**: nothing has moved for `holeAfterMs` (30 s). That time begins anew whenever a part of the hole arrives, or
  *   bulk data from a peer that should have it.
  * - **Overflow**: an epoch has too many holes, or too many messages wait. The lowest hole is given up at once. If the

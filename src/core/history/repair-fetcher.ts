@@ -139,18 +139,25 @@ export class RepairFetcher {
   readonly #asked = new Map<Neighbor, Asked>();
   readonly #isComing: IsComing;
   readonly #downloadedAt: (id: PeerId) => number;
+  readonly #isInTransfer: (id: MessageId) => boolean;
   #rangesHeld = 0;
   /** The longest recent delay of a batch after its announcement or request. */
   #latenessMs = 0;
   #isHurried = false;
 
-  /** @param downloadedAt - when bulk data last arrived from a peer */
+  /**
+   * @param downloadedAt - when bulk data last arrived from a peer
+   * @param isInTransfer - whether a message may be queued on a slow link from its publisher. It is then not given up, but
+   *   still requested, because a neighbor may be faster
+   */
   constructor(
     history: History,
     timing: Timing,
     isComing: IsComing = () => false,
     downloadedAt: (id: PeerId) => number = () => Number.NEGATIVE_INFINITY,
+    isInTransfer: (id: MessageId) => boolean = () => false,
   ) {
+    this.#isInTransfer = isInTransfer;
     this.#isComing = isComing;
     this.#downloadedAt = downloadedAt;
     this.#history = history;
@@ -178,8 +185,8 @@ export class RepairFetcher {
   /** Numbers of an epoch that neighbors have offered, or that its publisher is sending. Some may have arrived since. */
   known(origin: PeerId, epoch: number): Ranges {
     const sources = this.#missing.get(epochKey({ origin, epoch }))?.sources ?? [];
-    const seq = this.#history.frontier(origin, epoch) + 1;
-    const coming = this.#isComing({ origin, epoch, seq }) ? [seq, 2 ** 52] : noRanges;
+    const next = { origin, epoch, seq: this.#history.frontier(origin, epoch) + 1 };
+    const coming = this.#isComing(next) || this.#isInTransfer(next) ? [next.seq, 2 ** 52] : noRanges;
     return sources.reduce<Ranges>((all, { seqs }) => union(all, seqs), coming);
   }
 

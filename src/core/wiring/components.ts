@@ -217,7 +217,13 @@ export class Components {
     this.keepalive = new Keepalive(config.links, io, peerCount, doChecksCoverProbe(config));
     const { history, sequencer, keepalive, own } = this;
     const isComing: IsComing = (id, knownSince) => this.fanout.receiver.isComing(io.clock.now, id, knownSince);
-    const fetch = new RepairFetcher(history, io, isComing, (id) => links.lastDownloadFrom(id));
+    const fetch = new RepairFetcher(
+      history,
+      io,
+      isComing,
+      (id) => links.lastDownloadFrom(id),
+      (id) => this.fanout.receiver.isInTransfer(io.clock.now, id, config.reconcile.holeAfterMs),
+    );
     this.plumtree = new Plumtree(self.contact.id, config.broadcast, history, fetch, io);
     this.repairSender = new RepairSender(history, io, signatures, links);
     const isRunning: IsRunning = ({ origin, epoch }) =>
