@@ -126,6 +126,9 @@ export class FanoutSender {
         isRetained,
         wantsReceipt: false,
         forward,
+        // A spread that adds a field is slow, and slows all code that reads the copy. So the fields of zones start here.
+        after: undefined,
+        passTo: undefined,
         batch,
       },
       publishedAt: now,
