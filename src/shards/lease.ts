@@ -20,7 +20,7 @@ export function mayHideLease(hosts: readonly Memory[], atLeast: number): boolean
 }
 
 /** The pings that were sent to all contacts at one time. */
-interface Round {
+interface PingRound {
   readonly sentAt: number;
   answers: number;
 }
@@ -59,7 +59,7 @@ export class Lease {
     this.#cancelPings?.();
     this.#cancelPings = this.#runtime.after(pingIntervalMs, () => this.renew());
     // Answers count only within their round. Across rounds, a host and its replacement would count as two.
-    const round: Round = { sentAt: this.#runtime.peer.now(), answers: 0 };
+    const round: PingRound = { sentAt: this.#runtime.peer.now(), answers: 0 };
     for (const peer of this.#contacts.all.values()) void this.#ping(peer, round);
   }
 
@@ -69,7 +69,7 @@ export class Lease {
     this.#cancelExpiry();
   }
 
-  async #ping(peer: PeerState, round: Round): Promise<void> {
+  async #ping(peer: PeerState, round: PingRound): Promise<void> {
     const answer = await this.#contacts.ask(peer, { type: "ping" }, leaseMs);
     if (typeof answer !== "object" || this.#runtime.isEnded || this.#cancelPings === undefined) return;
     const wasHeld = this.check();

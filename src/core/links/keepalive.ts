@@ -502,8 +502,8 @@ export class Keepalive {
 
   /**
    * When a missed turn is reported. In a large network, the peers that are then asked to check have no connection to the
-   * silent one, and such checks fail sooner. The report waits for half a probe timeout, or shorter stalls would be fatal
-   * than without heartbeats.
+   * silent one, so their checks fail sooner. A stall that a peer survives without heartbeats could then be fatal, so the
+   * report waits for half a probe timeout.
    */
   #turnOverdueAt({ announcedAt, heardAt }: Watched): number {
     const { probeIntervalMs, probeTimeoutMs } = this.#config;
