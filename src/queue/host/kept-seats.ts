@@ -40,9 +40,13 @@ export function watchSeats(peer: Peer, hooks: ExtensionHooks, directory: VotingD
   hooks.onClose(async () => {
     if (!hooks.hasDrainBegun || hooks.schedule.isEnded || seats.size === 0) return;
     const dataDirectory = hooks.dataDirectory!;
-    // A closing holder frees the lock before it leaves the network.
-    const closed = isFree(hooks) ? new Set(seats.values()) : undefined;
-    if (directory.siblings().some(({ process, isLeaving }) => !isLeaving && !closed?.has(process))) return;
+    const holders = new Set(seats.values());
+    const isLockFree = isFree(hooks);
+    // A holder that drains too will pass the seats on, or report them. One that closes frees the lock before it leaves
+    // the network.
+    const looksAfterSeats = ({ process, isLeaving }: Published<ProcessTraits>): boolean =>
+      holders.has(process) ? !isLockFree : !isLeaving;
+    if (directory.siblings().some(looksAfterSeats)) return;
     const hasStandby = (entry: Present): boolean => {
       const replica = memberOf(entry)?.replica;
       if (replica === undefined || replica.isDraining || replica.isOffering) return false;
