@@ -246,9 +246,11 @@ export class Replica implements OwnReplica, Tenant {
    * @param isForced - whether its file goes out of use, whatever `settings.needsHandover` says
    */
   async handOver(deadline: number, isForced = false): Promise<void> {
-    if (!isForced && this.copy.isOnDisk && this.settings.needsHandover?.() === false && !this.#canPassSeat) return;
+    const { now } = this.#group.schedule;
+    const halfTimeAt = (now + deadline) / 2;
+    if (!isForced && this.#staysWithDirectory && this.#canGetSeat) await this.#offer.openAsStandby(halfTimeAt - now);
+    if (!isForced && this.#staysWithDirectory) return;
     this.#isLeavingForGood ||= isForced;
-    const halfTimeAt = (this.#group.schedule.now + deadline) / 2;
     this.#halfTimeAt = Math.min(this.#halfTimeAt ?? halfTimeAt, halfTimeAt);
     this.#handingOver ??= this.#drain().finally(() => {
       this.#handingOver = undefined;
@@ -391,6 +393,20 @@ export class Replica implements OwnReplica, Tenant {
     } else if (state === "serving" || (state === "draining" && before !== "released")) {
       this.#announce();
     }
+  }
+
+  /** Whether this replica may leave its jobs, and any seat, to the next holder of its data directory. */
+  get #staysWithDirectory(): boolean {
+    return this.copy.isOnDisk && this.settings.needsHandover?.() === false && !this.#canPassSeat;
+  }
+
+  /**
+   * Whether the leader of a binding list takes this replica for a standby that stays. It would prefer it to a new machine
+   * when the old voters drain, although the directory's other processes may be about to end too.
+   */
+  get #canGetSeat(): boolean {
+    if (this.#offer.isOpen || !isStandby(this.#traits)) return false;
+    return this.#group.replicas.some(({ replica }) => replica.isVoter);
   }
 
   /**

@@ -3,7 +3,7 @@
  * on, so a deployment that stops all old machines together would take the majority with them.
  *
  * The process may yet keep running. So an offering replica keeps its copy, and still takes the seat of a voter that
- * drains or is absent if no other directory can. A new `Worker` ends the offer.
+ * drains or is absent if no other directory can. A new `Worker` ends the offer, unless the process drains.
  */
 import type { Group } from "../group/group.js";
 import type { Store } from "../model/store.js";
@@ -14,6 +14,8 @@ const stepMaxMs = 8_000;
 const waitMaxMs = 25_000;
 /** A process that still runs after this time is not shutting down, and may vote again. */
 const offerMs = 60_000;
+/** How long a standby waits for the leader's reply. It has nothing to pass on, so a stalled leader must not hold it up. */
+const replyMaxMs = 1_000;
 
 /** One replica's offer of its seat. */
 export class SeatOffer {
@@ -39,10 +41,22 @@ export class SeatOffer {
   }
 
   withdraw(): void {
-    if (!this.isOpen) return;
+    if (!this.isOpen || this.#group.hooks.hasDrainBegun) return;
     this.#cancelExpiry!();
     this.#cancelExpiry = undefined;
     this.#changed();
+  }
+
+  /**
+   * Opens the offer of a standby that is about to end. The leader may be giving it a seat right now, so it waits for the
+   * reply, which follows that change of the list.
+   */
+  async openAsStandby(waitLeftMs: number): Promise<void> {
+    const call = { isOver: false };
+    this.open();
+    void this.#ask(call);
+    await this.#group.changes.until(() => call.isOver, Math.min(replyMaxMs, waitLeftMs));
+    call.isOver = true;
   }
 
   /**
@@ -53,31 +67,30 @@ export class SeatOffer {
   async whenTaken(store: Store): Promise<void> {
     const { changes, schedule, hooks, queue } = this.#group;
     const deadline = schedule.now + waitMaxMs;
-    let isOver = false;
-    void this.#ask(() => isOver).then(() => {
-      isOver = true;
-      changes.notify();
-    });
-    for (let hasChanged = true; hasChanged && !isOver && schedule.now < deadline; ) {
+    const call = { isOver: false };
+    void this.#ask(call);
+    for (let hasChanged = true; hasChanged && !call.isOver && schedule.now < deadline; ) {
       const { voters } = store;
       const waitMs = Math.min(stepMaxMs, deadline - schedule.now);
-      hasChanged = await changes.until(() => isOver || store.voters !== voters, waitMs);
+      hasChanged = await changes.until(() => call.isOver || store.voters !== voters, waitMs);
     }
     const isSeated = store.voters.voters.some(({ id }) => id === store.vote.copyId);
-    if (!isOver && isSeated && !changes.isEnded)
+    if (!call.isOver && isSeated && !changes.isEnded)
       hooks.warn(
         `this data directory is still a voter of the queue ${JSON.stringify(queue)}, because the other machines were too slow to take its place. Keep its disk until hearsay queue status no longer lists it`,
       );
-    isOver = true;
+    call.isOver = true;
   }
 
-  async #ask(isOver: () => boolean): Promise<void> {
+  /** Repeats the call until the leader confirms it, or the caller has stopped waiting. */
+  async #ask(call: { isOver: boolean }): Promise<void> {
     const group = this.#group;
-    for (let failures = 0; this.isOpen && !isOver(); failures++) {
+    for (let failures = 0; this.isOpen && !call.isOver; failures++) {
       const { leader } = group;
-      if (leader === undefined) return;
-      if ((await group.call(leader, { op: "offer", member: group.self }))?.ok) return;
+      if (leader === undefined || (await group.call(leader, { op: "offer", member: group.self }))?.ok) break;
       await group.backOff(leader, failures);
     }
+    call.isOver = true;
+    group.changes.notify();
   }
 }
