@@ -55,3 +55,9 @@ test("--compare is refused for plans, which it would otherwise run without compa
     stderr: expect.stringContaining("--compare needs the workload stories"),
   });
 });
+
+test("voters and standbys that drain together strand a queue on release 1.0, and no longer do", async () => {
+  const words = ["--workload", "stories", "--compare", "1.0", "--random-seed", "830000", "--runs", "4"];
+  const { code, events, stderr } = await eventsOfChecker(...words, "--threads", "1");
+  expect([code, events.at(-1)], stderr).toMatchObject([0, { finished: { changed: 4 }, better: [830_000, 830_001] }]);
+});

@@ -3,6 +3,7 @@ import { Dice } from "../common/dice.js";
 import { Draft, longWaitMs } from "./draft.js";
 import { drawRetirementStory, isRetirementSeed } from "./draw-retirements.js";
 import { drawSetup, type Setup } from "./draw-setup.js";
+import { drawStandbyStory, isStandbySeed } from "./draw-standbys.js";
 import { operations, type Scene } from "./operations.js";
 import type { Story } from "./story.js";
 
@@ -12,10 +13,12 @@ const settleMs = 20_000;
 
 /**
  * A deployment, and four operations on it. The seeds 820,000 to 829,999 replace machines through `retireDirectory`, and
- * also roll that back. Stories have no partitions, load or mixed releases, and their jobs never become due.
+ * also roll that back. In 830,000 to 839,999, voters and standbys drain together. Stories have no partitions, load or
+ * mixed releases, and their jobs never become due.
  */
 export function drawStory(randomSeed: number): Story {
   if (isRetirementSeed(randomSeed)) return drawRetirementStory(randomSeed);
+  if (isStandbySeed(randomSeed)) return drawStandbyStory(randomSeed);
   const dice = new Dice(randomSeed);
   const setup = drawSetup(dice, randomSeed);
   const { isOneMachine, roles, client } = setup;
