@@ -9,15 +9,21 @@ import { virtualWorld } from "./virtual-world.js";
 /** A factory's `dataDir` is on the real disk, so its storage is started by hand, with a virtual one. */
 function virtualDisk() {
   const logs = new Map();
+  const aside = new Map();
   const fileOf = (queue) => {
     const file = memoryFile(logs, queue);
     let deletes = false;
     const close = async () => (deletes ? void logs.delete(queue) : file.close());
-    return { ...file, close, deleteOnClose: () => (deletes = true) };
+    async function keepDeleted(kind) {
+      aside.set(`${queue}.${kind}`, [...logs.get(queue).chunks]);
+      return `${queue}.${kind}`;
+    }
+    return { ...file, close, keepDeleted, deleteOnClose: () => (deletes = true) };
   };
   let entries = [];
   const obliterated = { read: () => entries, write: (names) => (entries = names) };
-  return { logs, folder: { queues: () => [...logs.keys()], fileOf, obliterated }, marks: new Set<string>() };
+  const folder = { queues: () => [...logs.keys()], fileOf, obliterated };
+  return { logs, aside, folder, marks: new Set<string>() };
 }
 
 type Options = ReplicaOptions & { readonly service?: string };

@@ -13,7 +13,7 @@ import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 const queueFilesIn = (folder: string) => readdirSync(folder).filter((name) => /\.queue(?!\.lock)/.test(name));
 
 /** Backs up a queue with ten jobs on each stopped machine, deletes the queue, and stops the machines again. */
-async function deletedByMistake(machines: number, name: string, isReused = false) {
+async function deletedByMistake(machines: number, name: string, isReused = false, staysOpen = false) {
   const dataDirs = Array.from({ length: machines }, () => tempFolder());
   const [network, secret] = [randomUUID(), machines === 1 ? undefined : randomUUID()];
   const warnings: string[] = [];
@@ -39,8 +39,9 @@ async function deletedByMistake(machines: number, name: string, isReused = false
   const [file] = queueFilesIn(dataDirs[0]!) as [string];
   const backups = dataDirs.map((dataDir) => readFileSync(join(dataDir, file)));
   const peers = await start();
-  await expect.poll(async () => (await deleteQueue(peers[0]!, name)).isGone).toBe(true);
-  await expect.poll(() => dataDirs.flatMap(queueFilesIn)).toEqual([]);
+  if (staysOpen) await Promise.all(peers.map(open));
+  await expect.poll(async () => (await deleteQueue(peers[0]!, name)).isGone).toBe(!staysOpen);
+  if (!staysOpen) await expect.poll(() => dataDirs.flatMap(queueFilesIn)).toEqual([]);
   await (isReused ? fill(peers, 1) : stop(peers));
   expect(warnings).toEqual([]);
 
@@ -101,4 +102,14 @@ test.each([
   await expect.poll(() => warnings).toEqual(some.map(() => expect.stringContaining("mail.queue.restored.")));
   await follow(warnings.at(-1)!, peers);
   expect(await count(peers[1]!)).toBe(10 + Number(isReused));
+});
+
+test("the warning's commands restore a backup of a queue that has stayed open, and remembers its jobs as removed", async () => {
+  const { warnings, start, putBack, follow, count } = await deletedByMistake(3, "mail", true, true);
+  putBack(0);
+  const peers = await start();
+  expect(await count(peers[0]!)).toBe(1);
+  await expect.poll(() => warnings).toEqual([expect.stringContaining("mail.queue.stale.")]);
+  await follow(warnings[0]!, peers);
+  expect(await count(peers[1]!)).toBe(11);
 });

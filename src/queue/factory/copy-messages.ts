@@ -42,14 +42,16 @@ export type CopyRequest = { readonly queue: string } & (
 /**
  * - `more`: the receiver waits for the next part, of at most `partBytes`.
  * - `kept`: it has all that the copy has.
- * - `obsolete`: the queue has moved on or was obliterated, so the copy is of no further use.
+ * - `obsolete`: the queue has moved on or was obliterated, so the copy is of no further use. `erasedAt` is the time
+ *   of the last obliteration that the receiver knows of.
  * - `busy`: it is opening or closing its own file. The offer may be repeated.
  * - `leaving`: it drains too.
  * - `refused`: it can't take the copy. `why` continues "the process at that address …".
  */
 export type CopyReply =
   | { readonly outcome: "more"; readonly partBytes: number }
-  | { readonly outcome: "kept" | "obsolete" | "busy" | "leaving" }
+  | { readonly outcome: "obsolete"; readonly erasedAt?: number | undefined }
+  | { readonly outcome: "kept" | "busy" | "leaving" }
   | { readonly outcome: "refused"; readonly why: string };
 
 /** Stands for a reply that has not come. */

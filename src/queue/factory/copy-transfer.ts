@@ -32,7 +32,7 @@ export async function sendFile(
   hooks: ExtensionHooks,
   { queue, reason, to, deadline }: Offer,
   content: FileBytes,
-  { history, horizon, isNeeded, trailer }: FileSummary,
+  { history, horizon, isNeeded, erasedAt, trailer }: FileSummary,
   origin: CopyOrigin,
 ): Promise<CopyReply[]> {
   if (trailer === undefined) throw new Error("its file is damaged or incomplete");
@@ -40,7 +40,7 @@ export async function sendFile(
     askFactory(hooks, one, request, Math.min(copyStepMs, deadline - hooks.schedule.now), bytes);
   const size = content.size + trailer.length;
   let replies = await Promise.all(
-    to.map((one) => ask(one, { op: "offer", queue, reason, size, history, horizon, isNeeded, ...origin })),
+    to.map((one) => ask(one, { op: "offer", queue, reason, size, history, horizon, isNeeded, erasedAt, ...origin })),
   );
   for (let offset = 0; offset < size; ) {
     const limits = replies.flatMap((reply) => (reply.outcome === "more" ? reply.partBytes : []));

@@ -22,8 +22,17 @@
  *
  * Specification: docs/internals/protocol/formats.md, "Factories".
  */
-import { type CopySummary, isNeeded, storeOf, summaryOf, withClosedFile } from "../file/closed-file.js";
+import {
+  type CopySummary,
+  type FileSummary,
+  isNeeded,
+  storeOf,
+  summaryOf,
+  withClosedFile,
+} from "../file/closed-file.js";
+import { keptFileMessage } from "../file/deleted-files.js";
 import { asFileBytes } from "../file/file-bytes.js";
+import type { OwnStorage } from "../file/locked-storage.js";
 import { type FactoryFiles, inUseMessage } from "../file/queue-folder.js";
 import { Condition } from "../group/condition.js";
 import type { ReplicaMember } from "../group/members.js";
@@ -31,6 +40,7 @@ import { isBullmqName, type PublishedFactory } from "../group/storage-requests.j
 import type { ClosedFiles } from "../host/storage-policy.js";
 import type { StorageContext, StoredQueue } from "../host/stored-queue.js";
 import type { StoredQueues } from "../host/stored-queues.js";
+import { lastErasedAt } from "../model/deletion.js";
 import { containsAll, type History } from "../model/history.js";
 import { checkName } from "../options.js";
 import { answerFactories, askFactory, type CopyReply, type CopyRequest, copyStepMs } from "./copy-messages.js";
@@ -45,7 +55,6 @@ const fetchMs = 25_000;
 type OfferRequest = Extract<CopyRequest, { op: "offer" }>;
 
 const kept: CopyReply = { outcome: "kept" };
-const obsolete: CopyReply = { outcome: "obsolete" };
 const busy: CopyReply = { outcome: "busy" };
 const refused = (why: string): CopyReply => ({ outcome: "refused", why });
 
@@ -54,6 +63,8 @@ export class DormantCopies implements ClosedFiles {
   readonly #context: StorageContext;
   readonly #files: FactoryFiles;
   readonly #number: number;
+  /** When this factory was created, by the machine's clock. */
+  readonly #startedAt: number;
   readonly #queues: () => StoredQueues;
   readonly #replicasOf: (queue: string) => readonly ReplicaMember[];
   /** Notified when the requests change, or a file has arrived. */
@@ -91,6 +102,7 @@ export class DormantCopies implements ClosedFiles {
     this.#context = context;
     this.#files = files;
     this.#number = number;
+    this.#startedAt = hooks.schedule.clockMs();
     this.#queues = queues;
     this.#replicasOf = replicasOf;
     this.#stale = new StaleCopies(hooks);
@@ -187,7 +199,9 @@ export class DormantCopies implements ClosedFiles {
         const origin = { isDormant: this.#dormant.has(queue), mayBeStale: this.#stale.has(queue) };
         const replies =
           summary.hasContent && !isSpent ? await sendFile(hooks, offer, content, summary, origin) : undefined;
-        if (this.#dormant.has(queue) && replies?.some(({ outcome }) => outcome === "obsolete")) {
+        const verdicts = replies?.flatMap((reply) => (reply.outcome === "obsolete" ? [reply.erasedAt] : [])) ?? [];
+        if (this.#dormant.has(queue) && verdicts.length > 0) {
+          await this.#keepIfErased(queue, file, summary, lastErasedAt(...verdicts, this.#erasedAtOf(queue)));
           file.deleteOnClose();
           this.wake(queue);
           this.#stale.set(queue, false);
@@ -203,6 +217,27 @@ export class DormantCopies implements ClosedFiles {
     this.#changes.end();
     for (const incoming of this.#incoming.values()) incoming.abort();
     await Promise.all(this.#operations.values());
+  }
+
+  /** When a queue was last obliterated, as far as this factory's replica and tombstones know. */
+  #erasedAtOf(queue: string): number | undefined {
+    const queues = this.#queues();
+    const deletions = queues.tombstones.deletionsOf(queue);
+    return lastErasedAt(queues.get(queue)?.replica?.copy.erasedAt, ...deletions.map(({ at }) => at));
+  }
+
+  /**
+   * Sets a closed file aside before it is deleted or replaced, if it has the jobs of a queue that was obliterated before
+   * this factory started. The file may then be a backup. A later obliteration makes a copy obsolete in the ordinary way.
+   */
+  async #keepIfErased(queue: string, file: OwnStorage, own: FileSummary, erasedAt: number | undefined): Promise<void> {
+    if (erasedAt === undefined || erasedAt >= this.#startedAt || file.isReadOnly) return;
+    if (own.uncompleted === 0 || own.firstAddedAt > erasedAt || (own.erasedAt ?? -1) >= erasedAt) return;
+    const known = this.#queues().deletionsBeforeFileOf(queue);
+    const kind = known.some(({ at = -1 }) => at >= own.firstAddedAt) ? "restored" : "stale";
+    const kept = await (file.keepDeleted?.(kind) ?? file.setAside());
+    const message = keptFileMessage(queue, kept, { kind, jobs: own.uncompleted, needsNewIds: true });
+    this.#context.hooks.emit({ type: "storage", code: "file-set-aside", path: file.path, message });
   }
 
   #hasReplicas(queue: string): boolean {
@@ -343,6 +378,7 @@ export class DormantCopies implements ClosedFiles {
     checkName(queue);
     if (!isBullmqName(queue)) return refused("stores only the queues of BullMQ");
     if (this.#context.peer.isDraining) return { outcome: "leaving" };
+    const obsolete: CopyReply = { outcome: "obsolete", erasedAt: this.#erasedAtOf(queue) };
     if (this.#queues().tombstones.isFinished(queue, offer.history)) return obsolete;
     const stored = this.#queues().get(queue);
     if (stored?.replica?.copy.isOnDisk && containsAll(stored.replica.store.history, offer.history))
@@ -405,6 +441,7 @@ export class DormantCopies implements ClosedFiles {
         if (isForeign) marks.add(queue);
         if (isForeign && !marks.has(queue)) return refused("cannot write to its folder");
         await content.close();
+        await this.#keepIfErased(queue, file, own, lastErasedAt(offer.erasedAt, this.#erasedAtOf(queue)));
         await file.replace(chunks).catch((error) => {
           if (content.size === 0) file.deleteOnClose();
           throw error;

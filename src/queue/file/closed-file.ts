@@ -1,5 +1,6 @@
 /** Reads a queue's file that no replica has open. */
 import type { Schedule } from "../../api/scheduling/schedule.js";
+import { erasedAtOf } from "../model/deletion.js";
 import type { History } from "../model/history.js";
 import type { JobKey, QueueRecord } from "../model/records.js";
 import { Store } from "../model/store.js";
@@ -17,12 +18,18 @@ export interface CopySummary {
   readonly horizon: number;
   /** See {@link isNeeded}. */
   readonly isNeeded: boolean;
+  /** When the copy was last obliterated. Releases up to 1.0 leave it out. */
+  readonly erasedAt?: number | undefined;
 }
 
 /** A file's summary, and what is needed to copy it. */
 export interface FileSummary extends CopySummary {
   /** See {@link hasContent}. */
   readonly hasContent: boolean;
+  /** The number of jobs that are not completed. */
+  readonly uncompleted: number;
+  /** When the earliest job in the file was added, even if it has ended since. Infinite if there is none. */
+  readonly firstAddedAt: number;
   /**
    * The trailer that a copy of the file must end with. It gives up the file's ID, because a copy is not the voter that
    * the original is. Undefined if the file is torn or damaged, so that nothing can be appended.
@@ -66,8 +73,8 @@ export async function withClosedFile<Result>(
 class UncompletedJobs {
   readonly #byProducer = new Map<string, Set<number>>();
 
-  get isEmpty(): boolean {
-    return this.#byProducer.size === 0;
+  get size(): number {
+    return [...this.#byProducer.values()].reduce((sum, { size }) => sum + size, 0);
   }
 
   take(record: QueueRecord): void {
@@ -95,9 +102,11 @@ class UncompletedJobs {
 export async function summaryOf(content: FileBytes, schedule: Schedule): Promise<FileSummary> {
   const store = new Store();
   let hasHadJobs = false;
+  let firstAddedAt = Number.POSITIVE_INFINITY;
   const uncompleted = new UncompletedJobs();
   const take = (record: QueueRecord): void => {
     uncompleted.take(record);
+    if (record.type === "job") firstAddedAt = Math.min(firstAddedAt, record.addedAt);
     if ("producer" in record) hasHadJobs = true;
     else store.apply(record);
   };
@@ -110,7 +119,10 @@ export async function summaryOf(content: FileBytes, schedule: Schedule): Promise
   return {
     history: store.history,
     horizon: store.horizon,
-    isNeeded: !isIntact || !uncompleted.isEmpty || isNeeded(store),
+    isNeeded: !isIntact || uncompleted.size > 0 || isNeeded(store),
+    erasedAt: erasedAtOf(store),
+    uncompleted: uncompleted.size,
+    firstAddedAt,
     hasContent: condition === "damaged" || hasContent(store, hasHadJobs),
     trailer: isIntact ? blockOf([{ ...store.vote, copyId: "" }], head.marker!) : undefined,
   };

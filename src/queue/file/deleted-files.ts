@@ -1,6 +1,6 @@
 /**
- * Keeps the file of a deleted queue before a tombstone empties it. The file may be a backup that an operator has put back
- * after a mistaken deletion, and may be the only one.
+ * Keeps the file of a deleted queue before a tombstone or a merge empties it. The file may be a backup that an operator
+ * has put back after a mistaken deletion, and may be the only one.
  */
 import { readdirSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
@@ -18,6 +18,14 @@ import { fileNameOf } from "./file-names.js";
  *   folder keeps only the latest few of these.
  */
 export type DeletedFileKind = "restored" | "stale";
+
+/** What the warning says about a kept file. */
+export interface DeletedFile {
+  readonly kind: DeletedFileKind;
+  readonly jobs: number;
+  /** Whether the queue may have continued in its files. It then remembers the jobs as removed, and an import skips them. */
+  readonly needsNewIds: boolean;
+}
 
 const staleFilesMax = 5;
 
@@ -39,7 +47,7 @@ export function makePlaceFor(path: string, kind: DeletedFileKind): string {
  * The warning for a kept file. The export must run without seeds and peers, or it would read the running queue of that
  * name instead. It needs `--allow-incomplete` for a file that was one of several copies.
  */
-export function keptFileMessage(queue: string, jobs: number, kept: string, kind: DeletedFileKind): string {
+export function keptFileMessage(queue: string, kept: string, { kind, jobs, needsNewIds }: DeletedFile): string {
   const name = shellWord(queue);
   const content = jobs === 0 ? "its settings" : `${jobs} ${jobs === 1 ? "job" : "jobs"}`;
   const routine =
@@ -50,7 +58,7 @@ export function keptFileMessage(queue: string, jobs: number, kept: string, kind:
     "mkdir -p -m 700 restore",
     `cp ${shellWord(kept)} restore/${shellWord(fileNameOf(queue))}`,
     `HEARSAY_SEEDS= HEARSAY_PEERS= hearsay queue export ${name} restore/jobs.jsonl --data-dir restore --allow-incomplete`,
-    `hearsay queue import ${name} restore/jobs.jsonl`,
+    `hearsay queue import ${name} restore/jobs.jsonl${needsNewIds ? " --new-ids" : ""}`,
   ];
   return `the queue ${JSON.stringify(queue)} was deleted, so an older file with ${content} was set aside as ${kept}.${routine} To restore it, run this with the application's variables: ${steps.join(" && ")}`;
 }

@@ -12,7 +12,7 @@ import type { QueueRecord } from "../model/records.js";
 import { Store } from "../model/store.js";
 import type { QueueStorage } from "../types.js";
 import { Damage } from "./damage.js";
-import { type DeletedFileKind, keptFileMessage } from "./deleted-files.js";
+import { type DeletedFile, keptFileMessage } from "./deleted-files.js";
 import { type FileBytes, inPieces } from "./file-bytes.js";
 import { FileReading, type Restored } from "./file-reading.js";
 import { blockOf, headOf, needsStamp, networkBlockOf, newMarker, stampOf, takeBlocks } from "./format.js";
@@ -96,7 +96,7 @@ export class Journal implements Compactable {
    */
   #state: "current" | "stale" | "waiting" | "closed" = "stale";
   /** Set from {@link keepDeleted} until the file has been set aside. */
-  #toKeep: { readonly kind: DeletedFileKind; readonly jobs: number } | undefined;
+  #toKeep: DeletedFile | undefined;
   #writing: Promise<void> | undefined;
   #wasRead = false;
   #failures = 0;
@@ -227,12 +227,12 @@ export class Journal implements Compactable {
   }
 
   /**
-   * Sets the file aside before any further change reaches it, because a tombstone is about to empty the store. If that
+   * Sets the file aside before any further change reaches it, because a deletion is about to empty the store. If that
    * fails, the file stays as it is, and the journal has an {@link error}.
    */
-  keepDeleted(kind: DeletedFileKind): void {
+  keepDeleted(file: DeletedFile): void {
     if (this.#storage.isReadOnly || this.#state === "closed") return;
-    this.#toKeep ??= { kind, jobs: this.#owner.store.size };
+    this.#toKeep ??= file;
     if (this.#state === "current") this.#state = "stale";
   }
 
@@ -426,14 +426,14 @@ export class Journal implements Compactable {
     this.#unsyncedBytes = 0;
   }
 
-  async #setAsideDeleted({ kind, jobs }: { kind: DeletedFileKind; jobs: number }): Promise<void> {
+  async #setAsideDeleted(file: DeletedFile): Promise<void> {
     const { name, report } = this.#owner;
-    const kept = await (this.#storage.keepDeleted?.(kind) ?? this.#storage.setAside()).catch((error) => {
+    const kept = await (this.#storage.keepDeleted?.(file.kind) ?? this.#storage.setAside()).catch((error) => {
       // An operator has removed the file meanwhile, so nothing is left to keep.
       if (error?.code !== "ENOENT") throw error;
     });
     this.#toKeep = undefined;
-    if (kept !== undefined) report("file-set-aside", keptFileMessage(name, jobs, kept, kind));
+    if (kept !== undefined) report("file-set-aside", keptFileMessage(name, kept, file));
   }
 
   /**

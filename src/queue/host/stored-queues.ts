@@ -3,6 +3,7 @@
 import { lruSet } from "../../core/collections/lru.js";
 import type { Standing } from "../group/members.js";
 import type { ReplicaOptions } from "../group/storage-requests.js";
+import type { Deletion } from "../model/deletion.js";
 import type { HostedReplica } from "../replica/replica-slot.js";
 import { handOver, passOn, settle, settleMs } from "./departure.js";
 import { FileDeletions } from "./file-deletions.js";
@@ -59,6 +60,11 @@ export class StoredQueues {
 
   get tombstones(): Tombstones {
     return this.#deletions.obliterations.tombstones;
+  }
+
+  /** See `KnownDeletions.beforeFileOf`. */
+  deletionsBeforeFileOf(name: string): readonly Deletion[] {
+    return this.#deletions.beforeFileOf(name) ?? [];
   }
 
   get(name: string): StoredQueue | undefined {

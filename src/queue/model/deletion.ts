@@ -6,6 +6,7 @@
  * Specification: docs/internals/protocol/queues.md, "Deleting a queue".
  */
 import { bindsForGood, noVoters, type VoterList, wasHandedOver } from "../consensus/voter-list.js";
+import { erasedLabel } from "./entries.js";
 import type { History } from "./history.js";
 import { type QueueRecord, scheduleOf } from "./records.js";
 import { recordsOf, type Store } from "./store.js";
@@ -23,6 +24,22 @@ export interface Deletion {
 export interface CopyLog {
   readonly voters: VoterList;
   readonly history: History;
+}
+
+/** When a copy's queue was last obliterated, by the queue's clock. Undefined if the copy knows of no obliteration. */
+export function erasedAtOf({ entries }: Store): number | undefined {
+  return entries.record("label", erasedLabel)?.at;
+}
+
+/** The latest of several times of obliterations. Undefined if there is none. */
+export function lastErasedAt(...times: readonly (number | undefined)[]): number | undefined {
+  const known = times.filter((at) => at !== undefined);
+  return known.length === 0 ? undefined : Math.max(...known);
+}
+
+/** Whether two copies were founded apart. A merge then keeps the jobs of one, even if the other was obliterated. */
+export function areOfTwoLineages({ voters: one }: CopyLog, { voters: other }: CopyLog): boolean {
+  return one.lineage !== other.lineage && one.lineage !== "" && other.lineage !== "";
 }
 
 /** The records that leave a copy without jobs, values and voters, like a new one. */

@@ -10,7 +10,14 @@ import { isLasting, isStandby, type ReplicaTraits } from "../group/members.js";
 import { isOutdated } from "../group/outdated-members.js";
 import { voterShortageOf } from "../group/voter-shortage.js";
 import { Leader } from "../leader/leader.js";
-import { covers, type Deletion, lastDeletion, mayHaveContinued } from "../model/deletion.js";
+import {
+  areOfTwoLineages,
+  covers,
+  type Deletion,
+  erasedAtOf,
+  lastDeletion,
+  mayHaveContinued,
+} from "../model/deletion.js";
 import { type Allowance, HeapShare, type Tenant } from "../model/heap-share.js";
 import type { StoredJob } from "../model/job-index.js";
 import { idOf } from "../model/records.js";
@@ -299,6 +306,7 @@ export class Replica implements OwnReplica, Tenant {
    */
   async merge(other: Store): Promise<void> {
     this.#enter("displaced");
+    if (!areOfTwoLineages(other, this.store)) this.copy.noteErasure(erasedAtOf(other));
     this.copy.absorb(other);
     await this.copy.journal?.rewrite();
     this.#fileProgressed();

@@ -4,7 +4,7 @@ import { GrantedLeases } from "../consensus/leases.js";
 import { highestTermOf, judge } from "../consensus/votes.js";
 import type { Group } from "../group/group.js";
 import { fits, isSentTo, whyTooLarge } from "../group/members.js";
-import { type Deletion, emptiesCopy } from "../model/deletion.js";
+import { type Deletion, emptiesCopy, erasedAtOf } from "../model/deletion.js";
 import type { Allowance } from "../model/heap-share.js";
 import type { StoredJob } from "../model/job-index.js";
 import { type RecordSource, sourceOf, takeBulkPage } from "../model/pages.js";
@@ -185,6 +185,7 @@ export class Follower {
       foundings,
       reason,
       deletion: this.#replica.deletionIn(lineage),
+      erasedAt: erasedAtOf(store),
       clock: copy.clockReading,
     };
   }
@@ -244,6 +245,7 @@ export class Follower {
     this.#leases.grant(leader!.name, copy.monotonicMs);
     const copyId = this.#losesId(request) ? copy.renewId() : undefined;
     if (request.retiredId !== undefined && emptiesCopy(request.records)) copy.keepFile();
+    copy.noteErasure(request.erasedAt);
     this.#apply(session, request);
     copy.holdings.of(leader!).setBelow(copy.store.arrivals);
     const confirm = (isOpen: boolean): Reply<"append"> => {

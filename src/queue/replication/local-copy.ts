@@ -5,7 +5,7 @@ import { isBinding, supersedes } from "../consensus/voter-list.js";
 import { Journal } from "../file/journal.js";
 import type { Group } from "../group/group.js";
 import { type Change, recordsIn } from "../model/backlog.js";
-import { covers, type Deletion, emptyingRecords, recordsAfter } from "../model/deletion.js";
+import { covers, type Deletion, emptyingRecords, erasedAtOf, lastErasedAt, recordsAfter } from "../model/deletion.js";
 import { erasedLabel } from "../model/entries.js";
 import { knownListOf, unionOf } from "../model/history.js";
 import type { StoredJob } from "../model/job-index.js";
@@ -39,6 +39,11 @@ export class LocalCopy {
   readonly #group: Group;
   readonly #deletionsBeforeFile: readonly Deletion[];
   #isOpen = false;
+  /** When the file was opened, by {@link monotonicMs}. */
+  #openedAt = 0;
+  /** The time of the latest obliteration that {@link noteErasure} was told of. */
+  #toldErasedAt: number | undefined;
+  #hasKeptFile = false;
   /**
    * - `own`: the clock comes from this replica's file and machine.
    * - `provisional`: a leader has set it, but may still correct it. See `boot-clocks.ts`.
@@ -144,14 +149,38 @@ export class LocalCopy {
     this.flush();
   }
 
-  /** Has the file set aside if it has jobs or settings. Call it before a tombstone empties the copy. */
-  keepFile(): void {
+  /**
+   * Has the file set aside if it has jobs or settings. Call it before a deletion empties the copy.
+   *
+   * @param needsNewIds - see `DeletedFile`
+   */
+  keepFile(needsNewIds = false): void {
     const { store } = this;
     if (store.size === 0 && (store.isCleared || store.entries.values("setting").length === 0)) return;
     const wasRestored = this.#deletionsBeforeFile.some(
       (one) => one.lineage === store.voters.lineage && covers(one, store),
     );
-    this.journal?.keepDeleted(wasRestored ? "restored" : "stale");
+    this.#hasKeptFile = true;
+    this.journal?.keepDeleted({ kind: wasRestored ? "restored" : "stale", jobs: store.size, needsNewIds });
+  }
+
+  /** When the queue was last obliterated. The store may not have that change yet. */
+  get erasedAt(): number | undefined {
+    const own = erasedAtOf(this.store);
+    return this.#toldErasedAt === undefined ? own : lastErasedAt(own, this.#toldErasedAt);
+  }
+
+  /**
+   * Takes the time of an obliteration from another replica, before the two copies are merged. A queue that stays open
+   * leaves no tombstone, so it is the merge that removes the jobs of a backup. The file is set aside only if it was
+   * opened after the obliteration, because a replica that was running has merely fallen behind.
+   */
+  noteErasure(at: number | undefined): void {
+    if (at === undefined || at <= (this.erasedAt ?? Number.NEGATIVE_INFINITY)) return;
+    this.#toldErasedAt = at;
+    if (this.#hasKeptFile || this.now - at <= this.monotonicMs - this.#openedAt) return;
+    const addedUntil = Math.min(at, this.store.loadedUntil);
+    if (this.store.jobs().some(({ record }) => record.addedAt <= addedUntil)) this.keepFile(true);
   }
 
   /** Whether the replica has a file that can be written. */
@@ -190,6 +219,7 @@ export class LocalCopy {
     // difference is not saved, since the machine's clock may be right at the next start.
     this.clock.set(Math.max(this.#group.schedule.clockMs() + skewMs, this.store.horizon + 1, this.store.loadedUntil));
     this.#isOpen = true;
+    this.#openedAt = this.monotonicMs;
     this.successorWait.opened(this.store, this.#group.schedule.now);
   }
 

@@ -7,7 +7,7 @@ import type { LinkState, Progress } from "../consensus/progress.js";
 import { fits, isSentTo, type ReplicaMember, whyTooLarge } from "../group/members.js";
 import { whyOutdated } from "../group/outdated-members.js";
 import { Backlog, type Change, recordsIn } from "../model/backlog.js";
-import { covers, emptyingRecords, mayHaveContinued } from "../model/deletion.js";
+import { areOfTwoLineages, covers, emptyingRecords, mayHaveContinued } from "../model/deletion.js";
 import { isForStandbys } from "../model/entries.js";
 import type { Allowance } from "../model/heap-share.js";
 import { compareHistories, knownListOf } from "../model/history.js";
@@ -85,6 +85,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
   #pageSentAt = Number.NEGATIVE_INFINITY;
   /** The ID that the replica must give up with the next request. */
   #retiredId: string | undefined;
+  /** The time of the last obliteration that the replica was told of in this session. */
+  #toldErasedAt: number | undefined;
   #hasJoinedBacklog: boolean | undefined;
   readonly #owner: LinkOwner;
   readonly #holding: Holding;
@@ -162,7 +164,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
 
   protected reset(): void {
     this.#step({ type: "link", replica: this.member.name, state: "voting" });
-    this.#writable.vote = this.#retiredId = this.#backlog = undefined;
+    this.#writable.vote = this.#retiredId = this.#toldErasedAt = this.#backlog = undefined;
   }
 
   protected override refuses(): boolean {
@@ -203,6 +205,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
       this.#writable.fileError = reason;
       this.term.replica.emptyIfDeleted(vote.deletion);
       if (this.#isOfDeletedQueue(vote)) await this.#empty(vote);
+      if (!areOfTwoLineages(vote, this.term.copy.store)) this.term.copy.noteErasure(vote.erasedAt);
       this.#step({ type: "vote", from: this.member.name, copyId, isDurable: reason === undefined, known, leases });
       if (!this.isClosed) this.#owner.bootClocks.take(vote);
       return vote;
@@ -494,7 +497,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
       if (!fits(record, member)) await this.#waitOut(whyTooLarge(record, member), () => !copy.store.holds(record));
     const grant = { sentAt: group.schedule.now, round: this.#owner.consensus.round };
     const isClockOpen = this.#owner.bootClocks.isOpen || undefined;
-    await this.call("append", { records, retiredId: this.#retiredId, isClockOpen, ...head }, (reply) => {
+    const erasedAt = this.#takeErasedAt();
+    await this.call("append", { records, retiredId: this.#retiredId, isClockOpen, erasedAt, ...head }, (reply) => {
       const { copyId, reason } = reply;
       this.#step({ type: "reply", from: member.name, grant, copyId, isDurable: reason === undefined });
       this.#compareClocks(reply);
@@ -505,6 +509,14 @@ export class ReplicaLink extends Link<ReplicaMember> {
       this.#holding.hasFileError = reply.reason !== undefined;
       this.#holding.isOnDisk = member.replica.hasFile && reply.reason === undefined;
     });
+  }
+
+  /** The time of an obliteration that the replica has yet to be told of, so that it can set its file aside. */
+  #takeErasedAt(): number | undefined {
+    const { erasedAt, store } = this.term.copy;
+    if (erasedAt === this.#toldErasedAt || areOfTwoLineages(this.vote ?? store, store)) return undefined;
+    this.#toldErasedAt = erasedAt;
+    return erasedAt;
   }
 
   #compareClocks({ now, claimedNow = now }: ClockReading): void {

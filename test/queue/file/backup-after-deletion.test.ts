@@ -1,0 +1,80 @@
+/** A replica's own `file` leaves no tombstone, so it is a merge that removes the jobs of a backup. */
+import { expect, test } from "vitest";
+import { deleteQueue } from "../../../src/queue/index.js";
+import { numbers, queueWorld, TestDisk } from "../support/world.js";
+
+/** Three replicas of a queue with five jobs. */
+async function filled(copies = 3) {
+  const world = await queueWorld();
+  const { network, client } = world;
+  const disks = [new TestDisk(), new TestDisk(), new TestDisk()];
+  const start = (index: number, skewMs = 0) => world.replica({ file: disks[index]!, copies }, skewMs);
+  const replicas = [await start(0), await start(1), await start(2)];
+  await world.add(numbers(5));
+  await network.advance(2_000);
+  return {
+    ...world,
+    disks,
+    replicas,
+    start,
+    erase: () => network.until(deleteQueue(network.peers[0]!, "mail")).then(() => network.advance(5_000)),
+    stop: (index: number) => network.until(replicas[index]!.peer.drain()),
+    warnings: () => world.events.filter(({ code }) => code === "file-set-aside").map(({ message }) => message),
+    kept: () => disks.flatMap(({ aside }, index) => (aside === undefined ? [] : [index])),
+    waiting: () => network.until(client.count("waiting")),
+  };
+}
+
+test.each([
+  ["starts first", [0], [0, 1, 2]],
+  ["starts last", [0], [1, 2, 0]],
+  ["follows another that has one", [0, 1], [0, 1, 2]],
+])("a backup is set aside before a merge empties it, if its replica %s", async (_title, restored, order) => {
+  const { network, disks, replicas, start, erase, add, warnings, kept, waiting } = await filled();
+  const backups = disks.map(({ content }) => content);
+  await erase();
+  await add(["new"]);
+  await network.advance(1_000);
+  for (const { peer } of replicas) network.crash(peer);
+  await network.advance(20_000);
+  for (const index of restored) disks[index]!.content = backups[index]!;
+  for (const index of order) await start(index);
+  await network.advance(20_000);
+  expect([await waiting(), kept()]).toEqual([1, restored]);
+  expect(warnings()).toEqual(restored.map(() => expect.stringMatching(/with 5 jobs was set aside.*--new-ids$/)));
+
+  const other = await queueWorld();
+  const file = Object.assign(new TestDisk(), { content: disks[restored.at(-1)!]!.aside! });
+  const { queue } = await other.replica({ file });
+  expect((await other.network.until(queue.status())).counts.waiting).toBe(5);
+});
+
+test.each([0, 3_600_000])(
+  "rolling restarts before and after a deletion set no file aside, with a clock that is %i ms ahead",
+  async (skewMs) => {
+    const { replicas, start, stop, erase, add, warnings, kept, waiting } = await filled(2);
+    for (let round = 0; round < 3; round++) {
+      for (const index of [0, 1, 2]) {
+        await stop(index);
+        await add(["during a restart"]);
+        replicas[index] = await start(index, index === 1 ? skewMs : 0);
+      }
+      await erase();
+      await add(["new"]);
+    }
+    expect([await waiting(), warnings(), kept()]).toEqual([1, [], []]);
+  },
+);
+
+test("a running replica that is cut off during a deletion sets no file aside", async () => {
+  const { network, start, stop, erase, warnings, kept, waiting } = await filled(2);
+  await stop(2);
+  const { peer } = await start(2);
+  await network.advance(2_000);
+  network.partition([peer]);
+  await network.advance(20_000);
+  await erase();
+  network.heal();
+  await network.advance(120_000);
+  expect([await waiting(), warnings(), kept()]).toEqual([0, [], []]);
+});
