@@ -255,8 +255,9 @@ export class Replica implements OwnReplica, Tenant {
   async handOver(deadline: number, isForced = false): Promise<void> {
     const { now } = this.#group.schedule;
     const halfTimeAt = (now + deadline) / 2;
-    if (!isForced && this.#staysWithDirectory && this.#canGetSeat) await this.#offer.openAsStandby(halfTimeAt - now);
-    if (!isForced && this.#staysWithDirectory) return;
+    const mustHandOver = (): boolean => isForced || !this.#staysWithDirectory;
+    if (!mustHandOver() && this.#canGetSeat) await this.#offer.openAsStandby(halfTimeAt - now, mustHandOver);
+    if (!mustHandOver()) return;
     this.#isLeavingForGood ||= isForced;
     this.#halfTimeAt = Math.min(this.#halfTimeAt ?? halfTimeAt, halfTimeAt);
     this.#handingOver ??= this.#drain().finally(() => {

@@ -50,12 +50,16 @@ export class SeatOffer {
   /**
    * Opens the offer of a standby that is about to end. The leader may be giving it a seat right now, so it waits for the
    * reply, which follows that change of the list.
+   *
+   * @param mustHandOver - ends the wait. An offering replica still takes the seats of draining voters, so if all machines
+   *   stop, it must announce its own drain before the leader has moved them
    */
-  async openAsStandby(waitLeftMs: number): Promise<void> {
+  async openAsStandby(waitLeftMs: number, mustHandOver: () => boolean): Promise<void> {
     const call = { isOver: false };
     this.open();
+    if (waitLeftMs <= 0) return;
     void this.#ask(call);
-    await this.#group.changes.until(() => call.isOver, Math.min(replyMaxMs, waitLeftMs));
+    await this.#group.changes.until(() => call.isOver || mustHandOver(), Math.min(replyMaxMs, waitLeftMs));
     call.isOver = true;
   }
 

@@ -85,6 +85,13 @@ describe("a standby whose holder drains before the other process of its director
     await network.until(ofVoter);
   });
 
+  seededRuns("leaves the seats with the voters if all machines stop", 3, async (randomSeed) => {
+    const { network, holders, others, countAfterAdd } = await deployment("abcde", randomSeed);
+    await network.until(drain([...holders("abcde"), ...others("abcde")]));
+    for (const dataDir of "abc") await network.until(openQueue(network.addPeer({ dataDir }), "mail"));
+    expect(await countAfterAdd()).toBe(2);
+  });
+
   it.each([300, 90_000])("takes none during a drain of %i ms", async (forMs) => {
     const { network, codes, holders, others, voters, countAfterAdd } = await deployment("abcdexyz");
     const finish = drainSlowly([...holders("de"), ...others("de")]);
@@ -126,6 +133,11 @@ describe("a standby whose holder drains before the other process of its director
       return network.now - startedAt;
     }
     expect((await drainMsOf("holders")) - (await drainMsOf("others"))).toBeLessThanOrEqual(1_000);
+  });
+
+  it("does not fail a drain that has no time to wait", async () => {
+    const { network, holders } = await deployment("abcd");
+    await expect(network.until(drain(holders("d"), { timeoutMs: 0 }))).resolves.toHaveLength(1);
   });
 
   it("does not wait for a majority that is gone", async () => {
