@@ -134,3 +134,17 @@ test("the finished jobs of a dormant copy are deleted in silence, although the n
     [],
   ]);
 });
+
+test("the jobs of a dormant copy that can't be set aside do not return", async () => {
+  const { until, start, use, holder } = await dormantCopy();
+  await holder.drain();
+  const owner = await start("owner");
+  await use(owner, reuse);
+  await start("other");
+  await owner.drain();
+  holder.disk.faults.keepsNoFiles = true;
+  const restarted = await start("holder");
+  await restarted.open("ann");
+  expect(await until(restarted.queue("ann").count())).toBe(1);
+  expect(warningsOf(restarted)).toEqual([expect.stringContaining("could not be set aside")]);
+});

@@ -10,11 +10,13 @@ import { virtualWorld } from "./virtual-world.js";
 function virtualDisk() {
   const logs = new Map();
   const aside = new Map();
+  const faults = { keepsNoFiles: false };
   const fileOf = (queue) => {
     const file = memoryFile(logs, queue);
     let deletes = false;
     const close = async () => (deletes ? void logs.delete(queue) : file.close());
     async function keepDeleted(kind) {
+      if (faults.keepsNoFiles) throw Object.assign(new Error("no space"), { code: "ENOSPC" });
       aside.set(`${queue}.${kind}`, [...logs.get(queue).chunks]);
       return `${queue}.${kind}`;
     }
@@ -23,7 +25,7 @@ function virtualDisk() {
   let entries = [];
   const obliterated = { read: () => entries, write: (names) => (entries = names) };
   const folder = { queues: () => [...logs.keys()], fileOf, obliterated };
-  return { logs, aside, folder, marks: new Set<string>() };
+  return { logs, aside, faults, folder, marks: new Set<string>() };
 }
 
 type Options = ReplicaOptions & { readonly service?: string };

@@ -30,7 +30,7 @@ import {
   summaryOf,
   withClosedFile,
 } from "../file/closed-file.js";
-import { keptFileMessage } from "../file/deleted-files.js";
+import { isDispensable, keptFileMessage, unkeptFileMessage } from "../file/deleted-files.js";
 import { asFileBytes } from "../file/file-bytes.js";
 import type { OwnStorage } from "../file/locked-storage.js";
 import { type FactoryFiles, inUseMessage } from "../file/queue-folder.js";
@@ -232,11 +232,14 @@ export class DormantCopies implements ClosedFiles {
    */
   async #keepIfErased(queue: string, file: OwnStorage, own: FileSummary, erasedAt: number | undefined): Promise<void> {
     if (erasedAt === undefined || erasedAt >= this.#startedAt || file.isReadOnly) return;
-    if (own.uncompleted === 0 || own.firstAddedAt > erasedAt || (own.erasedAt ?? -1) >= erasedAt) return;
+    if (own.uncompleted === 0 || own.firstAddedAt > erasedAt || (own.markedAt ?? -1) >= erasedAt) return;
     const known = this.#queues().deletionsBeforeFileOf(queue);
     const kind = known.some(({ at = -1 }) => at >= own.firstAddedAt) ? "restored" : "stale";
-    const kept = await (file.keepDeleted?.(kind) ?? file.setAside());
-    const message = keptFileMessage(queue, kept, { kind, jobs: own.uncompleted, needsNewIds: true });
+    const deleted = { kind, jobs: own.uncompleted, needsNewIds: true } as const;
+    const message = await (file.keepDeleted?.(kind) ?? file.setAside()).then(
+      (kept) => keptFileMessage(queue, kept, deleted),
+      (error) => (isDispensable(deleted) ? unkeptFileMessage(queue, file.path, error) : Promise.reject(error)),
+    );
     this.#context.hooks.emit({ type: "storage", code: "file-set-aside", path: file.path, message });
   }
 

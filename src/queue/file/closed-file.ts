@@ -1,6 +1,6 @@
 /** Reads a queue's file that no replica has open. */
 import type { Schedule } from "../../api/scheduling/schedule.js";
-import { erasedAtOf } from "../model/deletion.js";
+import { erasedAtOf, markedAtOf } from "../model/deletion.js";
 import type { History } from "../model/history.js";
 import type { JobKey, QueueRecord } from "../model/records.js";
 import { Store } from "../model/store.js";
@@ -30,6 +30,8 @@ export interface FileSummary extends CopySummary {
   readonly uncompleted: number;
   /** When the earliest job in the file was added, even if it has ended since. Infinite if there is none. */
   readonly firstAddedAt: number;
+  /** See {@link markedAtOf}. */
+  readonly markedAt: number | undefined;
   /**
    * The trailer that a copy of the file must end with. It gives up the file's ID, because a copy is not the voter that
    * the original is. Undefined if the file is torn or damaged, so that nothing can be appended.
@@ -123,6 +125,7 @@ export async function summaryOf(content: FileBytes, schedule: Schedule): Promise
     erasedAt: erasedAtOf(store),
     uncompleted: uncompleted.size,
     firstAddedAt,
+    markedAt: markedAtOf(store),
     hasContent: condition === "damaged" || hasContent(store, hasHadJobs),
     trailer: isIntact ? blockOf([{ ...store.vote, copyId: "" }], head.marker!) : undefined,
   };

@@ -4,6 +4,7 @@
  */
 import { readdirSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import { fileTrouble } from "../../storage/file-trouble.js";
 import { removeFile } from "../../storage/remove-file.js";
 import { unusedPathOf } from "../../storage/whole-file.js";
 import { shellWord } from "../model/shell-word.js";
@@ -28,6 +29,19 @@ export interface DeletedFile {
 }
 
 const staleFilesMax = 5;
+
+/**
+ * Whether a file that can't be set aside is given up. A queue that continues may depend on this replica, and the file
+ * has probably just missed the deletion.
+ */
+export function isDispensable({ kind, needsNewIds }: DeletedFile): boolean {
+  return kind === "stale" && needsNewIds;
+}
+
+/** The warning for a file that {@link isDispensable}, and is given up. */
+export function unkeptFileMessage(queue: string, path: string, cause: Error): string {
+  return `the queue ${JSON.stringify(queue)} was deleted, so the older jobs in ${path} are removed. That needs no action if the deletion was intended. The file could not be set aside first: ${fileTrouble(cause)}`;
+}
 
 /** Returns a free path for keeping a file, and deletes the stale files that make way for it. */
 export function makePlaceFor(path: string, kind: DeletedFileKind): string {

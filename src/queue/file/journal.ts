@@ -12,7 +12,7 @@ import type { QueueRecord } from "../model/records.js";
 import { Store } from "../model/store.js";
 import type { QueueStorage } from "../types.js";
 import { Damage } from "./damage.js";
-import { type DeletedFile, keptFileMessage } from "./deleted-files.js";
+import { type DeletedFile, isDispensable, keptFileMessage, unkeptFileMessage } from "./deleted-files.js";
 import { type FileBytes, inPieces } from "./file-bytes.js";
 import { FileReading, type Restored } from "./file-reading.js";
 import { blockOf, headOf, needsStamp, networkBlockOf, newMarker, stampOf, takeBlocks } from "./format.js";
@@ -228,7 +228,7 @@ export class Journal implements Compactable {
 
   /**
    * Sets the file aside before any further change reaches it, because a deletion is about to empty the store. If that
-   * fails, the file stays as it is, and the journal has an {@link error}.
+   * fails, the file stays as it is, and the journal has an {@link error}, unless the file {@link isDispensable}.
    */
   keepDeleted(file: DeletedFile): void {
     if (this.#storage.isReadOnly || this.#state === "closed") return;
@@ -417,7 +417,8 @@ export class Journal implements Compactable {
   async #rewrite(): Promise<void> {
     if (this.lock !== "held") await this.#retake();
     if (this.#damage.isPending) await this.#damage.setAside();
-    if (this.#toKeep !== undefined) await this.#setAsideDeleted(this.#toKeep);
+    // A disk that can't be written at all must not cost a dispensable file, so that one waits for the snapshot's end.
+    if (this.#toKeep !== undefined && !isDispensable(this.#toKeep)) await this.#setAsideDeleted(this.#toKeep);
     this.#fileBytes = await this.#watchdog.replace(this.#compacted());
     this.#isCompactionDue = false;
     this.#unconfirmed.length = 0;
@@ -426,14 +427,24 @@ export class Journal implements Compactable {
     this.#unsyncedBytes = 0;
   }
 
-  async #setAsideDeleted(file: DeletedFile): Promise<void> {
+  /** A call that outlasts its timeout still counts when it returns, or a slow disk would be asked again and again. */
+  #setAsideDeleted(file: DeletedFile): Promise<void> {
     const { name, report } = this.#owner;
-    const kept = await (this.#storage.keepDeleted?.(file.kind) ?? this.#storage.setAside()).catch((error) => {
-      // An operator has removed the file meanwhile, so nothing is left to keep.
-      if (error?.code !== "ENOENT") throw error;
-    });
-    this.#toKeep = undefined;
-    if (kept !== undefined) report("file-set-aside", keptFileMessage(name, kept, file));
+    const storage = this.#storage;
+    return this.#watchdog.sync(async () => {
+      let message: string | undefined;
+      try {
+        message = keptFileMessage(name, await (storage.keepDeleted?.(file.kind) ?? storage.setAside()), file);
+      } catch (error) {
+        // If an operator has removed the file meanwhile, nothing is left to keep.
+        if ((error as NodeJS.ErrnoException | undefined)?.code !== "ENOENT") {
+          if (!isDispensable(file)) throw error;
+          message = unkeptFileMessage(name, storage.path, error as Error);
+        }
+      }
+      this.#toKeep = undefined;
+      if (message !== undefined) report("file-set-aside", message);
+    }, this.#fileBytes);
   }
 
   /**
@@ -484,7 +495,7 @@ export class Journal implements Compactable {
     );
     this.#misjudgedBytes = Math.max(0, bytes - 2 * snapshotBytes);
     yield* inPieces([stampOf(name, network, this.#marker), blockOf([], this.#marker), ...committed]);
-    // A tombstone has emptied the store during this snapshot, so only the old file still has all jobs.
+    // A deletion may have emptied the store during this snapshot, so that only the old file still has all jobs.
     if (this.#toKeep !== undefined) await this.#setAsideDeleted(this.#toKeep);
   }
 

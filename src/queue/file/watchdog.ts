@@ -28,7 +28,7 @@ export class Watchdog {
     });
   }
 
-  /** @param bytes - how many have been written since the last sync */
+  /** Watches a sync, or another call that may sync this many bytes. */
   sync(sync: () => Promise<void>, bytes: number): Promise<void> {
     return this.#watch((startTimeout) => {
       startTimeout(bytes);

@@ -3,7 +3,7 @@
  *
  * Specification: docs/internals/protocol/formats.md, "Deleting files".
  */
-import { type Deletion, deletionOf, erasedAtOf } from "../model/deletion.js";
+import { type Deletion, deletionOf, markedAtOf } from "../model/deletion.js";
 import { settleMs } from "./departure.js";
 import { Obliterations } from "./obliterations.js";
 import { needsReplicas, type QueueFacts } from "./storage-policy.js";
@@ -102,7 +102,7 @@ export class FileDeletions implements KnownDeletions {
     if (hasOtherReplicas || mayHaveOtherFiles || !isBullmq) {
       const deletion = replica && deletionOf(replica.store);
       this.#obliterations.add(name);
-      const at = replica && erasedAtOf(replica.store);
+      const at = replica && markedAtOf(replica.store);
       if (deletion !== undefined)
         this.#obliterations.tombstones.addDeleted(hooks.schedule.clockMs(), name, { ...deletion, at });
     }

@@ -26,9 +26,20 @@ export interface CopyLog {
   readonly history: History;
 }
 
-/** When a copy's queue was last obliterated, by the queue's clock. Undefined if the copy knows of no obliteration. */
-export function erasedAtOf({ entries }: Store): number | undefined {
+/** When a copy was last marked as erased, by an obliteration or by a leader that has emptied itself. */
+export function markedAtOf({ entries }: Store): number | undefined {
   return entries.record("label", erasedLabel)?.at;
+}
+
+/**
+ * When a copy's queue was last obliterated, by the queue's clock. Undefined if the copy knows of no obliteration.
+ *
+ * A leader that empties itself may do so long after the name was used again, and removes none of those jobs. So its
+ * mark, which has no term, does not count.
+ */
+export function erasedAtOf({ entries }: Store): number | undefined {
+  const label = entries.record("label", erasedLabel);
+  return label?.term ? label.at : undefined;
 }
 
 /** The latest of several times of obliterations. Undefined if there is none. */

@@ -1,7 +1,8 @@
 /** A replica's own `file` leaves no tombstone, so it is a merge that removes the jobs of a backup. */
 import { expect, test } from "vitest";
-import { deleteQueue } from "../../../src/queue/index.js";
-import { numbers, queueWorld, TestDisk } from "../support/world.js";
+import type { Peer } from "../../../src/index.js";
+import { deleteQueue, openQueue } from "../../../src/queue/index.js";
+import { numbers, queueWorld, sleep, TestDisk } from "../support/world.js";
 
 /** Three replicas of a queue with five jobs. */
 async function filled(copies = 3) {
@@ -77,4 +78,67 @@ test("a running replica that is cut off during a deletion sets no file aside", a
   network.heal();
   await network.advance(120_000);
   expect([await waiting(), warnings(), kept()]).toEqual([0, [], []]);
+});
+
+/** All replicas are down, and the first has missed a deletion. */
+async function missedByFirst() {
+  const world = await filled(2);
+  const { network, replicas, erase, add } = world;
+  network.crash(replicas[0]!.peer);
+  await network.advance(20_000);
+  await erase();
+  await add(["new"]);
+  for (const { peer } of replicas.slice(1)) network.crash(peer);
+  await network.advance(20_000);
+  return world;
+}
+
+test.each([
+  ["fails", [1, 0], () => Promise.reject(new Error("unsupported")), [/could not be set aside first: unsupported/]],
+  ["is slow", [1, 0], (peer: Peer) => sleep(peer, 40_000).then(() => "kept"), [/was set aside as kept/]],
+  ["hangs in the leader", [0, 1, 2], () => new Promise<string>(() => {}), []],
+])("the queue continues if setting a file aside %s", async (_title, order, setAside, expected) => {
+  const { network, disks, start, add, warnings, waiting } = await missedByFirst();
+  disks[0]!.setAside = () => setAside(network.peers[0]!);
+  for (const index of order) await start(index);
+  await network.advance(60_000);
+  await add(["later"]);
+  expect([await waiting(), warnings()]).toEqual([2, expected.map((text) => expect.stringMatching(text))]);
+});
+
+test("a leader that empties itself long after the name was used again sets no file with live jobs aside", async () => {
+  const { network, client } = await queueWorld();
+  await network.until(client.close());
+  const peers = new Map<string, Peer>();
+  const warned: string[] = [];
+  async function start(dataDir: string) {
+    const peer = network.addPeer({ dataDir });
+    peers.set(dataDir, peer);
+    peer.on("storage", ({ code }) => code === "file-set-aside" && warned.push(dataDir));
+    void openQueue(peer, "other");
+    await network.advance(8_000);
+  }
+  async function crash(...names: string[]) {
+    for (const name of names) network.crash(peers.get(name)!);
+    await network.advance(30_000);
+  }
+  async function addJob() {
+    const queue = await network.until(openQueue(peers.get("b")!, "mail"));
+    await network.until(queue.add("job"));
+    const count = await network.until(queue.count("waiting"));
+    await network.until(queue.close());
+    await network.advance(15_000);
+    return count;
+  }
+  for (const name of "abc") await start(name);
+  await addJob();
+  await crash("a");
+  await start("d");
+  await network.until(deleteQueue(peers.get("b")!, "mail"));
+  await network.advance(120_000);
+  await addJob();
+  await crash(..."bcd");
+  for (const name of "abcd") await start(name);
+  await network.advance(60_000);
+  expect([await addJob(), warned]).toEqual([2, ["a"]]);
 });
