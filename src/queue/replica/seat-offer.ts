@@ -55,11 +55,14 @@ export class SeatOffer {
    *   stop, it must announce its own drain before the leader has moved them
    */
   async openAsStandby(waitLeftMs: number, mustHandOver: () => boolean): Promise<void> {
+    const group = this.#group;
     const call = { isOver: false };
     this.open();
     if (waitLeftMs <= 0) return;
     void this.#ask(call);
-    await this.#group.changes.until(() => call.isOver || mustHandOver(), Math.min(replyMaxMs, waitLeftMs));
+    // A leader needs no reply. If it stayed, its close would wait for the voters' calls, and hold up the queue meanwhile.
+    const isOver = (): boolean => call.isOver || mustHandOver() || group.leader?.name === group.self;
+    await group.changes.until(isOver, Math.min(replyMaxMs, waitLeftMs));
     call.isOver = true;
   }
 

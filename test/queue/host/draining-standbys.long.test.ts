@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { createTestNetwork } from "../../../src/index.js";
 import { localQueues, openQueue } from "../../../src/queue/index.js";
-import { seededRuns } from "../../support/seeded.js";
+import { seededRuns, statistically } from "../../support/seeded.js";
 
 /** Machines with two processes each. The first holds the files, and the older machines are the voters. */
 async function deployment(names: string, randomSeed = 1) {
@@ -91,6 +91,23 @@ describe("a standby whose holder drains before the other process of its director
     for (const dataDir of "abc") await network.until(openQueue(network.addPeer({ dataDir }), "mail"));
     expect(await countAfterAdd()).toBe(2);
   });
+
+  // Any leader that closes just after the voters' calls have arrived waits a second for those, so some runs are slow.
+  seededRuns(
+    "does not stay as the leader if all holders drain",
+    8,
+    async (randomSeed) => {
+      const { network, holders, countAfterAdd } = await deployment("abcd", randomSeed);
+      const ofVoters = drain(holders("abc"));
+      const startedAt = network.now;
+      await network.until(drain(holders("d")));
+      const tookMs = network.now - startedAt;
+      await network.until(ofVoters);
+      expect(await countAfterAdd()).toBe(2);
+      statistically(() => expect(tookMs).toBeLessThan(500));
+    },
+    { share: 0.6 },
+  );
 
   it.each([300, 90_000])("takes none during a drain of %i ms", async (forMs) => {
     const { network, codes, holders, others, voters, countAfterAdd } = await deployment("abcdexyz");
