@@ -106,7 +106,7 @@ describe("a standby whose holder drains before the other process of its director
       expect(await countAfterAdd()).toBe(2);
       statistically(() => expect(tookMs).toBeLessThan(500));
     },
-    { share: 0.6 },
+    { share: 0.8 },
   );
 
   it.each([300, 90_000])("takes none during a drain of %i ms", async (forMs) => {
