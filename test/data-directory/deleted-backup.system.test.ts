@@ -6,7 +6,7 @@ import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { createPeer, type Peer } from "../../src/index.js";
-import { deleteQueue, openQueue } from "../../src/queue/index.js";
+import { deleteQueue, localQueues, openQueue } from "../../src/queue/index.js";
 import { Workshop } from "../cli/running.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 
@@ -39,6 +39,9 @@ async function deletedByMistake(machines: number, name: string, isReused = false
   const [file] = queueFilesIn(dataDirs[0]!) as [string];
   const backups = dataDirs.map((dataDir) => readFileSync(join(dataDir, file)));
   const peers = await start();
+  // A machine that is still starting would miss the deletion, and set its own file aside.
+  const replicas = () => peers.flatMap((peer) => localQueues(peer)[0]?.status?.replicas ?? []);
+  await expect.poll(() => replicas().filter(({ isSynced }) => isSynced).length).toBe(machines);
   if (staysOpen) await Promise.all(peers.map(open));
   await expect.poll(async () => (await deleteQueue(peers[0]!, name)).isGone).toBe(!staysOpen);
   if (!staysOpen) await expect.poll(() => dataDirs.flatMap(queueFilesIn)).toEqual([]);
