@@ -773,7 +773,7 @@ export interface QueueStorage {
   append(bytes: Uint8Array): Promise<void>;
   /** Replaces the content atomically and durably. While it awaits a chunk, `append` may add to the old content. */
   replace(chunks: AsyncIterable<Uint8Array>): Promise<void>;
-  /** Keeps a copy of the damaged content. @returns the path of the copy */
+  /** Keeps a copy of content that is damaged, or has the jobs of a deleted queue. @returns the path of the copy */
   setAside(): Promise<string>;
   /** Gives up the exclusive use of the file. */
   close(): Promise<void>;

@@ -2,8 +2,11 @@
  * Passes on a replica's seat before a shutdown that may come without a drain. A process that just exits passes nothing
  * on, so a deployment that stops all old machines together would take the majority with them.
  *
- * The process may yet keep running. So an offering replica keeps its copy, and still takes the seat of a voter that
- * drains or is absent if no other directory can. A new `Worker` ends the offer, unless the process drains.
+ * A standby that drains and leaves its files to another process makes an offer too. That process may be about to end as
+ * well, so the leader should give seats to other machines.
+ *
+ * The directory may yet keep running. So an offering replica keeps its copy, and still takes the seat of a voter that
+ * drains or is absent if no other directory can. A new `Worker` ends the offer.
  */
 import type { Group } from "../group/group.js";
 import type { Store } from "../model/store.js";
@@ -40,6 +43,7 @@ export class SeatOffer {
     this.#changed();
   }
 
+  /** Does nothing during a drain. A long one would otherwise get the seats back, and end with them. */
   withdraw(): void {
     if (!this.isOpen || this.#group.hooks.hasDrainBegun) return;
     this.#cancelExpiry!();
@@ -51,8 +55,8 @@ export class SeatOffer {
    * Opens the offer of a standby that is about to end. The leader may be giving it a seat right now, so it waits for the
    * reply, which follows that change of the list.
    *
-   * @param mustHandOver - ends the wait. An offering replica still takes the seats of draining voters, so if all machines
-   *   stop, it must announce its own drain before the leader has moved them
+   * If all machines stop, the leader would move the seats to the standbys that are still waiting here. So the wait ends
+   * as soon as `mustHandOver` holds, and the replica can announce its drain.
    */
   async openAsStandby(waitLeftMs: number, mustHandOver: () => boolean): Promise<void> {
     const group = this.#group;
