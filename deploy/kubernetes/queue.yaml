@@ -59,7 +59,7 @@ spec:
             matchLabels: { app: hearsay-queue }
       containers:
         - name: replica
-          image: hearsay:1.1.0
+          image: hearsay:1.2.0
           args:
             - queue
             - replica
