@@ -219,8 +219,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /**
    * Sends a message to one peer, where `subscribe(topic)` gets it with `isDirect`. Messages between two peers arrive
    * once, and in the order of the calls. If that peer does not read the topic yet, the message waits there for 30
-   * seconds, and is then reported there as `unclaimed`. If a reader of the topic has already ended there, the message
-   * is reported at once.
+   * seconds, and is then reported there as `unclaimed`. A reader that follows an ended one gets it only if it asks for
+   * history, as `subscribe` does by default.
    *
    * @param to - id of the peer, as in `peers()`
    * @returns a promise that resolves when that peer has the message

@@ -73,7 +73,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     needs: ({ slots }) => slots.some(({ handoff }) => handoff !== undefined),
     edits: [{ file: "src/api/core-event-sink.ts", from: "unclaimed.keep(batch);", to: "" }],
   },
-  // A direct message whose listener has ended waits for the next one.
+  // A direct message whose listener has ended goes to the next one, which has not asked for history.
   "late-handoff": {
     violates: "no late delivery",
     foundBy: 100_009,

@@ -2,8 +2,8 @@ import type { PeerId } from "../../core/model/identity.js";
 
 /**
  * Direct messages were acknowledged to their sender, and then dropped before any listener or subscription took them.
- * Either their topic's reader had already ended, or no reader came within 30 seconds, or the peer was closed first.
- * At most one event a second for each topic and sender.
+ * No reader came within 30 seconds, the peer was closed first, the next reader did not ask for history or ended without
+ * reading them, or they had to make room. At most one event a second for each topic, sender and cause.
  */
 export interface UnclaimedEvent {
   readonly type: "unclaimed";

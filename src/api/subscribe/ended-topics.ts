@@ -1,6 +1,7 @@
 /**
- * Remembers the topics whose readers have ended. A direct message on such a topic was meant for the reader that has
- * ended, so a later reader must not get it. Otherwise a late "cancel" would abort the next task.
+ * Remembers the topics whose readers have ended. A direct message on such a topic may be a late "cancel" for the reader
+ * that has ended, which must not abort the next task. It may also be the reply that the next reader is about to await.
+ * Only the application knows which, so the next reader gets the message if it asks for history.
  */
 import { lruSet } from "../../core/collections/lru.js";
 import type { TopicFilter } from "./topic-filter.js";
@@ -11,7 +12,7 @@ import type { TopicFilter } from "./topic-filter.js";
  */
 const rememberedMax = { topics: 10_000, patterns: 256 } as const;
 
-/** Whether a message that comes after its reader has ended causes an `unclaimed` event. */
+/** What becomes of a message whose reader has ended: it waits and is reported if unread, or is dropped silently. */
 export type LateHandling = "reported" | "silent";
 
 /** The topics and patterns of the readers that have ended most recently. */
@@ -34,5 +35,17 @@ export class EndedTopics {
     if (handling !== undefined) return handling;
     for (const filter of this.#filters.values()) if (filter.matches(topic)) return "reported";
     return undefined;
+  }
+
+  /**
+   * Whether a new reader follows one that has named this very topic, or has matched it with the same pattern. Other
+   * patterns don't count, or one debug listener for `*` would make every later reader a successor.
+   */
+  isSuccessor(filter: TopicFilter, topic: string): boolean {
+    if (this.#topics.has(topic)) return true;
+    const { prefixes, globs } = filter.patternsMatching(topic);
+    return [...this.#filters.values()].some(
+      (ended) => prefixes.some((one) => ended.prefixes.has(one)) || globs.some((one) => ended.globs.has(one)),
+    );
   }
 }

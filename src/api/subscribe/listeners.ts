@@ -39,7 +39,10 @@ export interface MessageListenOptions {
   readonly match?: TopicMatch | undefined;
   /** Whether the listener also gets this peer's own messages. Default: true. */
   readonly echo?: boolean | undefined;
-  /** With `retained`, the retained messages are replayed first. Default: `none`. */
+  /**
+   * With `retained`, the retained messages are replayed first, and so are the direct messages that have arrived since
+   * an earlier reader of the topic ended. Default: `none`.
+   */
   readonly history?: "retained" | "none" | undefined;
   /** Gets what the handler throws or rejects with. By default, the error becomes an unhandled rejection. */
   readonly onError?: ((error: unknown, message: ReceivedMessage) => void) | undefined;
@@ -139,10 +142,11 @@ export class Listeners {
       takes: "all",
       awaitOnDrain: request.awaitOnDrain,
       filter,
+      asksForHistory: since === Number.NEGATIVE_INFINITY,
       buffered: 0,
       dropped: 0,
       claims: (topic) => isPassedOn?.(topic) !== false,
-      take: (message, publishedBy) => {
+      take: (message, publishedBy, onDiscarded) => {
         if (publishedBy < since || message.origin === muted) return;
         if (reader.takes !== "all" && !message.isDirect) return;
         const { schedule } = this.#sources;
@@ -153,7 +157,8 @@ export class Listeners {
           run: () => {
             const before = this.#pending;
             this.#queued--;
-            if (!isCancelled && !isExpired(message, schedule.clockMs))
+            if (isCancelled) onDiscarded?.();
+            else if (!isExpired(message, schedule.clockMs))
               schedule.runner.isolated(() => this.#call(reader, request, message, { publishedBy }));
             // An async handler may compute after its first `await`, and that time belongs to the slice.
             return this.#pending - before;

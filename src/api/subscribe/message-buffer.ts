@@ -185,12 +185,14 @@ export class MessageBuffer {
     return message;
   }
 
-  clear(): void {
+  /** Empties the buffer. @returns the unread messages, except replayed ones */
+  clear(): ReceivedMessage[] {
+    const unread = [this.#readable, ...this.#gated.values()].flatMap((queue) => queue.takeAll());
     this.#replay = [];
     this.#opened = [];
-    this.#readable.takeAll();
     this.#gated.clear();
     this.#replayCount = this.#count = this.#gatedDirects = this.#bytes = 0;
+    return unread;
   }
 
   #open(batch: Batch): ReceivedMessage[] {

@@ -7,6 +7,8 @@ import type { TopicFilter } from "./topic-filter.js";
 /** A subscription or a listener. */
 export interface Reader {
   readonly filter: TopicFilter;
+  /** Whether its option `history` is `retained`. */
+  readonly asksForHistory: boolean;
   /** Messages that wait for the application, and those that were lost because it was too slow. */
   readonly buffered: number;
   readonly dropped: number;
@@ -14,9 +16,10 @@ export interface Reader {
    * Receives a message.
    *
    * @param arrivedAt - estimates when it was published, on this peer's clock
-   * @param hasWaited - whether it is a direct message that arrived before this reader existed
+   * @param onDiscarded - given for a direct message that arrived before this reader existed. The reader calls it if it
+   *   ends before it has passed that message to the application
    */
-  take(message: ReceivedMessage, arrivedAt: number, hasWaited?: boolean): void;
+  take(message: ReceivedMessage, arrivedAt: number, onDiscarded?: () => void): void;
   /** Whether the application would get a matching message through this reader. Default: it would. */
   claims?(topic: string): boolean;
   end(): void;

@@ -38,6 +38,9 @@ export interface SubscribeOptions {
    *
    * - `retained`: first the messages that this peer remembers, and those that it still fetches. The default.
    * - `none`: new messages only. A message that is on its way at that moment may arrive too.
+   *
+   * The first reader of a topic gets the direct messages that wait for it in both cases. A later reader gets them only
+   * with `retained`, so choose `none` if a late message for the previous reader would mislead this one.
    */
   readonly history?: "retained" | "none" | undefined;
   /**
@@ -141,6 +144,8 @@ export class LiveSubscription implements Subscription, TopicReader {
   readonly #buffer: MessageBuffer;
   readonly #readers: Reader[] = [];
   readonly #gate: ReaderGate;
+  /** For each direct message that has waited for this subscription, the function that reports its loss. */
+  #onDiscarded: WeakMap<ReceivedMessage, () => void> | undefined;
   /** Whether a `for await` loop is reading. Only then does `next` imply that the previous message has been handled. */
   #isIterated = false;
   #stopListening: (() => void) | undefined;
@@ -173,6 +178,10 @@ export class LiveSubscription implements Subscription, TopicReader {
     return this.request.topic;
   }
 
+  get asksForHistory(): boolean {
+    return this.request.since === Number.NEGATIVE_INFINITY;
+  }
+
   get buffered(): number {
     return this.#buffer.size;
   }
@@ -191,11 +200,12 @@ export class LiveSubscription implements Subscription, TopicReader {
   }
 
   /** Buffers a message. Those that waited for this subscription come all at once, so they don't count as overflow. */
-  take(message: ReceivedMessage, arrivedAt: number, hasWaited = false): void {
+  take(message: ReceivedMessage, arrivedAt: number, onDiscarded?: () => void): void {
     if (arrivedAt < this.request.since || isExpired(message, this.#sources.schedule.clockMs)) return;
     const buffer = this.#buffer;
     const waiting = this.#readers.length;
-    const delayCause = hasWaited ? "idle" : this.#gate.delayCause(waiting > 0);
+    if (onDiscarded !== undefined) this.#onDiscarded = (this.#onDiscarded ?? new WeakMap()).set(message, onDiscarded);
+    const delayCause = onDiscarded !== undefined ? "idle" : this.#gate.delayCause(waiting > 0);
     const awaitsSlice = waiting > 0 && this.#sources.schedule.slices.isPaused;
     if (delayCause !== undefined || awaitsSlice || waiting > buffer.size) buffer.exempt(message, delayCause === "idle");
     const lost = buffer.add(message, this.#gate.burstOf(message.origin));
@@ -300,18 +310,21 @@ export class LiveSubscription implements Subscription, TopicReader {
     if (this.#isEnded) for (const reader of this.#readers.splice(0)) reader.resolve(done);
   }
 
-  #stop(): void {
+  #discard(): void {
     this.#isDiscarded = true;
+    for (const message of this.#buffer.clear()) this.#onDiscarded?.get(message)?.();
+  }
+
+  #stop(): void {
     this.#failure = undefined;
-    this.#buffer.clear();
+    this.#discard();
     this.end();
     this.#finishIfEmpty();
   }
 
   /** Rejects the oldest pending call of `next`. If there is none, the next call of `next` gets the error. */
   #fail(error: HearsayError): void {
-    this.#isDiscarded = true;
-    this.#buffer.clear();
+    this.#discard();
     const reader = this.#readers.shift();
     if (reader !== undefined) reader.reject(error);
     else this.#failure = error;

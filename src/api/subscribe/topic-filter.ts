@@ -30,7 +30,7 @@ export class TopicFilter {
   readonly isExact: boolean;
   readonly #prefixLengths: readonly number[];
   /** Built lazily, because most filters never need it: live messages are matched by `SubscriptionIndex`. */
-  #globIndex: GlobIndex<true> | undefined;
+  #globIndex: GlobIndex<string> | undefined;
 
   /** @throws HearsayError `bad-topic` */
   constructor(names: readonly string[], match: TopicMatch = "prefix") {
@@ -54,10 +54,21 @@ export class TopicFilter {
   matches(topic: string): boolean {
     if (this.topics.has(topic)) return true;
     if (this.globs.size === 0) return this.#prefixLengths.some((length) => this.prefixes.has(topic.slice(0, length)));
+    return this.#globsMatching(topic).length > 0;
+  }
+
+  /** Those of {@link prefixes} and {@link globs} that match a topic. */
+  patternsMatching(topic: string): { prefixes: readonly string[]; globs: readonly string[] } {
+    const beginnings = this.#prefixLengths.map((length) => topic.slice(0, length));
+    return { prefixes: beginnings.filter((one) => this.prefixes.has(one)), globs: this.#globsMatching(topic) };
+  }
+
+  #globsMatching(topic: string): readonly string[] {
+    if (this.globs.size === 0) return [];
     if (this.#globIndex === undefined) {
       this.#globIndex = new GlobIndex();
-      for (const glob of this.globs) this.#globIndex.add(glob, true);
+      for (const glob of this.globs) this.#globIndex.add(glob, glob);
     }
-    return this.#globIndex.find(topic).length > 0;
+    return this.#globIndex.find(topic);
   }
 }

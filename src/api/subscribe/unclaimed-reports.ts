@@ -4,9 +4,8 @@ import type { UnclaimedEvent } from "../events/unclaimed-event.js";
 import { WarningLimit } from "../events/warning-limit.js";
 import type { Schedule } from "../scheduling/schedule.js";
 
-/** After a report of late messages, further ones from that sender on that topic are collected for this long. */
+/** After a report of single messages, further ones with that sender, topic and cause are collected for this long. */
 const collectMs = 1_000;
-const lateReason = "this peer's listener or subscription for that topic had already ended";
 
 /** What {@link UnclaimedReports} needs from its peer. */
 export interface ReportSources {
@@ -27,26 +26,26 @@ export interface Loss {
 export class UnclaimedReports {
   readonly #sources: ReportSources;
   readonly #warnings = new WarningLimit();
-  /** The late messages that are not reported yet, by sender and topic. An entry stays for a second after its report. */
-  readonly #late = new Map<string, Loss>();
+  /** The losses that are not reported yet, by sender, topic and cause. An entry stays for a second after its report. */
+  readonly #collected = new Map<string, Loss & { readonly why: string }>();
 
   constructor(sources: ReportSources) {
     this.#sources = sources;
   }
 
-  /** Reports a message whose reader has ended, at once unless more come in a row. Safe to call during a core input. */
-  late({ topic, origin }: Omit<Loss, "count">): void {
-    const key = `${origin} ${topic}`;
-    const loss = this.#late.get(key) ?? { topic, origin, count: 0 };
-    if (!this.#late.has(key)) this.#sources.schedule.soon(() => this.#reportLate(key));
-    this.#late.set(key, loss);
+  /** Reports one message, at once unless more come in a row. Safe to call during a core input. */
+  collect({ topic, origin }: Omit<Loss, "count">, why: string): void {
+    const key = `${origin} ${why} ${topic}`;
+    const loss = this.#collected.get(key) ?? { topic, origin, count: 0, why };
+    if (!this.#collected.has(key)) this.#sources.schedule.soon(() => this.#reportCollected(key));
+    this.#collected.set(key, loss);
     loss.count++;
   }
 
-  /** Reports the late messages that are still being collected, because the peer ends. */
+  /** Reports the messages that are still being collected, because the peer ends. */
   end(): void {
-    for (const loss of this.#late.values()) if (loss.count > 0) this.report(loss, lateReason);
-    this.#late.clear();
+    for (const loss of this.#collected.values()) if (loss.count > 0) this.report(loss, loss.why);
+    this.#collected.clear();
   }
 
   report({ topic, origin, count }: Loss, why: string): void {
@@ -58,14 +57,14 @@ export class UnclaimedReports {
     this.#sources.emit({ type: "unclaimed", topic, origin, count, message });
   }
 
-  #reportLate(key: string): void {
-    const loss = this.#late.get(key);
+  #reportCollected(key: string): void {
+    const loss = this.#collected.get(key);
     if (loss === undefined || loss.count === 0) {
-      this.#late.delete(key);
+      this.#collected.delete(key);
       return;
     }
-    this.report(loss, lateReason);
+    this.report(loss, loss.why);
     loss.count = 0;
-    this.#sources.schedule.after(collectMs, () => this.#reportLate(key));
+    this.#sources.schedule.after(collectMs, () => this.#reportCollected(key));
   }
 }

@@ -4,7 +4,7 @@ import { Messenger } from "../../../src/adapters/messenger.js";
 import { extensionKey } from "../../../src/api/extension.js";
 import { MultipartAssembler } from "../../../src/api/outbound/multipart.js";
 import { markAdminReader } from "../../../src/api/subscribe/subscription.js";
-import { unclaimedLimits } from "../../../src/api/subscribe/unclaimed-messages.js";
+import { unclaimedLimits } from "../../../src/api/subscribe/waiting-messages.js";
 import { createPeer, createTestNetwork } from "../../../src/index.js";
 import { openQueue } from "../../../src/queue/index.js";
 
