@@ -29,5 +29,5 @@ jobs:
         run: if [ -d failures ]; then sudo chmod -R a+rX failures; fi
       - name: Keep the logs and shrunk plans
         if: ${{ failure() || cancelled() }}
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with: { name: failures, path: failures/, if-no-files-found: ignore }

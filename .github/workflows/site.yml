@@ -25,7 +25,7 @@ jobs:
         with: { node-version: 24 }
       - name: Look up the site's path
         id: pages
-        uses: actions/configure-pages@v5
+        uses: actions/configure-pages@v6
       - name: Install and build
         run: npm ci
       - name: Build the site, and check its links
@@ -33,7 +33,7 @@ jobs:
         run: npm run site -- --base "$BASE_PATH/"
         env:
           BASE_PATH: ${{ steps.pages.outputs.base_path }}
-      - uses: actions/upload-pages-artifact@v4
+      - uses: actions/upload-pages-artifact@v5
         with: { path: tools/site/dist }
 
   deploy:
@@ -48,4 +48,4 @@ jobs:
       url: ${{ steps.deployment.outputs.page_url }}
     steps:
       - id: deployment
-        uses: actions/deploy-pages@v4
+        uses: actions/deploy-pages@v5

@@ -25,7 +25,7 @@ jobs:
         with: { node-version: 24 }
       - name: Install micromamba for .ci/deployment
         if: ${{ inputs.full }}
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
         with: { init-shell: none }
       - name: Run the checks
         # As root: some tests make machines of their own.
