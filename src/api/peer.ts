@@ -111,8 +111,10 @@ export interface PeerTraits {
  * A running peer. {@link Peer.close} ends it, and so does the end of an `await using` block.
  *
  * ```ts
- * for await (const message of peer.subscribe("news")) console.log(message.id, message.text());
- * await peer.publish("news", "hello");
+ * const news = peer.subscribe("news");
+ * await peer.publish("news", "hello", { allowAlone: true });
+ * const { value: message } = await news.next();
+ * console.log(message?.text()); // hello
  * ```
  *
  * @typeParam Topics - the type of the payload for each topic. Default: any topic, with any payload

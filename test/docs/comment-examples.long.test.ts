@@ -1,0 +1,98 @@
+/** Doc comments are the reference, so their examples run, on real peers. */
+import { readdirSync, readFileSync } from "node:fs";
+import { loadavg } from "node:os";
+import { format } from "node:util";
+import nodeAdapter from "crossws/adapters/node";
+import { transform } from "esbuild";
+import cron from "node-cron";
+import { Registry } from "prom-client";
+import { Server } from "socket.io";
+import { expect, test } from "vitest";
+import * as crossws from "../../src/adapters/crossws.js";
+import * as graphql from "../../src/adapters/graphql.js";
+import * as nodeCron from "../../src/adapters/node-cron.js";
+import * as socketIo from "../../src/adapters/socket.io.js";
+import * as admin from "../../src/admin/index.js";
+import * as hearsay from "../../src/index.js";
+import * as otel from "../../src/otel/index.js";
+import * as queue from "../../src/queue/index.js";
+import * as redis from "../../src/redis/index.js";
+import * as shards from "../../src/shards/index.js";
+import * as sim from "../../src/sim/index.js";
+import { linkedPeers, startTestPeer } from "../support/api/loopback.js";
+import { closedAtEnd, tempFolder } from "../support/cleanup.js";
+
+/** Files whose examples are not complete, with what the reader has to supply. */
+const fragments: Readonly<Record<string, string>> = {
+  "src/bullmq/index.ts": "an application of BullMQ",
+  "src/bullmq/move/move-queue.ts": "a Redis server",
+  "src/bullmq/test/index.ts": "a test runner",
+  "src/queue/entry/recover-queue.ts": "a queue that has lost its majority",
+  "src/queue/entry/retire-directory.ts": "other machines",
+  "src/sim/network.ts": "a core and its settings",
+};
+
+const examples = readdirSync("src", { recursive: true, encoding: "utf8" })
+  .map((name) => `src/${name.replaceAll("\\", "/")}`)
+  .filter((file) => file.endsWith(".ts"))
+  .flatMap((file) =>
+    Array.from(readFileSync(file, "utf8").matchAll(/^ *\* ```[jt]s\n([\s\S]*?)^ *\* ```$/gm), ([, block]) => {
+      const code = block!.replace(/^ *\* ?/gm, "");
+      return { file, code, firstLine: code.split("\n")[0] };
+    }),
+  );
+
+/** All that an example may use without declaring it: our exports, two linked peers, and the reader's own code. */
+async function surroundingsOf(code: string, printed: string[]) {
+  const [peer, other] = await linkedPeers(2);
+  other!.answer("price", () => "3");
+  const ours = { ...sim, ...hearsay, ...queue, ...shards, ...admin, ...redis, ...otel };
+  const adapters = { ...crossws, ...graphql, ...nodeCron, ...socketIo };
+  const libraries = { cron, loadavg, nodeAdapter, register: new Registry(), Server };
+  return {
+    ...ours,
+    ...adapters,
+    ...libraries,
+    peer: peer!,
+    other: other!,
+    hooks: {},
+    cleanUp() {},
+    send() {},
+    ship: (message: hearsay.ReceivedMessage) => printed.push(message.text()),
+    tenant: code.includes("tenant") ? await openTenant(peer!, other!) : undefined,
+    console: { log: (...values: unknown[]) => printed.push(format(...values)) },
+    // The reader's folders and ports may be in use here.
+    createPeer: (options: hearsay.PeerOptions) => startTestPeer({ ...options, dataDir: tempFolder() }),
+    serveAdmin: async (on: hearsay.Peer) => closedAtEnd(await admin.serveAdmin(on, { port: 0 })),
+    serveRedis: async (on: hearsay.Peer) => closedAtEnd(await redis.serveRedis(on, { port: 0 })),
+  };
+}
+
+async function openTenant(peer: hearsay.Peer, replica: hearsay.Peer) {
+  await queue.openQueue(replica, "tenant-42", { store: true, copies: 1 });
+  return queue.openQueue(peer, "tenant-42", { copies: 1 });
+}
+
+test("the examples are found, and the list of fragments is current", () => {
+  const files = examples.map(({ file }) => file);
+  expect(files).toEqual(expect.arrayContaining(["src/api/peer.ts", ...Object.keys(fragments)]));
+});
+
+test.each(examples.filter(({ file }) => !(file in fragments)))("$file: $firstLine", async ({ code }) => {
+  const printed: string[] = [];
+  const names = await surroundingsOf(code, printed);
+  const wrapped = `async function example() {\n${code.replace(/^import .*/gm, "")}\n}`;
+  const compiled = await transform(wrapped, { loader: "ts", target: "es2022" });
+  const running = new Function("names", `with (names) { ${compiled.code}; return example(); }`)(names);
+
+  // A loop over a subscription ends only with its peer, so it must be the example's last statement.
+  const [, topic] = /^for await .*subscribe\("(\w+)"\).*\n$(?![\s\S])/m.exec(code) ?? [];
+  if (topic !== undefined) {
+    await names.other.publish(topic, "hello");
+    await expect.poll(() => printed).toEqual(["hello"]);
+    await names.peer.close();
+  }
+  await running;
+  const promised = Array.from(code.matchAll(/^console\.log\(.*\); \/\/ (.*)/gm), ([, line]) => line);
+  expect(printed).toEqual(expect.arrayContaining(promised));
+});
