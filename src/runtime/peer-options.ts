@@ -42,18 +42,19 @@ export interface PeerOptions extends SecurityOptions {
    */
   readonly zone?: string | undefined;
   /**
-   * Addresses of seeds: `ip:port` or `name:port`. The peer registers with more than half of them, and gets the
-   * addresses of other peers there. Default: `HEARSAY_SEEDS`, or none.
+   * Addresses of up to 64 seeds: `ip:port`, `[ipv6]:port` or `name:port`. The peer registers with more than half of
+   * them, and gets the addresses of other peers there. Default: `HEARSAY_SEEDS`, or none.
    */
   readonly seeds?: readonly string[];
   /**
-   * Addresses of other peers, to join without seeds. With neither, this peer waits for others to connect. `createPeer`
-   * also takes a function: see {@link PeerStartOptions}. Default: `HEARSAY_PEERS`, or none.
+   * Up to 64 addresses of peers, to join without seeds. They can include this peer, and a name can resolve to many.
+   * With neither, this peer waits for others to connect. `createPeer` also takes a function: see
+   * {@link PeerStartOptions}. Default: `HEARSAY_PEERS`, or none.
    */
   readonly peers?: readonly string[];
   /**
    * Where to listen: an object, or a string such as `"0.0.0.0:7946-7955"`. Of a range, the first free port is taken.
-   * Default: any free port, on all interfaces with a secret or `insecure`, otherwise on loopback.
+   * Default: any free port, on all interfaces with `secret`, `tls` or `insecure`, otherwise on loopback.
    */
   readonly listen?: {
     readonly port?: number;
@@ -68,7 +69,10 @@ export interface PeerOptions extends SecurityOptions {
    * IP.
    */
   readonly advertise?: string;
-  /** Name of the network, at most 255 bytes of UTF-8. Different networks exchange nothing. Default: `hearsay`. */
+  /**
+   * Name of the network, at most 255 bytes of UTF-8. Different networks exchange nothing. Default: `HEARSAY_NETWORK`,
+   * that of `dataDir`, or else `hearsay`.
+   */
   readonly network?: string;
   /**
    * Whether to speak the text protocol of the classic programs too, on the same port. It is never encrypted. Default:
@@ -96,8 +100,9 @@ export interface PeerOptions extends SecurityOptions {
    */
   readonly preset?: PresetName;
   /**
-   * `full` (default): each peer knows all others. `neighbors`: each peer knows its neighbors only. Must be equal at all
-   * peers. Overrides `config`.
+   * `full` (default): each peer knows all others. `neighbors`: each peer knows its neighbors only. Then `ask` reaches
+   * only those, and `presence`, `owner`, `owners`, `follow`, `elect`, `request`, `work`, `dispatch` and `retain: false`
+   * fail. Must be equal at all peers. Overrides `config`.
    */
   readonly directory?: "full" | "neighbors";
   /**
@@ -130,9 +135,10 @@ export interface PeerOptions extends SecurityOptions {
  */
 export interface PeerStartOptions<Compat extends string = "both"> extends Omit<PeerOptions, "peers"> {
   /**
-   * Addresses of other peers, or a function that looks them up, as in ECS, Consul or a table. It is called at the
-   * start, every few seconds while this peer is alone, and otherwise now and then to find partitions. If it throws or
-   * hangs, the peer warns and keeps running. Default: `HEARSAY_PEERS`, or none.
+   * Up to 64 addresses of peers, which can include this one, and names that resolve to many. Or a function that looks
+   * them up, as in ECS, Consul or a table. It is called at the start, every few seconds while this peer is alone, and
+   * otherwise now and then to find partitions. If it throws or hangs, the peer warns and keeps running.
+   * Default: `HEARSAY_PEERS`, or none.
    */
   readonly peers?: Compat extends unknown
     ? string extends Compat

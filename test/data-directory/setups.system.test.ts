@@ -33,7 +33,7 @@ test.each([[["shop"]], [["shop", "shop", "shop"]]])("doctor has no warning for t
 
 test("doctor points two machines to the section on other setups, and exits with 0", async () => {
   const { doctor } = await deployment("shop", "shop");
-  const text = expect.stringMatching(/the queue "shop" is stored.*guarantees.md#other-setups/);
+  const text = expect.stringMatching(/the queue "shop" is stored.*queues.md#other-setups/);
   expect(await doctor()).toEqual({ exitCode: 0, causes: ["warning queues other-setup"], text });
 });
 

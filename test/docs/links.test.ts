@@ -12,6 +12,11 @@ test("links between pages lead to a file, and to a heading where they name one",
   expect(deadLinks(pages, existsSync)).toEqual([]);
 });
 
+test("the manual links to no source, because the package has none", () => {
+  const manual = pages.filter((path) => path.startsWith("docs/") && !path.startsWith("docs/internals/"));
+  expect(deadLinks(manual, (file) => !/^(src|test|tools|web|bench|docs\/internals)\//.test(file))).toEqual([]);
+});
+
 test("the sources and tests that pages name by their paths exist", () => {
   const named = pages.flatMap((page) =>
     [...proseOf(page).matchAll(/`((?:src|test|web)\/[\w./-]+)`/g)].map(([, path]) => ({ page, path: path! })),

@@ -55,10 +55,10 @@ describe("the programs on each page run, and print what the page says", () => {
     .map((path) => ({ path, programs: programsOf(readFileSync(path, "utf8")) }))
     // Its first two programs need each other, and run there too.
     .map(({ path, programs }) => ({ path, programs: programs.slice(path === "docs/operate/network.md" ? 2 : 0) }))
-    // Their second programs run until SIGTERM, which readme.system.test.ts and register.system.test.ts send.
+    // Its second program runs until SIGTERM, which register.system.test.ts sends.
     .map(({ path, programs }) => ({
       path,
-      programs: programs.filter((_, index) => !/guides\/(migrating|bullmq)\.md$/.test(path) || index !== 1),
+      programs: programs.filter((_, index) => path !== "docs/guides/bullmq.md" || index !== 1),
     }))
     .filter(({ programs }) => programs.length > 0);
 

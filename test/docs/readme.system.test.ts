@@ -29,12 +29,10 @@ function variablesOf(commands: string, cwd: string): Record<string, string> {
 }
 
 const gettingStarted = readFileSync("docs/start.md", "utf8");
-const redisGuide = readFileSync("docs/guides/migrating.md", "utf8");
 const [glance] = blocksOf(readme, "js");
 const [shop] = blocksOf(gettingStarted, "js");
 const firstStart = blocksOf(gettingStarted, "sh").find((block) => block.includes("curl"))!;
 const [listen, tell] = blocksOf(readFileSync("docs/operate/network.md", "utf8"), "js");
-const [, service] = blocksOf(redisGuide, "js");
 const [calls] = blocksOf(readFileSync("docs/guarantees.md", "utf8"), "js");
 
 describe("in the project that the quick start's commands create", () => {
@@ -58,7 +56,7 @@ describe("in the project that the quick start's commands create", () => {
   /** Saves the programs, with a free port in place of the reader's. */
   async function savePrograms(): Promise<number> {
     const port = (await freePorts(1))[0]!;
-    for (const [name, program] of Object.entries({ shop, listen, tell, calls, service })) {
+    for (const [name, program] of Object.entries({ shop, listen, tell, calls })) {
       writeFileSync(join(cwd, `${name}.mjs`), program!.replace("7946", String(port)));
     }
     return port;
@@ -187,17 +185,6 @@ describe("in the project that the quick start's commands create", () => {
     await expect.poll(() => isListening(port)).toBe(true);
     expect(await outputOf("tell.mjs")).toBe("alive: 2\n");
     await expect.poll(printed).toBe("forget user:42\n");
-  });
-
-  test("the service that replaces Redis hears itself and another program, and shuts down gracefully", async () => {
-    const port = await savePrograms();
-    expect(blocksOf(redisGuide, "sh")).toContain("HEARSAY_LISTEN=7946 node service.mjs\n");
-    const { child, printed } = start("service.mjs", { HEARSAY_LISTEN: String(port) });
-    await expect.poll(printed).toBe("forget user:7\n");
-    await outputOf("tell.mjs");
-    await expect.poll(printed).toBe("forget user:7\nforget user:42\n");
-    child.kill("SIGTERM");
-    expect(await once(child, "exit")).toEqual([0, null]);
   });
 });
 

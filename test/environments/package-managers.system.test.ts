@@ -113,7 +113,9 @@ describe.skipIf(hasNoOthers)("with the package managers in HEARSAY_RUNTIMES", ()
       expect(await run(clone, "npm pack --dry-run")).toContain("lib/cli/main.js");
       expect(await run(clone, "rm -r lib && npm ci && ls lib/cli")).toContain("main.js");
 
-      const [, documented] = /`(npm install [^`]*git\+)<URL>`/.exec(readFileSync("docs/start.md", "utf8"))!;
+      const [, documented] = /`(npm install [^`]*git\+)<URL>`/.exec(
+        readFileSync("docs/guides/development.md", "utf8"),
+      )!;
       const project = folderWith({ "package.json": {} });
       expect(otherWarnings(await run(project, `${documented}file://${clone}`))).toBeNull();
       expect(isBuiltIn(project)).toBe(true);

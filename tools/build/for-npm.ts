@@ -2,9 +2,8 @@
  * `tsx tools/build/for-npm.ts NAME OWNER/REPOSITORY` prepares a fresh clone for `npm publish`. The repository keeps
  * neither name, because they belong to whoever publishes it.
  */
-import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path/posix";
-import { isSource, withTargets } from "./links.js";
+import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { withTargets } from "./links.js";
 
 const [name = "", repository = ""] = process.argv.slice(2);
 if (!/^(?:@[a-z\d][\w.-]*\/)?[a-z\d][\w.-]*$/.test(name) || !/^[\w-]+\/[\w.-]+$/.test(repository)) {
@@ -25,22 +24,8 @@ function urlOf(target: string): string {
   return `https://github.com/${repository}/${isFolder ? "tree" : "blob"}/${tag}/${target}`;
 }
 
-function rewrite(page: string, replace: (target: string) => string): void {
-  writeFileSync(page, withTargets(readFileSync(page, "utf8"), replace));
-}
-
 // npm shows the README without the files beside it.
-rewrite("README.md", urlOf);
-
-// The package has the other pages, but not the sources that they link to.
-for (const name of readdirSync("docs", { recursive: true, encoding: "utf8" })) {
-  const page = join("docs", name.replaceAll("\\", "/"));
-  if (!page.endsWith(".md") || page.startsWith("docs/internals/")) continue;
-  rewrite(page, (target) => {
-    const path = join(dirname(page), target);
-    return isSource(path) ? urlOf(path) : target;
-  });
-}
+writeFileSync("README.md", withTargets(readFileSync("README.md", "utf8"), urlOf));
 
 // For provenance, npm compares `repository` with the one whose workflow publishes.
 const url = `git+https://github.com/${repository}.git`;

@@ -6,11 +6,3 @@ export function withTargets(markdown: string, replace: (target: string) => strin
     target === undefined ? code : replace(target),
   );
 }
-
-/**
- * Whether a path is one of the library's sources. The package lacks them, but the manual may link to them for their
- * doc comments, because `for-npm.ts` points those links at GitHub.
- */
-export function isSource(path: string): boolean {
-  return path.startsWith("src/");
-}

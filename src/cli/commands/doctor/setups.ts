@@ -13,7 +13,7 @@ export function reportOtherSetups(peer: Peer, statuses: readonly QueueStatus[], 
     cause: "other-setup",
     text: `${which} stored in several data directories, of which fewer than three can vote. That works, but replacing, rolling back or losing a machine can then need an operator`,
     remedy:
-      "run one data directory in a network of its own, or at least three of the queue's own service. See docs/guarantees.md#other-setups",
+      "run one data directory in a network of its own, or at least three of the queue's own service. See docs/operate/queues.md#other-setups",
   });
 }
 
