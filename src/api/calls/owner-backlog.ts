@@ -3,6 +3,7 @@
 import { Heap } from "../../core/collections/heap.js";
 import { backoffMs } from "../../core/timing/backoff.js";
 import type { Schedule } from "../scheduling/schedule.js";
+import { type OpenCalls, OwnerOverload } from "./owner-overload.js";
 
 /** The pause between two rounds. It doubles after each round with a refusal, up to {@link pauseMaxMs}. */
 const pauseMinMs = 25;
@@ -10,10 +11,15 @@ const pauseMaxMs = 250;
 /** The most requests in one round. It bounds those that are resent in vain before the first refusal has come back. */
 const roundMax = 256;
 
-/** One waiting request. */
-interface Waiting {
+/** A request that the owner has refused. */
+export interface RefusedRequest {
   readonly call: number;
-  readonly resend: () => void;
+  resend(): void;
+  /** Rejects the request with `busy`. */
+  shed(): void;
+}
+
+interface Waiting extends RefusedRequest {
   place: number;
 }
 
@@ -22,6 +28,8 @@ interface Waiting {
  * multiply the load of a responder that is already overloaded. So they go out in rounds. As in TCP's slow start, each
  * round is twice as large as the one before, and a refusal shrinks it to one request. Between rounds, each request that
  * the responder finishes lets one more go out.
+ *
+ * While this caller outpaces the responder, the requests are shed instead: see `owner-overload.ts`.
  */
 export class OwnerBacklog {
   readonly #schedule: Schedule;
@@ -30,9 +38,16 @@ export class OwnerBacklog {
   #refusedRounds = 0;
   #wasRefused = false;
   #isRoundDue = false;
+  /** The latest overload, which may be over. */
+  #overload: OwnerOverload | undefined;
 
   constructor(schedule: Schedule) {
     this.#schedule = schedule;
+  }
+
+  /** The number of waiting requests. */
+  get size(): number {
+    return this.#waiting.items.length;
   }
 
   /**
@@ -40,8 +55,8 @@ export class OwnerBacklog {
    *
    * @returns a function that removes the request, if it still waits
    */
-  add(call: number, resend: () => void): () => void {
-    const waiting = { call, resend, place: 0 };
+  add(request: RefusedRequest): () => void {
+    const waiting = { ...request, place: 0 };
     this.#waiting.add(waiting);
     this.#wasRefused = true;
     this.#planRound();
@@ -51,11 +66,32 @@ export class OwnerBacklog {
   }
 
   /**
+   * The responder's standing queue has refused a request, which has just been added. If this caller outpaces it, all
+   * waiting requests are shed, or their stale answers would keep new requests out. Must not be called during a core input.
+   */
+  onStandingRefusal(open: OpenCalls): void {
+    const clockMs = this.#schedule.clockMs();
+    if (this.#overload === undefined || this.#overload.isOver(clockMs))
+      this.#overload = new OwnerOverload(clockMs, open);
+    this.#overload.onRefused(clockMs, open);
+    const { items } = this.#waiting;
+    while (this.#overload.isOutpaced && items.length > 0) this.#waiting.remove(items[0]!).shed();
+  }
+
+  /** A refused request has timed out or was aborted, this long after its call. Safe to call during a core input. */
+  onGivenUp(ageMs: number): void {
+    this.#overload?.onGivenUp(this.#schedule.clockMs(), ageMs);
+  }
+
+  /**
    * The responder has finished a request, which makes room for one. A caller that keeps many requests open would fill
    * that room with a new one, and those that wait would starve. So call this before the finished request settles. Safe to
    * call during a core input.
+   *
+   * @param ageMs - the time since that request's call
    */
-  onFinished(): void {
+  onFinished(ageMs: number): void {
+    this.#overload?.onAnswered(ageMs);
     if (this.#waiting.items.length > 0) this.#schedule.soon(() => this.#resend(1));
   }
 

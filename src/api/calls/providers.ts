@@ -94,6 +94,8 @@ export class Providers {
    * requests then do so too. Programs from before `owners` rely on getting those themselves.
    */
   agreesWithOwners = false;
+  /** How many keyed requests the backlogs of all providers have shed. */
+  shedRequests = 0;
   #zone: string | undefined;
   readonly #sources: ProviderSources;
   readonly #byId = new Map<PeerId, Provider>();

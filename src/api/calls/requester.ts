@@ -49,7 +49,7 @@ const resendMarginMaxMs = 1_000;
 /**
  * One request, until its answer or the first chunk of its stream arrives. It is parked while no responder is known, and
  * otherwise in flight at one. Without `retry`, it is rerouted only if it has certainly not started. A keyed request that
- * its owner refuses as `busy` waits in that owner's backlog instead.
+ * its owner refuses as `busy` waits in that owner's backlog instead, until that resends or sheds it.
  *
  * Specification: docs/internals/protocol/calls.md, "Routing".
  */
@@ -66,7 +66,11 @@ export class Request extends Call<Answer | AnswerStream> {
   #needsLink = false;
   /** Set while a keyed request waits for its busy owner. */
   #ownerWait: { readonly describe: () => HearsayError; cancel?: () => void } | undefined;
+  /** The backlog that the request has last waited in, until the request is finished or shed. */
+  #backlog: OwnerBacklog | undefined;
   #sentAt = 0;
+  /** When the request was called, on the wall clock. */
+  readonly #calledAt: number;
   #isAnswered = false;
   readonly #deadline: number;
 
@@ -74,6 +78,7 @@ export class Request extends Call<Answer | AnswerStream> {
     super(request, sources);
     const { now } = sources.schedule;
     this.#deadline = now + request.timeoutMs;
+    this.#calledAt = sources.schedule.clockMs();
     this.begin();
     this.place(now);
   }
@@ -124,10 +129,10 @@ export class Request extends Call<Answer | AnswerStream> {
   }
 
   answered(payload: Bytes, note: Note | undefined): void {
-    const { peer, failures, load, backlog } = this.provider!;
+    const { peer, failures, load } = this.provider!;
     const { topic, timeoutMs } = this.request;
     this.#isAnswered = true;
-    backlog?.onFinished();
+    this.#onFinishedBy(this.provider!);
     failures.succeeded(topic);
     load.onAnswered(this.sources.schedule.clockMs(), this.#sentAt, topic, timeoutMs);
     if (note?.state === undefined) this.succeed(new Answer(peer, payload, note));
@@ -147,10 +152,10 @@ export class Request extends Call<Answer | AnswerStream> {
     this.sources.providers.unanswered(provider.peer, reason);
     if (reason === "busy" && this.request.key !== undefined) {
       provider.load.onBusy();
-      this.#awaitOwner(provider, () => errorOf(reason, message, topic, provider.peer));
+      this.#awaitOwner(provider, () => errorOf(reason, message, topic, provider.peer), note?.isStanding === true);
       return;
     }
-    if (reason === "failed") provider.backlog?.onFinished();
+    if (reason === "failed") this.#onFinishedBy(provider);
     if (reason !== "no-handler") this.#error = errorOf(reason, message, topic, provider.peer, note);
     if (reason === "busy") {
       provider.load.onBusy();
@@ -174,6 +179,7 @@ export class Request extends Call<Answer | AnswerStream> {
   }
 
   protected ended(provider: Provider | undefined): void {
+    this.#backlog?.onGivenUp(this.#ageMs);
     if (provider === undefined) {
       this.sources.parked.delete(this);
       this.#ownerWait?.cancel?.();
@@ -187,20 +193,46 @@ export class Request extends Call<Answer | AnswerStream> {
     return this.#ownerWait?.describe() ?? super.timeoutError();
   }
 
-  /** Routes the request again later, by which time its key may have another owner. Safe to call during a core input. */
-  #awaitOwner(owner: Provider, describe: () => HearsayError): void {
-    const { schedule } = this.sources;
+  get #ageMs(): number {
+    return this.sources.schedule.clockMs() - this.#calledAt;
+  }
+
+  #onFinishedBy({ backlog }: Provider): void {
+    this.#backlog = undefined;
+    backlog?.onFinished(this.#ageMs);
+  }
+
+  /**
+   * Routes the request again later, by which time its key may have another owner. Safe to call during a core input.
+   *
+   * @param isStanding - whether the owner's queue has not emptied for so long that the request may have to be shed
+   */
+  #awaitOwner(owner: Provider, describe: () => HearsayError, isStanding: boolean): void {
+    const { schedule, open, providers } = this.sources;
     const { note, timeoutMs } = this.request;
     this.#ownerWait = { describe };
     schedule.soon(() => {
       if (this.isSettled) return;
       owner.backlog ??= new OwnerBacklog(schedule);
-      const cancel = owner.backlog.add(note.call, () => {
-        if (this.#deadline - schedule.now < Math.min(timeoutMs / 10, resendMarginMaxMs)) return;
-        this.#ownerWait = undefined;
-        this.place();
+      const { backlog, load } = owner;
+      const cancel = backlog.add({
+        call: note.call,
+        resend: () => {
+          if (this.#deadline - schedule.now < Math.min(timeoutMs / 10, resendMarginMaxMs)) return;
+          this.#ownerWait = undefined;
+          this.place();
+        },
+        shed: () => {
+          this.#backlog = undefined;
+          providers.shedRequests++;
+          this.fail(describe());
+        },
       });
+      this.#backlog = backlog;
       this.#ownerWait = { describe, cancel };
+      if (!isStanding) return;
+      const total = open.current.size + providers.shedRequests;
+      backlog.onStandingRefusal({ atOwner: load.inFlight + backlog.size, total });
     });
   }
 

@@ -66,8 +66,12 @@ export interface Task {
   readonly timeoutMs: number | undefined;
   /** Starts the task. @returns `async` if it continues in microtasks; `skipped` if no handler was called */
   begin(): "done" | "async" | "skipped";
-  /** Called in place of `begin` if the answer would come too late. */
-  refuse(): void;
+  /**
+   * Called in place of `begin` if the answer would come too late.
+   *
+   * @param isStanding - whether the queue has not emptied for longer than any burst lasts
+   */
+  refuse(isStanding: boolean): void;
 }
 
 /** A task in the queue. */
@@ -115,7 +119,7 @@ export class RunQueue {
     const now = this.#now();
     if (this.#size > 0 && this.#schedule.slices.isPaused) this.#backlogSince ??= now;
     if (this.#isFullFor(task, now)) {
-      task.refuse();
+      task.refuse(this.#isStanding(now));
       return undefined;
     }
     const queued = (request && this.#reserved.get(request)) ?? this.#push();
@@ -137,9 +141,13 @@ export class RunQueue {
     if (timeoutMs === undefined) return false;
     if (this.#size >= tasksMax || this.#bytes + bytes > tasksMaxBytes) return true;
     if (this.#backlogSince === undefined || this.#waitMs <= negligibleWaitMs) return false;
-    if (now - this.#backlogSince > burstMaxMs && this.#waitMs > standingWaitMaxMs) return true;
+    if (this.#isStanding(now) && this.#waitMs > standingWaitMaxMs) return true;
     // Count the handler's cost twice, because the request may have waited in its socket while another one ran.
     return this.#waitMs + 2 * cost.meanMs > timeoutShare * timeoutMs;
+  }
+
+  #isStanding(now: number): boolean {
+    return this.#backlogSince !== undefined && now - this.#backlogSince > burstMaxMs;
   }
 
   #count({ cost, bytes }: Task, step: 1 | -1): void {
@@ -190,7 +198,7 @@ export class RunQueue {
     const { timeoutMs = Number.POSITIVE_INFINITY, cost } = task;
     const waitedMs = now - addedAt;
     if (waitedMs <= negligibleWaitMs || waitedMs + cost.meanMs <= timeoutShare * timeoutMs) return task.begin();
-    task.refuse();
+    task.refuse(this.#isStanding(now));
     return "skipped";
   }
 

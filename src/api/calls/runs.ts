@@ -71,9 +71,14 @@ export class Runs implements RunLifecycle {
     );
   }
 
-  /** Replies that a request was not started, so that its caller may reroute it. */
-  refuse(request: InboundCall, state?: "busy"): void {
-    this.#sources.unicast.reply(request, "no-handler", noBytes, state && writeNote({ state }));
+  /**
+   * Replies that a request was not started, so that its caller may reroute it.
+   *
+   * @param isStanding - with `busy`: whether the run queue has not emptied for longer than any burst lasts
+   */
+  refuse(request: InboundCall, state?: "busy", isStanding = false): void {
+    const note = state && writeNote({ state, isStanding: isStanding || undefined });
+    this.#sources.unicast.reply(request, "no-handler", noBytes, note);
   }
 
   /** See {@link RunQueue.reserve}. */
@@ -150,14 +155,14 @@ export class Runs implements RunLifecycle {
       // Jobs are never shed, because the worker's slots already bound their number.
       timeoutMs: handler.kind === "work" ? undefined : (request.timeoutMs ?? defaultTimeoutMs),
       begin: () => this.#begin(run),
-      refuse: () => this.#refuseBusy(run),
+      refuse: (isStanding) => this.#refuseBusy(run, isStanding),
     };
     run.queued = this.#queue.add(task, request);
   }
 
-  #refuseBusy(run: Run): void {
+  #refuseBusy(run: Run, isStanding = false): void {
     this.end(run, false);
-    this.refuse(run.replyTo, "busy");
+    this.refuse(run.replyTo, "busy", isStanding);
   }
 
   #begin(run: Run): "done" | "async" | "skipped" {

@@ -48,6 +48,8 @@ export interface Note {
    * - `done`: the job has finished without a result, and must not be retried.
    */
   readonly state?: string | undefined;
+  /** With `busy`: the responder has a standing queue, which has not emptied for longer than any burst lasts. */
+  readonly isStanding?: true | undefined;
   /**
    * In a chunk: the stream offset at which the chunk ends. It includes the overhead per chunk, as stream credits do.
    */
@@ -130,6 +132,7 @@ export function readNote(text: string | undefined): Note | undefined {
     call: numberOf(fields.call),
     attempt: numberOf(fields.attempt),
     state: typeof state === "string" ? state : undefined,
+    isStanding: fields.isStanding === true || undefined,
     position: numberOf(fields.position),
     timeoutMs: numberOf(fields.timeoutMs),
     handler: typeof handler === "string" ? handler : undefined,

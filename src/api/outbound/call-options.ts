@@ -35,7 +35,8 @@ export interface RequestOptions extends NoteOptions {
   /**
    * Requests with the same key go to the same responder, from all peers. When a responder exits, only its keys move,
    * and two peers may briefly serve the same key. While that responder is overloaded, the request waits in this process,
-   * and rejects with `busy` at its timeout. Default: none, so the caller prefers a responder that is nearby and not busy.
+   * and rejects with `busy` at its timeout, or once this process outpaces the responder. Default: none, so the caller
+   * prefers a responder that is nearby and not busy.
    */
   readonly key?: string | undefined;
   /**

@@ -39,6 +39,8 @@ export interface ApiWorldOptions {
   readonly alter?: (message: AnyMessage) => AnyMessage;
   /** The zone of each place. Default: none. */
   readonly zones?: readonly (string | undefined)[];
+  /** The places whose handlers can take time, with {@link ApiWorld.compute}, and so run in slices. Default: none. */
+  readonly computingPlaces?: readonly number[];
 }
 
 export class ApiWorld {
@@ -59,6 +61,8 @@ export class ApiWorld {
   readonly #isSettlingByItself: boolean;
   /** Waits of the applications. They end as time passes in `run` and `until`. */
   readonly #waits = new Set<{ readonly endAt: number; isOver(): boolean; resolve(): void }>();
+  /** When the event loop of each computing place is free again. */
+  readonly #busyUntil: Map<number, number>;
   #isActive = false;
 
   constructor(options: ApiWorldOptions = {}) {
@@ -76,6 +80,7 @@ export class ApiWorld {
     this.#tuning = tuning;
     this.alter = options.alter ?? this.alter;
     this.#zones = options.zones ?? [];
+    this.#busyUntil = new Map(options.computingPlaces?.map((place) => [place, 0]));
     this.#isSettlingByItself = options.isSettlingByItself ?? true;
     const verify: Signatures["verify"] = (statement) => {
       if ("topics" in statement) this.verified++;
@@ -109,6 +114,12 @@ export class ApiWorld {
       makeClassic: virtualClassicSide,
       beginning: { seeds: [], peers },
       clockMs: () => network.now + (this.aheadMs.get(this.peers[place]!) ?? 0),
+      ...(this.#busyUntil.has(place) && {
+        eventLoop: {
+          monotonicMs: () => this.#clockOf(place),
+          nextTurn: () => this.sleep(Math.max(1, this.#clockOf(place) - network.now)),
+        },
+      }),
       onActivity: () => {
         this.#isActive = true;
       },
@@ -121,6 +132,15 @@ export class ApiWorld {
     });
     this.members[place] = member;
     return member;
+  }
+
+  /** Lets a handler of a computing place take this long. Its core still reads and writes meanwhile. */
+  compute(place: number, forMs: number): void {
+    this.#busyUntil.set(place, this.#clockOf(place) + forMs);
+  }
+
+  #clockOf(place: number): number {
+    return Math.max(this.network.now, this.#busyUntil.get(place)!);
   }
 
   /** Starts a peer at a new place. It dials only the newest running peer. */
