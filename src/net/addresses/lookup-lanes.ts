@@ -1,20 +1,25 @@
 /**
  * Keeps the names of a long list of peers from using all resolver threads.
  *
- * Node.js runs only two lookups at a time, and queues the rest. A table of peers may be full of names that no longer
- * resolve, or only slowly, and the application's own lookups would wait behind them. So such names are resolved one at a
- * time. Names that have resolved quickly have a lane of their own, or dials to live members would wait behind the others.
+ * Node.js runs only two lookups at a time by default, and queues the rest. A table of peers may be full of names that no
+ * longer resolve, or only slowly, and the application's own lookups would wait behind them. So such names leave it a
+ * thread. Names that have resolved quickly have a lane of their own, or dials to live members would wait behind the others.
  */
 import { isIP } from "node:net";
 import { lruSet } from "../../core/collections/lru.js";
 import { Queue } from "../../core/collections/queue.js";
 import { type Address, splitAddress } from "../../core/model/address.js";
+import { resolverThreads } from "./resolver-threads.js";
 
-/** Up to this many names are resolved side by side, so that one which hangs does not delay the join through another. */
+/**
+ * Up to this many names, or as many as there are threads, are resolved side by side. So one that hangs does not delay the
+ * join through another.
+ */
 const fewNames = 4;
 /**
- * In a list of up to this many names, the first lookups run two at a time. One after the other, a few slow names would
- * outlast the dial to a live member, and its peer would start alone. The application's own lookup waits for one at most.
+ * In a list of up to this many names, the first lookups run at least two at a time. One after the other, a few slow
+ * names would outlast the dial to a live member, and its peer would start alone. The application's own lookup waits for
+ * one at most.
  */
 const someNames = 16;
 /** The most names that are remembered: two of the longest lists. */
@@ -25,23 +30,26 @@ const quickMs = 250;
 const waitMaxMs = 5_000;
 /** A lookup that has run this long is stuck. A resolver waits 5 s for a lost answer, as long as a join lasts. */
 const stuckMs = 500;
-/** After two lookups were stuck together, none is overtaken for this long. */
+/** After a lookup has overtaken stuck ones and got stuck too, none is overtaken for this long. */
 const cautionMs = 60_000;
 
 /**
- * Runs one lookup at a time, oldest first. One name that hangs must not hold up the others, so they overtake it, also one
- * at a time. If one of those gets stuck too, the list probably has many slow names, which must not take both threads.
+ * Runs a limited number of lookups at a time, oldest first. Names that hang must not hold up the others, so those overtake
+ * them, one at a time. If one of those gets stuck too, the list probably has many slow names, which must not take that
+ * thread as well.
  */
 class Lane {
   readonly #width: number;
+  readonly #mayOvertake: boolean;
   readonly #waiting = new Queue<() => void>();
   #running = 0;
   #stuck = 0;
   #cautiousUntil = Number.NEGATIVE_INFINITY;
 
-  /** @param width - with 2, a second lookup need not wait until the first is stuck */
-  constructor(width: 1 | 2) {
+  /** @param width - how many lookups run at a time, apart from one that overtakes */
+  constructor(width: number, mayOvertake = true) {
     this.#width = width;
+    this.#mayOvertake = mayOvertake;
   }
 
   async run<Result>(name: string, lookUp: () => Promise<Result>): Promise<Result> {
@@ -51,7 +59,7 @@ class Lane {
     let isStuck = false;
     const timer = setTimeout(() => {
       isStuck = true;
-      if (++this.#stuck > 1) this.#cautiousUntil = performance.now() + cautionMs;
+      if (++this.#stuck > this.#width) this.#cautiousUntil = performance.now() + cautionMs;
       this.#startNext();
     }, stuckMs);
     try {
@@ -69,7 +77,8 @@ class Lane {
 
   get #hasRoom(): boolean {
     if (this.#running < this.#width) return true;
-    return this.#running === 1 && this.#stuck === 1 && performance.now() >= this.#cautiousUntil;
+    const areAllStuck = this.#running === this.#width && this.#stuck === this.#width;
+    return this.#mayOvertake && areAllStuck && performance.now() >= this.#cautiousUntil;
   }
 
   #startNext(): void {
@@ -79,14 +88,26 @@ class Lane {
   }
 }
 
-const lanes = { first: new Lane(2), quick: new Lane(1), other: new Lane(1) };
+type Lanes = Readonly<Record<"first" | "quick" | "other", Lane>>;
+
+/** Slow names get all threads but two: one is for overtaking them, and one is for the application. */
+function lanesFor(threads: number): Lanes {
+  const width = Math.max(1, threads - 2);
+  const other = new Lane(width);
+  return { first: width >= 2 ? other : new Lane(2, false), quick: new Lane(1), other };
+}
+
+/** Created for the first long list, because a program may set the size of the thread pool after its imports. */
+let lanes: Lanes | undefined;
 /** The lane of each name from a long list. All peers of the process share them, as they share the threads. */
 const laneOf = new Map<string, Lane>();
 
 /** Takes note of a list of peers. If it has many names, they use the lanes from now on. */
 export function limitLookups(addresses: readonly Address[]): void {
   const names = new Set(addresses.map((address) => splitAddress(address).ip).filter((host) => isIP(host) === 0));
-  if (names.size <= fewNames) return;
+  const threads = resolverThreads();
+  if (names.size <= Math.max(fewNames, threads)) return;
+  lanes ??= lanesFor(threads);
   const laneOfNew = names.size <= someNames ? lanes.first : lanes.other;
   for (const name of names) lruSet(laneOf, name, laneOf.get(name) ?? laneOfNew, namesMax);
 }
@@ -95,13 +116,14 @@ export function limitLookups(addresses: readonly Address[]): void {
 export function inLane<Result>(name: string, lookUp: () => Promise<Result>): Promise<Result> {
   const lane = laneOf.get(name);
   if (lane === undefined) return lookUp();
-  if (lane === lanes.first) laneOf.set(name, lanes.other);
+  const { first, quick, other } = lanes!;
+  if (lane === first) laneOf.set(name, other);
   return lane.run(name, async () => {
     const begunAt = performance.now();
-    let next = lanes.other;
+    let next = other;
     try {
       const result = await lookUp();
-      if (performance.now() - begunAt < quickMs) next = lanes.quick;
+      if (performance.now() - begunAt < quickMs) next = quick;
       return result;
     } finally {
       lruSet(laneOf, name, next, namesMax);
