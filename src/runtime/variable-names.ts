@@ -15,6 +15,8 @@ export const knownVariables: readonly string[] = [...settingVariables, "HEARSAY_
 
 /** Maximum edit distance for a suggestion. At three, the short names would match each other. */
 const distanceMax = 2;
+/** A setting with up to this many letters is within {@link distanceMax} of many ordinary words, as ZONE is of ROLE. */
+const shortSettingMax = 2 * distanceMax;
 
 /**
  * The environment variables that Hearsay does not read. Those that describe a service, such as its address or its name,
@@ -31,7 +33,20 @@ export function unknownVariables(): string[] {
 
 /** Whether a name differs from a known one only in its case and a letter or two. */
 export function isMistyped(name: string, known: string): boolean {
-  return distance(name.toUpperCase(), known) <= distanceMax;
+  const upper = name.toUpperCase();
+  if (distance(upper, known) > distanceMax) return false;
+  const setting = known.slice(variablePrefix.length);
+  return setting.length > shortSettingMax || endsWithSlipOf(upper, setting);
+}
+
+/**
+ * Whether a name ends with this word, apart from one wrong letter or two swapped ones. The word's initial must be there,
+ * because another one usually makes another word, such as DONE.
+ */
+function endsWithSlipOf(name: string, word: string): boolean {
+  const letters = (text: string): string => [...text].sort().join("");
+  const endings = [-1, 0, 1].map((more) => name.slice(-(word.length + more)));
+  return endings.some((one) => one.includes(word[0]!) && (distance(one, word) <= 1 || letters(one) === letters(word)));
 }
 
 /** The known variable that a name resembles. */
