@@ -8,13 +8,16 @@ import { runChecks } from "./check.js";
 import { bundleRelease } from "./machines/release-library.js";
 import { parseOptions, refuse } from "./options.js";
 import { plantedBugs } from "./planted-bugs.js";
+import { runPrograms } from "./programs/command.js";
 import { SimulatorPool } from "./simulator-pool.js";
 import { runStories } from "./stories/command.js";
+import { isComparison } from "./workloads.js";
 
 const options = parseOptions();
 const folder = mkdtempSync(join(tmpdir(), "hearsay-checker-"));
 process.on("exit", () => rmSync(folder, { recursive: true }));
-const hasPassed = await (options.workload === "stories" ? runStories(options, folder) : runPlans());
+const comparisons = { stories: runStories, programs: runPrograms };
+const hasPassed = await (isComparison(options.workload) ? comparisons[options.workload](options, folder) : runPlans());
 process.exitCode = hasPassed ? exitFine : exitFailed;
 
 async function runPlans(): Promise<boolean> {

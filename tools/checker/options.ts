@@ -8,14 +8,15 @@ import { releasesSince } from "../build/release.js";
 import type { Plan } from "./common/plan.js";
 import { isMachinePlan } from "./machines/plan.js";
 import { plantedBugs } from "./planted-bugs.js";
-import { simulatedWorkloadOption, type Workload, workloads } from "./workloads.js";
+import { type SubjectName, subjectNames } from "./programs/subjects/index.js";
+import { type Comparison, isComparison, simulatedWorkloadOption, type Workload, workloads } from "./workloads.js";
 
 /** The releases that have data directories. */
 const machineReleases = releasesSince("0.7").map(({ version }) => version);
 
 /** The flags, by their names. */
 export interface Options {
-  readonly workload: Workload | "stories";
+  readonly workload: Workload | Comparison;
   readonly runs: number;
   /** Undefined if the user has given none. */
   readonly randomSeed?: number;
@@ -25,6 +26,10 @@ export interface Options {
   readonly compare?: string;
   readonly release?: string;
   readonly upgradeFrom?: string;
+  readonly subject?: readonly SubjectName[];
+  readonly sample?: boolean;
+  readonly steps?: number;
+  readonly program?: string;
   readonly trace?: string;
   readonly shrink?: boolean;
   readonly verbose?: boolean;
@@ -46,40 +51,66 @@ export function parseOptions(): Options {
     .addOption(new Option("--plan <file>", "run this plan, as printed by --shrink").implies({ runs: 1 }))
     .addOption(new Option("--trace <file>", "make one run, and write its history").implies({ runs: 1 }))
     .addOption(new Option("--plant <bug>", "plant a bug, and stop when it is found").choices(Object.keys(plantedBugs)))
-    .option("--compare <commit>", "for stories: the commit or release to compare with (default: the last release)")
+    .option(
+      "--compare <commit>",
+      "for stories and programs: the commit or release to compare with (default: the last release)",
+    )
     .addOption(
-      new Option("--release <version>", "for machines and stories: run this release instead of the working tree"),
+      new Option(
+        "--release <version>",
+        "for machines, stories and programs: run this release instead of the working tree",
+      ),
     )
     .addOption(
       new Option("--upgrade-from <version>", "for machines: start with this release, and return to it")
         .choices(releasesSince("0.9").map(({ version }) => version))
         .conflicts("release"),
     )
+    .addOption(new Option("--subject <names...>", "for programs: only these subjects").choices(subjectNames))
+    .option("--sample", "for programs: run only a few of each subject, drawn by the random seed")
+    .option("--steps <count>", "for programs: their greatest length (default: the subject's)", countValue(1, 7))
+    .addOption(
+      new Option("--program <text>", "for programs: run only this one, and print all its facts").conflicts([
+        "subject",
+        "sample",
+        "steps",
+      ]),
+    )
     .option("--shrink", "print a smaller plan for each run that fails")
-    .option("--verbose", "for stories: print every story, with all that happens on each side")
+    .option(
+      "--verbose",
+      "for stories: print every story, with all that happens on each side. For programs: print every program of a class",
+    )
     .option("--json", "print one JSON object per line")
-    .addHelpText("after", "\nExit codes: 0 no failure, 1 a violation or a regression, 2 wrong usage.")
+    .addHelpText(
+      "after",
+      "\nExit codes: 0 no failure, 1 a violation, a regression or an unexplained difference, 2 wrong usage.",
+    )
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? exitFine : exitUsage))
     .parse();
   const options = command.opts<Options>();
   checkWorkload(options);
+  if (options.workload === "programs" && command.getOptionValueSource("runs") === "cli")
+    refuse("the workload programs has no --runs: use --sample, --subject or --steps to run fewer");
   // A search finds the first seed that shows its bug only if it runs one plan at a time.
-  const isSearch = options.plant !== undefined && options.workload !== "stories";
+  const isSearch = options.plant !== undefined && !isComparison(options.workload);
   return isSearch && command.getOptionValueSource("threads") === "default" ? { ...options, threads: 1 } : options;
 }
 
 /** Refuses the flags that the workload would ignore. */
 function checkWorkload(options: Options): void {
   const { workload, plan, trace, shrink, upgradeFrom, release, plant, verbose, compare } = options;
-  if (workload !== "stories") {
-    if (verbose) refuse("--verbose needs the workload stories");
-    if (compare !== undefined) refuse("--compare needs the workload stories");
+  for (const flag of ["subject", "sample", "steps", "program"] as const)
+    if (workload !== "programs" && options[flag] !== undefined) refuse(`--${flag} needs the workload programs`);
+  if (!isComparison(workload)) {
+    if (verbose) refuse("--verbose needs the workload stories or programs");
+    if (compare !== undefined) refuse("--compare needs the workload stories or programs");
     if (release !== undefined && !machineReleases.includes(release))
-      refuse(`--release must be one of ${machineReleases.join(", ")}, except for the workload stories`);
+      refuse(`--release must be one of ${machineReleases.join(", ")}, except for stories and programs`);
     return;
   }
   if (plan ?? trace ?? shrink ?? upgradeFrom)
-    refuse("the workload stories does not support --plan, --trace, --shrink or --upgrade-from");
+    refuse(`the workload ${workload} does not support --plan, --trace, --shrink or --upgrade-from`);
   if (release !== undefined && plant !== undefined)
     refuse("--plant changes the working tree, which --release replaces");
 }
@@ -99,7 +130,7 @@ export function refuse(message: string): never {
 /** One plan for each run, except those that can't show the planted bug. A saved plan gets another seed in each run. */
 export function* plansOf(options: Options): Iterable<Plan> {
   const { plan: file, plant, workload, runs, randomSeed, release, upgradeFrom } = options;
-  if (workload === "stories") throw new Error("a story is not a plan");
+  if (isComparison(workload)) throw new Error(`the workload ${workload} has no plans`);
   const bug = plantedBugs[plant ?? ""];
   const saved = file === undefined ? undefined : readPlan(file);
   const firstSeed = randomSeed ?? saved?.randomSeed ?? 1;

@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import type { Violation } from "./common/checks/violation.js";
 import type { Plan } from "./common/plan.js";
 import type { PeerTally } from "./common/run.js";
+import type { Facts } from "./programs/facts.js";
 import type { JobTally } from "./queues/durability.js";
 import type { Coverage } from "./queues/model/single-server.js";
 import type { QueueTally } from "./queues/phases.js";
@@ -25,6 +26,8 @@ export interface Outcome {
   readonly shortLists?: readonly number[] | undefined;
   /** For a story, unless it has hung or crashed its thread. */
   readonly ending?: Ending;
+  /** The same for each program of a batch. */
+  readonly facts?: readonly Facts[];
 }
 
 /** Adds up the jobs of runs with a queue. */

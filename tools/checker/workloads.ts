@@ -17,6 +17,17 @@ import { drawShardPlan } from "./shards/plan.js";
 /** A value of `--workload`. */
 export type Workload = "peers" | "queues" | "bullmq" | "stalls" | "directories" | "machines" | "shards";
 
+/** The values of `--workload` that compare two builds, and have no plans. */
+const comparisons = ["stories", "programs"] as const;
+
+/** One of those values. */
+export type Comparison = (typeof comparisons)[number];
+
+/** Whether a workload compares two builds. */
+export function isComparison(workload: Workload | Comparison): workload is Comparison {
+  return comparisons.includes(workload as Comparison);
+}
+
 /** The generator of each workload's plans. */
 export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>> = {
   peers: (randomSeed) =>
@@ -39,7 +50,7 @@ export const workloadOption: Option = new Option("--workload <name>", "the metho
 /** `--workload` in the simulator. */
 export const simulatedWorkloadOption: Option = new Option(
   "--workload <name>",
-  "the methods of a peer, a durable queue, BullMQ on such a queue, a queue whose replicas stall, shared data directories, machines that an operator changes, counters in shards, or an operator's stories on two releases",
+  "the methods of a peer, a durable queue, BullMQ on such a queue, a queue whose replicas stall, shared data directories, machines that an operator changes, counters in shards, or, on two releases, an operator's stories or all short programs",
 )
-  .choices([...Object.keys(workloads), "stories"])
+  .choices([...Object.keys(workloads), ...comparisons])
   .default("peers");

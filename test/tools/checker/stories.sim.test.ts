@@ -52,7 +52,7 @@ test.each([
 test("--compare is refused for plans, which it would otherwise run without comparing", async () => {
   expect(await runChecker("--workload", "queues", "--compare", "0.9")).toMatchObject({
     code: 2,
-    stderr: expect.stringContaining("--compare needs the workload stories"),
+    stderr: expect.stringContaining("--compare needs the workload stories or programs"),
   });
 });
 

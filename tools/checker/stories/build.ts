@@ -1,10 +1,16 @@
-/** Bundles the library that plays a story. It is used only through its public API, with its own test network. */
+/** Bundles the library that plays a story or runs a program. It is used only through its public API, with its own test network. */
 import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { lastRelease } from "../../build/release.js";
 import { bundleCommit, bundleWorkingTree, type Export } from "../../fingerprint/build.js";
 import { resolveCommit } from "../../fingerprint/commits.js";
 import { isAtLeast } from "../common/release.js";
 import type { Edit } from "../edits.js";
+import type { Options } from "../options.js";
+import { plantedBugs } from "../planted-bugs.js";
+import type { Library } from "../programs/subject.js";
+import type { Sides } from "../sides.js";
 import type { OtherLibrary } from "../simulator.js";
 import type { StoryLibrary } from "./app.js";
 import { folderEdit } from "./factory-folders.js";
@@ -13,27 +19,55 @@ import { folderEdit } from "./factory-folders.js";
 export interface Build extends OtherLibrary {
   /** The commit or release as the user has given it, or "the working tree". */
   readonly name: string;
+  /** Its hash, and the first two numbers of its version. The working tree has neither. */
+  readonly commit?: string;
+  readonly version?: string;
 }
 
-const exports: readonly (Export & (keyof StoryLibrary | { name: keyof StoryLibrary }))[] = [
+type Name = keyof StoryLibrary | keyof Library;
+
+const exports: readonly (Export & (Name | { name: Name }))[] = [
   "createTestNetwork",
   { name: "openQueue", file: "index.ts" },
   "localQueues",
   "createBackendFactory",
   { name: "retireDirectory", file: "retire-directory.ts", isOptional: true },
   { name: "reinstateDirectory", file: "retire-directory.ts", isOptional: true },
+  { name: "openShards", file: "open-shards.ts", isOptional: true },
 ];
 
-/** @param edits - a planted bug */
-export async function buildWorkingTree(file: string, edits: readonly Edit[] = []): Promise<Build> {
-  return save("the working tree", file, await bundleWorkingTree([folderEdit, ...edits], exports));
+/**
+ * Builds the two sides that the flags ask for.
+ *
+ * @param firstRelease - the oldest release that the workload can run on
+ * @throws Error if the clone lacks a commit or release, or if that is too old
+ */
+export async function buildSides(options: Options, folder: string, firstRelease: string): Promise<Sides<Build>> {
+  const { workload, compare = lastRelease.version, release, plant } = options;
+  const build = async (name: string, file: string): Promise<Build> => {
+    const { hash, version = "0" } = resolveCommit(name);
+    if (!isAtLeast(firstRelease, version))
+      throw new Error(`${name} is too old: ${workload} need release ${firstRelease} or later`);
+    return { ...save(name, file, await bundleCommit(hash, exports, [folderEdit])), commit: hash, version };
+  };
+  const base = await build(compare, join(folder, "base.mjs"));
+  const file = join(folder, "changed.mjs");
+  if (release !== undefined) return { base, changed: await build(release, file) };
+  return { base, changed: await buildWorkingTree(file, plantedBugs[plant ?? ""]?.edits) };
 }
 
-/** @throws Error if the clone lacks the commit or release, or if it is too old */
-export async function buildCommit(name: string, file: string): Promise<Build> {
-  const { hash, version = "0" } = resolveCommit(name);
-  if (!isAtLeast("0.7", version)) throw new Error(`${name} is too old: stories need release 0.7 or later`);
-  return save(name, file, await bundleCommit(hash, exports, [folderEdit]));
+/** The flags that choose the same two sides again. */
+export function wordsOfSides({ compare = lastRelease.version, release, plant }: Options): string[] {
+  return [
+    ...["--compare", compare],
+    ...(release === undefined ? [] : ["--release", release]),
+    ...(plant === undefined ? [] : ["--plant", plant]),
+  ];
+}
+
+/** @param edits - a planted bug */
+async function buildWorkingTree(file: string, edits: readonly Edit[] = []): Promise<Build> {
+  return save("the working tree", file, await bundleWorkingTree([folderEdit, ...edits], exports));
 }
 
 function save(name: string, file: string, code: string): Build {

@@ -1,12 +1,10 @@
 /** `npm run checker -- --workload stories`. */
 import { join } from "node:path";
-import { lastRelease } from "../../build/release.js";
 import { bundle } from "../bundle.js";
 import { checkerCommand, type Options, refuse } from "../options.js";
-import { plantedBugs } from "../planted-bugs.js";
 import { SimulatorPool } from "../simulator-pool.js";
-import { type Build, buildCommit, buildWorkingTree } from "./build.js";
-import { compareStory, type Sides, type Verdict } from "./comparison.js";
+import { buildSides, wordsOfSides } from "./build.js";
+import { compareStory, type Verdict } from "./comparison.js";
 import { drawStory } from "./draw-story.js";
 import { eventOf, lineOfTotals, linesOfStory, type Totals } from "./output.js";
 
@@ -16,7 +14,7 @@ import { eventOf, lineOfTotals, linesOfStory, type Totals } from "./output.js";
  */
 export async function runStories(options: Options, folder: string): Promise<boolean> {
   const { runs, randomSeed: firstSeed = 1, json, verbose = false } = options;
-  const builds = await buildSides(options, folder).catch((error: Error) => refuse(error.message));
+  const builds = await buildSides(options, folder, "0.7").catch((error: Error) => refuse(error.message));
   const names = { base: builds.base.name, changed: builds.changed.name };
   const script = join(folder, "thread.mjs");
   await bundle("tools/checker/stories/thread.ts", script);
@@ -40,18 +38,7 @@ export async function runStories(options: Options, folder: string): Promise<bool
   return worse.length === 0;
 }
 
-async function buildSides({ compare, release, plant }: Options, folder: string): Promise<Sides<Build>> {
-  const base = await buildCommit(compare ?? lastRelease.version, join(folder, "base.mjs"));
-  const file = join(folder, "changed.mjs");
-  if (release !== undefined) return { base, changed: await buildCommit(release, file) };
-  return { base, changed: await buildWorkingTree(file, plantedBugs[plant ?? ""]?.edits) };
-}
-
-function replayOf({ compare = lastRelease.version, release, plant }: Options, randomSeed: number): string {
-  return checkerCommand([
-    ...["--workload", "stories", "--compare", compare],
-    ...(release === undefined ? [] : ["--release", release]),
-    ...(plant === undefined ? [] : ["--plant", plant]),
-    ...["--runs", "1", "--random-seed", `${randomSeed}`, "--verbose"],
-  ]);
+function replayOf(options: Options, randomSeed: number): string {
+  const story = ["--runs", "1", "--random-seed", `${randomSeed}`, "--verbose"];
+  return checkerCommand(["--workload", "stories", ...wordsOfSides(options), ...story]);
 }

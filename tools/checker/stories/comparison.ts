@@ -1,14 +1,9 @@
 /** Plays a story on two builds, and judges the newer one. */
+import type { Sides } from "../sides.js";
 import type { SimulatorPool } from "../simulator-pool.js";
 import type { Build } from "./build.js";
 import { isPriceOfHandOver } from "./hand-over.js";
 import type { Ending, Fault, Story } from "./story.js";
-
-/** Something that each side of a comparison has. */
-export interface Sides<Value> {
-  readonly base: Value;
-  readonly changed: Value;
-}
 
 /** `excused` is worse only by the price of a hand-over. */
 export type Verdict = "same" | "better" | "worse" | "excused";

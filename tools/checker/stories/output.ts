@@ -1,5 +1,6 @@
 /** Prints compared stories. */
-import type { Compared, Sides } from "./comparison.js";
+import type { Sides } from "../sides.js";
+import type { Compared } from "./comparison.js";
 import { describeChapters, describeFault, describeServices } from "./describe.js";
 
 /** The totals of a comparison. The lists have random seeds. */

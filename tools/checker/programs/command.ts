@@ -1,0 +1,116 @@
+/** `npm run checker -- --workload programs`. */
+import { join } from "node:path";
+import { lastRelease } from "../../build/release.js";
+import { bundle } from "../bundle.js";
+import { isAtLeast } from "../common/release.js";
+import { checkerCommand, type Options, refuse } from "../options.js";
+import type { Sides } from "../sides.js";
+import { SimulatorPool } from "../simulator-pool.js";
+import { type Build, buildSides, wordsOfSides } from "../stories/build.js";
+import { accepted } from "./accepted.js";
+import { classesOf, type DifferenceClass, unusedOf } from "./classes.js";
+import { Comparer } from "./comparison.js";
+import { type Facts, textOf } from "./facts.js";
+import { type ClassEvent, type FactsEvent, linesOf, type ProgramsEvent } from "./output.js";
+import { describeProgram, type Program, parseProgram, programsOf, sampleOf } from "./program.js";
+import { type SubjectName, subjectNames, subjects } from "./subjects/index.js";
+
+/** The first release with the event `unclaimed`, and the oldest that the subjects have been tried on. */
+const firstRelease = "1.0";
+const progressIntervalMs = 15_000;
+
+/**
+ * @param folder - for temporary files
+ * @returns whether each difference from the base is an accepted one, and each entry of that list is needed
+ */
+export async function runPrograms(options: Options, folder: string): Promise<boolean> {
+  const { randomSeed = 1, sample } = options;
+  const single = options.program === undefined ? undefined : programOf(options.program);
+  const builds = await buildSides(options, folder, firstRelease).catch((error: Error) => refuse(error.message));
+  if (single && !isSupported(single, builds)) refuse(`this program needs release ${sinceOf(single)} on both sides`);
+  const names = { base: builds.base.name, changed: builds.changed.name };
+  const totals = { accepted: 0, unexplained: 0, fault: 0, unused: 0 };
+  const print = (event: ProgramsEvent): void => {
+    if (event.event in totals) totals[event.event as keyof typeof totals]++;
+    console.log(options.json ? JSON.stringify(event) : linesOf(event, names).join("\n"));
+  };
+  // The list describes differences from the last release, and is complete only for the whole of the usual run.
+  const entries = builds.base.commit === lastRelease.commit ? accepted : [];
+  const isUsualRun = !(single ?? sample ?? options.steps ?? options.release ?? options.plant) && randomSeed === 1;
+
+  const script = join(folder, "thread.mjs");
+  await bundle("tools/checker/programs/thread.ts", script);
+  const pool = new SimulatorPool(script, options.threads);
+  const comparer = new Comparer(builds, pool, randomSeed);
+  if (single) print(eventOfFacts((await comparer.factsOf([single]))[0]!));
+  for (const subject of single ? [single.subject] : (options.subject ?? subjectNames)) {
+    const all = single ? [single] : programsOf(subject, options.steps);
+    const supported = all.filter((program) => isSupported(program, builds));
+    const programs = sample ? sampleOf(supported, subjects[subject].sampleSize, randomSeed) : supported;
+    const { differing, faulty } = await comparer.compare(programs, progressOf(subject, programs.length));
+    const counts = { programs: programs.length, unsupported: all.length - supported.length };
+    print({ event: "subject", subject, ...counts, differing: differing.length, faulty });
+    const own = entries.filter((entry) => entry.subject === subject);
+    const classes = classesOf(differing, own);
+    for (const one of classes) print(eventOfClass(one, options));
+    for (const { reason, changes } of isUsualRun ? unusedOf(own, classes) : [])
+      print({ event: "unused", subject, reason, changes: changes.map(String) });
+  }
+  await pool.close();
+  print({ event: "comparison", ...names, ...totals });
+  return totals.unexplained + totals.fault + totals.unused === 0;
+}
+
+function programOf(text: string): Program {
+  try {
+    return parseProgram(text);
+  } catch (error) {
+    return refuse((error as Error).message);
+  }
+}
+
+function sinceOf({ subject, setup }: Program): string | undefined {
+  return subjects[subject].setups[setup]!.since;
+}
+
+function isSupported(program: Program, { base, changed }: Sides<Build>): boolean {
+  const since = sinceOf(program);
+  return since === undefined || (isAtLeast(since, base.version) && isAtLeast(since, changed.version));
+}
+
+function progressOf(subject: SubjectName, count: number): (done: number) => void {
+  let printedAt = performance.now();
+  return (done) => {
+    if (performance.now() - printedAt < progressIntervalMs) return;
+    printedAt = performance.now();
+    console.error(`${subject}: ${done} of ${count} programs have run`);
+  };
+}
+
+function eventOfFacts({ base, changed }: Sides<Facts>): FactsEvent {
+  const names = Object.keys({ ...base, ...changed });
+  const facts = names.map((name) => [name, { base: textOf(base[name]), changed: textOf(changed[name]) }]);
+  return { event: "facts", facts: Object.fromEntries(facts) };
+}
+
+function eventOfClass({ change, isFault, entry, members }: DifferenceClass, options: Options): ClassEvent {
+  const { program: shortest } = members[0]!;
+  const seed = options.randomSeed === undefined ? [] : ["--random-seed", `${options.randomSeed}`];
+  const words = ["--workload", "programs", ...wordsOfSides(options), ...seed, "--program", describeProgram(shortest)];
+  return {
+    event: isFault ? "fault" : entry === undefined ? "unexplained" : "accepted",
+    subject: shortest.subject,
+    change,
+    reason: entry?.reason,
+    programs: members.length,
+    examples: members
+      .slice(0, options.verbose ? undefined : 1)
+      .map(({ program, difference: { fact, base, changed } }) => ({
+        program: describeProgram(program),
+        fact,
+        base,
+        changed,
+      })),
+    replay: checkerCommand(words),
+  };
+}

@@ -1,0 +1,71 @@
+/** Runs programs on two builds, in a pool of threads. */
+
+import type { Sides } from "../sides.js";
+import type { SimulatorPool } from "../simulator-pool.js";
+import type { Build } from "../stories/build.js";
+import type { Compared } from "./classes.js";
+import { differencesOf, type Facts, fault, isFault } from "./facts.js";
+import type { Program } from "./program.js";
+import { subjects } from "./subjects/index.js";
+
+/** The result of a subject's programs. */
+export interface Comparison {
+  /** The programs that differ, in the given order. */
+  readonly differing: readonly Compared[];
+  /** How many programs have a fault. One that both sides share is no difference. */
+  readonly faulty: Sides<number>;
+}
+
+/** Compares two builds. */
+export class Comparer {
+  readonly #builds: Sides<Build>;
+  readonly #pool: SimulatorPool;
+  readonly #randomSeed: number;
+
+  /** @param pool - its threads run `thread.ts` */
+  constructor(builds: Sides<Build>, pool: SimulatorPool, randomSeed: number) {
+    this.#builds = builds;
+    this.#pool = pool;
+    this.#randomSeed = randomSeed;
+  }
+
+  /**
+   * @param programs - of one subject
+   * @param onProgress - gets the number of programs that have run so far
+   */
+  async compare(programs: readonly Program[], onProgress: (done: number) => void): Promise<Comparison> {
+    const size = (programs[0] && subjects[programs[0].subject].programsPerNetwork) ?? 1;
+    const byBatch: Compared[][] = [];
+    const faulty = { base: 0, changed: 0 };
+    let done = 0;
+    await this.#pool.forEach(Array(Math.ceil(programs.length / size)).keys(), async (batch) => {
+      const some = programs.slice(batch * size, (batch + 1) * size);
+      const facts = await this.factsOf(some);
+      for (const side of ["base", "changed"] as const)
+        faulty[side] += facts.filter((both) => Object.values(both[side]).some(isFault)).length;
+      byBatch[batch] = some
+        .map((program, index) => ({ program, differences: differencesOf(facts[index]!) }))
+        .filter(({ differences }) => differences.length > 0);
+      done += some.length;
+      onProgress(done);
+    });
+    return { differing: byBatch.flat(), faulty };
+  }
+
+  /** Runs programs in one network for each side. */
+  async factsOf(programs: readonly Program[]): Promise<Sides<Facts>[]> {
+    const { base, changed } = this.#builds;
+    const [before, after] = await Promise.all([this.#run(programs, base), this.#run(programs, changed)]);
+    return programs.map((_program, index) => ({ base: before[index]!, changed: after[index]! }));
+  }
+
+  async #run(programs: readonly Program[], build: Build): Promise<readonly Facts[]> {
+    const { facts, violations } = await this.#pool.run({ programs, randomSeed: this.#randomSeed }, undefined, build);
+    if (facts !== undefined) return facts;
+    const crash = { program: fault(violations[0]!.message) };
+    if (programs.length === 1) return [crash];
+    // One of the programs has ended the thread. If none does so alone, the first takes the blame.
+    const alone = (await Promise.all(programs.map((program) => this.#run([program], build)))).flat();
+    return alone.some(({ program }) => isFault(program)) ? alone : [crash, ...alone.slice(1)];
+  }
+}
