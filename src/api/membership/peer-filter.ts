@@ -3,16 +3,7 @@
 import type { Dialect } from "../../core/effects.js";
 import type { PeerId } from "../../core/model/identity.js";
 import { type PeerState, type PeerStatus, type Tags, tagsFault } from "../../core/model/record.js";
-import {
-  maxPauseLimitMs,
-  maxPauseTag,
-  observerTag,
-  relaysTag,
-  stableNameTag,
-  withObserverTag,
-  withZoneTag,
-  zoneTag,
-} from "../../core/model/reserved-tags.js";
+import { maxPauseLimitMs, reservedTags, withReservedTags } from "../../core/model/reserved-tags.js";
 import { HearsayError } from "../errors.js";
 import { choice } from "../options/option-names.js";
 import { checkStableName } from "./stable-name.js";
@@ -111,36 +102,18 @@ export function checkedTags(tags: Tags): Tags {
  * @throws HearsayError `bad-option` for invalid tags, and for an invalid `observer`, `maxPauseMs`, `stableName` or `zone`
  */
 export function ownTags(tags: Tags, observer = false, maxPauseMs = 0, stableName?: string, zone?: string): Tags {
-  const checked = withZone(withStableName(withMaxPause(checkedTags(tags), maxPauseMs), stableName), zone);
-  if (observerTag in checked) {
-    throw new HearsayError("bad-option", `the tag ${observerTag} is reserved: start the peer with observer: true`);
-  }
-  if (relaysTag in checked) throw new HearsayError("bad-option", `the tag ${relaysTag} is reserved`);
-  return choice("observer", observer, [true, false]) ? checkedTags(withObserverTag(checked)) : checked;
-}
-
-function withStableName(tags: Tags, stableName: string | undefined): Tags {
-  if (stableNameTag in tags) {
-    throw new HearsayError("bad-option", `the tag ${stableNameTag} is reserved: use the option stableName`);
-  }
-  if (stableName === undefined) return tags;
-  checkStableName(stableName);
-  return checkedTags({ ...tags, [stableNameTag]: stableName });
-}
-
-function withZone(tags: Tags, zone: string | undefined): Tags {
-  if (zoneTag in tags) throw new HearsayError("bad-option", `the tag ${zoneTag} is reserved: use the option zone`);
-  if (zone === undefined) return tags;
-  checkZone(zone);
-  return checkedTags(withZoneTag(tags, zone));
-}
-
-function withMaxPause(tags: Tags, maxPauseMs: number): Tags {
-  if (maxPauseTag in tags) {
-    throw new HearsayError("bad-option", `the tag ${maxPauseTag} is reserved: use the option maxPauseMs`);
+  const checked = checkedTags(tags);
+  for (const [option, name] of Object.entries(reservedTags)) {
+    if (!(name in checked)) continue;
+    const remedy = option === "observer" ? ": start the peer with observer: true" : `: use the option ${option}`;
+    throw new HearsayError("bad-option", `the tag ${name} is reserved${option === "relays" ? "" : remedy}`);
   }
   if (typeof maxPauseMs !== "number" || !(maxPauseMs >= 0 && maxPauseMs <= maxPauseLimitMs)) {
     throw new HearsayError("bad-option", `maxPauseMs must be a number from 0 to ${maxPauseLimitMs}, not ${maxPauseMs}`);
   }
-  return maxPauseMs === 0 ? tags : checkedTags({ ...tags, [maxPauseTag]: String(Math.ceil(maxPauseMs)) });
+  if (stableName !== undefined) checkStableName(stableName);
+  if (zone !== undefined) checkZone(zone);
+  choice("observer", observer, [true, false]);
+  const pauseMs = maxPauseMs === 0 ? undefined : Math.ceil(maxPauseMs);
+  return checkedTags(withReservedTags(checked, { maxPauseMs: pauseMs, stableName, zone, observer }));
 }

@@ -10,14 +10,7 @@ import type { Address } from "../model/address.js";
 import type { PeerId } from "../model/identity.js";
 import { type DirectoryEntry, type DirectoryPage, entryKey, pageMax } from "../model/message.js";
 import { emptyProfile, type PeerState, profileOf, recordBytes } from "../model/record.js";
-import {
-  stableNameTag,
-  withDrainingTag,
-  withObserverTag,
-  withRelays,
-  withTasksTag,
-  withZoneTag,
-} from "../model/reserved-tags.js";
+import { withDrainingTag, withRelays, withReservedTags, withTasksTag } from "../model/reserved-tags.js";
 import type { NeighborState } from "../peer-events.js";
 import { TokenBucket } from "../timing/rate-limits.js";
 
@@ -98,9 +91,8 @@ export function stateWithoutRecord({ address, dialect, since, rttMs }: NeighborS
 /** A peer's state, and the elected tasks that it runs, as an entry of a member list page. */
 export function entryOf(now: number, state: PeerState, tasks: readonly string[] = []): DirectoryEntry {
   const { id, address, dialect, status, epoch, incarnation, since, seenAt, rttMs, stableName } = state;
-  const zoned = withZoneTag(state.tags, state.zone);
-  const named = stableName === undefined ? zoned : { ...zoned, [stableNameTag]: stableName };
-  const tags = withRelays(state.isObserver ? withObserverTag(named) : named, state.isDialable ? undefined : []);
+  const marked = withReservedTags(state.tags, { zone: state.zone, stableName, observer: state.isObserver });
+  const tags = withRelays(marked, state.isDialable ? undefined : []);
   const ago = (at: number) => Math.max(0, Math.floor(now - at));
   return {
     id,

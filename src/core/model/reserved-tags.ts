@@ -5,8 +5,52 @@
 import { type Address, parseWireAddress, splitAddress } from "./address.js";
 import { type PeerProfile, type Tags, tagsFault } from "./record.js";
 
-/** Lists the relays of a peer that can't be dialed. Applications see `PeerState.isDialable` instead. */
-export const relaysTag = "hearsay.relays";
+/**
+ * The reserved tags. Applications can neither set nor see them. Each key but `relays` is the option of `createPeer`
+ * that sets the tag. Released programs may use any other name, also with our prefix, so choose a new one with care.
+ */
+export const reservedTags = {
+  /** How long a process may stall, as in a long computation, in milliseconds. */
+  maxPauseMs: "hearsay.maxPauseMs",
+  /** Applications see `PeerState.stableName`. */
+  stableName: "hearsay.stableName",
+  /** Applications see `PeerState.zone`. Programs written for release 1.0 may use `hearsay.zone` as an ordinary tag. */
+  zone: "hearsay.zoneName",
+  /** `true` for a peer that never owns a key, such as a tool. Applications see `PeerState.isObserver`. */
+  observer: "hearsay.observer",
+  /** The NAT relays of a peer that can't be dialed. Applications see `PeerState.isDialable`. */
+  relays: "hearsay.relays",
+} as const;
+
+/** A key of {@link reservedTags}. */
+export type ReservedTag = keyof typeof reservedTags;
+
+/**
+ * Tags that only the answer to a member list query has: peers learn these facts from the topic table. Released programs
+ * may use the names, so they are not reserved.
+ */
+const queryTags = { isDraining: "hearsay.isDraining", tasks: "hearsay.tasks" } as const;
+
+const reservedNames: readonly string[] = Object.values(reservedTags);
+
+/** Adds reserved tags to an application's tags. A value that is undefined or false adds none. */
+export function withReservedTags(
+  tags: Tags,
+  values: { readonly [Key in ReservedTag]?: string | number | boolean | undefined },
+): Tags {
+  let marked = tags;
+  for (const [key, value] of Object.entries(values)) {
+    if (value !== undefined && value !== false)
+      marked = { ...marked, [reservedTags[key as ReservedTag]]: String(value) };
+  }
+  return marked;
+}
+
+/** A record's tags without the reserved ones. */
+export function applicationTags({ tags }: Tagged): Tags {
+  if (!reservedNames.some((name) => name in tags)) return tags;
+  return Object.fromEntries(Object.entries(tags).filter(([name]) => !reservedNames.includes(name)));
+}
 
 /** Maximum number of relays per peer. With three, it stays reachable while two have failed. */
 export const relaysMax = 3;
@@ -15,12 +59,12 @@ type Tagged = Pick<PeerProfile, "tags">;
 
 /** Whether a record says that its address can't be dialed. False without a record. */
 export function isUndialable(record: Tagged | undefined): boolean {
-  return record?.tags[relaysTag] !== undefined;
+  return record?.tags[reservedTags.relays] !== undefined;
 }
 
 /** The addresses of a peer's relays. Empty if it can be dialed. */
 export function relaysOf(record: Tagged | undefined): Address[] {
-  const texts = record?.tags[relaysTag]?.split(" ", relaysMax) ?? [];
+  const texts = record?.tags[reservedTags.relays]?.split(" ", relaysMax) ?? [];
   return texts.flatMap((text) => parseWireAddress(text) ?? []);
 }
 
@@ -30,12 +74,12 @@ export function relaysOf(record: Tagged | undefined): Address[] {
  * @param relays - undefined for a peer that can be dialed
  */
 export function withRelays(tags: Tags, relays: readonly Address[] | undefined): Tags {
-  const { [relaysTag]: _before, ...others } = tags;
+  const { [reservedTags.relays]: _before, ...others } = tags;
   for (let count = relays?.length ?? -1; count >= 0; count--) {
-    const marked = { ...others, [relaysTag]: relays!.slice(0, count).join(" ") };
+    const marked = { ...others, [reservedTags.relays]: relays!.slice(0, count).join(" ") };
     if (tagsFault(marked) === undefined) return marked;
   }
-  return relaysTag in tags ? others : tags;
+  return reservedTags.relays in tags ? others : tags;
 }
 
 /**
@@ -46,9 +90,6 @@ export function siteOf(address: Address): string {
   return ip.includes(":") ? ip.split("::")[0]!.split(":", 4).join(":") : ip.replace(/\.\d+$/, "");
 }
 
-/** Declares how long a process may stall, as in a long computation. Its value is a number of milliseconds. */
-export const maxPauseTag = "hearsay.maxPauseMs";
-
 /**
  * The longest pause that a process may declare. Other peers dial a suspect a few times a second, and in two minutes
  * those connections fill half of its listen backlog.
@@ -57,53 +98,33 @@ export const maxPauseLimitMs = 120_000;
 
 /** How long the process of a record may stall. 0 if it has declared no pause. */
 export function maxPauseMsOf(record: Tagged | undefined): number {
-  const pauseMs = Number(record?.tags[maxPauseTag]);
+  const pauseMs = Number(record?.tags[reservedTags.maxPauseMs]);
   return pauseMs > 0 ? Math.min(Math.ceil(pauseMs), maxPauseLimitMs) : 0;
 }
 
-/** Marks an observer: a peer that never owns a key, such as a tool. Applications see `PeerState.isObserver` instead. */
-export const observerTag = "hearsay.observer";
-
 /** Whether a record belongs to an observer. */
 export function isObserver(record: Tagged): boolean {
-  return record.tags[observerTag] === "true";
+  return record.tags[reservedTags.observer] === "true";
 }
-
-/** Adds the observer tag to an application's tags. */
-export function withObserverTag(tags: Tags): Tags {
-  return { ...tags, [observerTag]: "true" };
-}
-
-/** Holds the option `stableName`. Applications see `PeerState.stableName` instead. */
-export const stableNameTag = "hearsay.stableName";
 
 /** The stable name in a record. Undefined if it has none. */
 export function stableNameOf(record: Tagged): string | undefined {
-  return record.tags[stableNameTag];
+  return record.tags[reservedTags.stableName];
 }
-
-/**
- * Holds the option `zone`. Applications see `PeerState.zone` instead. The name is not `hearsay.zone`, which programs
- * written for release 1.0 may use as an ordinary tag.
- */
-export const zoneTag = "hearsay.zoneName";
 
 /** The zone in a record. Undefined if it has none, or without a record. */
 export function zoneOf(record: Tagged | undefined): string | undefined {
-  return record?.tags[zoneTag];
+  return record?.tags[reservedTags.zone];
 }
 
 /** Adds the zone tag to an application's tags, if there is a zone. */
 export function withZoneTag(tags: Tags, zone: string | undefined): Tags {
-  return zone === undefined ? tags : { ...tags, [zoneTag]: zone };
+  return withReservedTags(tags, { zone });
 }
 
-/**
- * Shows a drain in the answer to a member list query, if the limits for tags allow it. Records never have this tag:
- * peers learn of a drain from the topic table.
- */
+/** Shows a drain in the answer to a member list query, if the limits for tags allow it. */
 export function withDrainingTag(tags: Tags): Tags {
-  const marked = { ...tags, "hearsay.isDraining": "true" };
+  const marked = { ...tags, [queryTags.isDraining]: "true" };
   return tagsFault(marked) === undefined ? marked : tags;
 }
 
@@ -112,31 +133,14 @@ export function withDrainingTag(tags: Tags): Tags {
  * `backup,report,+3`. Release 1.0 left this tag to applications, so an application's own value stays.
  */
 export function withTasksTag(tags: Tags, tasks: readonly string[]): Tags {
-  if (tasks.length === 0 || Object.hasOwn(tags, tasksTag)) return tags;
+  if (tasks.length === 0 || Object.hasOwn(tags, queryTags.tasks)) return tags;
   for (let shown = Math.min(tasks.length, tasksShownMax); shown >= 0; shown--) {
     const more = shown < tasks.length ? [`+${tasks.length - shown}`] : [];
-    const marked = { ...tags, [tasksTag]: [...tasks.slice(0, shown), ...more].join(",") };
+    const marked = { ...tags, [queryTags.tasks]: [...tasks.slice(0, shown), ...more].join(",") };
     if (tagsFault(marked) === undefined) return marked;
   }
   return tags;
 }
 
-const tasksTag = "hearsay.tasks";
 /** More names rarely fit into the value of a tag. */
 const tasksShownMax = 32;
-
-/** A record's tags without the reserved ones. */
-export function applicationTags(record: Tagged): Tags {
-  const { tags } = record;
-  const hasOption = isObserver(record) || maxPauseTag in tags || stableNameTag in tags || zoneTag in tags;
-  if (!hasOption && !isUndialable(record)) return tags;
-  const {
-    [observerTag]: _observer,
-    [relaysTag]: _relays,
-    [maxPauseTag]: _pause,
-    [stableNameTag]: _name,
-    [zoneTag]: _zone,
-    ...others
-  } = tags;
-  return others;
-}

@@ -1,5 +1,5 @@
 import type { Address } from "../model/address.js";
-import { relaysOf, relaysTag } from "../model/reserved-tags.js";
+import { relaysOf, reservedTags } from "../model/reserved-tags.js";
 import type { Components, EventOf } from "./components.js";
 
 type Targets = Pick<
@@ -49,7 +49,7 @@ export class NatRoutes {
     const hasMoved = !hasRestarted && before!.address !== address;
     if (hasMoved) links.cutFrom(id, epoch, before!.address);
     if (hasMoved || hasRestarted) healthChecker.onPeerAppeared(now, record);
-    const hasNewRoute = hasMoved || before?.tags[relaysTag] !== record.tags[relaysTag];
+    const hasNewRoute = hasMoved || before?.tags[reservedTags.relays] !== record.tags[reservedTags.relays];
     if (hasNewRoute || (hasRestarted && before !== undefined)) untested.clearFailure(id);
     if (!hasNewRoute) return;
     relays.recheck(now, id);

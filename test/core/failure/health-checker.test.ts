@@ -14,7 +14,7 @@ import type { Neighbor } from "../../../src/core/model/identity.js";
 import { parsePeerId } from "../../../src/core/model/identity.js";
 import type { Hello } from "../../../src/core/model/message.js";
 import type { Evidence, PeerRecord } from "../../../src/core/model/record.js";
-import { relaysTag } from "../../../src/core/model/reserved-tags.js";
+import { reservedTags } from "../../../src/core/model/reserved-tags.js";
 import { IdleDetector } from "../../../src/core/timing/idle-detector.js";
 import { Timers } from "../../../src/core/timing/timers.js";
 import { partIo } from "../../support/component/context.js";
@@ -170,7 +170,7 @@ describe("a health check", () => {
 
   test.each([
     [{}, 1_500],
-    [{ [relaysTag]: "10.0.0.9:5000" }, 4_500],
+    [{ [reservedTags.relays]: "10.0.0.9:5000" }, 4_500],
   ])("a health check waits for the round trips that its dial needs (tags %j)", (tags, forMs) => {
     const { checker, table, io, accused, run } = scene();
     table.put(1_000, { ...record, incarnation: 2, tags });
@@ -202,7 +202,7 @@ describe("a health check", () => {
       sweep(1_000);
       checker.linkUp(1_010, link);
       if (what === "the sweep returns to it") sweep(1_500);
-      else table.put(1_500, { ...record, incarnation: 2, tags: { [relaysTag]: addressOf(9) } });
+      else table.put(1_500, { ...record, incarnation: 2, tags: { [reservedTags.relays]: addressOf(9) } });
       // Its private address belongs to another peer here.
       checker.receive(1_600, link, helloOf(others[0]));
       expect([dialed, accused]).toEqual([[record.address], []]);
@@ -229,14 +229,19 @@ describe("a health check", () => {
     const { checker, table, dialed, run } = scene();
     checker.onPeerAppeared(1_000, record);
     checker.onDialFailed(1_500, record, "refused");
-    table.put(2_000, { ...record, incarnation: 2, tags: { [relaysTag]: addressOf(9) } });
+    table.put(2_000, { ...record, incarnation: 2, tags: { [reservedTags.relays]: addressOf(9) } });
     run(60_000);
     expect(dialed).toEqual([]);
   });
 
   test("with NAT, a dial refused by a new peer counts as evidence only after a link to that peer has ended", () => {
     const { checker, io, table, accused } = scene();
-    table.put(1_000, { ...record, id: others[0], address: addressOf(8), tags: { [relaysTag]: addressOf(9) } });
+    table.put(1_000, {
+      ...record,
+      id: others[0],
+      address: addressOf(8),
+      tags: { [reservedTags.relays]: addressOf(9) },
+    });
     io.delays.joined(1_000, record.id, 20, 60_000);
     checker.onPeerAppeared(1_000, record);
     checker.onDialFailed(5_000, record, "refused");

@@ -7,7 +7,7 @@ import { UntestedPeers } from "../../../src/core/failure/untested-peers.js";
 import type { PeerId } from "../../../src/core/model/identity.js";
 import type { Members } from "../../../src/core/model/members.js";
 import type { Accusation, Evidence, PeerRecord } from "../../../src/core/model/record.js";
-import { relaysTag } from "../../../src/core/model/reserved-tags.js";
+import { reservedTags } from "../../../src/core/model/reserved-tags.js";
 import { noSignatures } from "../../../src/core/model/signatures.js";
 import { partIo } from "../../support/component/context.js";
 import { addressOf, idOf } from "../../support/numbered.js";
@@ -153,7 +153,7 @@ describe("a silent peer that only the local peer accuses", () => {
     "a silent peer behind NAT with one accuser is declared dead in time if its relay is %s",
     (_what, relay, directory, atMs) => {
       const scene = new Scene(1, true, { ...peerDefaults.directory, directory });
-      scene.subjectTags = { [relaysTag]: addressOf(relay) };
+      scene.subjectTags = { [reservedTags.relays]: addressOf(relay) };
       expect(diedAt(scene)).toBe(atMs);
     },
   );

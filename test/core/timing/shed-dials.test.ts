@@ -5,7 +5,7 @@ import { Handshakes } from "../../../src/core/links/handshake.js";
 import { helloOf } from "../../../src/core/links/hello.js";
 import { Reconnect } from "../../../src/core/membership/reconnect.js";
 import { relayCapability, sessionCapability, straightCapability } from "../../../src/core/model/message.js";
-import { relaysTag } from "../../../src/core/model/reserved-tags.js";
+import { reservedTags } from "../../../src/core/model/reserved-tags.js";
 import { Dialability } from "../../../src/core/nat/dialability.js";
 import { ReverseDials } from "../../../src/core/nat/reverse-dials.js";
 import { partIo } from "../../support/component/context.js";
@@ -80,7 +80,7 @@ test.each([
 ])("if the relays of 20 undialable peers are late, a caller that is %s dials %i of them", (load, dials) => {
   const { io, dialed } = partIo();
   const relays = [101, 102, 103].map(addressOf);
-  const members = { get: () => ({ address: "192.168.0.1:5000", tags: { [relaysTag]: relays.join(" ") } }) };
+  const members = { get: () => ({ address: "192.168.0.1:5000", tags: { [reservedTags.relays]: relays.join(" ") } }) };
   const links = { awaitsReverseDial: () => true, peerAt: () => undefined };
   const calls = new ReverseDials(self, { members, links, checkTimeoutMs: 1_500 }, io);
   for (const number of numbers(20)) calls.request(0, idOf(number));

@@ -9,7 +9,7 @@ import type { Address } from "../../../core/model/address.js";
 import type { PeerId } from "../../../core/model/identity.js";
 import { type DirectoryEntry, entryKey } from "../../../core/model/message.js";
 import type { PeerStatus } from "../../../core/model/record.js";
-import { isUndialable, withRelays, zoneOf, zoneTag } from "../../../core/model/reserved-tags.js";
+import { isUndialable, reservedTags, withRelays, zoneOf } from "../../../core/model/reserved-tags.js";
 import { type DirectoryAnswer, queryDirectory } from "../../../net/diagnostics/directory-query.js";
 import type { Security } from "../../../net/security/security.js";
 import { printable, tagsText } from "../../../observe/format.js";
@@ -231,7 +231,7 @@ function cellsOf(entry: DirectoryEntry, asked: PeerId): string[] {
 
 /** The tags of an entry, without those that have a field of their own. */
 function shownTags(entry: DirectoryEntry): DirectoryEntry["tags"] {
-  const { [zoneTag]: _zone, ...others } = withRelays(entry.tags, undefined);
+  const { [reservedTags.zone]: _zone, ...others } = withRelays(entry.tags, undefined);
   return others;
 }
 
