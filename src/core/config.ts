@@ -33,11 +33,11 @@ export interface HistoryConfig {
   /** How long a message is retained after it entered the network, ±1 %. Default: 600,000. */
   readonly retainedMaxAgeMs: number;
   /**
-   * Limit for messages buffered out of order. When it is exceeded, the oldest missing range of the publisher with the
-   * most buffered messages is declared lost. Default: 16,384.
+   * Limit for messages buffered out of order that are no longer retained. When it is exceeded, the oldest missing range
+   * of the publisher with the most such messages is declared lost. Default: 16,384.
    */
   readonly reorderMax: number;
-  /** Size limit for the messages that are buffered out of order. Default: 16,777,216 (16 MiB). */
+  /** Size limit for the messages that {@link reorderMax} counts. Default: 16,777,216 (16 MiB). */
   readonly reorderMaxBytes: number;
 }
 

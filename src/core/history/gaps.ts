@@ -7,8 +7,8 @@
  *   unless its publisher is still sending it.
  * - **Lost**: nothing has moved for `holeAfterMs` (30 s). That time begins anew whenever a part of the hole arrives, or
  *   bulk data from a peer that should have it.
- * - **Overflow**: an epoch has too many holes, or too many messages wait. The lowest hole is given up at once. If the
- *   history must forget an epoch, all its holes are given up.
+ * - **Overflow**: an epoch has too many holes, or too many messages wait (see `sequencer.ts`). The lowest hole is given
+ *   up at once. If the history must forget an epoch, all its holes are given up.
  *
  * Missing numbers above the highest one received are reported, but never skipped: see {@link Gaps.report}.
  *

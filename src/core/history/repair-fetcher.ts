@@ -3,7 +3,7 @@
  * this peer waits first, and then asks one neighbor at a time.
  */
 
-import { includes, intersect, noRanges, rangesMax, subtract, union } from "../collections/ranges.js";
+import { holesOf, includes, intersect, noRanges, rangesMax, subtract, union } from "../collections/ranges.js";
 import { transferPauseMs } from "../links/connection.js";
 import type { Batch, EpochId, MessageId } from "../model/batch.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
@@ -65,7 +65,7 @@ interface Source {
    * Whether the neighbor has skipped these batches. It does so if its uplink is full and another peer can supply them.
    */
   isSkipped?: boolean;
-  /** Whether a draining peer needs these batches, so that they are requested without waiting for the tree. */
+  /** Whether a drain or a full reorder buffer needs these batches, so that their request does not wait for the tree. */
   isUrgent?: boolean;
   /** How much of the epoch's later batches other neighbors have sent since the request. */
   aheadBytes?: number;
@@ -364,6 +364,23 @@ export class RepairFetcher {
       const lacking = subtract(offered, this.#history.seen(id.origin, id.epoch));
       return missing.sources.every(({ seqs }) => intersect(seqs, lacking).length === 0);
     };
+  }
+
+  /**
+   * Requests the offered batches that later ones wait for. Under overload, a request waits up to 20 s for the tree, and
+   * a fast publisher fills the reorder buffer much sooner.
+   */
+  requestHoles(now: number, { origin, epoch }: EpochId): void {
+    const missing = this.#missing.get(epochKey({ origin, epoch }));
+    if (missing === undefined) return;
+    const holes = holesOf(this.#history.seen(origin, epoch));
+    for (const source of missing.sources) {
+      const isWaiting = source.askedAt === undefined && source.awaitsTree && !source.isUrgent;
+      if (!isWaiting || intersect(source.seqs, holes).length === 0) continue;
+      source.isUrgent = true;
+      source.dueAt = missing.dueAt = now;
+      this.#timer.setBy(now);
+    }
   }
 
   /** Handles the loss of a neighbor. The batches that it still owed are requested from other neighbors at once. */

@@ -1,8 +1,9 @@
 /**
  * A message can be delivered once the history has no hole below it. Until then it waits here, even if it is evicted.
  *
- * In a burst, the reorder limit can be exceeded before a single repair arrives, so a recent hole gets a higher limit.
- * The messages behind it are then released in slices that fit into the subscribers' buffers.
+ * In a burst, the reorder limit can be exceeded before a single repair arrives. The limit protects memory, so a hole is
+ * given up only for waiting messages that the history has evicted, and a recent hole gets a higher limit. The messages
+ * behind it are then released in slices that fit into the subscribers' buffers.
  */
 
 import type { HistoryConfig } from "../config.js";
@@ -10,7 +11,6 @@ import { type Batch, type EpochId, lastOfBatch } from "../model/batch.js";
 import type { PeerId } from "../model/identity.js";
 import { epochKey, type Ranges } from "../model/message.js";
 import type { Timer, Timers } from "../timing/timers.js";
-import type { Writable } from "../writable.js";
 import { evictionGraceMs } from "./eviction-buffer.js";
 import type { EpochView, History, Retained } from "./history.js";
 
@@ -20,15 +20,32 @@ export interface SequencerOwner {
   ordered(batch: Batch, arrivedAt: number): void;
   /** The reorder buffer is full. The owner must declare this hole lost, and then call {@link Sequencer.skipped}. */
   giveUp(now: number, publisher: EpochId, hole: Ranges): void;
+  /** So many messages wait for the holes of this epoch that their repair is urgent. */
+  requestHoles?(now: number, publisher: EpochId): void;
 }
 
-type Held = Pick<Retained, "batch" | "arrivedAt">;
+interface Held extends Pick<Retained, "batch" | "arrivedAt"> {
+  /** Whether only the sequencer still has the batch. */
+  isEvicted?: boolean;
+}
 
-interface Waiting extends EpochId {
+/** The message count and the memory size of some waiting batches. */
+class Usage {
+  count = 0;
+  bytes = 0;
+
+  /** Counts a batch that enters (1) or leaves (−1). */
+  add({ count, payloadBytes }: Batch, sign: 1 | -1): void {
+    this.count += sign * count;
+    this.bytes += sign * (payloadBytes + overheadBytes);
+  }
+}
+
+/** The limits count either all waiting batches, or those that the history has evicted. */
+type Usages = Readonly<Record<"all" | "evicted", Usage>>;
+
+interface Waiting extends EpochId, Usages {
   readonly held: Map<number, Held>;
-  /** The message count and the memory size of the buffered batches. */
-  count: number;
-  bytes: number;
   lowest: number;
   /** When the wait began, or a missing message last arrived. */
   progressAt: number;
@@ -45,9 +62,7 @@ const overheadBytes = 100;
  * Specification: docs/internals/protocol/anti-entropy.md#message-repair
  */
 export class Sequencer {
-  /** The number of buffered messages. */
-  readonly size: number = 0;
-  readonly #writable: Writable<Sequencer> = this;
+  readonly #total: Usages = { all: new Usage(), evicted: new Usage() };
   readonly #config: HistoryConfig;
   readonly #history: History;
   readonly #owner: SequencerOwner;
@@ -58,7 +73,6 @@ export class Sequencer {
   readonly #timer: Timer | undefined;
   /** When the last batch arrived, or the last slice began. */
   #now = 0;
-  #bytes = 0;
   /** The fraction of the current slice that has been released. A full slice is as large as the reorder limits. */
   #sliceShare = 0;
   /** Whether a hole is being given up to free capacity. If so, the limits are checked again afterward. */
@@ -66,13 +80,18 @@ export class Sequencer {
 
   /**
    * @param timers - used to deliver a backlog in slices. Without them, it is delivered all at once, and a full reorder
-   * buffer skips missing messages without a grace period
+   * buffer skips missing messages at once, also if the history retains the waiting ones
    */
   constructor(config: HistoryConfig, history: History, owner: SequencerOwner, timers?: Timers) {
     this.#timer = timers?.add("release-slice", (now) => this.timeout(now));
     this.#config = config;
     this.#history = history;
     this.#owner = owner;
+  }
+
+  /** The number of buffered messages. */
+  get size(): number {
+    return this.#total.all.count;
   }
 
   /** Delivers or buffers a batch that was just added to the history. `arrivedAt`: when it entered the network. */
@@ -88,6 +107,15 @@ export class Sequencer {
       this.#deliver(batch, arrivedAt);
       if (waiting !== undefined) this.#release(waiting, frontier);
     }
+  }
+
+  /** The history has dropped a batch. If it waits here, it now counts toward the reorder limits. */
+  evicted(batch: Batch): void {
+    const waiting = this.size === 0 ? undefined : this.#waiting.get(epochKey(batch));
+    const held = waiting?.held.get(batch.seq);
+    if (held === undefined || held.isEvicted) return;
+    held.isEvicted = true;
+    this.#account(waiting!, "evicted", batch, 1);
   }
 
   /**
@@ -146,8 +174,8 @@ export class Sequencer {
       origin,
       epoch,
       held: new Map(),
-      count: 0,
-      bytes: 0,
+      all: new Usage(),
+      evicted: new Usage(),
       lowest: Number.POSITIVE_INFINITY,
       progressAt: now,
     };
@@ -161,34 +189,37 @@ export class Sequencer {
    * have waited longer, but losing its messages would free almost nothing.
    */
   #enforceLimits(now: number): void {
-    const { reorderMax, reorderMaxBytes } = this.#config;
     this.#isEnforcingLimits = false;
-    if (this.size <= reorderMax && this.#bytes <= reorderMaxBytes) return;
-    // A slice is about to be released, which will free capacity.
+    // If a slice is about to be released, that will free capacity.
     if (this.#timer?.isOn) return;
-    const largest = this.#largestBy(this.#bytes > reorderMaxBytes ? "bytes" : "count");
+    const urgent = this.#largestOverLimit("all");
+    if (urgent === undefined) return;
+    this.#owner.requestHoles?.(now, urgent);
+    const largest = this.#timer === undefined ? urgent : this.#largestOverLimit("evicted");
+    if (largest === undefined) return;
+    const { count, bytes } = this.#total.evicted;
     const isYoung = this.#timer !== undefined && now - largest.progressAt < evictionGraceMs;
-    if (isYoung && this.#bytes + this.size <= 2 * reorderMaxBytes) return;
+    if (isYoung && bytes + count <= 2 * this.#config.reorderMaxBytes) return;
     const hole = this.#history.epoch(largest.origin, largest.epoch)?.seen.lowestHole;
     if (hole === undefined) return;
     this.#isEnforcingLimits = true;
     this.#owner.giveUp(now, largest, hole);
   }
 
-  /** The epoch that takes the most space; in a tie, the one that has waited longest. The buffer must not be empty. */
-  #largestBy(measure: "count" | "bytes"): Waiting {
+  /** The epoch that uses most of an exceeded limit; in a tie, the one that has waited longest. Undefined within limits. */
+  #largestOverLimit(kind: keyof Usages): Waiting | undefined {
+    const { reorderMax, reorderMaxBytes } = this.#config;
+    const { count, bytes } = this.#total[kind];
+    if (count <= reorderMax && bytes <= reorderMaxBytes) return undefined;
+    const measure = bytes > reorderMaxBytes ? "bytes" : "count";
     let [largest] = this.#waiting.values();
-    for (const one of this.#waiting.values()) if (one[measure] > largest![measure]) largest = one;
-    return largest!;
+    for (const one of this.#waiting.values()) if (one[kind][measure] > largest![kind][measure]) largest = one;
+    return largest;
   }
 
-  /** Counts a batch that enters (1) or leaves (−1) the buffer. */
-  #account(waiting: Waiting, { count, payloadBytes }: Batch, sign: 1 | -1): void {
-    const bytes = payloadBytes + overheadBytes;
-    waiting.count += sign * count;
-    waiting.bytes += sign * bytes;
-    this.#writable.size += sign * count;
-    this.#bytes += sign * bytes;
+  #account(waiting: Waiting, kind: keyof Usages, batch: Batch, sign: 1 | -1): void {
+    waiting[kind].add(batch, sign);
+    this.#total[kind].add(batch, sign);
   }
 
   #put(waiting: Waiting, held: Held): void {
@@ -196,7 +227,9 @@ export class Sequencer {
     batch.hold?.();
     waiting.held.set(batch.seq, held);
     waiting.lowest = Math.min(waiting.lowest, batch.seq);
-    this.#account(waiting, batch, 1);
+    this.#account(waiting, "all", batch, 1);
+    // A full history may have dropped the batch as it arrived.
+    if (this.#history.epoch(batch.origin, batch.epoch)?.kept.has(batch.seq) !== true) this.evicted(batch);
   }
 
   /**
@@ -222,9 +255,10 @@ export class Sequencer {
     waiting.lowest = seqs[due.length] ?? Number.POSITIVE_INFINITY;
     if (due.length === seqs.length) this.#waiting.delete(epochKey(waiting));
     for (const seq of due) {
-      const { batch, arrivedAt } = held.get(seq)!;
+      const { batch, arrivedAt, isEvicted } = held.get(seq)!;
       held.delete(seq);
-      this.#account(waiting, batch, -1);
+      this.#account(waiting, "all", batch, -1);
+      if (isEvicted) this.#account(waiting, "evicted", batch, -1);
       this.#deliver(batch, arrivedAt);
       batch.release?.();
     }

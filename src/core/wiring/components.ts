@@ -185,6 +185,7 @@ export class Components {
       (now, retained, isLast) => {
         this.watermarks.dropped(now, retained, isLast);
         const { batch, arrivedAt } = retained;
+        this.sequencer.evicted(batch);
         const isExpired = now - arrivedAt >= config.history.retainedMaxAgeMs;
         if (isExpired || retained.from === "self" || batch.epoch === 0 || config.reconcile.history === "none") return;
         effects.evicted?.(batch);
@@ -198,6 +199,7 @@ export class Components {
       {
         ordered: (batch, arrivedAt) => effects.ordered(batch, arrivedAt),
         giveUp: (now, publisher, hole) => this.gaps.giveUp(now, publisher, hole),
+        requestHoles: (now, publisher) => fetch.requestHoles(now, publisher),
       },
       timers,
     );

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { peerDefaults } from "../../../src/core/config.js";
 import { History } from "../../../src/core/history/history.js";
 import { type IsComing, noTree, RepairFetcher } from "../../../src/core/history/repair-fetcher.js";
+import { Sequencer } from "../../../src/core/history/sequencer.js";
 import { type Neighbor, parsePeerId } from "../../../src/core/model/identity.js";
 import { createTiming } from "../../../src/core/timing/timing.js";
 import { batch, idOf } from "../../support/numbered.js";
@@ -46,6 +47,27 @@ test("after a request has timed out, a batch that no tree carries does not wait 
     [0, "a", 1],
     [1_600, "b", 1],
   ]);
+});
+
+test("the request for a hole stops waiting for an overloaded tree once too many messages wait behind it", () => {
+  const [config, timing] = [{ ...peerDefaults.history, reorderMax: 4 }, createTiming()];
+  const history = new History(config);
+  const fetch = new RepairFetcher(history, timing);
+  const owner = {
+    ordered: expect.unreachable,
+    giveUp: expect.unreachable,
+    requestHoles: fetch.requestHoles.bind(fetch),
+  };
+  const sequencer = new Sequencer(config, history, owner, timing.timers);
+  timing.load.penalize(0);
+  // Nothing waits for 9, which is probably still on its tree.
+  for (const seq of [1, 9]) fetch.add(0, { link: "a" }, batch(1, 1, seq), [seq, seq], idOf(1), fetch.waitMs);
+  const requested = [2, 3, 4, 5, 6].map((seq) => {
+    history.add(0, batch(1, 1, seq), 1, 0);
+    sequencer.arrived(0, batch(1, 1, seq));
+    return fetch.takeDue(0).flatMap(({ seqs }) => seqs);
+  });
+  expect(requested).toEqual([[], [], [], [], [1, 1]]);
 });
 
 test("an offered batch waits 300 ms for a quiet link to its publisher, also under overload", () => {

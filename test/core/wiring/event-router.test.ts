@@ -53,11 +53,22 @@ test("holes that are given up together are each reported in order, after the com
 });
 
 test("when too many messages are buffered, only as many holes as necessary are skipped", () => {
-  const { told, arrive } = scene({ history: { reorderMax: 4 } });
-  for (const seq of [2, 4, 6, 8, 10]) arrive(0, seq);
+  const { told, arrive } = scene({ history: { reorderMax: 4, retainedPerOriginMax: 1 } });
+  for (const seq of [2, 4, 6, 8, 10, 12]) arrive(0, seq);
   expect(told).toEqual([]);
-  arrive(60_000, 12);
+  arrive(60_000, 14);
   expect(told).toEqual(["gap 1", 2, "gap 3", 4]);
+});
+
+test("no hole is skipped for waiting messages that the history retains anyway", () => {
+  const { parts, told, arrive } = scene({ history: { reorderMax: 4, retainedPerOriginMax: 10 } });
+  // Each hole has 14 messages behind it, of which 4 are evicted. Released ones no longer count.
+  for (const hole of [1, 16, 31]) {
+    for (let seq = hole + 1; seq <= hole + 14; seq++) arrive(hole * 20_000 + (seq > hole + 1 ? 11_000 : 0), seq);
+    arrive(hole * 20_000 + 11_000, hole);
+    for (let slice = 0; slice < 4; slice++) parts.sequencer.timeout(hole * 20_000 + 11_001);
+  }
+  expect(told).toEqual(Array.from({ length: 45 }, (_, index) => index + 1));
 });
 
 test("a cycle of events is cut and reported, even if it branches, and other events are still handled", () => {
