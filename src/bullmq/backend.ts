@@ -172,13 +172,31 @@ async function closeGracefully(worker: BullWorker, connection: Connection, { pee
   // Listeners don't keep the worker open, because the drain stops them only after this hook.
   const isOver = (): boolean =>
     worker.closing !== undefined || (!endpoint?.awaitedWork.areOthersRunning && hooks.runningResponders === 0);
-  if (wasWorking) await endpoint?.awaitedWork.serve({ resume: () => resume(worker, connection, hooks), isOver });
-  await endpoint?.awaitedWork.finished();
   const { schedule, drainDeadline } = hooks;
   const close = (): Promise<void> => worker.close(schedule.isEnded || schedule.now >= drainDeadline);
-  // Only jobs that the drain has started can be left. They must not keep this hook open: see `AwaitedWork.holdDrain`.
-  if (endpoint?.worker.running) void endpoint.worker.finished().then(() => peer.onDrain(close));
-  else await close();
+  if (endpoint === undefined) return close();
+  const { awaitedWork, group } = endpoint;
+  let isServing = wasWorking;
+  const serve = async (): Promise<void> => {
+    if (wasWorking) await awaitedWork.serve({ resume: () => resume(worker, connection, hooks), isOver });
+    isServing = false;
+    group.changes.notify();
+  };
+  const serving = serve();
+  await awaitedWork.untilOnlyTasksRun(() => !isServing);
+  await awaitedWork.finished();
+  if (!isServing && endpoint.worker.running === 0) return close();
+  // Only jobs that the drain has started are left, in this queue or in another. They must not keep this hook open: see
+  // `AwaitedWork.holdDrain`. Once they have ended, a task keeps the drain from ending before the worker is closed.
+  const task = { name: `the worker of the queue ${JSON.stringify(group.queue)}` };
+  const hasJobs = (): boolean => awaitedWork.areOthersRunning || endpoint.worker.running > 0;
+  const endTask = peer.onDrain({ tasks: () => (hasJobs() ? [] : [task]) });
+  void serving
+    .then(() => endpoint.worker.finished())
+    .then(() => {
+      peer.onDrain(close);
+      endTask();
+    });
 }
 
 /** Lets a worker take awaited jobs during a drain. @returns a function that pauses it again */

@@ -12,6 +12,16 @@ export class JobNumbers {
     return this.#unused.pop() ?? ++this.#last;
   }
 
+  /** The highest number so far. */
+  get last(): number {
+    return this.#last;
+  }
+
+  /** Makes the next jobs get ascending numbers, although some are used again. @returns the first of them */
+  beginAscending(): number {
+    return this.#unused.sort((one, other) => other - one).at(-1) ?? this.#last + 1;
+  }
+
   wasGiven(seq: number): boolean {
     return seq <= this.#last && !this.#unused.includes(seq);
   }

@@ -75,7 +75,7 @@ export class JobWaits {
     const { producer, seq } = keyOf(job.job);
     const wasSeen = job.by !== "key" && producer === this.#group.self && this.#numbers.wasGiven(seq);
     return abortable<unknown>(options.signal, (wait) => {
-      const origin = currentWaitOrigin(this.#group);
+      const origin = currentWaitOrigin(this.#group, this.#numbers);
       const call: Call = { owner, wait, origin, hasWaitMs, job: { ...job, wasSeen }, unmerged: 0, leave: () => {} };
       const cancelTimeout = hasWaitMs
         ? afterElapsed(this.#group.schedule, waitMs, () => this.#timeOut(call, waitMs))

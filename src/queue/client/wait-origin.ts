@@ -1,6 +1,7 @@
 /** What is known about the code that has begun to wait for a job. A drain decides by it whether to start that job. */
 import type { Group } from "../group/group.js";
 import { currentJobContext, type JobContext } from "./job-context.js";
+import type { JobNumbers } from "./job-numbers.js";
 
 /** The circumstances in which a wait has begun. */
 export interface WaitOrigin {
@@ -10,11 +11,14 @@ export interface WaitOrigin {
   readonly context: JobContext | undefined;
   /** Whether a responder, a worker of `Peer.work` or a listener was running. */
   hadHandlers: boolean;
+  /** The number of the last job that this process had added to the queue. */
+  readonly lastAdded: number;
 }
 
 /** The origin of a wait that the current code begins. */
-export function currentWaitOrigin({ schedule, hooks }: Group): WaitOrigin {
-  const origin = { begunAt: schedule.clockMs(), context: currentJobContext(schedule), hadHandlers: true };
+export function currentWaitOrigin({ schedule, hooks }: Group, numbers: JobNumbers): WaitOrigin {
+  const context = currentJobContext(schedule);
+  const origin = { begunAt: schedule.clockMs(), context, hadHandlers: true, lastAdded: numbers.last };
   // A listener counts as running only once it has returned its promise.
   schedule.soon(() => {
     origin.hadHandlers = hooks.runningHandlers > 0;

@@ -94,11 +94,13 @@ export class Endpoint implements GroupListener {
     this.worker = new Worker(this.group, this.client, Endpoint.#starterOf(peer, hooks), {
       expectsReplica: () => this.#expectsReplica(),
       onAwaitedJob: (job, isRunning) => this.awaitedWork.holdDrain(job, isRunning),
+      onOvertaking: () => this.awaitedWork.warnOfOvertaking(),
     });
     this.awaitedWork = new AwaitedWork({
       peer,
       group: this.group,
       waits: this.waits,
+      numbers: sender.jobNumbers,
       worker: this.worker,
       others: () => [...registry.byName.values()].flatMap((one) => (one === this ? [] : one.worker)),
     });
@@ -284,6 +286,7 @@ export class Endpoint implements GroupListener {
   async #drain(): Promise<void> {
     const { group } = this;
     const replica = this.#replica;
+    this.awaitedWork.beginDrain();
     this.worker.claims.stop();
     const call = this.#workCall;
     const finishing = this.finish({ replica, works: true, deadline: group.hooks.drainDeadline });

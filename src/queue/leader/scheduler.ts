@@ -1,16 +1,16 @@
 /** Gives due jobs to free workers, and keeps the stored states in agreement with what the workers run. */
 
 import { fits, whyTooLarge } from "../group/members.js";
-import { isSuspect, type StoredJob } from "../model/job-index.js";
+import type { StoredJob } from "../model/job-index.js";
 import { stateOf } from "../model/job-life-cycle.js";
 import { idOf, isDoubtful, type JobKey } from "../model/records.js";
 import { adopted, detached, type Failure, isClaimed, requeued, started, workerOf } from "../model/transitions.js";
 import { currentRecordOf } from "../model/views.js";
 import type { Work } from "../placement/handover.js";
 import type { Reserve } from "../placement/reserve.js";
+import type { AwaitedNames } from "../protocol/awaited.js";
 import type { Replication } from "../replication/replication.js";
 import type { Term } from "../replication/term.js";
-import { jobsNamed, startableJobs } from "./awaited-jobs.js";
 import type { Capacity } from "./capacity.js";
 import type { JobWriter } from "./job-writer.js";
 import { areOnlyCrashedLeft, hasCrashedWorker } from "./last-copy.js";
@@ -204,8 +204,7 @@ export class Scheduler implements Work {
     if (isReplicated && store.index.overdue.size > 0) this.#offerOverdue(now);
     if (isWindingDown()) this.#detachJobs();
     if (this.#mayStart(now) && !isWindingDown()) this.#startJobs(now);
-    for (const link of this.links.values())
-      if (link.awaited !== undefined) this.#startAwaited(link, link.awaited.names, now);
+    for (const link of this.links.values()) if (link.awaited !== undefined) this.#startAwaited(link, link.awaited, now);
     // A confirmation of the lead is valid only for this run, so the next one must ask again.
     if (this.#leads?.()) this.#leads = undefined;
     const limitedMs = store.index.waiting > 0 ? limits.waitMs(now) : 0;
@@ -247,15 +246,15 @@ export class Scheduler implements Work {
     return this.#seenPosition !== log.position || this.#seenRevision !== consensus.revision;
   }
 
-  /** The job that a worker may claim now. @param only - the names of the jobs that a draining worker awaits */
-  nextFor(link: WorkerLink, now: number, only?: readonly string[]): StoredJob | undefined {
+  /** The job that a worker may claim now. @param only - what the process of a draining worker awaits */
+  nextFor(link: WorkerLink, now: number, only?: AwaitedNames): StoredJob | undefined {
     const { index } = this.#term.copy.store;
     if (!this.#mayStart(now) || link.member.name === this.#parts.reserve.reserved) return undefined;
     if (only === undefined && this.#parts.isWindingDown()) return undefined;
-    const awaited = only && startableJobs(this.#term, only, link);
     while (this.#isWithinLimits(now)) {
-      const job = awaited === undefined ? index.next(true) : awaited.shift();
+      const job = only === undefined ? index.next(true) : link.awaitedSearch.next(only);
       const verdict = job === undefined ? "other-worker" : this.#screen(job, idOf(job.record), link);
+      if (verdict === "start" && only !== undefined) this.#noteOvertaking(job!, link);
       if (verdict !== "settled") return verdict === "start" ? job : undefined;
     }
     return undefined;
@@ -351,22 +350,29 @@ export class Scheduler implements Work {
   }
 
   /**
-   * Gives a draining worker the due jobs that its process awaits, or wakes it to claim them. This goes on while the
-   * replicas wind down, because the leader then stays for that worker: see {@link servesAwaitedJobs}.
+   * Gives a draining worker the due jobs that its process awaits and their siblings, or wakes it to claim them. This
+   * goes on while the replicas wind down, because the leader then stays for that worker: see {@link servesAwaitedJobs}.
    */
-  #startAwaited(link: WorkerLink, names: readonly string[], now: number): void {
+  #startAwaited(link: WorkerLink, awaited: AwaitedNames, now: number): void {
     const { writer, reserve } = this.#parts;
     if (!link.isReconciled || link.member.name === reserve.reserved || !(link.hasFreeSlot || link.awaitsJob)) return;
-    const { overdue } = this.#term.copy.store.index;
-    if (overdue.size > 0 && jobsNamed(this.#term, names).some(({ list }) => list === overdue)) writer.ask(now);
+    if (link.awaitedSearch.hasOverdue(awaited)) writer.ask(now);
     if (!this.#mayStart(now)) return;
-    for (const job of startableJobs(this.#term, names, link)) {
-      if (!this.#isWithinLimits(now)) return;
+    while ((link.hasFreeSlot || link.awaitsJob) && this.#isWithinLimits(now)) {
+      const job = link.awaitedSearch.next(awaited);
+      if (job === undefined) return;
       if (link.awaitsJob) link.wake();
-      if (!link.hasFreeSlot || (link.hasSuspect && isSuspect(job)) || !this.#knowsThatItLeads()) return;
+      if (!link.hasFreeSlot || !this.#knowsThatItLeads()) return;
       const id = idOf(job.record);
-      if (this.#screen(job, id, link) === "start") this.#assign(job, id, link, now);
+      if (this.#screen(job, id, link) !== "start") continue;
+      this.#noteOvertaking(job, link);
+      this.#assign(job, id, link, now);
     }
+  }
+
+  /** Makes a draining worker warn if the job that it is about to get is not the next one in the queue. */
+  #noteOvertaking(job: StoredJob, link: WorkerLink): void {
+    if (job !== this.#term.copy.store.index.next(!link.hasSuspect)) link.reportOvertaking();
   }
 
   #assign(job: StoredJob, id: string, link: WorkerLink, now: number): void {

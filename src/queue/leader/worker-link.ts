@@ -15,10 +15,12 @@ import {
   type StateRecord,
 } from "../model/records.js";
 import { currentRecordOf } from "../model/views.js";
-import type { Answer, AwaitedJobs, Request, WorkerOp } from "../protocol/messages.js";
+import type { AwaitedJobs } from "../protocol/awaited.js";
+import type { Answer, Request, WorkerOp } from "../protocol/messages.js";
 import { Link } from "../replication/link.js";
 import type { Replication } from "../replication/replication.js";
 import type { Term } from "../replication/term.js";
+import { AwaitedSearch } from "./awaited-jobs.js";
 
 /**
  * A worker that has not replied after one or two of these intervals is probably running a job that blocks its event
@@ -58,6 +60,7 @@ export class WorkerLink extends Link {
   readonly claims: boolean = false;
   /** Set while the worker has stopped, and the handlers of its draining process may await jobs. */
   readonly awaited: AwaitedJobs | undefined = undefined;
+  readonly awaitedSearch: AwaitedSearch;
   /** The attempts that occupy its slots, by job id. */
   readonly attempts = new Map<string, HeldAttempt>();
   readonly #replication: Replication;
@@ -74,6 +77,8 @@ export class WorkerLink extends Link {
   #wakeUp: "none" | "waiting" | "due" = "none";
   /** `waiting`: the worker holds the job of a kept result. `due`: it gets a page as soon as a result is settled. */
   #settlement: "none" | "waiting" | "due" = "none";
+  /** Whether a job has started ahead of its turn for the worker's drain. `due`: the next page says so. */
+  #overtaking: "none" | "due" | "told" = "none";
   #endedSession: string | undefined;
   #suspect: string | undefined;
   #isDismissed = false;
@@ -86,6 +91,7 @@ export class WorkerLink extends Link {
     super(term, member);
     this.#replication = replication;
     this.#onResult = onResult;
+    this.awaitedSearch = new AwaitedSearch(term, this);
   }
 
   get isLocal(): boolean {
@@ -158,6 +164,11 @@ export class WorkerLink extends Link {
     this.#wakeUp = "due";
   }
 
+  /** Tells the worker, once, that its drain makes a job overtake another. */
+  reportOvertaking(): void {
+    if (this.#overtaking === "none") this.#overtaking = "due";
+  }
+
   /** Fires the signal of a job, if the worker has it. */
   cancel({ producer, seq }: JobKey): void {
     if (this.attempts.has(idOf({ producer, seq }))) this.#outbox.push({ type: "cancel", producer, seq });
@@ -212,6 +223,7 @@ export class WorkerLink extends Link {
     this.#leaseEnds.clear();
     this.#writable.awaited = undefined;
     this.#wakeUp = "none";
+    if (this.#overtaking === "told") this.#overtaking = "due";
     this.#outbox.takeAll();
     this.#unsettled.takeAll();
     this.#sent = undefined;
@@ -232,7 +244,8 @@ export class WorkerLink extends Link {
     this.markReconciled();
     const isFinished = (): boolean => !this.takesJobs && this.attempts.size === 0 && !this.#isDismissed;
     const maySettle = (): boolean => this.#settlement === "due" && this.#unsettled.first?.isReplicated() === true;
-    const hasNews = (): boolean => this.#outbox.size > 0 || this.isGreeted || this.#wakeUp === "due" || maySettle();
+    const hasNews = (): boolean =>
+      this.#outbox.size > 0 || this.isGreeted || this.#wakeUp === "due" || this.#overtaking === "due" || maySettle();
     for (;;) {
       await this.until(() => hasNews() || isFinished());
       if (hasNews()) await this.#sendPage();
@@ -283,12 +296,16 @@ export class WorkerLink extends Link {
     if (!this.#isWatching) this.#watch(page);
     const hasJobs = this.#wakeUp === "due" || undefined;
     if (hasJobs) this.#wakeUp = "none";
+    const hasOvertaken = this.#overtaking === "due" || undefined;
+    if (hasOvertaken) this.#overtaking = "told";
     await this.call(
       "run",
       {
         records: this.#withoutDeleted(page),
         hasJobs,
         knowsAwaited: this.awaited !== undefined || undefined,
+        knowsSiblings: this.awaited?.added !== undefined || undefined,
+        hasOvertaken,
         keepsResults: this.term.copy.store.entries.settings.keepCompleted !== undefined || undefined,
       },
       this.#take,

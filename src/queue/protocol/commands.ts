@@ -9,6 +9,7 @@ import type { MissingJobs } from "../model/missing-jobs.js";
 import type { JobKey, QueueRecord } from "../model/records.js";
 import type { Timing } from "../model/schedule-entry.js";
 import type { JobListState, QueueSettings, QueueStatus, RateLimit, Retention } from "../types.js";
+import type { AwaitedNames } from "./awaited.js";
 
 /** Some of the jobs in one state. */
 export interface Selection {
@@ -320,11 +321,12 @@ interface Signatures {
 
   /**
    * Replies with a job's view. If there is no job, the worker is woken when one can start, unless it must wait for
-   * `limitedMs`. With `only`, a stopped worker asks for one of the jobs with these names. Releases up to 1.0 ignore
-   * that, and refuse a stopped worker.
+   * `limitedMs`. With `only` and `added`, a stopped worker asks for one of the jobs with these names, or for a sibling.
+   * An empty list stands for the worker's `AwaitedJobs`, and is sent only to a leader with `knowsSiblings`. Releases up
+   * to 1.0 ignore `only`, and refuse a stopped worker.
    */
   claim: [
-    { session: string; terms: ClaimTerms; only?: readonly string[] | undefined },
+    { session: string; terms: ClaimTerms; only?: readonly string[] | undefined; added?: AwaitedNames["added"] },
     { limitedMs?: number; isOverCrashLimit?: boolean },
   ];
   /**

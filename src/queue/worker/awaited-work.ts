@@ -1,7 +1,7 @@
 /**
  * A drain stops all workers of a process at once. A running handler that awaits a job of another queue would then wait
  * for a stopped worker, and the drain for that handler. So the stopped worker names the awaited jobs to its leader,
- * which gives it those jobs and no others.
+ * which gives it those jobs and their siblings, and no others: see `leader/awaited-jobs.ts`.
  *
  * A wait counts only while a handler that the drain waits for may be its caller:
  *
@@ -17,23 +17,33 @@
  */
 import type { Peer } from "../../api/peer.js";
 import { lruSet } from "../../core/collections/lru.js";
+import type { JobNumbers } from "../client/job-numbers.js";
 import type { JobWaits } from "../client/job-waits.js";
 import { currentWaitOrigin, type WaitOrigin } from "../client/wait-origin.js";
 import type { Group } from "../group/group.js";
+import type { AwaitedNames } from "../protocol/awaited.js";
 import type { Worker } from "./worker.js";
 
 /** Handlers and the jobs of other queues don't notify this queue's group when they end, so they are polled. */
 const checkIntervalMs = 50;
 /** BullMQ does not say when a wait ends. Its waits are kept while a handler may need them, up to this number. */
 const notedWaitsMax = 100_000;
-/** The leader looks up each named job whenever it schedules, so a worker names only this many at a time. */
+/** The leader looks up each named job, so a worker names only this many at a time. */
 const namedMax = 1_000;
+/**
+ * Each wait that begins or ends causes a check, and listing all waits each time would take quadratic time. So a check
+ * pays for listing this many, and a longer list is renewed only after several checks, or at the next poll.
+ */
+const waitsPerCheck = 64;
+
+const noNames: AwaitedNames = { names: [] };
 
 /** What {@link AwaitedWork} needs of its endpoint. */
 export interface AwaitedWorkParts {
   readonly peer: Peer;
   readonly group: Group;
   readonly waits: JobWaits;
+  readonly numbers: JobNumbers;
   readonly worker: Worker;
   /** The workers of the peer's other queues. */
   others(): Worker[];
@@ -54,20 +64,31 @@ export class AwaitedWork {
   readonly #notedWaits = new Map<string, WaitOrigin>();
   /** How many stopped workers are resumed. BullMQ can have several for one queue. */
   #resumed = 0;
+  /** The number of the first job that this process adds during its drain. */
+  #firstAdded = Number.MAX_SAFE_INTEGER;
+  #awaited = noNames;
+  /** How many checks may still use {@link #awaited} before the waits are listed again. */
+  #checksLeft = 0;
+  #hasWarned = false;
 
   constructor(parts: AwaitedWorkParts) {
     this.#parts = parts;
   }
 
+  /** Notes that the jobs which this process adds from now on are added during its drain. */
+  beginDrain(): void {
+    this.#firstAdded = this.#parts.numbers.beginAscending();
+  }
+
   /** Notes a call of BullMQ's `waitUntilFinished`, which listens for events instead of calling `waitFor`. */
   beginWait(job: string): void {
-    const { group } = this.#parts;
+    const { group, numbers } = this.#parts;
     const counts = this.#waitTest();
     for (const [name, origin] of this.#notedWaits) {
       if (counts(origin)) break;
       this.#notedWaits.delete(name);
     }
-    lruSet(this.#notedWaits, job, currentWaitOrigin(group), notedWaitsMax);
+    lruSet(this.#notedWaits, job, currentWaitOrigin(group, numbers), notedWaitsMax);
     if (group.hooks.hasDrainBegun) group.changes.notify();
   }
 
@@ -82,6 +103,16 @@ export class AwaitedWork {
     return this.#parts.others().some(({ running }) => running > 0);
   }
 
+  /** Warns, once, that the drain has broken the queue's order. */
+  warnOfOvertaking(): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    const { hooks, queue } = this.#parts.group;
+    hooks.warn(
+      `the drain has started an awaited job of the queue ${JSON.stringify(queue)} ahead of earlier jobs, which stay in the queue for the next worker. If a handler's steps must run in order, await each step before you add the next`,
+    );
+  }
+
   /**
    * Lets a stopped worker run the awaited jobs, until it is over or the queue has ended. The worker stays resumed
    * between two waits of a handler, so that a draining leader stays for the second one.
@@ -89,16 +120,16 @@ export class AwaitedWork {
   async serve(stopped: StoppedWorker): Promise<void> {
     const { group, worker } = this.#parts;
     const isIdle = (): boolean => !this.areOthersRunning && worker.running === 0 && group.hooks.runningHandlers === 0;
-    const isNeeded = (): boolean => !isIdle() && this.#awaitedJobs().length > 0;
+    const isNeeded = (): boolean => !isIdle() && this.#awaitedJobs().names.length > 0;
     while ((await this.#until(() => stopped.isOver() || isNeeded())) && !stopped.isOver()) {
       const stop = stopped.resume();
       this.#resumed++;
       await this.#until(() => {
         if (stopped.isOver() || isIdle()) return true;
-        const names = this.#awaitedJobs();
-        worker.nameAwaited(names);
+        const jobs = this.#awaitedJobs();
+        worker.nameAwaited(jobs);
         // A leader does not dismiss a worker that offers slots, and the drain stops its listeners only after that.
-        worker.offerSlots(names.length > 0 && (this.areOthersRunning || group.hooks.runningResponders > 0));
+        worker.offerSlots(jobs.names.length > 0 && (this.areOthersRunning || group.hooks.runningResponders > 0));
         return false;
       });
       if (--this.#resumed === 0) void this.#endNaming();
@@ -111,16 +142,27 @@ export class AwaitedWork {
    * the drain itself. So the job is only a task, which the timeout hands back without making the drain fail.
    */
   holdDrain(job: string, isRunning: () => boolean): void {
-    const { peer, group } = this.#parts;
+    const { peer, group, worker } = this.#parts;
     const task = { name: `the awaited job ${job} of the queue ${JSON.stringify(group.queue)}` };
     const endTask = peer.onDrain({ tasks: () => [task] });
     void group.changes
       .until(() => !isRunning())
       .then(() => {
-        peer.onDrain(() => this.finished());
+        // While a job from before the drain runs, the endpoint's hook waits for all results. More hooks would pile up.
+        if (worker.busySince === Number.POSITIVE_INFINITY) peer.onDrain(() => this.finished());
         endTask();
       });
     group.changes.notify();
+  }
+
+  /**
+   * Resolves when `isOver`, or when the peer's other queues run only jobs that the drain has started, and no responder
+   * is running. A drain hook that waited for those jobs would make the drain fail at its timeout.
+   */
+  async untilOnlyTasksRun(isOver: () => boolean): Promise<void> {
+    const { group, others } = this.#parts;
+    const areTasks = (): boolean => others().every(({ busySince }) => busySince === Number.POSITIVE_INFINITY);
+    await this.#until(() => isOver() || (this.areOthersRunning && areTasks() && group.hooks.runningResponders === 0));
   }
 
   /**
@@ -140,24 +182,44 @@ export class AwaitedWork {
     const { worker } = this.#parts;
     worker.offerSlots(false);
     if (worker.running > 0) {
-      worker.nameAwaited([]);
+      worker.nameAwaited(noNames);
       await this.#until(() => worker.running === 0 || this.#resumed > 0);
     }
     if (this.#resumed === 0) worker.nameAwaited(undefined);
   }
 
-  /** The newest names are kept, because BullMQ's older waits may be for jobs that have finished in another process. */
-  #awaitedJobs(): string[] {
-    if (this.#hasOtherWorker) return [];
-    const { waits, group } = this.#parts;
+  /** The result stays the same object until its content changes. */
+  #awaitedJobs(): AwaitedNames {
+    if (this.#hasOtherWorker) return noNames;
+    if (this.#checksLeft-- > 0) return this.#awaited;
+    const all = [...this.#notedWaits, ...this.#parts.waits.origins];
+    this.#checksLeft = Math.floor(all.length / waitsPerCheck);
     const counts = this.#waitTest();
-    const all = [...this.#notedWaits, ...waits.origins].filter(([, origin]) => counts(origin));
-    let bytes = 0;
-    const names = [...new Set(all.map(([name]) => name).reverse())].slice(0, namedMax);
-    return names.filter((name) => {
+    const waits = all.filter(([, origin]) => counts(origin));
+    const before = this.#awaited;
+    const names = this.#namesOf(waits.map(([name]) => name));
+    // Between two waits of a loop, the worker still accepts the siblings that are on their way.
+    const lastBefore = before.added?.last ?? 0;
+    const last = waits.length === 0 ? lastBefore : waits.reduce((max, [, one]) => Math.max(max, one.lastAdded), 0);
+    const isSame = names.length === before.names.length && names.every((name, at) => name === before.names[at]);
+    if (!isSame || last !== lastBefore) this.#awaited = { names, added: { first: this.#firstAdded, last } };
+    return this.#awaited;
+  }
+
+  /**
+   * The names that fit in a message, from both ends of the list. The oldest waits are for the jobs that come first. But
+   * those of BullMQ may be for jobs that have finished in another process, so the newest are needed too.
+   */
+  #namesOf(all: readonly string[]): string[] {
+    const names = new Set<string>();
+    for (let count = 0, bytes = 0; count < all.length && names.size < namedMax; count++) {
+      const name = all.at(count % 2 === 0 ? count / 2 : -(count + 1) / 2)!;
+      if (names.has(name)) continue;
       bytes += Buffer.byteLength(JSON.stringify(name)) + 1;
-      return bytes <= group.pageBytes;
-    });
+      if (bytes > this.#parts.group.pageBytes) break;
+      names.add(name);
+    }
+    return [...names];
   }
 
   /** Returns a function that tells whether a handler that is still running may have begun a given wait for a job. */
@@ -178,7 +240,10 @@ export class AwaitedWork {
   /** @returns false if the queue has ended */
   async #until(isMet: () => boolean): Promise<boolean> {
     const { changes } = this.#parts.group;
-    while (!(await changes.until(isMet, checkIntervalMs))) if (changes.isEnded) return false;
+    while (!(await changes.until(isMet, checkIntervalMs))) {
+      if (changes.isEnded) return false;
+      this.#checksLeft = 0;
+    }
     return true;
   }
 }

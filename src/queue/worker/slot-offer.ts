@@ -1,8 +1,9 @@
 /**
  * Gets awaited jobs from a leader of release 0.9 or 1.0, which ignores their names and gives a stopped worker no job.
  *
- * The draining worker offers its slots as if it were active, and hands back any job that it has not named. The leader
- * would send that job again at once, so the offer then pauses. An awaited job behind it needs another worker.
+ * The draining worker offers its slots as if it were active, and hands back any job that is neither named nor a
+ * sibling. The leader would send that job again at once, so the offer then pauses.
+ * An awaited job behind such a job needs another worker.
  */
 import type { Schedule } from "../../api/scheduling/schedule.js";
 

@@ -15,6 +15,7 @@ import {
   idOf,
   type JobRecord,
   keepResultMsOf,
+  nameOf,
   type Outcome,
   processOf,
   type QueueRecord,
@@ -25,9 +26,10 @@ import {
   settingsOf,
 } from "../model/records.js";
 import { isLastAttempt } from "../model/transitions.js";
-import { type AwaitedJobs, type Reply, type Request, refusal, type WorkerOp } from "../protocol/messages.js";
+import { type AwaitedJobs, type AwaitedNames, canBeAwaited } from "../protocol/awaited.js";
+import { type Reply, type Request, refusal, type WorkerOp } from "../protocol/messages.js";
 import type { JobHandler } from "../types.js";
-import { Claims, isNamed } from "./claims.js";
+import { Claims } from "./claims.js";
 import { jobActions, jsonOf } from "./job-actions.js";
 import type { JobStarter } from "./job-starter.js";
 import { type JobActions, RunningJob } from "./jobs.js";
@@ -67,13 +69,15 @@ interface Session {
   awaited: AwaitedJobs | undefined;
   /** Whether the leader ignores {@link awaited}. Undefined until its next request has shown that. */
   ignoresAwaited?: boolean;
+  /** Whether the leader has said that it also starts the siblings of awaited jobs. */
+  knowsSiblings?: boolean;
 }
 
 /** What the leader's request says about the jobs in it. */
 interface Assignment extends Pick<Attempt, "session" | "startedAt"> {
   /** How far the queue's clock is ahead of this process's. */
   readonly skewMs: number;
-  /** Whether a stopped worker may run those of the jobs that it has named. */
+  /** Whether a stopped worker may run those of the jobs that it has named, and their siblings. */
   readonly mayBeAwaited: boolean;
 }
 
@@ -89,6 +93,8 @@ export interface WorkerHost {
   expectsReplica(): boolean;
   /** Called when the worker has taken an awaited job during a drain. */
   onAwaitedJob(job: string, isRunning: () => boolean): void;
+  /** Called when such a job has started ahead of its turn. */
+  onOvertaking(): void;
 }
 
 /** Runs the jobs that the leader assigns to this process, and keeps each result until the leader has replicated it. */
@@ -138,7 +144,9 @@ export class Worker {
       },
       announce: () => this.#announce(),
       record: (result) => this.#record(idOf(result), result),
-      awaitedNames: () => (this.#offer.isPaused ? [] : this.#awaited?.names),
+      awaited: () => (this.#offer.isPaused ? { names: [] } : this.#awaited),
+      leaderKnowsSiblings: () => this.#session?.knowsSiblings === true,
+      isForDrain: (job) => this.#isForDrain(job),
       onUnawaitedJob: () => this.#offer.pause(),
       onAwaitedJob: (job, isRunning) => this.#onAwaitedJob(job, isRunning),
     });
@@ -202,10 +210,14 @@ export class Worker {
     };
   }
 
-  /** Tells the leader which jobs the stopped worker still takes. Undefined: it will ask for no more. */
-  nameAwaited(names: readonly string[] | undefined): void {
-    if (JSON.stringify(names) === JSON.stringify(this.#awaited?.names)) return;
-    this.#awaited = names && { names, slots: this.#forAwaited?.slots ?? 0 };
+  /**
+   * Tells the leader which jobs the stopped worker still takes. Undefined: it will ask for no more.
+   *
+   * @param jobs - must be a new object with a new list whenever anything in it has changed
+   */
+  nameAwaited(jobs: AwaitedNames | undefined): void {
+    if (jobs?.names === this.#awaited?.names) return;
+    this.#awaited = jobs && { ...jobs, slots: this.#forAwaited?.slots ?? 0 };
     void this.#group.greet();
     this.claims.wake();
   }
@@ -289,6 +301,8 @@ export class Worker {
     if (op === "attach" || (op === "run" && request.hasJobs)) this.claims.wake();
     if (op === "run") this.#keepsResults = request.keepsResults === true;
     if (op === "run" && session.awaited !== undefined) session.ignoresAwaited = request.knowsAwaited !== true;
+    if (op === "run" && request.knowsSiblings) session.knowsSiblings = true;
+    if (op === "run" && request.hasOvertaken) this.#host.onOvertaking();
     if (op === "dismiss" && !this.isActive && this.running === 0) {
       this.#isDismissed = true;
       changes.notify();
@@ -360,7 +374,7 @@ export class Worker {
   #accept(record: JobRecord, state: StateRecord, { session, startedAt, skewMs, mayBeAwaited }: Assignment): void {
     const { queue } = this.#group;
     // The wait may have ended since the leader has heard of it.
-    const isAwaited = this.#active === undefined && mayBeAwaited && isNamed(record, this.#awaited?.names);
+    const isAwaited = this.#active === undefined && mayBeAwaited && this.#isForDrain(record);
     const active = isAwaited ? this.#forAwaited : this.#active;
     if (active === undefined || this.#attempts.size >= active.slots) {
       this.#record(idOf(record), resultOf(state, { outcome: "returned" }));
@@ -384,6 +398,17 @@ export class Worker {
     this.#attempts.set(attempt.job.id, attempt);
     this.#starter.push(() => void this.#run(attempt, active.handler, timeoutMs));
     if (isAwaited) this.#onAwaitedJob(attempt.job.id, () => this.#attempts.get(attempt.job.id) === attempt);
+  }
+
+  /**
+   * Whether the stopped worker takes a job. Only the leader knows whether an awaited job is unfinished, and which one
+   * is first. So this accepts each job that can be a sibling, also from an older leader, which sends the queue's next.
+   */
+  #isForDrain(job: JobRecord): boolean {
+    const { names = [], added } = this.#awaited ?? {};
+    const isOwn = added !== undefined && job.producer === this.#group.self && job.seq <= added.last;
+    if (isOwn && (job.seq >= added.first || canBeAwaited(job, this.#keepsResults))) return true;
+    return names.includes(idOf(job)) || names.includes(nameOf(job));
   }
 
   #onAwaitedJob(job: string, isRunning: () => boolean): void {

@@ -1,39 +1,10 @@
 /** Drains of a process whose handlers await jobs that the same process must run. */
 import { describe, expect, test } from "vitest";
 import { createTestNetwork, type Peer } from "../../../src/index.js";
-import { openQueue, type Queue, type QueueOptions } from "../../../src/queue/index.js";
+import { openQueue, type Queue } from "../../../src/queue/index.js";
 import { closedAtEnd } from "../../support/cleanup.js";
+import { kept, run, shop } from "../support/shop.js";
 import { sleep, TestDisk } from "../support/world.js";
-
-const kept = { keepResultMs: 60_000 };
-const run = async (queue: Queue, text: string, delayMs = 0) =>
-  queue.waitFor(await queue.add(text, { ...kept, delayMs }));
-
-/** `app` is the last of the peers, which have the queues open. */
-async function shop({ peers = 1, dataDir = "shop", options = (): QueueOptions => ({}) } = {}) {
-  const network = closedAtEnd(await createTestNetwork({ peers, ...(dataDir && { dataDir }), latencyMs: [1, 2] }));
-  const open = (peer: Peer) =>
-    network.until(Promise.all(["orders", "parcels", "labels"].map((name) => openQueue(peer, name, options()))));
-  const all = [];
-  for (const peer of network.peers) all.push(await open(peer));
-  const [orders, parcels, labels] = all.at(-1);
-  const app = network.peers.at(-1)!;
-  const done: string[] = [];
-  const work = (queue: Queue, handler: (text: string) => unknown = () => sleep(app, 100), concurrency = 1) =>
-    queue.work(
-      async (job) => {
-        await handler(job.text());
-        done.push(job.text());
-      },
-      { concurrency },
-    );
-  async function drain(timeoutMs = 20_000) {
-    const begunAt = network.now;
-    await network.until(app.drain({ timeoutMs }));
-    return network.now - begunAt;
-  }
-  return { network, app, all, orders, parcels, labels, done, work, drain };
-}
 
 describe.each([
   ["the holder of a data directory", {}],
@@ -67,7 +38,7 @@ test.each(["answer", "listen"] as const)("a drain finishes a handler of %s that 
   expect([(await drain()) < 3_000, done]).toEqual([true, ["label"]]);
 });
 
-test("a drain starts only the awaited job, although others are ahead of it and the worker has free slots", async () => {
+test("a drain starts the jobs that were added before the awaited one, but no later one, although a slot is free", async () => {
   const { network, app, orders, parcels, done, work, drain } = await shop();
   work(parcels, () => sleep(app, 100), 2);
   work(orders, async () => {
@@ -80,7 +51,7 @@ test("a drain starts only the awaited job, although others are ahead of it and t
   await network.until(orders.add("order"));
   await network.advance(100);
   await drain();
-  expect(done).toEqual(["awaited", "order"]);
+  expect(done).toEqual(["earlier", "awaited", "order"]);
 });
 
 test("a job that is awaited by its key starts too", async () => {
@@ -275,6 +246,18 @@ test("a job that the drain has started can await a third queue after the first j
   await network.advance(100);
   await drain();
   expect(done).toEqual(["order", "label", "parcel"]);
+});
+
+test("a waitFor that began while no listener was running does not count for a later one", async () => {
+  const { network, app, labels, done, work, drain } = await shop({ peers: 2 });
+  work(labels, () => sleep(app, 60_000));
+  app.listen("print", () => sleep(app, 3_000));
+  await network.advance(500);
+  const outcome = run(labels, "request", 1_000).catch(({ code }) => code);
+  await network.advance(100);
+  await network.until(network.peers[0].publish("print", ""));
+  await network.advance(100);
+  expect([(await drain()) < 5_000, done, await outcome]).toEqual([true, [], "closed"]);
 });
 
 test("an awaited job is left to the worker of a process that stays", async () => {

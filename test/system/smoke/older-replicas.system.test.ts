@@ -57,7 +57,7 @@ for (const release of releasesSince("0.9")) {
       expect([runs, (await stored.counts()).waiting]).toEqual([[], 2]);
     });
 
-    test.runIf(release.version === "1.0")("under an older leader, a drain starts only awaited jobs", async () => {
+    test.runIf(release.version === "1.0")("under an older leader, a drain hands back unrelated jobs", async () => {
       const { peer, open, openOld } = await start(library);
       const stored = await openOld({ store: true, copies: 1 });
       const queue = await open({});
@@ -69,7 +69,7 @@ for (const release of releasesSince("0.9")) {
         started.resolve();
         await expect.poll(async () => (await stored.status()).workers).toBe(0);
         await queue.waitFor(await queue.add("first", kept));
-        const unawaited = await queue.add("unawaited");
+        const unawaited = await stored.add("unawaited");
         const second = queue.waitFor(await queue.add("second", kept));
         await sleep(1_200);
         await stored.remove(unawaited);

@@ -103,7 +103,7 @@ export class LeaderClaims {
     return link.leaseEndOf(id)! > now;
   }
 
-  #claim({ session, terms, only }: ArgsOf<"claim">, { member, freeBytes }: CommandContext): ResultOf<"claim"> {
+  #claim({ session, terms, only, added }: ArgsOf<"claim">, { member, freeBytes }: CommandContext): ResultOf<"claim"> {
     const { copy, group } = this.#writer.term;
     const { now } = copy;
     const link = this.#scheduler.links.get(member);
@@ -114,7 +114,8 @@ export class LeaderClaims {
     this.#writer.ask(now);
     const limitedMs = this.#limits.waitMs(now, rateLimit);
     if (limitedMs > 0) return { value: { limitedMs } };
-    const job = this.#scheduler.nextFor(link, now, only);
+    const awaited = only && (only.length === 0 && link.awaited !== undefined ? link.awaited : { names: only, added });
+    const job = this.#scheduler.nextFor(link, now, awaited);
     if (job === undefined) {
       link.awaitJob();
       return {};
