@@ -3,9 +3,7 @@
  * Classic peers use exchanges for everything that they send, and seeds for their liveness tests.
  *
  * A request opens a connection, sends one message, and waits for one answer. The original waits forever; here each
- * exchange has a timeout. A process that is stalled or behind with its sockets can't tell a silent peer from an unread
- * answer (local health: Lifeguard, Dadgar et al. 2018). So the timeout passes in {@link timeoutSteps} steps. A stall of
- * any length uses up one step, and a step in which this process is backlogged is repeated.
+ * exchange has an {@link ExchangeTimeout}.
  *
  * Messages that need no answer wait in a queue for each address. A few connections at a time carry them, and failures
  * are retried. So a burst does not open hundreds of connections, and a short lack of sockets loses no message.
@@ -15,14 +13,7 @@ import type { ClassicMessage } from "../core/classic.js";
 import type { DownReason, Effects, LinkId } from "../core/effects.js";
 import type { Address } from "../core/model/address.js";
 import { backoffMs } from "../core/timing/backoff.js";
-
-/**
- * A request and its answer need up to six turns of the event loop, and the process may stall in each. More steps would
- * delay the report of a frozen neighbor by a process that stalls all the time.
- */
-const timeoutSteps = 10;
-/** If the last step of a timeout ends in a stall, the answer may wait unread. It gets this much more time, once. */
-const graceMs = 500;
+import { ExchangeTimeout } from "./exchange-timeout.js";
 
 /** Why an exchange failed. */
 export type Failure =
@@ -88,12 +79,7 @@ interface Queue {
 interface Exchange {
   readonly order: ExchangeOrder;
   readonly startedAt: number;
-  /** The end of the timeout's current step. */
-  stepEndsAt: number;
-  stepMs: number;
-  /** The part of the timeout that is left, including the current step. */
-  leftMs: number;
-  hasHadGrace: boolean;
+  timeout: ExchangeTimeout;
   isUp: boolean;
   isOtherMachine: boolean;
   isAnswered: boolean;
@@ -130,7 +116,7 @@ export class Exchanges {
   get nextWake(): number {
     let next = Number.POSITIVE_INFINITY;
     if (this.#underWay.size + this.#queues.size === 0) return next;
-    for (const { stepEndsAt } of this.#underWay.values()) next = Math.min(next, stepEndsAt);
+    for (const { timeout } of this.#underWay.values()) next = Math.min(next, timeout.stepEndsAt);
     for (const queue of this.#queues.values()) if (hasRoom(queue)) next = Math.min(next, queue.retryAt);
     return next;
   }
@@ -156,15 +142,10 @@ export class Exchanges {
   ask(now: number, order: ExchangeOrder): void {
     if (this.#hasLeft) return;
     const link = this.#effects.dial(order.to, "classic");
-    const leftMs = order.limitMs ?? defaultLimitMs;
-    const stepMs = Math.ceil(leftMs / timeoutSteps);
     this.#underWay.set(link, {
       order,
       startedAt: now,
-      stepEndsAt: now + stepMs,
-      stepMs,
-      leftMs,
-      hasHadGrace: false,
+      timeout: new ExchangeTimeout(now, order.limitMs ?? defaultLimitMs),
       isUp: false,
       isOtherMachine: false,
       isAnswered: false,
@@ -182,11 +163,19 @@ export class Exchanges {
     return this.#underWay.has(link);
   }
 
+  /** Whether an exchange with an address has been under way since `since`, and waits for a backlog of this process. */
+  isBacklogged(to: Address, since: number): boolean {
+    for (const { order, startedAt, timeout } of this.#underWay.values())
+      if (order.to === to && startedAt <= since && timeout.isBacklogged) return true;
+    return false;
+  }
+
   linkUp(now: number, link: LinkId, isOtherMachine = false): void {
     const exchange = this.#underWay.get(link);
     if (exchange === undefined) return;
     exchange.isUp = true;
     exchange.isOtherMachine = isOtherMachine;
+    exchange.timeout.onSent(now);
     const { message } = exchange.order;
     this.#effects.send(link, message);
     if (answerTypes[message.type] === undefined) this.#answered(now, link, exchange, undefined);
@@ -213,16 +202,24 @@ export class Exchanges {
   /** Advances the timeouts, and ends the exchanges that have no time left. */
   wake(now: number): void {
     for (const [link, exchange] of this.#underWay) {
-      if (exchange.stepEndsAt > now) continue;
-      if (this.#effects.isBacklogged?.(link) !== true) takeStep(now, exchange);
-      if (exchange.leftMs > 0) {
-        exchange.stepEndsAt = now + Math.min(exchange.stepMs, exchange.leftMs);
-      } else {
-        this.#effects.close(link);
-        this.#failed(now, link, exchange, "silent");
-      }
+      const { order, timeout } = exchange;
+      if (timeout.stepEndsAt > now) continue;
+      const isBacklogged = this.#effects.isBacklogged?.(link) === true;
+      if (!timeout.endStep(now, this.#effects.eventLoopTurn?.(), isBacklogged)) continue;
+      this.#effects.close(link);
+      this.#failed(now, link, exchange, "silent");
+      if (order.message.type === "liveness-request") this.#hurryTests(now, order.to);
     }
     for (const queue of this.#queues.values()) this.#flush(now, queue);
+  }
+
+  /**
+   * A liveness test has had all of its steps, so this process is not the reason for the silence. If the later tests of
+   * that peer waited for theirs too, a process with long event-loop turns would report its death much later.
+   */
+  #hurryTests(now: number, to: Address): void {
+    for (const { order, timeout } of this.#underWay.values())
+      if (order.to === to && order.message.type === "liveness-request") timeout.skipSteps(now);
   }
 
   #flush(now: number, queue: Queue): void {
@@ -254,8 +251,7 @@ export class Exchanges {
       this.#effects.close(link);
     } else {
       exchange.isAnswered = true;
-      exchange.leftMs = hangUpLimitMs;
-      exchange.stepEndsAt = now + Math.min(exchange.stepMs, hangUpLimitMs);
+      exchange.timeout = new ExchangeTimeout(now, hangUpLimitMs);
     }
     const { startedAt, isOtherMachine } = exchange;
     exchange.order.onOutcome(now, { type: "answered", answer, roundTripMs: now - startedAt, isOtherMachine });
@@ -266,15 +262,6 @@ export class Exchanges {
     if (exchange.isAnswered) exchange.order.onHangUp?.(now, failure === "closed");
     else exchange.order.onOutcome(now, { type: failure });
   }
-}
-
-/** Counts the step of a timeout that has just ended. */
-function takeStep(now: number, exchange: Exchange): void {
-  exchange.leftMs -= exchange.stepMs;
-  const hasStalled = now - exchange.stepEndsAt > exchange.stepMs;
-  if (exchange.leftMs > 0 || !hasStalled || exchange.hasHadGrace) return;
-  exchange.hasHadGrace = true;
-  exchange.leftMs = graceMs;
 }
 
 /** Whether another connection may be opened for a waiting message. After a failure, there is only one at a time. */

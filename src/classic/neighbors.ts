@@ -76,8 +76,10 @@ export interface Neighbor {
   acceptedAt: number;
   /** Time of the next liveness test. */
   testAt: number;
-  /** When the test began that has no outcome yet, or Infinity. */
-  testingSince: number;
+  /** When the last answered test began, or -Infinity. */
+  answeredAt: number;
+  /** When the last test began that counts in `silences`, or -Infinity. */
+  missedAt: number;
   /** Unanswered tests in a row. After the first one, the neighbor may be dead, and another one can take its place. */
   silences: number;
   /** Round trip of the last test, in milliseconds. Undefined before the first. */
@@ -336,7 +338,8 @@ export class Neighbors {
       isOtherMachine: false,
       acceptedAt,
       testAt,
-      testingSince: Number.POSITIVE_INFINITY,
+      answeredAt: Number.NEGATIVE_INFINITY,
+      missedAt: Number.NEGATIVE_INFINITY,
       ...untested,
     });
     this.#emit(now, { type: "linked", peer, asked });
@@ -345,11 +348,9 @@ export class Neighbors {
   #test(now: number, neighbor: Neighbor): void {
     const { probeIntervalMs } = this.#config;
     neighbor.testAt = now + probeIntervalMs;
-    // A test outlasts the interval only if this process is overloaded, and another test would add to the load.
-    if (now - neighbor.testingSince >= probeIntervalMs) return;
-    neighbor.testingSince = now;
-    // Take the count now, so that two overlapping tests that both fail count as one failure.
-    const silences = neighbor.silences + 1;
+    // If the last test still waits in a backlog of this process, another one would only add to that backlog.
+    if (this.#exchanges.isBacklogged(neighbor.address, now - probeIntervalMs)) return;
+    const { silences } = neighbor;
     const request: LivenessRequest = {
       type: "liveness-request",
       timestamp: classicTimestamp(now),
@@ -364,14 +365,14 @@ export class Neighbors {
     });
   }
 
-  /** @param silences - unanswered tests in a row, if this one is not answered either */
-  #tested(now: number, neighbor: Neighbor, outcome: Outcome, silences: number, askedAt: number): void {
+  /** @param silencesBefore - the neighbor's `silences` when this test began */
+  #tested(now: number, neighbor: Neighbor, outcome: Outcome, silencesBefore: number, askedAt: number): void {
     const { address: peer } = neighbor;
-    if (neighbor.testingSince === askedAt) neighbor.testingSince = Number.POSITIVE_INFINITY;
     // The neighbor may have been dropped, and even linked again. Then this was a test of the old link.
     if (outcome.type === "not-tried" || this.#all.get(peer) !== neighbor) return;
     if (outcome.type === "answered") {
       neighbor.silences = 0;
+      neighbor.answeredAt = Math.max(neighbor.answeredAt, askedAt);
       neighbor.hasAnswered = true;
       neighbor.isOtherMachine = outcome.isOtherMachine;
       neighbor.rttMs = outcome.roundTripMs;
@@ -392,7 +393,14 @@ export class Neighbors {
       return;
     }
     neighbor.hasRefused ||= outcome.type === "refused" && neighbor.rttMs !== undefined;
-    neighbor.silences = silences;
+    // The neighbor has answered a later test, so it has outlived this one.
+    if (askedAt < neighbor.answeredAt) return;
+    // Overlapping tests that both fail count as one failure, unless they began a whole interval apart.
+    if (silencesBefore >= neighbor.silences || askedAt - neighbor.missedAt >= this.#config.probeIntervalMs) {
+      neighbor.silences++;
+      neighbor.missedAt = askedAt;
+    }
+    const { silences } = neighbor;
     const { own } = this.#known;
     const isOneWay = !neighbor.hasAnswered && own !== undefined && !isSameHost(own, peer);
     this.#emit(now, { type: "silent", peer, silences, ...(isOneWay && { isOneWay }) });

@@ -45,7 +45,11 @@ export interface ByteCounter {
   bytes: number;
 }
 
-/** The shortest block that {@link Effects.responsiveMs} must notice. Two shorter ones can't mimic a lost packet. */
+/**
+ * A frame that arrives late looks like a lost packet, but this process may just have been blocked. So a driver must
+ * notice every block of its event loop that lasts this long: see {@link Effects.responsiveMs}. Shorter ones may go
+ * unnoticed, because even two of them delay a frame by less than TCP's shortest retransmission timeout of 200 ms.
+ */
 export const blockMinMs = 90;
 
 /**
@@ -96,10 +100,9 @@ export interface Effects<Message, Event> {
    * driver lacks this, no late frame counts as a lost packet.
    */
   responsiveMs?(): number;
-  /**
-   * Whether this process itself may be holding up the answer on a dialed link: it has not polled its sockets since the
-   * last call for this link, or the other side runs in this process too, and is behind with its connections.
-   */
+  /** A number that has changed if this process has polled its sockets since the last call. */
+  eventLoopTurn?(): number;
+  /** Whether the other side of a dialed link runs in this process too, and is behind with accepting its connections. */
   isBacklogged?(link: LinkId): boolean;
   /** Relayed connections. If the driver lacks them, two peers behind NAT can't connect to each other. */
   readonly meetings?: MeetingEffects | undefined;

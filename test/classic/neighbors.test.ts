@@ -11,7 +11,10 @@ const [own, other] = [addressOf(1), addressOf(2)];
 /** A peer that has accepted `other`, and has asked it in return. */
 function linked() {
   const open = new Map();
-  const exchanges = { ask: (_now, { message, onOutcome }) => open.set(message.type, onOutcome) };
+  const exchanges = {
+    ask: (_now, { message, onOutcome }) => open.set(message.type, onOutcome),
+    isBacklogged: () => false,
+  };
   const known = { own, ownIp: "10.0.0.1", isOwn: (one) => one === own, candidates: () => [], ladderPeers: () => [] };
   const neighbors = new Neighbors(
     exchanges as unknown as Exchanges,

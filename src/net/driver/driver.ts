@@ -68,8 +68,6 @@ export class Driver<C extends Core<AnyMessage>, Event> {
   readonly #dialer: SocketDialer;
   readonly #acceptor: SocketAcceptor;
   readonly #ownIp: OwnIp | undefined;
-  /** The turn of the event loop in which the core last asked whether a connection is backlogged. */
-  readonly #askedInTurn = new WeakMap<Connection, number>();
   /** Set by {@link close}, which waits for the last socket. */
   #onEmpty: (() => void) | undefined;
 
@@ -289,6 +287,7 @@ export class Driver<C extends Core<AnyMessage>, Event> {
       notify: (event) => this.#owner.event(event),
       isConnecting: (link) => this.#table.byLink.get(link)?.isConnecting === true,
       hasArrived: (link) => this.#table.native(link)?.hasArrived(queues) === true,
+      eventLoopTurn: currentTurn,
       isBacklogged: (link) => this.#isBacklogged(link),
       countBytes: (link, counter) => this.#table.native(link)?.countBytes(counter),
       stalledMs: () => this.#links.stalls.stalledMs,
@@ -316,9 +315,6 @@ export class Driver<C extends Core<AnyMessage>, Event> {
   #isBacklogged(link: LinkId): boolean {
     const connection = this.#table.byLink.get(link);
     if (connection === undefined) return false;
-    const turn = currentTurn();
-    if (this.#askedInTurn.get(connection) === turn) return true;
-    this.#askedInTurn.set(connection, turn);
     const { ip, port } = splitAddress(connection.remote);
     return hasBacklog(ip, port) && !this.faults.isCut(port);
   }
