@@ -5,14 +5,15 @@
  * may run the task. The owner publishes its decision. So if another peer becomes the owner, it gives the same answer.
  */
 import * as cron from "node-cron";
+import { mayCountAsDead } from "../api/recent-stall.js";
 import type { Peer, PeerId, Presence, Question } from "../index.js";
 import { Messenger } from "./messenger.js";
 import { plannedAt, RunHold, timeLength } from "./node-cron/run-hold.js";
 
 const topic = "node-cron";
 /**
- * If an owner answers late, other processes may have stopped waiting and asked the next peer in line. So a late owner
- * asks that peer on this topic, and adopts its decision.
+ * The other processes ask the next peer in line if an owner answers late, or has stalled until they declared it dead.
+ * So such an owner asks that peer on this topic, and adopts its decision.
  */
 const lateTopic = "node-cron/late";
 /** An owner counts as late this long after a run's planned time. That is half of the shortest timeout for an owner. */
@@ -152,7 +153,8 @@ export class HearsayRunCoordinator implements cron.RunCoordinator {
     this.#remember(key, asker);
     await this.#messenger.publish(topic, JSON.stringify([key, asker])).catch(this.#messenger.warn);
     const self = this.#peer.id;
-    if (!(Date.now() - plannedAt(key) > lateMs) || this.#ownerOf(key) !== self) return;
+    const mayBePassedOver = Date.now() - plannedAt(key) > lateMs || mayCountAsDead(this.#peer);
+    if (!mayBePassedOver || this.#ownerOf(key) !== self) return;
     const how = { to: this.#ownerOf(key, new Set([self])), timeoutMs: answerMaxMs };
     const { answers } = await this.#peer.ask(lateTopic, JSON.stringify([key, asker]), how);
     if (answers[0] !== undefined) this.#runners.set(key, answers[0].text());

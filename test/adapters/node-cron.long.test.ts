@@ -144,6 +144,35 @@ describe("exactly one process may run a task", () => {
     },
   );
 
+  test.each([0, 40, 200, 400, 960])(
+    "when one that was declared dead resumes %i ms after a second has begun",
+    async (afterMs) => {
+      const blocked = network.peers[5]!;
+      const [asked, allowed] = [new Set<string>(), [] as string[]];
+      const tick = (asking: readonly HearsayRunCoordinator[], atMs: number) => {
+        for (const key of runs.map((task) => `${task}:${new Date(atMs).toISOString()}`)) {
+          asked.add(key);
+          for (const one of asking) void one.shouldRun(key).then((may) => may && allowed.push(key));
+        }
+      };
+      const passInSteps = async (forMs: number) => {
+        for (let passedMs = 0; passedMs < forMs; passedMs += 20) await pass(20);
+      };
+      network.freeze(blocked);
+      await pass(7_000);
+      expect(network.peers[2]!.peers({ where: { status: "dead" } })).toMatchObject([{ id: blocked.id }]);
+      const atMs = Date.now();
+      tick(coordinators.slice(0, 3), atMs);
+      await passInSteps(afterMs);
+      network.thaw(blocked);
+      tick(coordinators.slice(3), atMs);
+      await passInSteps(1_000 - afterMs);
+      tick(coordinators, Date.now());
+      await passInSteps(2_000);
+      expect(allowed.sort()).toEqual([...asked].sort());
+    },
+  );
+
   test("even if the key's owner asks late, and the next peer in line answers slowly", async () => {
     const [owner, next] = [network.peers[2]!, network.peers[3]!];
     for (const peer of network.peers.slice(4)) await network.until(peer.close());

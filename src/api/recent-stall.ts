@@ -1,0 +1,22 @@
+/** Tells an adapter that the other peers may have given this peer's keys to someone else. */
+import { type ExtensionHooks, extensionKey } from "./extension.js";
+
+/** How long a peer that was declared dead may need to reconnect, and to be listed by all others again. */
+const rejoinMs = 5_000;
+
+/**
+ * Whether this process has just resumed from a stall that was long enough to get it declared dead. Its own member list
+ * shows no sign of that. False for a peer that has ended, and for an application's stand-in of a peer.
+ */
+export function mayCountAsDead(peer: object): boolean {
+  const hooks = (peer as { [extensionKey]?: ExtensionHooks })[extensionKey];
+  if (hooks === undefined || hooks.schedule.isEnded) return false;
+  return hooks.schedule.runner.call(({ inspection }, now) => {
+    const { links, directory } = inspection.config;
+    const toleratedMs = Math.max(
+      hooks.maxPauseMs,
+      links.probeTimeoutMs + directory.checkTimeoutMs + directory.silentGraceMs,
+    );
+    return inspection.wasFrozen(now - rejoinMs - toleratedMs, toleratedMs);
+  });
+}
