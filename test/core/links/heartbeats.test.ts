@@ -223,6 +223,19 @@ describe("waiting for turns", () => {
     expect(scene.announced(0)).toContain(0);
   });
 
+  test.each(["ack", "heartbeat"] as const)(
+    "a neighbor that falls silent again after one %s is reported again",
+    (type) => {
+      const scene = new Scene();
+      scene.muted.add(4);
+      scene.run(4_700);
+      const { nonce } = scene.sent.findLast(({ slot }) => slot === 4)!.frame as Probe;
+      scene.receive(4, type === "ack" ? { type, nonce } : { type, nextMs: 1_000 });
+      scene.run(4_000);
+      expect(scene.eventTimes("turn-missed")).toEqual([34_600, expect.any(Number)]);
+    },
+  );
+
   test("a neighbor that misses a probe before its turn is reported at once", () => {
     const scene = new Scene();
     scene.muted.add(3);
