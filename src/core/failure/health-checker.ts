@@ -113,10 +113,11 @@ const stepsMax = 64;
 /**
  * Whether it is safe to ask other peers for a check as soon as a neighbor misses a heartbeat.
  *
- * A silent neighbor normally has the timeout of a probe to answer, and then that of a check. A peer that is asked starts
- * its check without waiting for a probe. If that check ended sooner, a shorter stall would get the neighbor declared
- * dead. So the probe timeout must fit into the time that {@link unprobedFactor} adds. It must also be shorter than
- * `acceptMs`, after which a check redials and restarts its timeout: a restart before the missed probe would add no time.
+ * A silent neighbor normally has the timeout of a probe to answer, and then that of a check. A peer that is asked
+ * starts its check without waiting for a probe. If that check ended sooner, a shorter stall would get the neighbor
+ * declared dead. So the probe timeout must fit into the time that {@link unprobedFactor} adds. It must also be shorter
+ * than `acceptMs`, after which a check redials and restarts its timeout: a restart before the missed probe would add no
+ * time.
  */
 export function doChecksCoverProbe({ directory, links }: Pick<PeerConfig, "directory" | "links">): boolean {
   const { probeTimeoutMs } = links;
@@ -221,8 +222,8 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
   }
 
   /**
-   * Asks all other neighbors to check a neighbor that has missed its probe turn. A verdict needs three accusers, and the
-   * others would notice the silence only when their own heartbeat is due, which can be seconds later.
+   * Asks all other neighbors to check a neighbor that has missed its probe turn. A verdict needs three accusers, and
+   * the others would notice the silence only when their own heartbeat is due, which can be seconds later.
    */
   askNeighborsToCheck(id: PeerId): void {
     for (const { contact, link } of this.io.neighbors)

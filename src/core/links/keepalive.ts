@@ -27,9 +27,9 @@ const transferFactor = 20;
 const busyIntervals = 3;
 /** A link is busy once data has arrived this many times since its last ack. Upkeep alone stays below that. */
 const busyArrivals = 16;
-/** Heartbeats measure no round trip, so a turn includes a probe once the last ack is this many rounds old. */
+/** Heartbeats measure no round trip, so a probe turn includes a probe once the last ack is this many rounds old. */
 const measuredRounds = 7.5;
-/** A neighbor's turn may be late by this fraction of `probeIntervalMs` before we probe it ourselves. */
+/** A neighbor's probe turn may be late by this fraction of `probeIntervalMs` before we probe it ourselves. */
 const slackShare = 0.1;
 
 /** Events of the keepalive. */
@@ -45,7 +45,7 @@ export type KeepaliveEvent =
     }
   /** A probe was not answered in time: the first sign of a failure. */
   | { readonly type: "probe-missed"; readonly neighbor: Neighbor }
-  /** A neighbor that sends heartbeats has fallen silent. Its other neighbors would notice only later. */
+  /** A neighbor that sends heartbeats has fallen silent. Other peers should check it now, not when their own is due. */
   | { readonly type: "turn-missed"; readonly neighbor: Neighbor }
   /** A probe was not answered in time, and another peer's check has failed too. */
   | { readonly type: "confirmed-silent"; readonly neighbor: Neighbor }
@@ -85,15 +85,17 @@ interface Watched {
   theirNonce: number;
   /** When this peer last sent the neighbor a heartbeat; `longAgo` if it has not. */
   heartbeatAt: number;
-  /** Whether the neighbor takes turns. */
+  /** Whether the neighbor takes probe turns, so that a silence between them is normal. */
   takesTurns: boolean;
-  /** Until when this peer reports the neighbor's missed turns, and gives it a full check if it is accused. */
+  /** Until when the neighbor counts as a sender of heartbeats, whose silence is reported as `turn-missed`. */
   reportsUntil: number;
   /** Whether `turn-missed` was emitted, and no heartbeat or ack has arrived since. */
   isReported: boolean;
-  /** Until when the neighbor's silence is normal, because its turn is not due. Any sign of a failure ends that. */
+  /**
+   * Until when the neighbor's silence is normal, because its probe turn is not due. Any sign of a failure ends that.
+   */
   expectedAt: number;
-  /** When the turn that the neighbor has announced in a heartbeat is overdue. */
+  /** When the next heartbeat, which the last one has announced, is overdue. */
   announcedAt: number;
   /** Whether another peer has accused the neighbor since its last ack, while it was silent on this link too. */
   isAccused: boolean;
@@ -107,15 +109,16 @@ interface Watched {
  * - `unresponsive`: it sends frames, but has answered no probe for `unresponsiveMaxMs`.
  * - `slow`: its link has been congested for `slowMaxMs`.
  *
- * A peer may instead contact one neighbor per interval: it "takes turns", see {@link ProbeTurns}. Each neighbor knows
- * when its next turn is due, and probes back only if that is late. So in every interval some neighbor would notice a
- * frozen peer. While all is well, most turns are only a heartbeat, which needs no reply. A link that fails in one
- * direction is still noticed, because both ends send them.
+ * To save traffic, a peer may instead contact one neighbor per interval, which is that neighbor's *probe turn*: see
+ * {@link ProbeTurns}. Each neighbor knows when its next probe turn is due, and probes back only if that is late. So in
+ * every interval some neighbor would notice a frozen peer. While all is well, most probe turns are only a heartbeat,
+ * which needs no reply. A link that fails in one direction is still noticed, because both ends send heartbeats.
  *
  * Each neighbor has at most one nonce outstanding. Its ack also completes the {@link LinkBarrier}.
  *
- * Turns can add about a second to the detection of a freeze. And in a large network, a peer without heartbeats that stalls
- * just as a bad link gets it accused can be dead after only `probeTimeoutMs` + `silentGraceMs`: see {@link onAccused}.
+ * Probe turns can add about a second to the detection of a freeze. And in a large network, a peer without heartbeats
+ * that stalls just as a bad link gets it accused can be dead after only `probeTimeoutMs` + `silentGraceMs`: see
+ * {@link onAccused}.
  *
  * Specification: docs/internals/protocol/connections.md, "Keepalive".
  */
@@ -133,8 +136,8 @@ export class Keepalive {
 
   /**
    * @param peerCount - the size of the network; 0 if the member list has only neighbors
-   * @param doChecksCoverProbe - whether a check that another peer runs on request waits as long as a probe and the check
-   * that follows it. If not, `turn-missed` waits for the missed probe, or a shorter stall would be fatal
+   * @param doChecksCoverProbe - whether a check that another peer runs on request waits as long as a probe and the
+   * check that follows it. If not, `turn-missed` waits for the missed probe, or a shorter stall would be fatal
    */
   constructor(
     config: LinkConfig,
@@ -274,7 +277,8 @@ export class Keepalive {
     const isOlder = (since: number, intervals: number): boolean =>
       now - since > (intervals + 2) * this.#intervalMs(since);
     if (this.#turns.mode === "off" && !watched.takesTurns) return isOlder(watched.confirmedAt, busyIntervals);
-    // Turns confirm each link less often, but some link all the time. That reveals a pause as early as without turns.
+    // With probe turns, each link is confirmed only once per round, which would hide a short pause of this peer. But
+    // some link is confirmed in every interval, so a gap on all links shows that pause.
     const isPaused = this.#turns.isNetworkSmall && isOlder(this.#lastConfirmedAt, busyIntervals);
     return isPaused || isOlder(watched.confirmedAt, roundIntervals);
   }
@@ -307,8 +311,9 @@ export class Keepalive {
   }
 
   /**
-   * A neighbor doubts that some peer is alive. Peers that share a host fail together, and the turns of one may have gone
-   * to another. So this peer probes its silent neighbors, unless its turns do that anyway.
+   * A neighbor has asked for a check of some peer. Peers that share a host fail together, so our own neighbors may be
+   * affected too, and their heartbeats may not be due for seconds. A peer that sends heartbeats therefore probes its
+   * silent neighbors now. In the other modes it sends probes anyway.
    */
   onProbeRequest(now: number): void {
     if (this.#turns.mode !== "heartbeats") return;
@@ -377,12 +382,13 @@ export class Keepalive {
   #onStall(now: number, forMs: number): void {
     this.#io.emit(now, { type: "was-away", forMs });
     this.#turns.onTrouble(now);
-    // Heartbeats may be waiting unread.
+    // Heartbeats that arrived during the stall are still unread, so they must not count as missed yet.
     for (const one of this.#all.values()) one.announcedAt = Math.max(one.announcedAt, now + this.#slackMs(now, one));
   }
 
   #onProbe(now: number, watched: Watched, { nonce }: Probe): void {
-    // A repeated probe suggests that the neighbor hears nothing. Our heartbeats would not reveal that.
+    // A repeated probe suggests that our frames don't reach the neighbor. Heartbeats get no reply, so only a probe of
+    // our own can tell.
     if (nonce === watched.theirNonce && watched.heartbeatAt > watched.ackedAt) this.probeNow(now, watched.neighbor);
     watched.theirNonce = nonce;
     if (!isRoundRobinNonce(nonce)) return;
@@ -392,15 +398,17 @@ export class Keepalive {
   }
 
   #onHeartbeat(now: number, watched: Watched, { nextMs }: Heartbeat): void {
-    // A neighbor that notices a broken link stops its heartbeats, but the other end may accuse it a whole round later.
-    // So the rules for heartbeats outlast them, except in a small network, where all links are probed again at once.
+    // A neighbor stops its heartbeats when one of its links breaks. The other end of that link may accuse it a whole
+    // round later, and one missed probe here would then confirm the accusation: see `onAccused`. So the neighbor counts
+    // as a sender of heartbeats for two more rounds. A small network confirms no accusation that way, and needs no
+    // delay.
     const hasEnded = nextMs === 0 && this.#turns.isNetworkSmall;
     watched.reportsUntil = hasEnded ? longAgo : now + 2 * this.#roundMaxMs;
     watched.isReported = false;
     // A neighbor with a longer `probeIntervalMs` must not slow down our detection.
     if (nextMs === 0 || nextMs > this.#roundMaxMs) {
       watched.announcedAt = never;
-      // In a large network, the neighbor continues with round-robin probes.
+      // In a large network, a neighbor that has stopped its heartbeats sends round-robin probes, so keep waiting.
       if (nextMs > 0 || hasEnded) watched.expectedAt = longAgo;
     } else {
       watched.takesTurns = true;
@@ -431,7 +439,7 @@ export class Keepalive {
     watched.ackedAt = now;
     this.#confirm(watched, askedAt);
     if (!isInTime) this.#turns.onTrouble(now);
-    // While frames trigger all probes early, the timer never fires, so a peer must also become calm here.
+    // While frames trigger all probes early, the timer never fires, so the heartbeats must also be able to start here.
     this.#updateTurns(now);
     if (watched.announcedAt === never && watched.expectedAt <= now && this.#turns.isNetworkSmall)
       watched.takesTurns = false;
@@ -462,11 +470,12 @@ export class Keepalive {
   }
 
   /**
-   * Tells the neighbors at once if this peer starts or stops sending heartbeats. Otherwise there would be a round in
-   * which some of them wait for a turn, but none would miss one soon after a freeze.
+   * Tells all neighbors at once when this peer starts or stops sending heartbeats. If each learned it only in its own
+   * probe turn, there would be a round in which no neighbor is about to miss a heartbeat, and a freeze would go
+   * unnoticed.
    */
   #updateTurns(now: number): void {
-    // A heartbeat would tell a silent neighbor that its link works, and would put off dropping it.
+    // Send no heartbeats while a neighbor is silent. Each one promises to keep the link, so it would never be dropped.
     for (const { silences } of this.#all.values()) if (silences > 0) this.#turns.onTrouble(now);
     const wasSending = this.#turns.mode === "heartbeats";
     this.#turns.update(now);
@@ -492,18 +501,19 @@ export class Keepalive {
     this.#io.send(watched.neighbor.link, { type: "heartbeat", nextMs });
   }
 
-  /** Whether a heartbeat is not enough for this turn. */
+  /** Whether a heartbeat is not enough for this probe turn. */
   #needsProbe(now: number, watched: Watched): boolean {
     if (isBusy(watched) || watched.announcedAt === never) return true;
-    // The neighbors' heartbeats may all come in one part of the round. An outage must not go unnoticed in the rest.
+    // The heartbeats of all neighbors may arrive in the same part of a round. In the rest of it, only a probe would
+    // show that this peer has lost its network.
     if (now - this.#lastConfirmedAt > this.#config.probeIntervalMs) return true;
     return now - watched.ackedAt >= measuredRounds * this.#turns.roundMs;
   }
 
   /**
-   * When a missed turn is reported. In a large network, the peers that are then asked to check have no connection to the
-   * silent one, so their checks fail sooner. A stall that a peer survives without heartbeats could then be fatal, so the
-   * report waits for half a probe timeout.
+   * When a missed heartbeat is reported. In a large network, the peers that are then asked to check have no connection
+   * to the silent one, so their checks fail sooner. A stall that a peer survives without heartbeats could then be
+   * fatal, so the report waits for half a probe timeout.
    */
   #turnOverdueAt({ announcedAt, heardAt }: Watched): number {
     const { probeIntervalMs, probeTimeoutMs } = this.#config;
@@ -524,7 +534,7 @@ export class Keepalive {
     this.#io.emit(now, { type: "turn-missed", neighbor: watched.neighbor });
   }
 
-  /** More links may be broken, so stop waiting for turns, and probe every silent neighbor. */
+  /** More links may be broken, so stop waiting for probe turns, and probe every silent neighbor. */
   #onProbeMissed(now: number, watched: Watched): void {
     const { neighbor, isAccused } = watched;
     for (const other of this.#all.values()) other.expectedAt = longAgo;
@@ -533,7 +543,9 @@ export class Keepalive {
     if (isAccused) this.#io.emit(now, { type: "confirmed-silent", neighbor });
   }
 
-  /** Until when a silent neighbor is not probed. A small network waits only on links where both ends take turns. */
+  /**
+   * Until when a silent neighbor is not probed. A small network waits only on links where both ends take probe turns.
+   */
   #waitsUntil({ expectedAt }: Watched): number {
     return this.#turns.mode !== "off" || !this.#turns.isNetworkSmall ? expectedAt : longAgo;
   }
@@ -558,7 +570,8 @@ export class Keepalive {
       watched.silences++;
       this.#updateTurns(now);
       if (watched.silences === 1) this.#onProbeMissed(now, watched);
-      // The neighbor relies on a heartbeat for as long as on an ack: see `hasSureNeighbor`.
+      // A neighbor that has received our heartbeat assumes that we keep the link for as long as after an ack: see
+      // `hasSureNeighbor`. Dropping it sooner would break that promise.
       const { probeIntervalMs, probeTimeoutMs, silencesMax } = this.#config;
       const keptUntil = watched.heartbeatAt + probeIntervalMs + silencesMax * probeTimeoutMs;
       if (watched.silences >= silencesMax && now >= keptUntil) return "silent";
