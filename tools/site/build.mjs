@@ -2,7 +2,8 @@
  * Builds the documentation site from docs/, into tools/site/dist. `npm run site -- --base /hearsay/` builds it for a folder of a server.
  *
  * VitePress reads from tools/site/pages, where this program puts
- * - the Markdown of docs/, with its links as the site needs them,
+ * - the first page,
+ * - the Markdown of docs/, with its links as the site needs them, and with links from public names to the reference,
  * - a page for each other file of the repository that a page links to,
  * - the reference: the types in lib/, the help of the commands, the routes and the metrics,
  * - the playground, as `npm run build` has made it.
@@ -14,6 +15,8 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { checkLinks } from "./check-links.mjs";
 import { checkSearch } from "./check-search.mjs";
+import { firstPage } from "./first-page.mjs";
+import { withNameLinks } from "./name-links.mjs";
 import { writeTypes } from "./types.mjs";
 
 const { base = "/" } = parseArgs({ options: { base: { type: "string" } } }).values;
@@ -28,7 +31,7 @@ rmSync(pages, { recursive: true, force: true });
 
 // This bypasses node_modules/.bin, because Windows can start those files only in a shell.
 const node = (...args) => execFileSync(process.execPath, args, { stdio: "inherit" });
-const declared = await writeTypes(join(pages, "reference/types"));
+const reference = await writeTypes(join(pages, "reference/types"));
 node("--import", "tsx", "tools/build/reference/main.ts", join(pages, "reference"));
 
 const files = readdirSync("docs", { recursive: true, withFileTypes: true })
@@ -39,10 +42,11 @@ const wanted = new Set(files);
 for (const path of wanted) {
   const page = join(pages, placeOf(path));
   mkdirSync(dirname(page), { recursive: true });
-  if (extname(path) === ".md") writeFileSync(page, withLinks(readFileSync(path, "utf8"), path));
+  if (extname(path) === ".md") writeFileSync(page, manualPage(path));
   else if (!path.startsWith("docs/")) writeFileSync(page, sourcePage(path));
   else cpSync(path, page);
 }
+writeFileSync(join(pages, "index.md"), firstPage());
 // Pages link to this file by its URL, so it keeps its name.
 cpSync("docs/internals/protocol-vectors.json", join(pages, "public/internals/protocol-vectors.json"));
 cpSync("lib/playground", join(pages, "public/playground"), { recursive: true });
@@ -54,8 +58,16 @@ await checkSearch();
 
 /** Maps a path in the repository to its path on the site. */
 function placeOf(path) {
+  if (path === "docs/README.md") return "contents.md";
   if (path.startsWith("docs/")) return path.slice("docs/".length).replace(/README\.md$/, "index.md");
   return `source/${path}${extname(path) === ".md" ? "" : ".md"}`;
+}
+
+function manualPage(path) {
+  const markdown = withLinks(readFileSync(path, "utf8"), path);
+  // The specification has names of its own, and the changelog those of earlier releases.
+  const isManual = path.startsWith("docs/") && !path.startsWith("docs/internals/");
+  return isManual ? withNameLinks(markdown, path.slice("docs/".length), reference) : markdown;
 }
 
 /** Links to other files of the repository become links between pages. Code stays as it is. */
@@ -78,11 +90,5 @@ function sourcePage(path) {
   // Highlighting thousands of lines of tests would take longer than building all other pages.
   const language = path.startsWith("examples/") ? "ts" : "text";
   const code = `\`\`\`\`${language}\n${readFileSync(path, "utf8")}\`\`\`\`\n`;
-  return `---\nsearch: false\n---\n# ${path}\n\n${referenceOf(path)}${code}`;
-}
-
-/** The manual links to a source file for its doc comments, which are easier to read in the reference. */
-function referenceOf(path) {
-  const links = (declared.get(path) ?? []).map(({ name, page }) => `[\`${name}\`](/reference/types/${page})`);
-  return links.length === 0 ? "" : `::: tip In the reference\n${links.join(", ")}\n:::\n\n`;
+  return `---\nsearch: false\n---\n# ${path}\n\n${code}`;
 }

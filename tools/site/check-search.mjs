@@ -11,22 +11,38 @@ const expected = {
   hearsay_ready: "/reference/metrics.html",
 };
 
+/** What users ask, and the page that must be among the first results. */
+const questions = {
+  "Dead Node": "/classic.html",
+  priority: "/guides/queues.html#delays-and-priorities",
+  sharding: "/guides/shards.html",
+  "exactly once": "/guides/queues.html#idempotent-jobs",
+};
+
+/** A reader looks at this many results. */
+const readMax = 3;
+
 /** The search dialog lists this many results. */
 const shownMax = 16;
 
-/** Searches the built site's index as a browser would. @throws if the search misses a part of the site */
+/**
+ * Searches the built site's index as a browser would.
+ *
+ * @throws if the search misses a part of the site, or ranks an answer low
+ */
 export async function checkSearch() {
   const chunks = new URL("dist/assets/chunks/", import.meta.url);
   const file = readdirSync(chunks).find((name) => name.startsWith("@localSearchIndex"));
   const { default: json } = await import(new URL(file, chunks));
   const index = MiniSearch.loadJSON(json, { fields: ["title", "titles", "text"], searchOptions });
-  for (const [words, page] of Object.entries(expected)) {
-    if (
-      !index
-        .search(words)
-        .slice(0, shownMax)
-        .some(({ id }) => id.includes(page))
-    )
-      throw new Error(`the site's search for ${words} does not find ${page}`);
-  }
+  const expectFound = ([words, page], count) => {
+    const first = index
+      .search(words)
+      .slice(0, count)
+      .map(({ id }) => id);
+    if (!first.some((id) => id.includes(page)))
+      throw new Error(`the site's search for ${words} does not find ${page}, but:\n${first.join("\n")}`);
+  };
+  for (const search of Object.entries(expected)) expectFound(search, shownMax);
+  for (const search of Object.entries(questions)) expectFound(search, readMax);
 }

@@ -23,6 +23,15 @@ const rules = {
       ? replacements[node.name.text]
       : undefined,
 
+  // Its overloads are methods of a private interface, so its page would show neither its options nor its errors.
+  "the signature of createPeer": (node) => {
+    if (!ts.isVariableStatement(node) || node.declarationList.declarations[0].name.getText() !== "createPeer")
+      return undefined;
+    const [first] = node.parent.statements.find((one) => one.name?.text === "Signatures").members;
+    const comment = first.jsDoc[0].getText().replace(/^.*@typeParam Compat.*\n/m, "");
+    return `${comment}\nexport declare function createPeer<Topics = AnyTopics>(options?: PeerStartOptions): Promise<Peer<Topics>>;`;
+  },
+
   "Added<Members>": (node, textOf) => {
     if (!refersTo(node, "Added")) return undefined;
     const [members] = node.typeArguments;

@@ -1,8 +1,7 @@
 /** The reference of the types: TypeDoc's pages for every entry point in package.json, from the declarations in lib/. */
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path/posix";
-import { Application, ReflectionKind, TSConfigReader } from "typedoc";
-import { MarkdownPageEvent } from "typedoc-plugin-markdown";
+import { Application, ReflectionKind, RendererEvent, TSConfigReader } from "typedoc";
 import { checkRulesApplied, withRealTypes } from "./real-types.mjs";
 
 /** The copy of the declarations. It is inside the repository, so that it finds the libraries that adapters import. */
@@ -33,7 +32,7 @@ const options = {
 /**
  * Writes the pages into a folder.
  *
- * @returns for each source file, the `name` and the `page` of its public declarations
+ * @returns the `url` and the `members` of each export, by names such as `Peer` and `queue/Queue`
  */
 export async function writeTypes(folder) {
   const entryPoints = copyDeclarations();
@@ -48,15 +47,31 @@ export async function writeTypes(folder) {
   checkLinks(project);
   checkNoAny(project);
 
-  const bySource = new Map();
-  application.renderer.on(MarkdownPageEvent.END, ({ model, url }) => {
-    const file = project.getSymbolIdFromReflection(model)?.fileName?.replaceAll("\\", "/");
-    const source = file?.split(`${copy}/lib/`)[1]?.replace(/^(.*)\.d\.ts$/, "src/$1.ts");
-    if (source !== undefined) bySource.set(source, [...(bySource.get(source) ?? []), { name: model.name, page: url }]);
+  // The renderer forgets its router when it is done.
+  let router;
+  application.renderer.on(RendererEvent.BEGIN, () => {
+    router = application.renderer.router;
   });
   await application.generateOutputs(project);
   if (application.logger.hasErrors()) throw new Error("TypeDoc has reported errors");
-  return bySource;
+  return exportsOf(project, router);
+}
+
+function exportsOf(project, router) {
+  const entries = project.children.flatMap(({ name: entry, children = [] }) =>
+    children.map((exported) => {
+      const target = exported.isReference() ? exported.getTargetReflectionDeep() : exported;
+      const members = (target.children ?? [])
+        .filter((member) => router.hasUrl(member))
+        .map((member) => [
+          member.name,
+          { url: router.getFullUrl(member), isMethod: member.kindOf(ReflectionKind.Method) },
+        ]);
+      const key = join(entry, exported.name).replace(/^[^/]+\//, "");
+      return [key, { url: router.getFullUrl(target), members: new Map(members) }];
+    }),
+  );
+  return new Map(entries);
 }
 
 /** Copies the declarations, and writes a file for each entry point that gives it its public name. Returns those files. */

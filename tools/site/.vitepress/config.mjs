@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path/posix";
 import { defineConfig } from "vitepress";
 import { anchorOf } from "../../build/anchors.ts";
+import { sentence } from "../first-page.mjs";
 import { indexOptions, searchOptions } from "../search-options.mjs";
 
 /** The pages that build.mjs generates. */
@@ -17,15 +18,23 @@ const reference = {
 
 export default defineConfig({
   title: "Hearsay",
-  description: "A peer-to-peer gossip network for Node.js, with pub/sub, requests and job queues.",
+  description: sentence,
   srcDir: "pages",
   outDir: "dist",
-  // At the default size, 80 columns of help don't fit into a block of code.
-  head: [["style", {}, ".vp-doc { --vp-code-font-size: 0.8125em }"]],
+  // Otherwise, each of the pages would contain the sidebars and the list of all pages.
+  metaChunk: true,
   transformHead: (page) => [["link", { rel: "icon", href: `${page.siteData.base}icon.svg`, type: "image/svg+xml" }]],
-  markdown: { anchor: { slugify: anchorOf } },
+  transformPageData({ relativePath, frontmatter }) {
+    // These pages are not in the sidebar, so their next page would be its first.
+    if (/^(reference\/\w+\/(?!index)|source\/)/.test(relativePath)) frontmatter.next = false;
+  },
+  // Comments have too little contrast in the default themes.
+  markdown: {
+    anchor: { slugify: anchorOf },
+    theme: { light: "github-light-high-contrast", dark: "github-dark-default" },
+  },
   // The search index is one file, loaded with the first search.
-  vite: { build: { chunkSizeWarningLimit: 3_000 } },
+  vite: { build: { chunkSizeWarningLimit: 3_000, target: "es2022" } },
   themeConfig: {
     logo: "/icon.svg",
     nav: [
@@ -68,5 +77,10 @@ function sidebarOf(folder) {
 
 /** The link to a page, by its path in the repository. build.mjs puts pages from outside docs/ under /source/. */
 function linkOf(path) {
-  return path.startsWith("docs/") ? path.slice("docs".length).replace(/README$/, "") : `/source/${path}`;
+  return path.startsWith("docs/")
+    ? path
+        .slice("docs".length)
+        .replace(/^\/README$/, "/contents")
+        .replace(/README$/, "")
+    : `/source/${path}`;
 }

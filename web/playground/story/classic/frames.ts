@@ -3,7 +3,8 @@
  * The names and numbers in the texts come from that run.
  */
 import { classicTextOf } from "../../../../src/sim/classic-text.js";
-import { type Arrival, ClassicRun, type Knowledge } from "./run.js";
+import type { Knowledge } from "./network.js";
+import { type Arrival, ClassicRun } from "./run.js";
 import type { ClassicStep } from "./steps.js";
 
 /** A text between two programs. `dropped`: the receiver had the message already. `missed`: no reply came. */
@@ -38,7 +39,7 @@ function joining(): Frame[] {
     "In the classic system, programs called *peers* pass news to each other, with no server in between. A new peer " +
       "knows only the addresses of three *seeds*. Each seed keeps a list of peers, and carries no news.",
   );
-  run.startPeer();
+  run.network.startPeer();
   const asked = run.next(({ from, message }) => from === newcomer && message.type === "registration");
   const registered = frame(
     run,
@@ -73,7 +74,7 @@ function gossiping(): Frame[] {
         "circle forever, each peer keeps a *Message List* of all that it has seen.",
     ),
   ];
-  run.publish(newcomer);
+  run.network.publish(newcomer, "GOSSIP1");
   const informed = new Set([newcomer]);
   for (let hop = 1; ; hop++) {
     const copies = run.next(({ message }) => message.type === "gossip");
@@ -109,7 +110,7 @@ function dying(): Frame[] {
       replies,
     ),
   ];
-  run.kill(newcomer);
+  run.network.kill(newcomer);
   run.events.length = 0;
   const misses = () => run.events.flatMap((event) => (event.type === "silent" ? [event] : []));
   run.until(() => misses().length > 0);
@@ -122,7 +123,7 @@ function dying(): Frame[] {
   for (const [index, words] of texts.entries()) {
     run.until(() => misses().filter(({ by }) => by === witness).length > index);
     const test = run.events.findLast(
-      (event) => event.type === "testing" && event.by === witness && run.nameOf(event.peer) === newcomer,
+      (event) => event.type === "testing" && event.by === witness && run.network.nameOf(event.peer) === newcomer,
     );
     const requests = test?.type === "testing" ? [{ from: witness, to: newcomer, message: test.request }] : [];
     frames.push(frame(run, words, index === 0 ? `Kill peer ${newcomer}` : "Wait 13 seconds", requests, "missed"));
@@ -135,7 +136,7 @@ function dying(): Frame[] {
       run.next(({ from, message }) => from === witness && message.type === "death-report"),
     ),
   );
-  run.until(() => run.knowledge().seeds.every(({ list }) => !list.includes(newcomer)));
+  run.until(() => run.network.knowledge().seeds.every(({ list }) => !list.includes(newcomer)));
   const last =
     `The seeds test peer ${newcomer} themselves, and remove it from their lists. That is the whole classic system, ` +
     "which “npm run classic” runs. It is simple, but it wastes copies, and it took over half a minute to notice a death.";
@@ -151,7 +152,7 @@ function frame(
 ): Frame {
   const arrows = arrivals.map(({ from, to }) => ({ from, to, outcome }));
   const text = arrivals[0] && classicTextOf(arrivals[0].message);
-  return { ...run.knowledge(), words, arrows, ...(action && { action }), ...(text && { text }) };
+  return { ...run.network.knowledge(), words, arrows, ...(action && { action }), ...(text && { text }) };
 }
 
 function listOf(names: readonly string[]): string {
