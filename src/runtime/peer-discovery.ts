@@ -9,8 +9,25 @@ import { backoffMs } from "../core/timing/backoff.js";
 import { quotedUnlessKey } from "../net/security/key-text.js";
 
 /**
- * Returns the current addresses of other peers, as `ip:port` or `name:port`. The list may be empty, and may include
- * this peer. `signal` fires when the answer is no longer wanted.
+ * Returns the current addresses of other peers, as `ip:port` or `name:port`. The list may be empty, has at most 10,000
+ * addresses, and may include this peer and processes that have ended. Each list replaces the one before.
+ *
+ * `createPeer` calls it at once, and waits for the first list within `joinTimeoutMs`. The peer starts alone only when it
+ * has dialed every address, or that time is over. Further calls come:
+ *
+ * - After half a second and then with doubling pauses, at the start and after the last neighbor is lost.
+ * - About every 4 seconds while the peer is alone.
+ * - Otherwise about every 15 seconds, to find partitions. Above 30 peers, the whole network makes about two a second.
+ *
+ * The peer warns at most once a minute about each kind of failure:
+ *
+ * - The function throws, or returns no list. The last list stays in use.
+ * - An entry is no address, or is on another machine while the peer has no secret. The other entries are used.
+ * - A call takes more than 5 seconds. Its answer counts until `signal` fires, after 30 seconds or when the peer closes.
+ *
+ * Of more than four host names, only one or two are resolved at a time, so that slow ones don't hold up the
+ * application's own lookups. Node.js gives lookups half of `UV_THREADPOOL_SIZE`, and a long list leaves one of those
+ * threads to the application.
  */
 export type PeersFunction = (context: {
   readonly signal: AbortSignal;

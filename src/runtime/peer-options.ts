@@ -25,13 +25,15 @@ export interface PeerOptions extends SecurityOptions {
   readonly dataDir?: string | undefined;
   /**
    * The name of the application that this process belongs to, at most 255 bytes of UTF-8. A named data directory votes
-   * only in the queues that its service uses. Default: the names that the data directory has recorded, if any.
+   * only in the queues that its service uses. It records the latest eight names, except those of observers, and each of
+   * its processes belongs to all of them. Default: the names that the data directory has recorded, if any.
    */
   readonly service?: string | undefined;
   /**
    * A name that no other live process has, and that this one has again after a restart, such as the host name of a
    * StatefulSet's pod. Keys are assigned by this name, so they return after a restart. At most 255 bytes of UTF-8.
-   * Default: none, so keys are assigned by the peer's id.
+   * It travels in the tag `hearsay.stableName`, which counts toward the limits for tags. Default: none, so keys are
+   * assigned by the peer's id.
    */
   readonly stableName?: string | undefined;
   /**
@@ -106,8 +108,12 @@ export interface PeerOptions extends SecurityOptions {
    */
   readonly directory?: "full" | "neighbors";
   /**
-   * File with this peer's identity, created if it does not exist. With it, others recognize the peer after a restart.
-   * Processes that run at the same time need different files. Default: a new identity at each start.
+   * File with this peer's identity, an Ed25519 private key in PEM format. With it, others recognize the peer after a
+   * restart. It is created if it does not exist, and only its owner and group may have access. Processes that run at the
+   * same time need different files. Default: a new identity at each start.
+   *
+   * The peer records its start time in `<identity>.epoch`, in case the clock is set back. If it can't write there, it
+   * asks its seeds and peers for its last start time, which takes up to three seconds.
    */
   readonly identity?: string;
   /** Changes to the tunables. They override the preset. Default: none. */
