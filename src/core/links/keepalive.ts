@@ -5,9 +5,11 @@ import type { Ack, Heartbeat, Probe } from "../model/message.js";
 import type { NeighborState } from "../peer-events.js";
 import { longAgo, never, type Timer } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
-import { LinkBarrier } from "./link-barrier.js";
-import { isRoundRobinNonce, noncesMax } from "./probe-nonces.js";
+import { Heartbeats, type TurnMissedEvent } from "./heartbeats.js";
+import { noncesMax } from "./probe-nonces.js";
 import { ProbeTurns, roundIntervals } from "./probe-turns.js";
+import { type ConfirmedSilentEvent, RoundRobinProbes } from "./round-robin-probes.js";
+import { busyArrivals, isBusy, isCongested, isUnresponsive, newWatched, type Watched } from "./watched-neighbor.js";
 
 /** Neighbors whose probe is due within this share of `probeIntervalMs` are probed early, to save wake-ups. */
 const earlyShare = 0.2;
@@ -25,12 +27,6 @@ const backoffFactor = 3;
 const transferFactor = 20;
 /** A link that carries messages is still probed after this many intervals, to see whether the neighbor reads. */
 const busyIntervals = 3;
-/** A link is busy once data has arrived this many times since its last ack. Upkeep alone stays below that. */
-const busyArrivals = 16;
-/** Heartbeats measure no round trip, so a probe turn includes a probe once the last ack is this many rounds old. */
-const measuredRounds = 7.5;
-/** A neighbor's probe turn may be late by this fraction of `probeIntervalMs` before we probe it ourselves. */
-const slackShare = 0.1;
 
 /** Events of the keepalive. */
 export type KeepaliveEvent =
@@ -45,61 +41,12 @@ export type KeepaliveEvent =
     }
   /** A probe was not answered in time: the first sign of a failure. */
   | { readonly type: "probe-missed"; readonly neighbor: Neighbor }
-  /** A neighbor that sends heartbeats has fallen silent. Other peers should check it now, not when their own is due. */
-  | { readonly type: "turn-missed"; readonly neighbor: Neighbor }
-  /** A probe was not answered in time, and another peer's check has failed too. */
-  | { readonly type: "confirmed-silent"; readonly neighbor: Neighbor }
+  | TurnMissedEvent
+  | ConfirmedSilentEvent
   /** The neighbor must be dropped: it is silent, reads too slowly, or answers no probe. */
   | { readonly type: "silent" | "slow" | "unresponsive"; readonly neighbor: Neighbor }
   /** This process was stopped or blocked for this long. */
   | { readonly type: "was-away"; readonly forMs: number };
-
-/** The state of one neighbor. Times are `never` if there is no such event. */
-interface Watched {
-  readonly neighbor: Writable<Neighbor>;
-  heardAt: number;
-  /** When the current probe was first sent. */
-  askedAt: number;
-  /** When the current probe was last sent. */
-  sentAt: number;
-  ackedAt: number;
-  /**
-   * When the link was last known to work in both directions. This is when the last answered probe was sent, or when the
-   * neighbor last sent a heartbeat or acknowledged bulk data.
-   */
-  confirmedAt: number;
-  /** When the oldest unanswered probe was sent. */
-  unansweredSince: number;
-  /** When the neighbor first sent something {@link unresponsiveSignMs} or more after `unansweredSince`. */
-  spokeSince: number;
-  congestedSince: number;
-  /** The number of the probe that waits for its ack; 0 for none. */
-  nonce: number;
-  /** Probes in a row after which nothing arrived. */
-  silences: number;
-  readonly barrier: LinkBarrier;
-  rttMs: number;
-  /** How often data has arrived since the last ack. */
-  arrivals: number;
-  /** The nonce of the neighbor's last probe. */
-  theirNonce: number;
-  /** When this peer last sent the neighbor a heartbeat; `longAgo` if it has not. */
-  heartbeatAt: number;
-  /** Whether the neighbor takes probe turns, so that a silence between them is normal. */
-  takesTurns: boolean;
-  /** Until when the neighbor counts as a sender of heartbeats, whose silence is reported as `turn-missed`. */
-  reportsUntil: number;
-  /** Whether `turn-missed` was emitted, and no heartbeat or ack has arrived since. */
-  isReported: boolean;
-  /**
-   * Until when the neighbor's silence is normal, because its probe turn is not due. Any sign of a failure ends that.
-   */
-  expectedAt: number;
-  /** When the next heartbeat, which the last one has announced, is overdue. */
-  announcedAt: number;
-  /** Whether another peer has accused the neighbor since its last ack, while it was silent on this link too. */
-  isAccused: boolean;
-}
 
 /**
  * Probes neighbors, to see whether they still answer and how far away they are.
@@ -109,16 +56,12 @@ interface Watched {
  * - `unresponsive`: it sends frames, but has answered no probe for `unresponsiveMaxMs`.
  * - `slow`: its link has been congested for `slowMaxMs`.
  *
- * To save traffic, a peer may instead contact one neighbor per interval, which is that neighbor's *probe turn*: see
- * {@link ProbeTurns}. Each neighbor knows when its next probe turn is due, and probes back only if that is late. So in
- * every interval some neighbor would notice a frozen peer. While all is well, most probe turns are only a heartbeat,
- * which needs no reply. A link that fails in one direction is still noticed, because both ends send heartbeats.
+ * By default a peer probes every silent link. To save traffic, it may instead contact one neighbor per interval, which
+ * is that neighbor's *probe turn*. Each neighbor knows when its next probe turn is due, and probes back only if that is
+ * late. So in every interval some neighbor would notice a frozen peer, up to a second later than without probe turns.
+ * {@link ProbeTurns} chooses among that default, {@link Heartbeats} and {@link RoundRobinProbes}.
  *
- * Each neighbor has at most one nonce outstanding. Its ack also completes the {@link LinkBarrier}.
- *
- * Probe turns can add about a second to the detection of a freeze. And in a large network, a peer without heartbeats
- * that stalls just as a bad link gets it accused can be dead after only `probeTimeoutMs` + `silentGraceMs`: see
- * {@link onAccused}.
+ * Each neighbor has at most one nonce outstanding. Its ack also completes the link's `LinkBarrier`.
  *
  * Specification: docs/internals/protocol/connections.md, "Keepalive".
  */
@@ -129,15 +72,15 @@ export class Keepalive {
   readonly #io: ComponentContext<KeepaliveEvent>;
   readonly #timer: Timer;
   readonly #turns: ProbeTurns;
-  readonly #doChecksCoverProbe: boolean;
+  readonly #heartbeats: Heartbeats;
+  readonly #roundRobin: RoundRobinProbes;
   #lastNonce = 0;
   /** When any link was last known to work in both directions. */
   #lastConfirmedAt = longAgo;
 
   /**
    * @param peerCount - the size of the network; 0 if the member list has only neighbors
-   * @param doChecksCoverProbe - whether a check that another peer runs on request waits as long as a probe and the
-   * check that follows it. If not, `turn-missed` waits for the missed probe, or a shorter stall would be fatal
+   * @param doChecksCoverProbe - see the function of that name in health-checker.ts
    */
   constructor(
     config: LinkConfig,
@@ -145,8 +88,9 @@ export class Keepalive {
     peerCount: () => number = () => 0,
     doChecksCoverProbe = true,
   ) {
-    this.#doChecksCoverProbe = doChecksCoverProbe;
-    this.#turns = new ProbeTurns(config, io.admission, peerCount);
+    this.#turns = new ProbeTurns(config, io, peerCount);
+    this.#heartbeats = new Heartbeats(config, io, this.#turns, doChecksCoverProbe);
+    this.#roundRobin = new RoundRobinProbes(config, io, this.#turns);
     this.#config = config;
     this.#io = io;
     this.#timer = io.timers.add("probe-neighbors", (now) => this.timeout(now));
@@ -168,30 +112,7 @@ export class Keepalive {
 
   /** Adds a neighbor and probes it at once, because many timeouts are derived from its round-trip time. */
   neighborUp(now: number, neighbor: Neighbor): void {
-    const watched: Watched = {
-      neighbor,
-      heardAt: now,
-      askedAt: now,
-      sentAt: now,
-      ackedAt: now,
-      confirmedAt: now,
-      unansweredSince: never,
-      spokeSince: never,
-      congestedSince: never,
-      nonce: 0,
-      silences: 0,
-      barrier: new LinkBarrier(),
-      rttMs: never,
-      arrivals: 0,
-      theirNonce: 0,
-      heartbeatAt: longAgo,
-      takesTurns: false,
-      reportsUntil: longAgo,
-      isReported: false,
-      expectedAt: longAgo,
-      announcedAt: never,
-      isAccused: false,
-    };
+    const watched = newWatched(now, neighbor);
     this.#all.set(neighbor, watched);
     this.#turns.neighborUp(now, neighbor);
     this.#updateTurns(now);
@@ -240,7 +161,7 @@ export class Keepalive {
     if (this.#io.load.stalledMs(watched.confirmedAt) === 0) this.#confirm(watched, now);
   }
 
-  /** The time of a neighbor's turn that is nearest to `at`, if that is more than a round ahead. */
+  /** The time of a neighbor's probe turn that is nearest to `at`, if that is more than a round ahead. */
   turnNear(now: number, neighbor: Neighbor, at: number): number | undefined {
     return this.#turns.nearest(now, neighbor, at);
   }
@@ -293,21 +214,10 @@ export class Keepalive {
     return [...this.#all.values()].some(({ confirmedAt }) => confirmedAt > since);
   }
 
-  /**
-   * Another peer reports that a neighbor has failed its health check. With turns, peers notice a failure at different
-   * times, so to save time in a large network, one missed probe here confirms the report. But if we heard from the
-   * neighbor during the accuser's check, only the accuser's link was at fault, and a later silence needs a full check.
-   * A neighbor that sends heartbeats always gets full checks, which `turn-missed` starts early.
-   */
+  /** Another peer reports that a neighbor has failed its health check: see {@link RoundRobinProbes.onAccused}. */
   onAccused(now: number, id: PeerId, checkTimeoutMs: number): void {
     const watched = [...this.#all.values()].find(({ neighbor }) => neighbor.contact.id === id);
-    if (watched === undefined || !watched.takesTurns || watched.isAccused) return;
-    const wasSilent = now - watched.heardAt >= this.#config.probeTimeoutMs + checkTimeoutMs;
-    watched.isAccused = wasSilent && now >= watched.reportsUntil && !this.#turns.isNetworkSmall;
-    watched.expectedAt = longAgo;
-    if (watched.isAccused && watched.silences > 0)
-      this.#io.emit(now, { type: "confirmed-silent", neighbor: watched.neighbor });
-    this.#setTimer(now);
+    if (watched !== undefined && this.#roundRobin.onAccused(now, watched, checkTimeoutMs)) this.#setTimer(now);
   }
 
   /**
@@ -371,7 +281,7 @@ export class Keepalive {
     this.#updateTurns(now);
     for (const watched of this.#all.values()) {
       if (this.#turns.take(now, watched.neighbor)) this.#takeTurn(now, watched);
-      if (this.#turnOverdueAt(watched) <= now) this.#onTurnOverdue(now, watched);
+      if (this.#heartbeats.overdueAt(watched) <= now) this.#heartbeats.onOverdue(now, watched);
       const why = this.#evaluate(now, watched);
       if (why !== undefined) this.#io.emit(now, { type: why, neighbor: watched.neighbor });
     }
@@ -382,41 +292,21 @@ export class Keepalive {
   #onStall(now: number, forMs: number): void {
     this.#io.emit(now, { type: "was-away", forMs });
     this.#turns.onTrouble(now);
-    // Heartbeats that arrived during the stall are still unread, so they must not count as missed yet.
-    for (const one of this.#all.values()) one.announcedAt = Math.max(one.announcedAt, now + this.#slackMs(now, one));
+    for (const watched of this.#all.values()) this.#heartbeats.onStall(now, watched);
   }
 
-  #onProbe(now: number, watched: Watched, { nonce }: Probe): void {
-    // A repeated probe suggests that our frames don't reach the neighbor. Heartbeats get no reply, so only a probe of
-    // our own can tell.
-    if (nonce === watched.theirNonce && watched.heartbeatAt > watched.ackedAt) this.probeNow(now, watched.neighbor);
-    watched.theirNonce = nonce;
-    if (!isRoundRobinNonce(nonce)) return;
-    watched.takesTurns = true;
-    watched.expectedAt = now + this.#roundMaxMs + this.#slackMs(now, watched);
-    this.#setTimer(now);
+  #onProbe(now: number, watched: Watched, probe: Probe): void {
+    if (this.#heartbeats.onProbe(watched, probe)) this.probeNow(now, watched.neighbor);
+    if (this.#roundRobin.onProbe(now, watched, probe)) this.#setTimer(now);
   }
 
-  #onHeartbeat(now: number, watched: Watched, { nextMs }: Heartbeat): void {
-    // A neighbor stops its heartbeats when one of its links breaks. The other end of that link may accuse it a whole
-    // round later, and one missed probe here would then confirm the accusation: see `onAccused`. So the neighbor counts
-    // as a sender of heartbeats for two more rounds. A small network confirms no accusation that way, and needs no
-    // delay.
-    const hasEnded = nextMs === 0 && this.#turns.isNetworkSmall;
-    watched.reportsUntil = hasEnded ? longAgo : now + 2 * this.#roundMaxMs;
-    watched.isReported = false;
-    // A neighbor with a longer `probeIntervalMs` must not slow down our detection.
-    if (nextMs === 0 || nextMs > this.#roundMaxMs) {
-      watched.announcedAt = never;
-      // In a large network, a neighbor that has stopped its heartbeats sends round-robin probes, so keep waiting.
-      if (nextMs > 0 || hasEnded) watched.expectedAt = longAgo;
-    } else {
-      watched.takesTurns = true;
-      watched.expectedAt = watched.announcedAt = now + nextMs + this.#slackMs(now, watched);
+  #onHeartbeat(now: number, watched: Watched, heartbeat: Heartbeat): void {
+    const { neighbor, confirmedAt } = watched;
+    if (this.#heartbeats.receive(now, watched, heartbeat)) {
       // After a stall or an outage, the heartbeat may be old, and only an ack can confirm the link.
       const isStalled =
-        this.#io.load.stalledMs(watched.confirmedAt) > 0 || now - this.#timer.at > this.#slackMs(now, watched);
-      if (isStalled) this.probeNow(now, watched.neighbor);
+        this.#io.load.stalledMs(confirmedAt) > 0 || now - this.#timer.at > this.#turns.slackMs(now, neighbor);
+      if (isStalled) this.probeNow(now, neighbor);
       else if (watched.nonce === 0) this.#confirm(watched, now);
     }
     this.#setTimer(now);
@@ -443,7 +333,8 @@ export class Keepalive {
     this.#updateTurns(now);
     if (watched.announcedAt === never && watched.expectedAt <= now && this.#turns.isNetworkSmall)
       watched.takesTurns = false;
-    watched.isAccused = watched.isReported = false;
+    this.#heartbeats.onAck(watched);
+    this.#roundRobin.onAck(watched);
     watched.unansweredSince = watched.spokeSince = never;
     this.#setTimer(now);
     const mark = barrier.onAck();
@@ -461,14 +352,6 @@ export class Keepalive {
     return Math.min(2 * probeIntervalMs, this.#io.load.scale(probeIntervalMs, since));
   }
 
-  get #roundMaxMs(): number {
-    return roundIntervals * this.#config.probeIntervalMs;
-  }
-
-  #slackMs(now: number, { neighbor }: Watched): number {
-    return this.#io.delays.timeoutMs(neighbor.contact.id, now, slackShare * this.#config.probeIntervalMs);
-  }
-
   /**
    * Tells all neighbors at once when this peer starts or stops sending heartbeats. If each learned it only in its own
    * probe turn, there would be a round in which no neighbor is about to miss a heartbeat, and a freeze would go
@@ -481,8 +364,8 @@ export class Keepalive {
     this.#turns.update(now);
     if (wasSending === (this.#turns.mode === "heartbeats")) return;
     for (const watched of this.#all.values()) {
-      if (!wasSending) this.#sendHeartbeat(now, watched);
-      else if (watched.heartbeatAt !== longAgo) this.#io.send(watched.neighbor.link, { type: "heartbeat", nextMs: 0 });
+      if (wasSending) this.#heartbeats.sendLast(watched);
+      else this.#heartbeats.send(now, watched);
     }
   }
 
@@ -491,56 +374,16 @@ export class Keepalive {
       if (watched.nonce === 0) this.#probe(now, watched, noncesMax);
       return;
     }
-    this.#sendHeartbeat(now, watched);
-    if (this.#needsProbe(now, watched)) this.probeNow(now, watched.neighbor);
-  }
-
-  #sendHeartbeat(now: number, watched: Watched): void {
-    watched.heartbeatAt = now;
-    const nextMs = Math.max(1, Math.ceil(this.#turns.dueAt(watched.neighbor) - now));
-    this.#io.send(watched.neighbor.link, { type: "heartbeat", nextMs });
-  }
-
-  /** Whether a heartbeat is not enough for this probe turn. */
-  #needsProbe(now: number, watched: Watched): boolean {
-    if (isBusy(watched) || watched.announcedAt === never) return true;
-    // The heartbeats of all neighbors may arrive in the same part of a round. In the rest of it, only a probe would
-    // show that this peer has lost its network.
-    if (now - this.#lastConfirmedAt > this.#config.probeIntervalMs) return true;
-    return now - watched.ackedAt >= measuredRounds * this.#turns.roundMs;
-  }
-
-  /**
-   * When a missed heartbeat is reported. In a large network, the peers that are then asked to check have no connection
-   * to the silent one, so their checks fail sooner. A stall that a peer survives without heartbeats could then be
-   * fatal, so the report waits for half a probe timeout.
-   */
-  #turnOverdueAt({ announcedAt, heardAt }: Watched): number {
-    const { probeIntervalMs, probeTimeoutMs } = this.#config;
-    const waitMs = this.#turns.isNetworkSmall ? 0 : Math.ceil(probeTimeoutMs / 2);
-    return Math.max(announcedAt, heardAt + probeIntervalMs) + waitMs;
-  }
-
-  /** In a large network each check is a dial, which adds load. So a busy or troubled peer waits for a missed probe. */
-  #onTurnOverdue(now: number, watched: Watched): void {
-    watched.announcedAt = never;
-    const isAffordable = this.#turns.isCalm(now) && this.#io.admission.permits("optional");
-    if (this.#doChecksCoverProbe && (this.#turns.isNetworkSmall || isAffordable)) this.#reportMissedTurn(now, watched);
-  }
-
-  #reportMissedTurn(now: number, watched: Watched): void {
-    if (watched.isReported || now >= watched.reportsUntil) return;
-    watched.isReported = true;
-    this.#io.emit(now, { type: "turn-missed", neighbor: watched.neighbor });
+    this.#heartbeats.send(now, watched);
+    if (this.#heartbeats.needsProbe(now, watched, this.#lastConfirmedAt)) this.probeNow(now, watched.neighbor);
   }
 
   /** More links may be broken, so stop waiting for probe turns, and probe every silent neighbor. */
   #onProbeMissed(now: number, watched: Watched): void {
-    const { neighbor, isAccused } = watched;
     for (const other of this.#all.values()) other.expectedAt = longAgo;
-    this.#reportMissedTurn(now, watched);
-    this.#io.emit(now, { type: "probe-missed", neighbor });
-    if (isAccused) this.#io.emit(now, { type: "confirmed-silent", neighbor });
+    this.#heartbeats.reportSilence(now, watched);
+    this.#io.emit(now, { type: "probe-missed", neighbor: watched.neighbor });
+    this.#roundRobin.onProbeMissed(now, watched);
   }
 
   /**
@@ -570,11 +413,7 @@ export class Keepalive {
       watched.silences++;
       this.#updateTurns(now);
       if (watched.silences === 1) this.#onProbeMissed(now, watched);
-      // A neighbor that has received our heartbeat assumes that we keep the link for as long as after an ack: see
-      // `hasSureNeighbor`. Dropping it sooner would break that promise.
-      const { probeIntervalMs, probeTimeoutMs, silencesMax } = this.#config;
-      const keptUntil = watched.heartbeatAt + probeIntervalMs + silencesMax * probeTimeoutMs;
-      if (watched.silences >= silencesMax && now >= keptUntil) return "silent";
+      if (watched.silences >= this.#config.silencesMax && now >= this.#heartbeats.keptUntil(watched)) return "silent";
     }
     this.#probe(now, watched);
     return undefined;
@@ -584,7 +423,7 @@ export class Keepalive {
     let next = never;
     for (const watched of this.#all.values()) {
       const dropAt = this.#dropAt(watched);
-      const turnAt = Math.min(this.#turns.dueAt(watched.neighbor), this.#turnOverdueAt(watched));
+      const turnAt = Math.min(this.#turns.dueAt(watched.neighbor), this.#heartbeats.overdueAt(watched));
       next = Math.min(next, this.#dueAt(watched), turnAt, dropAt > now ? dropAt : never);
     }
     // Timeouts shrink when load drops, which can move a deadline into the past. Clamp it, because a timer that fires
@@ -639,21 +478,4 @@ export class Keepalive {
     this.#io.send(watched.neighbor.link, { type: "probe", nonce: watched.nonce });
     this.#setTimer(now);
   }
-}
-
-/** Whether a link carries enough data for queues to build up, which only probes can measure. */
-function isBusy(watched: Watched): boolean {
-  return watched.arrivals >= busyArrivals || isCongested(watched);
-}
-
-function isCongested({ congestedSince }: Watched): boolean {
-  return congestedSince !== never;
-}
-
-/**
- * Whether a neighbor has been sending for too long without acknowledging our probe. After a pause, a process may send
- * before TCP has retransmitted the probe to it. TCP's backoff can last as long as the pause did, so allow that long.
- */
-function isUnresponsive(now: number, { spokeSince, unansweredSince }: Watched): boolean {
-  return spokeSince !== never && now - spokeSince >= spokeSince - unansweredSince;
 }

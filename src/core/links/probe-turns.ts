@@ -1,11 +1,11 @@
+import type { ComponentContext } from "../component.js";
 import type { LinkConfig } from "../config.js";
 import { capabilitiesOf } from "../model/capabilities.js";
 import type { Neighbor } from "../model/identity.js";
 import { smallNetworkMax } from "../model/members.js";
-import type { WorkAdmission } from "../timing/admission.js";
 import { longAgo, never } from "../timing/timers.js";
 
-/** What a peer sends in its turns; `off` if it takes none. */
+/** What a peer sends in its probe turns; `off` if it takes none, and probes every silent link. */
 export type TurnMode = "off" | "heartbeats" | "probes";
 
 /** A round, in which each neighbor has one turn, lasts at most this many probe intervals. */
@@ -22,13 +22,17 @@ const neighborsMin = { heartbeats: 3, probes: 4 } as const;
 const peersMin = 5;
 /** A peer is calm once it has seen no trouble for this many probe intervals. */
 const calmIntervals = 10;
+/** A neighbor's probe turn may be late by this fraction of `probeIntervalMs` before we probe it ourselves. */
+const slackShare = 0.1;
+
+type Timing = Pick<ComponentContext<never>, "admission" | "delays">;
 
 /**
- * Decides whether a peer takes turns, and when each neighbor's turn is due.
+ * Decides whether a peer takes probe turns, and when each neighbor's probe turn is due.
  *
- * A peer that takes turns contacts one neighbor per probe interval, instead of all of them. While it is *calm*, it sends
- * heartbeats. Otherwise it needs round-trip samples to adapt its timeouts to loss and load, so it probes: every link in
- * a small network, and round-robin in a large one, which could not afford more.
+ * A peer that takes turns contacts one neighbor per probe interval, instead of all of them. While it is *calm*, it
+ * sends heartbeats. Otherwise it needs round-trip samples to adapt its timeouts to loss and load, so it probes: every
+ * link in a small network, and round-robin in a large one, which could not afford more.
  *
  * A peer also probes if any neighbor lacks heartbeats. That neighbor would not start the checks that a missed heartbeat
  * needs, and the others would wait for them.
@@ -39,15 +43,15 @@ export class ProbeTurns {
   /** When each neighbor's next turn is due. The times are `never` while this peer takes no turns. */
   readonly #dueAt = new Map<Neighbor, number>();
   readonly #config: LinkConfig;
-  readonly #admission: Pick<WorkAdmission, "permits">;
+  readonly #timing: Timing;
   readonly #peerCount: () => number;
   #mode: TurnMode = "off";
   #troubledAt = longAgo;
 
   /** @param peerCount - the size of the network; 0 if the member list has only neighbors */
-  constructor(config: LinkConfig, admission: Pick<WorkAdmission, "permits">, peerCount: () => number) {
+  constructor(config: LinkConfig, timing: Timing, peerCount: () => number) {
     this.#config = config;
-    this.#admission = admission;
+    this.#timing = timing;
     this.#peerCount = peerCount;
   }
 
@@ -63,6 +67,16 @@ export class ProbeTurns {
   get roundMs(): number {
     const intervals = this.#mode === "heartbeats" ? Math.min(roundIntervals, this.#dueAt.size) : roundIntervals;
     return intervals * this.#config.probeIntervalMs;
+  }
+
+  /** The longest round that this peer waits for. */
+  get roundMaxMs(): number {
+    return roundIntervals * this.#config.probeIntervalMs;
+  }
+
+  /** How late a neighbor's own probe turn may be. */
+  slackMs(now: number, { contact }: Neighbor): number {
+    return this.#timing.delays.timeoutMs(contact.id, now, slackShare * this.#config.probeIntervalMs);
   }
 
   dueAt(neighbor: Neighbor): number {
@@ -82,7 +96,7 @@ export class ProbeTurns {
   /** Whether this peer is not overloaded, and has seen no trouble for a while. */
   isCalm(now: number): boolean {
     const isRecent = now - this.#troubledAt < calmIntervals * this.#config.probeIntervalMs;
-    return !isRecent && this.#admission.permits("redundant");
+    return !isRecent && this.#timing.admission.permits("redundant");
   }
 
   /** Records a late or missing ack, or a stall of this process. Call {@link update} next. */
