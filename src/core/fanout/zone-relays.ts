@@ -5,6 +5,7 @@ import type { Sessions } from "../session/sessions.js";
 import type { ZonePath } from "../session/zone-path.js";
 import { backoffMs } from "../timing/backoff.js";
 import { longAgo, never, type Timer } from "../timing/timers.js";
+import { ZoneRelaySuccession } from "./zone-relay-succession.js";
 
 /** A path is in doubt if an ack that should come at once takes this long. */
 const doubtAfterMs = 400;
@@ -12,6 +13,8 @@ const doubtAfterMs = 400;
 const closingDoubtAfterMs = 150;
 /** How often the acks are checked while one is due. */
 const checkIntervalMs = 100;
+/** A check that is later than this may precede acks that arrived while this process was blocked. */
+const punctualMs = 10;
 /** How long a peer gets its batches directly after a doubt. Each attempt that fails delays messages, so the pause grows. */
 const pauses = { firstMs: 2_000, maxMs: 120_000 } as const;
 
@@ -26,7 +29,8 @@ interface Wait {
 
 /**
  * The publisher's side of zone relays: chooses one relay in each other zone, and returns to direct links whenever a path
- * is in doubt. `session/zone-path.ts` has the rules of a path, and `zone-forwarder.ts` the relay's side.
+ * is in doubt. `zone-relay-succession.ts` replaces a zone relay that is merely late, `session/zone-path.ts` has the rules
+ * of a path, and `zone-forwarder.ts` the relay's side.
  *
  * A needless doubt costs only bytes, so no attempt is made to tell a failure from a delay.
  *
@@ -37,6 +41,7 @@ export class ZoneRelays {
   readonly #context: SessionContext;
   readonly #zone: string | undefined;
   readonly #timer: Timer;
+  readonly #succession: ZoneRelaySuccession;
   /** The peers that owe an ack. */
   readonly #waits = new Map<Session, Wait>();
   /** The number of recent doubts about each peer, and until when it is neither a relay nor a member. */
@@ -48,6 +53,7 @@ export class ZoneRelays {
     this.#context = sessions.context;
     this.#zone = zoneOf({ tags: this.#context.self.tags ?? {} });
     this.#timer = this.#context.io.timers.add("check-zone-relays", (now) => this.#check(now));
+    this.#succession = new ZoneRelaySuccession(this.#context.io.load);
   }
 
   /**
@@ -95,19 +101,34 @@ export class ZoneRelays {
     const last = this.#doubts.get(session);
     const count = last !== undefined && now < last.until + pauses.maxMs ? last.count : 0;
     this.#doubts.set(session, { count: count + 1, until: now + backoffMs(count, pauses.firstMs, pauses.maxMs) });
+    if (session.broadcastOut.zonePath.isRelay) this.#succession.end(now, session);
     session.broadcastOut.zonePath.fallBack(now);
   }
 
   /** @returns the number of members */
   #assignInZone(now: number, sessions: readonly Session[]): number {
-    const relay =
-      sessions.find(({ broadcastOut }) => broadcastOut.zonePath.isRelay) ?? sessions.find((one) => this.#mayRelay(one));
+    let relay =
+      sessions.find(({ broadcastOut }) => broadcastOut.zonePath.isRelay) ??
+      this.#succession.choose(sessions.filter((one) => this.#mayRelay(one)));
     if (relay === undefined) return 0;
+    if (this.#succession.isDue(now, relay)) relay = this.#handOver(now, relay, sessions);
     for (const session of sessions) {
       const { zonePath } = session.broadcastOut;
       if (session !== relay && zonePath.via === undefined) zonePath.join(now, relay.broadcastOut.zonePath, this.#watch);
     }
     return sessions.length - 1;
+  }
+
+  /** @returns the zone relay from now on */
+  #handOver(now: number, relay: Session, sessions: readonly Session[]): Session {
+    const { zonePath } = relay.broadcastOut;
+    const candidates = sessions.filter((one) => one.broadcastOut.zonePath.via === zonePath && this.#mayRelay(one));
+    const next = this.#succession.replace(now, relay, candidates);
+    if (next === undefined) return relay;
+    // The successor may have to dial its members first, and that failure must not lengthen their pauses.
+    for (const session of sessions) this.#doubts.delete(session);
+    zonePath.handOver(now, next.broadcastOut.zonePath);
+    return next;
   }
 
   #zoneOf({ process }: Session): string | undefined {
@@ -136,8 +157,10 @@ export class ZoneRelays {
     const waits = new Map(this.#waits);
     this.#waits.clear();
     const behind = new Set<ZonePath>();
+    const isPunctual = now - this.#timer.dueAt <= punctualMs;
     for (const session of this.#sessions.table.all) {
       const { zonePath, queue } = session.broadcastOut;
+      if (isPunctual && zonePath.isRelay && this.#succession.judge(now, session)) this.#requestMemberAcks(zonePath);
       if (!zonePath.owesAck) continue;
       const oldest = queue.first!;
       const { number } = oldest.frame;
@@ -158,9 +181,16 @@ export class ZoneRelays {
     if (this.#waits.size > 0) this.#watch(now);
   }
 
+  /** Asks for what each member has so far. An `ack-request` would wait for the batches at the late zone relay. */
+  #requestMemberAcks(relay: ZonePath): void {
+    for (const { broadcastOut, broadcastIn } of this.#sessions.table.all)
+      if (broadcastOut.zonePath.via === relay) broadcastIn.sendAck("receipt");
+  }
+
   /**
    * A relay with a slow link acknowledges steadily, but holds its whole zone to that speed. If it receives slowly, it
-   * falls behind itself. If it sends slowly, all its members do, whereas a single member may just be busy.
+   * falls behind itself. If it sends slowly, all its members do, whereas a single member may just be busy. A handover
+   * can't replace this rule: a slow sender's own acks are prompt, and the other peers' links may be just as slow.
    */
   #doubtSlowRelays(now: number, behind: ReadonlySet<ZonePath>): void {
     for (const session of this.#sessions.table.all) {

@@ -246,7 +246,7 @@ export class BroadcastSender {
   linkChanged(now: number): void {
     const { link, reach } = this.remote;
     this.zonePath.fallBack(now, false);
-    this.#rewind();
+    this.rewind();
     // A full uplink may have caused the stall, and retransmitting would keep it full, so retained batches are normally
     // left to gossip. They are retransmitted only to a subscriber, and only if the uplink is not full. The subscriber
     // was then merely busy or stalled, and its queue may hold batches that no history retains any more.
@@ -261,9 +261,16 @@ export class BroadcastSender {
 
   /** Writes the unacknowledged batches again on the same link, because a zone relay may have lost some. */
   retransmit(now: number): void {
-    this.#rewind();
+    this.rewind();
     this.write(now);
     this.askForAck();
+  }
+
+  /** Counts the unacknowledged batches as unwritten. */
+  rewind(): void {
+    this.#sentUpTo = Math.max(this.#sentUpTo, this.zonePath.after);
+    this.queue.rewind();
+    this.#askedUpTo = 0;
   }
 
   /**
@@ -453,6 +460,7 @@ export class BroadcastSender {
     while (queue.first !== undefined && queue.first.frame.number <= upTo) {
       const outbound = this.#shift();
       if (!outbound.frame.isRetained) this.#settledCount += outbound.frame.batch.count;
+      this.zonePath.onAcked(now - outbound.publishedAt);
       if (!outbound.isAcked) this.#context.observer.acked(now, outbound, this);
     }
     this.#isIntroduced ||= queue.size < before;
@@ -511,12 +519,6 @@ export class BroadcastSender {
     this.#subscribedTopics = this.queue
       .toArray()
       .findLast(({ frame }) => isRead(frame.batch.topics))?.frame.batch.topics;
-  }
-
-  #rewind(): void {
-    this.#sentUpTo = Math.max(this.#sentUpTo, this.zonePath.after);
-    this.queue.rewind();
-    this.#askedUpTo = 0;
   }
 
   #shift(): OutboundBatch {

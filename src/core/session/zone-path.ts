@@ -20,6 +20,7 @@ interface Lane {
   write(now: number): void;
   release(now: number): void;
   retransmit(now: number): void;
+  rewind(): void;
 }
 
 /**
@@ -34,13 +35,15 @@ interface Lane {
  *
  * Invariants:
  * - A lane is a relay, a member or neither.
- * - A member that leaves its relay retransmits all unacknowledged frames directly.
+ * - A member that leaves its relay retransmits all unacknowledged frames, directly or through the relay's successor.
  *
  * Specification: docs/internals/protocol/broadcast.md#zone-relays
  */
 export class ZonePath {
   /** The path of the relay, if this lane is a member. */
   readonly via: ZonePath | undefined = undefined;
+  /** As a relay: the shortest time from publishing a batch to its ack. */
+  readonly fastestAckMs: number = Number.POSITIVE_INFINITY;
   readonly lane: Lane;
   readonly #writable: Writable<ZonePath> = this;
   #members: Set<ZonePath> | undefined;
@@ -105,6 +108,34 @@ export class ZonePath {
     relay.#members.add(this);
     const { queue } = this.lane;
     this.#joinedAfter = queue.at(queue.size - 1)?.frame.number ?? 0;
+  }
+
+  /** Makes a member the relay of the others. Their unacknowledged batches cross the zone's border once, on its link. */
+  handOver(now: number, next: ZonePath): void {
+    const { members } = this;
+    // The successor can't pass on the batches that it has acknowledged or has never queued, so those go directly.
+    const { first } = next.lane.queue;
+    const passesAfter = Math.max(next.#joinedAfter, first === undefined ? this.#offeredUpTo : first.frame.number - 1);
+    for (const member of members) {
+      member.fallBack(now, false);
+      member.lane.rewind();
+    }
+    next.#members = new Set(members.filter((member) => member !== next));
+    for (const member of next.#members) {
+      member.#writable.via = next;
+      member.#joinedAfter = Math.max(member.#joinedAfter, passesAfter);
+    }
+    for (const member of members) member.lane.write(now);
+  }
+
+  /** The peer has acknowledged a batch that was published this long ago. */
+  onAcked(delayMs: number): void {
+    if (delayMs < this.fastestAckMs && this.isRelay) this.#writable.fastestAckMs = delayMs;
+  }
+
+  /** Resets {@link fastestAckMs}, because the path may have become longer since this lane last was a relay. */
+  forgetAckDelays(): void {
+    this.#writable.fastestAckMs = Number.POSITIVE_INFINITY;
   }
 
   /**

@@ -174,6 +174,126 @@ describe.each(Object.entries(faults))("if a relay %s", (_name, strike) => {
   });
 });
 
+describe("a zone relay that keeps being late", () => {
+  /**
+   * Publishes steadily, while each busy peer is blocked for a part of every period.
+   *
+   * @returns the share of the messages that a peer other than those has not received after 60 ms
+   */
+  async function lateShare(scene: Scene, busy: Peer[], { forMs = 10_000, blockMs = 300, periodMs = 320, bytes = 4 }) {
+    const { world, publisher, readers } = scene;
+    const idle = [...readers].flatMap(([peer, { got }]) => (busy.includes(peer) ? [] : [got]));
+    let [sent, late] = [0, 0];
+    const before = Math.max(0, ...idle.map(({ length }) => length));
+    for (let ms = 0; ms < forMs; ms += 20) {
+      for (const { process } of busy.map((peer) => world.of(peer)))
+        if (ms % periodMs < blockMs) process.freeze();
+        else process.thaw();
+      if (ms % 60 === 0) {
+        if (idle.some(({ length }) => length < before + sent)) late++;
+        void world.publish(publisher, "news", { bytes, ack: false });
+        sent++;
+      }
+      await world.run(20);
+    }
+    for (const peer of busy) world.of(peer).process.thaw();
+    await world.run(1_000);
+    return late / sent;
+  }
+
+  test.each([
+    ["almost always", "abbb", {}],
+    ["a third of the time", "abbb", { periodMs: 900 }],
+    ["in a stream of 1 MB/s", "aaabbb", { bytes: 60_000, blockMs: 360, periodMs: 400 }],
+    ["among 18 peers, where its successor must dial first", "abc".repeat(6), {}],
+  ])("hands over if it is blocked %s", async (_name, letters, pattern) => {
+    const scene = await started(letters);
+    expect(await lateShare(scene, [scene.relay], { ...pattern, forMs: 20_000 })).toBeGreaterThan(0);
+    scene.world.frames = [];
+    expect(await lateShare(scene, [scene.relay], { ...pattern, forMs: 6_000 })).toBe(0);
+    expect(scene.relayOf("b")).not.toBe(scene.relay);
+    expect(scene.entered("b")).toBe(100);
+    scene.expectAll(434);
+  });
+
+  test("hands over to the only peer that is not busy", async () => {
+    const scene = await started("abbbb");
+    const busy = scene.inZone("b").filter((peer) => peer !== scene.member);
+    await lateShare(scene, busy, { forMs: 20_000 });
+    expect(await lateShare(scene, busy, { forMs: 3_000 })).toBe(0);
+  });
+
+  test("hands over to a subscriber before it tries other peers", async () => {
+    for (const place of [0, 1, 2]) {
+      const scene = await started("abbbb");
+      const subscriber = scene.inZone("b").filter((peer) => peer !== scene.relay)[place]!;
+      for (const [peer, { subscription }] of scene.readers) if (peer !== subscriber) await subscription.return();
+      await lateShare(scene, [scene.relay], { forMs: 6_000 });
+      expect(scene.relayOf("b")).toBe(subscriber);
+    }
+  });
+
+  test("leaves its backlog to its successor, so that it crosses only once more", async () => {
+    const scene = await started("abbbbbb");
+    await lateShare(scene, [scene.relay], { forMs: 6_000 });
+    const copies = new Map<number, number>();
+    for (const { message, from } of scene.world.frames)
+      if (message.type === "straight" && from === scene.publisher.address)
+        copies.set(message.number, (copies.get(message.number) ?? 0) + 1);
+    const repeated = [...copies.values()].filter((count) => count > 1);
+    expect(new Set(repeated)).toEqual(new Set([2]));
+    expect(repeated.length).toBeLessThan(10);
+    scene.expectAll(100);
+  });
+
+  test("hands over less and less often if all peers of its zone are busy", async () => {
+    const scene = await started("abbb");
+    await lateShare(scene, scene.inZone("b"), { forMs: 60_000, blockMs: 260 });
+    const relays = scene.world.frames.flatMap(({ message, to }) => (message.passTo === undefined ? [] : to));
+    // The pauses take 2, 4, 8, 16 and 32 s.
+    expect(relays.filter((to, index) => index > 0 && to !== relays[index - 1]).length).toBeLessThanOrEqual(5);
+    scene.expectAll(1_000);
+  });
+
+  test("stays if it is blocked only once in 5 s", async () => {
+    const scene = await started("abbb");
+    await lateShare(scene, [scene.relay], { periodMs: 5_000, forMs: 30_000 });
+    expect(scene.entered("b")).toBe(500);
+  });
+
+  test("stays if the publisher reads its acks late, because it computes after each message", async () => {
+    const scene = await started("abbb");
+    const { process } = scene.world.of(scene.publisher);
+    for (let i = 0; i < 50; i++) {
+      await scene.world.stream(scene.publisher, 1, 1);
+      process.freeze();
+      await scene.world.run(130);
+      process.thaw();
+      await scene.world.run(500);
+    }
+    expect([scene.relayOf("b"), scene.entered("b")]).toEqual([scene.relay, 50]);
+  });
+
+  test.each([
+    ["bursts fill it to 80%", { count: 20, bytes: 20_000, everyMs: 500, bytesPerS: 1_000_000 }, 0],
+    ["it is too slow", { count: 1, bytes: 30_000, everyMs: 100, bytesPerS: 250_000 }, 1],
+  ])("does not keep changing because of the publisher's uplink, if %s", async (_name, load, changes) => {
+    const scene = await started("abbbbb");
+    const { world, publisher } = scene;
+    world.network.setBandwidth({ peerBytesPerS: load.bytesPerS }, [publisher.address]);
+    for (let ms = 0; ms < 20_000; ms += load.everyMs) {
+      await world.stream(publisher, load.count, 0, { bytes: load.bytes });
+      await world.run(load.everyMs);
+    }
+    await world.run(10_000);
+    const relays = new Set(world.frames.flatMap(({ message, to }) => (message.passTo === undefined ? [] : to)));
+    const count = (load.count * 20_000) / load.everyMs;
+    expect(relays.size).toBeLessThanOrEqual(1 + changes);
+    expect(scene.entered("b")).toBeLessThan(1.05 * count);
+    scene.expectAll(count);
+  });
+});
+
 describe("a slow link", () => {
   /** Publishes 6 MB at once, which is too little for backpressure. */
   function publishAtOnce({ world, publisher }: Scene): void {

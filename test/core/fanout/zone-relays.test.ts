@@ -42,3 +42,17 @@ test("the peers behind a frozen zone relay get their messages directly", async (
   await world.run(600);
   expect(ofMembers()).toEqual([upTo(2), upTo(2)]);
 });
+
+test("a zone relay that keeps being late hands over, and no message is lost", async () => {
+  const { world, publisher, relay, readers, ofMembers } = await started();
+  const { process } = world.of(relay);
+  for (let block = 0; block < 10; block++) {
+    process.freeze();
+    await world.stream(publisher, 3, 100);
+    process.thaw();
+    await world.run(20);
+  }
+  process.freeze();
+  await world.stream(publisher, 1, 20);
+  expect([readers.get(relay), ...ofMembers()]).toEqual([upTo(30), upTo(31), upTo(31)]);
+});
