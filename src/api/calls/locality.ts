@@ -6,13 +6,6 @@ import type { Provider } from "./providers.js";
 const sameRegionMs = 20;
 const ownRtt = { minMs: 0, maxMs: 0 };
 
-/** Narrows the responders down to those of the caller's zone that are neither busy nor stuck. Without any, all remain. */
-export function inZone(zone: string | undefined, clockMs: number, all: readonly Provider[]): readonly Provider[] {
-  if (zone === undefined) return all;
-  const local = all.filter(({ peer, load }) => peer.zone === zone && !load.isInDoubt && !load.isSaturated(clockMs));
-  return local.length > 0 ? local : all;
-}
-
 /**
  * Narrows the responders down to the nearby ones. A responder whose round-trip time is unknown counts as nearby, so
  * that it gets requests and is measured.

@@ -12,6 +12,7 @@ import { FailureAccrual } from "./failure-accrual.js";
 import { OfferWatch } from "./offer-watch.js";
 import type { OwnerBacklog } from "./owner-backlog.js";
 import { ResponderLoad } from "./responder-load.js";
+import { ZonePreference } from "./zone-preference.js";
 
 /** How long the first calls wait at most to learn of other peers' responders and workers. */
 const startMaxMs = 1_000;
@@ -97,6 +98,7 @@ export class Providers {
   /** How many keyed requests the backlogs of all providers have shed. */
   shedRequests = 0;
   #zone: string | undefined;
+  readonly #zonePreferences = new Map<string, ZonePreference>();
   readonly #sources: ProviderSources;
   readonly #byId = new Map<PeerId, Provider>();
   /** Processes that may still be running calls that this peer has given up on, as epochs by peer id. */
@@ -118,11 +120,6 @@ export class Providers {
     this.#sources = sources;
   }
 
-  /** This peer's zone, if it has one. Known after {@link prepare}. */
-  get zone(): string | undefined {
-    return this.#zone;
-  }
-
   /** Whether the providers have changed, and the waiting calls are about to try again. */
   get isAdvanceDue(): boolean {
     return this.#isAdvanceDue;
@@ -137,6 +134,14 @@ export class Providers {
         return true;
     }
     return false;
+  }
+
+  /** Undefined if this peer has no zone, which is known after {@link prepare}. */
+  zonePreference(topic: string): ZonePreference | undefined {
+    if (this.#zone === undefined) return undefined;
+    const preference = this.#zonePreferences.get(topic) ?? new ZonePreference(this.#zone);
+    lruSet(this.#zonePreferences, topic, preference, topicsMax);
+    return preference;
   }
 
   /** Refreshes the cache if it is stale. @returns whether enough is known to route calls */

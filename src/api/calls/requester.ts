@@ -13,7 +13,7 @@ import { Answer, type NoReplyReason } from "../outbound/unicast.js";
 import type { PeerRequests } from "../runner.js";
 import { AnswerStream } from "./answer-stream.js";
 import { Call, type CallRequest, type CallSources, errorOf, withTimeout } from "./call.js";
-import { inZone, nearest } from "./locality.js";
+import { nearest } from "./locality.js";
 import { OwnerBacklog } from "./owner-backlog.js";
 import type { Provider } from "./providers.js";
 
@@ -130,11 +130,14 @@ export class Request extends Call<Answer | AnswerStream> {
 
   answered(payload: Bytes, note: Note | undefined): void {
     const { peer, failures, load } = this.provider!;
-    const { topic, timeoutMs } = this.request;
+    const { topic, timeoutMs, key } = this.request;
+    const { schedule, providers } = this.sources;
+    const clockMs = schedule.clockMs();
     this.#isAnswered = true;
     this.#onFinishedBy(this.provider!);
     failures.succeeded(topic);
-    load.onAnswered(this.sources.schedule.clockMs(), this.#sentAt, topic, timeoutMs);
+    load.onAnswered(clockMs, this.#sentAt, topic, timeoutMs);
+    if (key === undefined) providers.zonePreference(topic)?.onAnswered(this.provider!, clockMs - this.#sentAt);
     if (note?.state === undefined) this.succeed(new Answer(peer, payload, note));
     else {
       const stream = new AnswerStream(this.request, this.sources, peer, payload, note);
@@ -303,7 +306,7 @@ export class Request extends Call<Answer | AnswerStream> {
     choices = preferred(choices, ({ failures }) => failures.isEmpty || !failures.isEjected(topic, now));
     choices = this.sources.schedule.runner.call((core, at, clockMs) => {
       const ready = !core.permits("optional") || this.#needsLink ? linked(core, at, choices, random) : choices;
-      return nearest(core, at, clockMs, inZone(this.sources.providers.zone, clockMs, ready));
+      return nearest(core, at, clockMs, this.sources.providers.zonePreference(topic)?.narrow(clockMs, ready) ?? ready);
     });
     if (choices.length === 1) return choices[0];
     const first = random.below(choices.length);

@@ -129,7 +129,8 @@ describe("requests without a key", () => {
     await using network = await createTestNetwork({ peers: 0 });
     const { localShare } = await service(network, 100);
     await localShare(200, 4);
-    expect(await localShare(200, 4)).toBe(1);
+    // One request in 200 measures the other zones.
+    expect(await localShare(200, 4)).toBeGreaterThanOrEqual(0.995);
   });
 
   test("also go to other zones while requests queue in the caller's, and return afterwards", async () => {
@@ -203,6 +204,20 @@ describe("requests without a key", () => {
       expect(shareOf("local", await run(2_000, limit))).toBe(1);
     },
   );
+
+  test("leave a responder that is much slower than those of other zones, and return once it has recovered", async () => {
+    await using network = await createTestNetwork({ peers: 0 });
+    let localMs = 40;
+    // These answers come well within the timeout, and one request at a time never queues.
+    const run = await oneAtATime(network, 1, (index) => (index === 0 ? localMs : 40));
+    await run(2_000);
+    localMs = 300;
+    await run(15_000);
+    expect(shareOf("local", await run(10_000))).toBeLessThan(0.4);
+    localMs = 40;
+    await run(4_000);
+    expect(shareOf("local", await run(3_000))).toBe(1);
+  });
 
   test("do not keep timing out in the queue that many callers of one zone share", async () => {
     await using network = await createTestNetwork({ peers: 0 });
