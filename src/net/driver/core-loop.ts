@@ -85,6 +85,7 @@ export class CoreLoop<C extends Core<AnyMessage> = Core<AnyMessage>> {
   stop(): void {
     this.isStopped = true;
     this.timerAt = Number.POSITIVE_INFINITY;
+    this.responsiveness.stop();
     this.suspend();
   }
 
