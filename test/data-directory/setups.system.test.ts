@@ -7,13 +7,14 @@ import { diagnosisOf } from "../cli/doctor-findings.js";
 import { Workshop } from "../cli/running.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 
-/** Starts one machine for each name. It opens the queue of that name. */
-async function deployment(...services: string[]) {
+/** Starts one machine for each name. It opens the queue of that name. A name such as `shop@a` also gives its zone. */
+async function deployment(...names: string[]) {
+  const services = names.map((name) => name.split("@")[0]!);
   const access = { network: randomUUID(), secret: randomUUID(), listen: { host: "127.0.0.1" } };
   const machines: { dataDir: string; peer: Peer; queue: Queue }[] = [];
-  for (const service of services) {
+  for (const [service, zone] of names.map((name) => name.split("@"))) {
     const [dataDir, peers] = [tempFolder(), machines.map(({ peer }) => peer.address)];
-    const peer = closedAtEnd(await createPeer({ ...access, dataDir, service, peers }));
+    const peer = closedAtEnd(await createPeer({ ...access, dataDir, service, zone, peers }));
     peer.on("queue-trouble", () => {});
     machines.push({ dataDir, peer, queue: await openQueue(peer, service, { copies: Math.min(services.length, 2) }) });
   }
@@ -29,6 +30,12 @@ async function deployment(...services: string[]) {
 test.each([[["shop"]], [["shop", "shop", "shop"]]])("doctor has no warning for the machines %j", async (services) => {
   const { doctor } = await deployment(...services);
   expect(await doctor()).toMatchObject({ exitCode: 0, causes: [] });
+});
+
+test("doctor warns of a zone that has two of three voters, and exits with 0", async () => {
+  const { doctor } = await deployment("shop@a", "shop@b", "shop@b");
+  const text = expect.stringMatching(/the zone "b" has a majority.*"shop".*dedicated replica in each zone/);
+  expect(await doctor()).toEqual({ exitCode: 0, causes: ["warning queues zone-majority"], text });
 });
 
 test("doctor points two machines to the section on other setups, and exits with 0", async () => {

@@ -56,6 +56,7 @@ export type Cause =
   | "outdated"
   | "missing-voter"
   | "other-setup"
+  | "zone-majority"
   | "damaged-file"
   | "no-worker"
   | "nearly-full"

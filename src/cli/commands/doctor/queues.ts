@@ -9,6 +9,7 @@ import { addressesOf, missingVoters, servicesText, toleranceText } from "../../.
 import type { Findings } from "./findings.js";
 import { gapAtLeader, reportGap } from "./gaps.js";
 import { reportOtherSetups } from "./setups.js";
+import { reportZoneMajorities } from "./zones.js";
 
 /**
  * Reports the queues that need an operator. A network without queues gets no finding.
@@ -62,6 +63,7 @@ export async function checkQueues(
       findings,
     );
     reportOtherSetups(peer, statuses, findings);
+    reportZoneMajorities(peer, statuses, findings);
   } catch (error) {
     if (!(error instanceof HearsayError) || error.code === "closed") throw error;
     findings.skipped("queues", error.message);

@@ -1,0 +1,34 @@
+/** Finds the queues that would not survive the loss of one zone. */
+import type { Peer } from "../../../api/peer.js";
+import type { QueueStatus } from "../../../queue/index.js";
+import type { Findings } from "./findings.js";
+
+/**
+ * Warns once for each zone that has a majority of a replicated queue's voters. Queues choose their voters without regard
+ * to zones, so only the operator can spread them.
+ */
+export function reportZoneMajorities(
+  peer: Pick<Peer, "peers">,
+  statuses: readonly QueueStatus[],
+  findings: Pick<Findings, "warning">,
+): void {
+  const running = peer.peers({ where: { status: ["alive", "suspect"] } });
+  const zoneAt = new Map<string, string | undefined>(running.map(({ address, zone }) => [address, zone]));
+  const queuesByZone = new Map<string, string[]>();
+  for (const { name, voting } of statuses) {
+    if (voting === undefined || voting.voters.length < 2) continue;
+    const zones = voting.voters.map(({ address, isPresent }) => (isPresent ? zoneAt.get(address) : undefined));
+    const hasMajority = (zone: string): boolean => 2 * zones.filter((other) => other === zone).length > zones.length;
+    const zone = zones.find((one) => one !== undefined && hasMajority(one));
+    if (zone !== undefined) queuesByZone.set(zone, [...(queuesByZone.get(zone) ?? []), name]);
+  }
+  for (const [zone, [first, ...others]] of queuesByZone) {
+    const which = `the queue ${JSON.stringify(first)}${others.length === 0 ? "" : ` and ${others.length} more`}`;
+    findings.warning("queues", {
+      cause: "zone-majority",
+      text: `the zone ${JSON.stringify(zone)} has a majority of the voters of ${which}, so losing that zone can stop ${others.length === 0 ? "it" : "them"}`,
+      remedy:
+        "run one data directory or dedicated replica in each zone, in at least three zones. See docs/guides/membership.md#zones",
+    });
+  }
+}
