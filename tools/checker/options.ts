@@ -6,6 +6,7 @@ import { exitFine, exitUsage } from "../../src/cli/exit-codes.js";
 import { countValue } from "../../src/cli/options/values.js";
 import { releasesSince } from "../build/release.js";
 import type { Plan } from "./common/plan.js";
+import { isAtLeast } from "./common/release.js";
 import { isMachinePlan } from "./machines/plan.js";
 import { plantedBugs } from "./planted-bugs.js";
 import { type SubjectName, subjectNames } from "./programs/subjects/index.js";
@@ -62,7 +63,10 @@ export function parseOptions(): Options {
       ),
     )
     .addOption(
-      new Option("--upgrade-from <version>", "for machines: start with this release, and return to it")
+      new Option(
+        "--upgrade-from <version>",
+        "for machines: start with this release, and return to it; for peers: mix it with the working tree",
+      )
         .choices(releasesSince("0.9").map(({ version }) => version))
         .conflicts("release"),
     )
@@ -136,8 +140,10 @@ export function* plansOf(options: Options): Iterable<Plan> {
   const firstSeed = randomSeed ?? saved?.randomSeed ?? 1;
   for (let seed = firstSeed; seed < firstSeed + runs; seed++) {
     const plan = saved ? { ...saved, randomSeed: seed } : workloads[bug?.workload ?? workload](seed);
-    if ((release ?? upgradeFrom) && !isMachinePlan(plan))
-      refuse("--release and --upgrade-from need the workload machines");
+    const isMixable =
+      workload === "peers" && plan.queue === undefined && upgradeFrom !== undefined && isAtLeast("1.1", upgradeFrom);
+    if ((release ?? upgradeFrom) && !isMachinePlan(plan) && !isMixable)
+      refuse("--release and --upgrade-from need the workload machines. For peers, --upgrade-from takes 1.1 or later");
     if (saved !== undefined || bug?.needs?.(plan) !== false) yield plan;
   }
 }

@@ -3,7 +3,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { isBullPlan } from "./bullmq/plan.js";
 import { simulateBullmq } from "./bullmq/simulate.js";
 import type { Plan } from "./common/plan.js";
-import type { SimulatedReport } from "./common/virtual-cluster.js";
+import { type SimulatedReport, simulateMixedPeers } from "./common/virtual-cluster.js";
 import { isDirectoryPlan } from "./directories/plan.js";
 import { simulateDirectories } from "./directories/simulate.js";
 import { isMachinePlan } from "./machines/plan.js";
@@ -30,8 +30,8 @@ async function run(
 ): Promise<Pick<SimulatedReport, "violations" | "history"> & Tally & Pick<Outcome, "shortLists">> {
   if (isBullPlan(plan)) return simulateBullmq(plan);
   if (isDirectoryPlan(plan)) return simulateDirectories(plan);
-  if (!isMachinePlan(plan)) return simulate(plan);
   const other = library && { ...(await import(library.url)), release: library.release };
+  if (!isMachinePlan(plan)) return other === undefined ? simulate(plan) : simulateMixedPeers(plan, other);
   return simulateMachines(plan, other, library?.isUpgraded);
 }
 

@@ -1,6 +1,7 @@
 /**
  * Zones in the workload `peers`. These plans have enough replicas for zone relays, and keep messages flowing through
- * packet loss, bursts and the faults of single peers and whole zones.
+ * packet loss, bursts and the faults of single peers and whole zones. From seed 910,000 on, some peers are also slow or
+ * keep stalling, so that zone relays hand over and requests leave their zone while those faults strike.
  */
 import { Dice } from "./dice.js";
 import { drawPlan } from "./draw-plan.js";
@@ -8,23 +9,31 @@ import { bulkExport } from "./draw-readers.js";
 import { anySlot, fastBytesPerS, startOf } from "./draw-stress.js";
 import type { Call, Plan, Step } from "./plan.js";
 
+const firstSlowSeed = 910_000;
+
 /** Whether a seed has a plan of this file. All other seeds keep their plans, because planted bugs and tests name them. */
 export function isZoneSeed(randomSeed: number): boolean {
-  return randomSeed >= 900_000 && randomSeed < 910_000;
+  return randomSeed >= 900_000 && randomSeed < 920_000;
 }
 
-/** Draws a plan. By the seed's remainder of 4, all replicas have a zone (0 and 1), some of them (2) or none (3). */
+/**
+ * Draws a plan. By the seed's remainder of 4, all replicas have a zone (0 and 1), some of them (2) or none (3). Plans
+ * with slow peers use the remainder of 3, so they always have zones.
+ */
 export function drawZonePlan(randomSeed: number): Plan {
   const dice = new Dice(randomSeed * 877 + 41);
   const ordinary = drawPlan(randomSeed, [], dice.oneIn(20) ? dice.between(14, 16) : dice.pick([3, 4, 5, 6, 6, 7, 9]));
   // The faults of an ordinary plan excuse much, and would hide a relay that harms healthy peers.
-  const base = dice.oneIn(2) ? ordinary : { ...ordinary, steps: [] };
+  const isSlow = randomSeed >= firstSlowSeed;
+  const base = dice.oneIn(isSlow ? 4 : 2) ? ordinary : { ...ordinary, steps: [] };
   const mayExport = base.slots.length < 8 && base.slots.every(({ bytesPerS }) => bytesPerS === undefined);
   const plan = mayExport && dice.oneIn(4) ? bulkExport(dice, base) : base;
   const names = ["a", "b", "c"].slice(0, plan.slots.length < 6 ? 2 : dice.between(2, 3));
   const zones = plan.slots.map((_slot, index) => names[index % names.length]!);
-  const steps = [...plan.steps, ...dice.repeat(1, 3, () => episode(dice, plan, zones)).flat()];
-  const hasZone = (): boolean => randomSeed % 4 < 2 || (randomSeed % 4 === 2 && !dice.oneIn(4));
+  const episodes = dice.repeat(1, isSlow ? 2 : 3, () => (isSlow ? slowEpisode : episode)(dice, plan, zones));
+  const steps = [...plan.steps, ...episodes.flat()];
+  const kind = randomSeed % (isSlow ? 3 : 4);
+  const hasZone = (): boolean => kind < 2 || (kind === 2 && !dice.oneIn(4));
   return {
     ...plan,
     bytesPerS: plan.bytesPerS ?? fastBytesPerS,
@@ -45,6 +54,41 @@ function episode(dice: Dice, plan: Plan, zones: readonly string[]): Step[] {
   const victim = dice.pick([...zones.keys()].filter((other) => zones[other] !== zones[slot]));
   const fault = faultOf(dice, zones, slot, victim, atMs + dice.between(-100, 100));
   return [...stream, ...(dice.oneIn(2) ? [callsAt(atMs, burst)] : []), ...fault];
+}
+
+/**
+ * One replica publishes and requests steadily, while peers of one zone are blocked for most of the time, but too briefly
+ * for any timeout. A zone relay among them hands over after a few seconds, and a fault strikes at about that time.
+ */
+function slowEpisode(dice: Dice, plan: Plan, zones: readonly string[]): Step[] {
+  const [startMs, slot, forMs] = [startOf(dice, plan) + dice.between(0, 20_000), anySlot(dice, plan), 9_000];
+  const every = (everyMs: number, stepAt: (atMs: number) => Step): Step[] =>
+    Array.from({ length: Math.floor(forMs / everyMs) }, (_none, index) => stepAt(startMs + index * everyMs));
+  const callAt = (atMs: number, from: number, call: Call): Step => ({
+    atMs,
+    slot: from,
+    do: "calls",
+    stages: [[call]],
+  });
+  const kinds = dice.pick([["publish"], ["publish", "enqueue"], ["publish", "publish", "live"]]);
+  const bytes = dice.pick([0, 0, 20_000]);
+  const stream = every(130, (atMs) => callAt(atMs, slot, { kind: dice.pick(kinds), bytes }));
+  const all = [...zones.keys()];
+  const victim = dice.pick(all.filter((other) => zones[other] !== zones[slot]));
+  const zone = all.filter((other) => zones[other] === zones[victim]);
+  const healthy = dice.pick([dice.pick(zone), undefined]);
+  const requests = every(150, (atMs) => callAt(atMs, healthy ?? victim, { kind: "request" }));
+  const [blockMs, isFrozen] = [dice.pick([200, 300, 300]), dice.oneIn(3)];
+  const blocksOf = (slow: number): Step[] =>
+    every(blockMs + dice.between(20, 60), (atMs) =>
+      // A bystander has no listener that could compute.
+      isFrozen || plan.slots[slow]!.isBystander
+        ? { atMs, slot: slow, do: "freeze", forMs: blockMs }
+        : callAt(atMs, slot, { kind: "send", to: slow, computeMs: blockMs }),
+    );
+  const blocks = zone.filter((one) => one !== healthy).flatMap(blocksOf);
+  const fault = faultOf(dice, zones, slot, victim, startMs + dice.between(2_000, 7_000));
+  return [...stream, ...(dice.oneIn(2) ? requests : []), ...blocks, ...fault];
 }
 
 /** The plan can't know which peer is a relay. In zones this small, the victim often is. */

@@ -174,7 +174,7 @@ export interface Slot {
   readonly isBehindNat?: boolean;
   /** The option `maxPauseMs` of its peer. */
   readonly maxPauseMs?: number;
-  /** The option `zone` of its peer. Earlier releases run without it. */
+  /** The option `zone` of its peer. Releases before 1.1 run without it. */
   readonly zone?: string;
   /** The only topic of messages that it subscribes to. Default: all. */
   readonly topic?: string;

@@ -42,6 +42,17 @@ export function simulatePeers(plan: Plan, library: Library = ownLibrary): Promis
   return runCluster(cluster, hasSharedAddress(plan) ? sharedAddressChecks : peerChecks);
 }
 
+/** Like {@link simulatePeers}, but every second process that starts runs the library of an earlier release. */
+export function simulateMixedPeers(plan: Plan, earlier: Library): Promise<SimulatedReport & PeerTally> {
+  class MixedCluster extends VirtualCluster {
+    override spawn(slot: number, volume: number): void {
+      super.spawn(slot, volume, (this.hosts.length + plan.randomSeed) % 2 === 0 ? earlier : ownLibrary);
+    }
+  }
+  const cluster = new MixedCluster(plan, ownLibrary, (peer, own, slot) => new App(peer, own, slot));
+  return runCluster(cluster, hasSharedAddress(plan) ? sharedAddressChecks : peerChecks);
+}
+
 /** Starts the application of one process, once its peer has joined. */
 export type StartApp = (peer: Peer, host: VirtualHost, slot: Slot) => Application;
 

@@ -130,7 +130,7 @@ class RealCluster implements Cluster {
       ...(isForeign && { network: `${this.#shared.network}-staging`, peers: [], seeds: [] }),
       tags: { slot: `${slot}` },
       ...(maxPauseMs !== undefined && { maxPauseMs }),
-      ...(zone !== undefined && release === undefined && { zone }),
+      ...(zone !== undefined && isAtLeast("1.1", release?.version) && { zone }),
       ...(keepsIdentity && { identity: join(this.#folder, `identity-${slot}.pem`) }),
     };
     const [library, history] = [release?.library ?? "hearsay", join(this.#folder, "history")];
