@@ -5,12 +5,14 @@
  * Each process has a network namespace, on one bridge without added delay. All systems are encrypted, and otherwise
  * have their default options. The processes take turns to publish four messages per second, and each message makes a
  * *delivery* at every other process. A message has 200 bytes of random text, because Serf compresses its packets.
- * `gossip/parts.ts` has the scenes. The systems take turns, and each figure is the median of the rounds.
+ * `gossip/parts.ts` has the scenes. The systems take turns, and each figure is the median of the rounds. The
+ * 99th percentiles under loss also have their range.
  *
  * - Bytes and packets are those that a host's device sends, with all headers from Ethernet up, TCP's acknowledgements
  *   and ARP. The cost of a delivery includes the upkeep of all processes. CPU and memory come from `/proc`.
  * - The hosts belong to three zones in turn. Only the system `zones` is told so.
  * - Only Hearsay makes requests, beside its messages. Each goes to a random other process, which echoes its 200 bytes.
+ * - In the system `working`, each process blocks its event loop for 7 ms in every 20, without using a core.
  * - Losses are random, and nftables takes no random seed. So the slowest delivery varies by a factor of two or more.
  * - Serf broadcasts user events without coalescing. Its times include starting `serf event`, but its CPU does not.
  * - gossipsub has no member list, and keeps messages for only a few seconds: see `rivals/gossipsub-member.mjs`.

@@ -1,6 +1,6 @@
 // A Hearsay peer of the gossip benchmark. It publishes or requests what its parent sends, and reports what it observes.
 
-const { library, secret, contacts, config, place, port, ips } = JSON.parse(process.argv[2]);
+const { library, secret, contacts, config, work, place, port, ips } = JSON.parse(process.argv[2]);
 const { createPeer } = await import(library);
 const topic = "bench";
 
@@ -12,6 +12,10 @@ const peer = await createPeer({
   listen: { host: ips[place], port },
   peers: ips.slice(0, contacts).map((ip) => `${ip}:${port}`),
 });
+
+// The work blocks the event loop without using a core. Otherwise all members together would starve a small machine.
+const cell = new Int32Array(new SharedArrayBuffer(4));
+if (work !== undefined) setInterval(() => Atomics.wait(cell, 0, 0, work.forMs), work.everyMs);
 
 // A restarted member has a new ID at its old address, so the report says whether any peer there is alive.
 function reportHostOf({ address }) {

@@ -27,8 +27,13 @@ export interface Script {
   readonly settleMs: number;
   /** The second period of `idle`. The slowest upkeep of a settled Hearsay repeats every 40 s. */
   readonly settledMs: number;
-  /** Messages before their cost is measured, or their delay in `loss-1` and `loss-5`. */
+  /** Messages before their cost is measured. */
   readonly warmUpMs: number;
+  /**
+   * The loss before the delays of `loss-1` and `loss-5` are measured. Hearsay notices no loss in a process's first 10 s,
+   * so a shorter time would make the figures depend on whether another part has run before.
+   */
+  readonly lossWarmUpMs: number;
   /** The length of `messages` and `loss`. */
   readonly measureMs: number;
   /** The length of `loss-1`, `loss-5`, `lossy-peer` and `partition`. */
@@ -44,6 +49,7 @@ export const fullScript: Script = {
   settleMs: 60_000,
   settledMs: 40_000,
   warmUpMs: 6_000,
+  lossWarmUpMs: 20_000,
   measureMs: 15_000,
   faultMs: 30_000,
   limitMs: 20_000,
@@ -55,6 +61,7 @@ export const quickScript: Script = {
   settleMs: 2_000,
   settledMs: 2_000,
   warmUpMs: 1_000,
+  lossWarmUpMs: 1_000,
   measureMs: 3_000,
   faultMs: 5_000,
   limitMs: 10_000,
@@ -166,12 +173,12 @@ async function timeToNotice(
  */
 async function delaysUnderLoss(
   cluster: Cluster,
-  { warmUpMs, faultMs, limitMs }: Script,
+  { lossWarmUpMs, faultMs, limitMs }: Script,
   percent: number,
 ): Promise<{ readonly deliveryMs: Reading; readonly requestMs: Reading | undefined }> {
   const traffic = (forMs: number) => Promise.all([cluster.publishFor(forMs), cluster.requestFor(forMs)]);
   await cluster.hosts.drop(() => ({ percent }));
-  await traffic(warmUpMs);
+  await traffic(lossWarmUpMs);
   const [messages, requests] = await traffic(faultMs);
   const unanswered = () => requests.filter(({ answeredAt }) => answeredAt === undefined);
   await cluster.timeUntil(() => cluster.seen.deliveredShare(messages) === 1 && unanswered().length === 0, limitMs);

@@ -30,8 +30,12 @@ const formats = {
   partitionCaughtUpS: ["The same: caught up after it ends (s)", 1],
 } as const;
 
+/** These figures jump by TCP's timeout once one packet in a hundred waits for it, so a median alone would mislead. */
+const ranged: readonly (keyof Readings)[] = ["loss1DeliveryMs", "loss1RequestMs", "loss5DeliveryMs", "loss5RequestMs"];
+
 const systemTitles: Readonly<Record<GossipSystem, string>> = {
   hearsay: "Hearsay",
+  working: "Hearsay in a working application",
   zones: "Hearsay with zones",
   trees: "Hearsay, trees only",
   baseline: "Baseline",
@@ -70,7 +74,9 @@ export function gossipTable(rows: readonly GossipRow[]): string {
     const measured = rows.filter(({ readings }) => figure in readings);
     const readingsOf = (system: GossipSystem): Reading[] =>
       measured.flatMap((row) => (row.system === system ? row.readings[figure]! : []));
-    const cells = systems.map((system) => shown(medianOf(readingsOf(system)), decimals));
+    const cells = systems
+      .map(readingsOf)
+      .map((all) => shown(medianOf(all), decimals) + (ranged.includes(figure) ? rangeOf(all, decimals) : ""));
     return measured.length === 0 ? [] : [line([title, ...cells])];
   });
   const failures = rows.flatMap(({ round, system, part, failure }) =>
@@ -85,6 +91,12 @@ export function gossipTable(rows: readonly GossipRow[]): string {
 function medianOf(readings: readonly Reading[]): Reading | undefined {
   const middle = median(readings.map(({ value }) => value));
   return readings.find(({ value }) => value === middle);
+}
+
+/** The lowest and the highest reading in parentheses, or nothing for a single round. */
+function rangeOf(readings: readonly Reading[], decimals: number): string {
+  const sorted = readings.toSorted((one, other) => one.value - other.value);
+  return sorted.length < 2 ? "" : ` (${shown(sorted[0], decimals)}–${shown(sorted.at(-1), decimals)})`;
 }
 
 function shown(reading: Reading | undefined, decimals: number): string {

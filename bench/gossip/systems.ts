@@ -9,13 +9,16 @@ import { installRivals, isInPath, rivalsNeed, runsRivals } from "../systems/inst
 import { type Hosts, ipOf, placeOf, zoneOf } from "./hosts.js";
 
 /**
- * The systems, in the order of their columns. In a network of this size, `hearsay` uses direct fan-out. `zones` is
- * Hearsay whose peers know their zones, `trees` has only the broadcast trees of a large network, and `baseline` is
- * another build.
+ * The systems, in the order of their columns. In a network of this size, `hearsay` uses direct fan-out. `working` is
+ * Hearsay in an application that works in short slices, `zones` is Hearsay whose peers know their zones, `trees` has
+ * only the broadcast trees of a large network, and `baseline` is another build.
  */
-export const gossipSystems = ["hearsay", "zones", "trees", "baseline", "serf", "gossipsub"] as const;
+export const gossipSystems = ["hearsay", "working", "zones", "trees", "baseline", "serf", "gossipsub"] as const;
 
-/** The systems that play all parts unless others are named. `trees` matters mainly for the part `messages`. */
+/**
+ * The systems that play all parts unless others are named. `working` matters mainly for the parts `loss-1` and `loss-5`,
+ * and `trees` for `messages`.
+ */
 export const usualGossipSystems: readonly GossipSystem[] = ["hearsay", "zones", "serf", "gossipsub"];
 
 /** The name of a system. */
@@ -30,6 +33,8 @@ const port = 7946;
 /** Hearsay and Serf join through the first few members. */
 const contacts = 3;
 const publishTimeoutMs = 10_000;
+/** The application of the system `working` holds its event loop for about a third of the time. */
+const applicationWork = { forMs: 7, everyMs: 20 } as const;
 
 /** Receives what a member observes. */
 export interface Observer {
@@ -89,12 +94,14 @@ export async function prepareSystem(
   const key = randomBytes(32).toString("base64");
   switch (system) {
     case "hearsay":
+    case "working":
     case "zones":
     case "trees":
     case "baseline": {
       const library = pathToFileURL(resolve(system === "baseline" ? baseline! : build, "lib/index.js")).href;
       const config = system === "trees" ? { broadcast: { straightPeersMax: 0 } } : undefined;
-      return onNode(system, node, "./hearsay.mjs", { library, secret: key, contacts, config });
+      const work = system === "working" ? applicationWork : undefined;
+      return onNode(system, node, "./hearsay.mjs", { library, secret: key, contacts, config, work });
     }
     case "serf":
       return (hosts, place, observer) => startSerf(hosts, place, observer, key);

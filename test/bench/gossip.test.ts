@@ -89,6 +89,11 @@ test("the table has the medians of the rounds, marks lower bounds and missing fi
   ]);
 });
 
+test("the table gives a p99 under loss with the range of its rounds", () => {
+  const rows = [47, 241, 43].map((value) => ({ system: "working", readings: { loss5RequestMs: { value } } }));
+  expect(gossipTable(rows).split("\n").at(-1)).toBe("| The same: p99 of requests (ms) | 47 (43–241) |");
+});
+
 test("missing deliveries count toward the p99, which is then a lower bound", () => {
   const prompt = new Array(997).fill(5);
   expect(p99Of(prompt, [900, 900, 900])).toEqual({ value: 5, isLowerBound: false });
