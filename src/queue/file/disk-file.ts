@@ -185,7 +185,7 @@ export class DiskFile implements LockedStorage, StoredFile {
     this.#unsynced ??= this.#reopen(this.#file!);
     for (let done = 0; done < bytes.length; ) done += writeSync(this.#unsynced, bytes, done, bytes.length - done);
     known.endAppend(bytes.length);
-    this.#lock!.check();
+    this.#checkLock();
   }
 
   async sync(): Promise<void> {
@@ -194,7 +194,7 @@ export class DiskFile implements LockedStorage, StoredFile {
   }
 
   async replace(chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    this.#lock!.check();
+    this.#checkLock();
     let bytes = 0;
     const fill = async (draft: FileHandle): Promise<void> => {
       for await (const chunk of chunks) {
@@ -205,7 +205,7 @@ export class DiskFile implements LockedStorage, StoredFile {
     await writeWhole(this.target, fill, async (draft) => {
       // Windows can't replace an open file.
       await this.#closeFile();
-      this.#lock!.check();
+      this.#checkLock();
       if (this.#find() === "other") await this.#keepOther();
       await rename(draft, this.target);
       this.#known = new KnownFile(this.target, bytes);
@@ -222,7 +222,7 @@ export class DiskFile implements LockedStorage, StoredFile {
   }
 
   async keepDeleted(kind: DeletedFileKind): Promise<string> {
-    this.#lock!.check();
+    this.#checkLock();
     const kept = makePlaceFor(this.target, kind);
     await this.#keepAs(kept);
     return kept;
@@ -247,6 +247,12 @@ export class DiskFile implements LockedStorage, StoredFile {
     }
   }
 
+  /** @throws Error unless the file is open, and this process still has its lock */
+  #checkLock(): void {
+    if (this.#lock === undefined) throw new Error("it is not open");
+    this.#lock.check();
+  }
+
   #find(): Found {
     return this.#known?.find(true) ?? (existsSync(this.target) ? "other" : "none");
   }
@@ -264,7 +270,7 @@ export class DiskFile implements LockedStorage, StoredFile {
 
   /** Throws unless the file is still locked and in its place. Otherwise its next owner might never read the last write. */
   #checkKept(): void {
-    this.#lock!.check();
+    this.#checkLock();
     if (this.#known!.find(false) !== "same") throw new Error(goneMessage);
   }
 
@@ -274,7 +280,7 @@ export class DiskFile implements LockedStorage, StoredFile {
     await this.#keepAs(aside);
     this.#known = new KnownFile(this.target, statSync(aside).size);
     this.#listener?.keptOther(aside);
-    this.#lock!.check();
+    this.#checkLock();
   }
 
   /** Prefers a hard link to a copy: a link needs no disk space, and includes what another program is still writing. */

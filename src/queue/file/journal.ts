@@ -98,6 +98,10 @@ export class Journal implements Compactable {
   /** Set from {@link keepDeleted} until the file has been set aside. */
   #toKeep: DeletedFile | undefined;
   #writing: Promise<void> | undefined;
+  /**
+   * Set when {@link open} has succeeded. Until then the store lacks jobs and the lock may not be taken yet, so no other
+   * method may write the file or judge its lock.
+   */
   #wasRead = false;
   #failures = 0;
   #cancelRetry: (() => void) | undefined;
@@ -141,6 +145,8 @@ export class Journal implements Compactable {
       this.#damage.refresh();
       this.#writtenHistory = this.#owner.store.history;
       this.#wasRead = true;
+      // The backoff after a full disk may have ended already.
+      if (this.#state === "stale") this.flush();
     } catch (error) {
       if (isTaken) await this.close();
       throw this.#failure("open", error as Error);
@@ -209,6 +215,7 @@ export class Journal implements Compactable {
    * time between writes.
    */
   checkLock(): void {
+    if (!this.#wasRead || this.#state === "closed") return;
     if (this.#locked === undefined || this.lock !== "held" || this.#writing !== undefined) return;
     const { now } = this.#owner.schedule;
     if (now - this.#lockCheckedAt < lockTrustMs) return;
@@ -268,13 +275,13 @@ export class Journal implements Compactable {
    */
   async close(): Promise<void> {
     if (this.#state === "closed") return;
-    // A file that was refused must stay as it is.
-    if (this.#wasRead) this.flush();
+    this.flush();
     // `checkFile` skips its check during a write, so the write must end first.
     if (this.#writing !== undefined) await this.#writing;
     this.checkFile();
     if (this.#state === "waiting") this.#retry();
-    if (this.#writing !== undefined) await this.#writing;
+    // Another write may begin between the end of one and this continuation.
+    while (this.#writing !== undefined) await this.#writing;
     this.#state = "closed";
     this.#slack.remove(this);
     this.#cancelRetry?.();
@@ -286,7 +293,7 @@ export class Journal implements Compactable {
   }
 
   get #hasWork(): boolean {
-    if (this.#owner.schedule.isEnded) return false;
+    if (!this.#wasRead || this.#owner.schedule.isEnded) return false;
     if (this.#state !== "current") return this.#state === "stale";
     return this.#pending.size > 0 || (this.#unsyncedBytes > 0 && this.position < this.#flushedAt) || this.#needsRewrite;
   }
