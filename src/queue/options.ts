@@ -54,6 +54,11 @@ export interface ReplicaSettings {
   /** Waits for the tombstones that other folders have. Undefined if its folder lacks none. */
   readonly fetchDeletions?: (() => Promise<unknown> | undefined) | undefined;
   /**
+   * Whether a deleted queue's name is in use again: a process has it open, or this leader's copy is not erased. Default:
+   * it is, because the replica's own handle has it open.
+   */
+  readonly isReused?: ((leaderId: string | undefined) => boolean) | undefined;
+  /**
    * Whether a CLI command has started this replica only to read a stopped replica's file. The command itself then
    * reports what may be missing.
    */

@@ -289,6 +289,9 @@ export class StoredQueue {
     const limits = sharedLimitsOf(this.#options, HeapShare.of(this.#context.hooks.schedule).ownBytes);
     const { requests, needsHandover, isRetiring, directory, isInspected } = this.#context;
     const isAwaited = (): boolean => this.#isAwaited || (requests.byQueue.get(this.name) ?? []).some(({ use }) => use);
+    const isReused = (leaderId: string | undefined): boolean =>
+      this.isOpen ||
+      (requests.byQueue.get(this.name) ?? []).some(({ id, stored }) => id === leaderId && stored === "serving");
     return {
       ...settings,
       ...limits,
@@ -300,6 +303,7 @@ export class StoredQueue {
       deletions: () => this.#deletions.obliterations.tombstones.deletionsOf(this.name),
       deletionsBeforeFile: this.#deletions.beforeFileOf(this.name),
       fetchDeletions: () => this.#deletions.whenCurrent(),
+      isReused,
       needsHandover,
       isRetiring,
       isAwaited,

@@ -26,7 +26,7 @@ export interface CopyLog {
   readonly history: History;
 }
 
-/** When a copy was last marked as erased, by an obliteration or by a leader that has emptied itself. */
+/** When a copy was last marked as erased, by an obliteration or because a tombstone has emptied it. */
 export function markedAtOf({ entries }: Store): number | undefined {
   return entries.record("label", erasedLabel)?.at;
 }
@@ -34,7 +34,7 @@ export function markedAtOf({ entries }: Store): number | undefined {
 /**
  * When a copy's queue was last obliterated, by the queue's clock. Undefined if the copy knows of no obliteration.
  *
- * A leader that empties itself may do so long after the name was used again, and removes none of those jobs. So its
+ * A tombstone may empty a copy long after the name was used again, which removes none of those jobs. So that copy's
  * mark, which has no term, does not count.
  */
 export function erasedAtOf({ entries }: Store): number | undefined {

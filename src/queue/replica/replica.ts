@@ -227,9 +227,8 @@ export class Replica implements OwnReplica, Tenant {
     if (!copies.every((one) => covers(deletion, one))) return;
     this.#resign();
     this.follower.endSession();
-    const leads = this.#group.leader?.name === this.#group.self;
-    copy.empty(deletion, leads);
-    if (leads) this.#stand().membersChanged();
+    copy.empty(deletion);
+    if (this.#group.leader?.name === this.#group.self) this.#stand().membersChanged();
   }
 
   outranked(votedTerm: number): void {

@@ -244,9 +244,11 @@ export class Follower {
     session.listed = [];
     this.#leases.grant(leader!.name, copy.monotonicMs);
     const copyId = this.#losesId(request) ? copy.renewId() : undefined;
-    if (request.retiredId !== undefined && emptiesCopy(request.records)) copy.keepFile();
+    const isEmptied = request.retiredId !== undefined && emptiesCopy(request.records);
+    if (isEmptied) copy.keepFile();
     copy.noteErasure(request.erasedAt);
     this.#apply(session, request);
+    if (isEmptied) copy.applyAll(copy.markOfEmptied());
     copy.holdings.of(leader!).setBelow(copy.store.arrivals);
     const confirm = (isOpen: boolean): Reply<"append"> => {
       const reason = copy.journal?.error?.message;

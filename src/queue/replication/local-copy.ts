@@ -38,6 +38,7 @@ export class LocalCopy {
   readonly journal: Journal | undefined;
   readonly #group: Group;
   readonly #deletionsBeforeFile: readonly Deletion[];
+  readonly #isReused: NonNullable<ReplicaSettings["isReused"]>;
   #isOpen = false;
   /** When the file was opened, by {@link monotonicMs}. */
   #openedAt = 0;
@@ -61,7 +62,7 @@ export class LocalCopy {
    */
   constructor(
     group: Group,
-    { storage, adoptFrom, isAwaited, deletionsBeforeFile = [] }: ReplicaSettings,
+    { storage, adoptFrom, isAwaited, deletionsBeforeFile = [], isReused = () => true }: ReplicaSettings,
     progressed: () => void,
     stepped: () => void,
   ) {
@@ -70,6 +71,7 @@ export class LocalCopy {
       hooks.emit({ type: "storage", code, path: storage!.path, message });
     this.#group = group;
     this.#deletionsBeforeFile = deletionsBeforeFile;
+    this.#isReused = isReused;
     this.clock = new QueueClock(
       schedule,
       schedule.once(() => {
@@ -135,18 +137,28 @@ export class LocalCopy {
   /**
    * Empties the copy of a queue that was deleted while this replica was away. It drops the voters, the copy's ID, and
    * the jobs and entries from before the deletion, so that the replica joins the queue like a new one.
-   *
-   * @param leads - whether this replica is the leader. Its return then makes other folders create empty files for the
-   *   deleted queue. So it marks the queue as obliterated again, and all replicas delete those files
    */
-  empty(deletion: Deletion, leads: boolean): void {
-    const { store, now } = this;
+  empty(deletion: Deletion): void {
+    const { store } = this;
     this.keepFile();
-    const mark = leads ? [store.entries.change("label", erasedLabel, undefined, { now }, 0)] : [];
+    const mark = this.markOfEmptied();
     const vote = { ...store.vote, copyId: this.#group.newCopyId() };
     this.applyAll([...emptyingRecords, ...recordsAfter(deletion, store), ...mark, vote]);
     this.successorWait.end();
     this.flush();
+  }
+
+  /**
+   * The record that marks an emptied copy as obliterated again. Such a copy keeps its completion records, so without
+   * the mark it looks like a queue in use, and all folders keep a file for it for ever. A follower adds no mark to a
+   * queue whose name is in use again.
+   */
+  markOfEmptied(): QueueRecord[] {
+    const { leader, self } = this.#group;
+    const leads = leader?.name === self;
+    if (!leads && this.#isReused(leader?.id)) return [];
+    // A follower's mark must lose to that of its leader, whose time decides which jobs the next tombstone removes.
+    return [this.store.entries.change("label", erasedLabel, undefined, { now: leads ? this.now : 0 }, 0)];
   }
 
   /**

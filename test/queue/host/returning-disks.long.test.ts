@@ -1,10 +1,11 @@
 /** A disk that has missed the deletion of its queue brings nothing back, stops nothing, and loses nothing that came later. */
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { TombstoneExchange } from "../../../src/queue/host/tombstone-exchange.js";
 import { Tombstones } from "../../../src/queue/host/tombstones.js";
 import { Replica } from "../../../src/queue/replica/replica.js";
 import type { QueueOptions } from "../../../src/queue/types.js";
 import { type DirectoryProcess, DirectoryWorld } from "../support/directory-world.js";
-import { hooksOf, listed } from "../support/world.js";
+import { hooksOf, listed, sleep } from "../support/world.js";
 
 /** Starts machines in turn, so that the first leads and a fourth is a standby. The queue has a job and a schedule. */
 async function machines(count: number, options: QueueOptions = {}) {
@@ -76,6 +77,31 @@ test("the file of a returning voter is deleted too if the name is not used again
   await world.restart(processes[2]!);
   await world.advance(10_000);
   expect(files()).toEqual([]);
+});
+
+test.each([
+  ["is deleted if the name is not used again", false, []],
+  ["stays if the name is in use again, even once that queue is empty and closed", true, Array(4).fill("mail")],
+])("the file of a voter that has completed jobs, and returns as a follower, %s", async (_what, isReused, left) => {
+  const { world, processes, obliterate, files } = await machines(4);
+  async function complete() {
+    const mail = await processes[1].open();
+    await world.until(mail.remove(await world.until(mail.add("done"))));
+    await world.until(mail.close());
+    await world.advance(1_000);
+  }
+  await complete();
+  processes[2].kill();
+  await world.advance(15_000);
+  await obliterate(processes[1]);
+  await world.advance(3_000);
+  if (isReused) await complete();
+  // While the voter waits for the tombstones, the other folders create empty files for its sake, and one of them leads.
+  const spy = vi.spyOn(TombstoneExchange.prototype, "whenCurrent").mockReturnValue(sleep(processes[0].peer, 900));
+  onTestFinished(() => spy.mockRestore());
+  await world.restart(processes[2]);
+  await world.advance(10_000);
+  expect(files()).toEqual(left);
 });
 
 test.each([

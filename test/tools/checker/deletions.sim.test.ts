@@ -1,4 +1,4 @@
-/** The plans of the workload `machines` that delete a queue. Each of these seeds has found a fault. */
+/** The plans of the workload `machines` that delete a queue. Each seed with returning disks has found a fault. */
 import { expect, test } from "vitest";
 import { drawMachinePlan } from "../../../tools/checker/machines/draw-plan.js";
 import { ownMachineLibrary } from "../../../tools/checker/machines/library.js";
@@ -6,6 +6,11 @@ import { simulateMachines } from "../../../tools/checker/machines/simulate.js";
 
 test.each([800_003, 800_004, 800_007, 800_009, 800_026, 802_120, 803_039])(
   "disks that return after a deletion keep all guarantees, with the seed %i",
+  async (randomSeed) => expect((await simulateMachines(drawMachinePlan(randomSeed))).violations).toEqual([]),
+);
+
+test.each([840_004, 840_005, 840_006, 840_007])(
+  "short-lived queues leave nothing behind, with the seed %i",
   async (randomSeed) => expect((await simulateMachines(drawMachinePlan(randomSeed))).violations).toEqual([]),
 );
 

@@ -1,9 +1,10 @@
-/** Deletes a second queue while machines are away with their disks, uses its name again, and lets those machines return. */
+/** Deletes a second queue and uses its name again, while all machines run or while some are away with their disks. */
 import type { Peer } from "../../../src/api/peer.js";
 import type { Endpoint } from "../../../src/queue/endpoint/endpoint.js";
 import { registryOf } from "../../../src/queue/local-queues.js";
 import type { Queue } from "../../../src/queue/types.js";
 import { Dice } from "../common/dice.js";
+import type { VirtualHost } from "../common/virtual-host.js";
 import { readyMs } from "./changes.js";
 import { type Deployment, Stalled } from "./deployment.js";
 import { strike } from "./faults.js";
@@ -41,6 +42,61 @@ export function drawDeletions(randomSeed: number): Pick<MachinePlan, "machines" 
     others: dice.pick(["stay", "stay", "replace", "stop"]),
   };
   return { machines, operations: [operation] };
+}
+
+/** Whether a seed belongs to the plans with short-lived queues. */
+export const isChurnSeed = (randomSeed: number): boolean => randomSeed >= 840_000 && randomSeed < 850_000;
+
+/** The plan of such a seed. Its disks are fast, so that a vote fits between the deletions of two files. */
+export function drawChurn(dice: Dice): Pick<MachinePlan, "machines" | "operations" | "syncMaxMs"> {
+  const livesMs = dice.repeat(16, 24, () => dice.pick([0, 0, 0, 0, 30, 700]));
+  const operation: Operation = { do: "churn", role: "leader", gapMs: 0, livesMs };
+  return { machines: dice.pick([2, 3, 3, 3, 4, 5]), syncMaxMs: 1, operations: [operation] };
+}
+
+/**
+ * While all machines run, `deleteQueue` must find the queue gone, and no file may stay. The folders delete their files
+ * some milliseconds apart, so each round is a new race between them.
+ */
+export async function churn(deployment: Deployment, { livesMs }: OperationOf<"churn">): Promise<void> {
+  deployment.hasLoad = false;
+  for (const [round, lifeMs] of livesMs.entries()) {
+    const machine = deployment.dice.pick(deployment.machines);
+    const { library, host } = machine.process!;
+    if (library.deleteQueue === undefined) break;
+    const name = deployment.dice.oneIn(4) ? tenant : `${tenant}-${round}`;
+    deployment.note(`machine ${machine.slot} creates and deletes the queue ${name}`);
+    const result = await deployment.ask(machine, async () => {
+      const queue = await library.openQueue(host.virtual.peer, name, {});
+      await queue.add("", call);
+      if (lifeMs > 0) await host.sleep(lifeMs);
+      await queue.close();
+      return ticking(host, library.deleteQueue!(host.virtual.peer, name, { waitMs: repairMs }));
+    });
+    if (result?.isGone !== true) deployment.report("nothing left over", `the deleted queue ${name} is still listed`);
+    await expectNoFile(deployment, name);
+  }
+  deployment.hasLoad = true;
+}
+
+/**
+ * Keeps the simulation busy until a promise settles. In an idle network, the timers of all machines run together at the
+ * next activity, so the folders would delete their files in the same millisecond, and never race.
+ */
+async function ticking<Value>(host: Pick<VirtualHost, "sleep">, promise: Promise<Value>): Promise<Value> {
+  let isSettled = false;
+  void Promise.allSettled([promise]).then(() => {
+    isSettled = true;
+  });
+  while (!isSettled) await host.sleep(1);
+  return promise;
+}
+
+function expectNoFile(deployment: Deployment, queue: string): Promise<void> {
+  return deployment.expect("nothing left over", () => {
+    const keeper = deployment.machines.find(({ volume }) => volume.files.has(queue));
+    return keeper && `machine ${keeper.slot} keeps the file of the deleted queue`;
+  });
 }
 
 /** Whatever disk returns, the queue must work, and have exactly what was added since its last deletion. */
@@ -82,11 +138,7 @@ export async function deleteTenant(deployment: Deployment, operation: OperationO
   await deployment.boot(stopped, gapMs);
   await expectService(deployment, deployment.machines);
   await deployment.wait(repairMs);
-  if (names.length === 0)
-    await deployment.expect("nothing left over", () => {
-      const keeper = deployment.machines.find(({ volume }) => volume.files.has(tenant));
-      return keeper && `machine ${keeper.slot} keeps the file of the deleted queue`;
-    });
+  if (names.length === 0) await expectNoFile(deployment, tenant);
   for (const machine of [away[0]!, dice.pick(present())]) await expectContent(deployment, machine, names);
   deployment.hasLoad = true;
 }

@@ -4,7 +4,7 @@
  * start, fault, excuse and list of voters. The plans have no `copies: 3`, old snapshots or BullMQ.
  */
 import { Dice } from "../common/dice.js";
-import { drawDeletions, isDeletionSeed } from "./deletions.js";
+import { drawChurn, drawDeletions, isChurnSeed, isDeletionSeed } from "./deletions.js";
 import { drawAimedFaults, drawCommon, drawRoutine, drawSplits } from "./draw-faults.js";
 import { drawSeatChanges } from "./draw-seats.js";
 import type { MachinePlan, Operation } from "./plan.js";
@@ -23,10 +23,12 @@ export function drawMachinePlan(randomSeed: number): MachinePlan {
 
 /**
  * Later kinds of plans have ranges of seeds of their own, so that the other seeds keep their plans. The seeds 800,000
- * to 809,999 delete a second queue while machines are away, and 810,000 to 819,999 run a named service beside another.
+ * to 809,999 delete a second queue while machines are away, 810,000 to 819,999 run a named service beside another, and
+ * 840,000 to 849,999 delete short-lived queues while all machines run.
  */
 function drawDeployment(dice: Dice, randomSeed: number): Pick<MachinePlan, "machines" | "operations"> {
   if (isDeletionSeed(randomSeed)) return drawDeletions(randomSeed);
+  if (isChurnSeed(randomSeed)) return drawChurn(dice);
   if (isServiceSeed(randomSeed)) return drawServices(dice);
   return [2, 5, 7, 8].includes(randomSeed % 10) ? drawSeatChanges(dice) : drawChanges(dice, randomSeed % 10 === 0);
 }

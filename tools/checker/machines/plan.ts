@@ -55,6 +55,13 @@ interface DeletionOperation {
   readonly others: "stay" | "replace" | "stop";
 }
 
+/** Creates and deletes a second queue several times, while all machines run. See `deletions.ts`. */
+interface ChurnOperation {
+  readonly do: "churn";
+  /** For each round, how long the queue lives after its first job. */
+  readonly livesMs: readonly number[];
+}
+
 /** What an operator does or suffers. It is skipped if the number of machines does not allow it, so any subset is valid. */
 export type Operation = {
   /** The time between two of its steps. */
@@ -102,6 +109,7 @@ export type Operation = {
   /** Empty machines found the queue again, and then a voter returns. With `returns`, the other voters follow. */
   | { readonly do: "refound"; readonly returns: boolean }
   | DeletionOperation
+  | ChurnOperation
 );
 
 /** The operations of one kind. */

@@ -13,7 +13,7 @@ import { blueGreen, clone, dedicate, grow, move, readyMs, restart, rolling, shri
 import { coverageOf, delayedJobsStay, likeASingleServer, noEarlyStart, noRepeats, owedJobs } from "./checks.js";
 import { weekly } from "./cluster.js";
 import { comeback } from "./comeback.js";
-import { deleteTenant } from "./deletions.js";
+import { churn, deleteTenant } from "./deletions.js";
 import { Deployment, Stalled } from "./deployment.js";
 import { playFaults } from "./faults.js";
 import { checkCopies, expectHealth } from "./health.js";
@@ -63,6 +63,7 @@ const operations: { readonly [Kind in Operation["do"]]: readonly [machinesMin: n
   "half-fill": [2, halfFill],
   refound: [3, refound],
   delete: [3, deleteTenant],
+  churn: [1, churn],
   stall: [4, stall],
   dedicate: [3, dedicate],
 };
