@@ -4,7 +4,13 @@ import { extensionKey } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
 import { counted } from "../observe/format.js";
 import type { QueueStatus, VoterStatus, VotingStatus } from "../queue/index.js";
-import { describeShortage, ownServicesOf, type Trouble, voterShortageOf } from "../queue/internal.js";
+import {
+  describeShortage,
+  ownServicesOf,
+  runningReplicasIn,
+  type Trouble,
+  voterShortageOf,
+} from "../queue/internal.js";
 
 /** The voters that are absent, or can't store the queue. */
 export function missingVoters({ voters }: VotingStatus): VoterStatus[] {
@@ -34,10 +40,12 @@ export function toleranceText({ failuresTolerated }: VotingStatus): string {
 }
 
 /** Says that a queue waits for its voters, and what this peer's operator can do. Undefined if it does not wait. */
-export function lostMajorityText({ name, voting }: QueueStatus, peer: Peer): string | undefined {
+export function lostMajorityText(status: QueueStatus, peer: Peer): string | undefined {
+  const { name, voting } = status;
   const shortage = voterShortageOf(voting);
   if (shortage === undefined) return undefined;
-  const { text, remedy } = describeShortage(name, shortage, ownServicesOf(Reflect.get(peer, extensionKey)));
+  const own = ownServicesOf(Reflect.get(peer, extensionKey));
+  const { text, remedy } = describeShortage(name, shortage, runningReplicasIn(status), own);
   return `the queue ${JSON.stringify(name)} ${text}: ${remedy}`;
 }
 

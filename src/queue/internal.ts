@@ -41,7 +41,13 @@ export type { Group } from "./group/group.js";
 export { memberOf, queuePrefix, replicasOf } from "./group/members.js";
 export { isBullmqName, Requests } from "./group/storage-requests.js";
 export { hasQueueListener, repeatedCrashes, warnOfUnheard } from "./group/unheard-failures.js";
-export { describeShortage, ownServicesOf, recoverAloneRemedy, voterShortageOf } from "./group/voter-shortage.js";
+export {
+  describeShortage,
+  ownServicesOf,
+  recoverAloneRemedy,
+  runningReplicasIn,
+  voterShortageOf,
+} from "./group/voter-shortage.js";
 export { LastingTroubles } from "./health/lasting-troubles.js";
 export { publishedForMs } from "./health/trouble-watch.js";
 export {

@@ -36,7 +36,7 @@ import {
 import { isOutdated, OutdatedMembers, whyOutdated } from "./outdated-members.js";
 import { StallDetector } from "./stall-detector.js";
 import { isReportedStalled, stalledReplicasOf } from "./stalled-replicas.js";
-import { describeShortage, ownServicesOf } from "./voter-shortage.js";
+import { describeShortage, ownServicesOf, runningReplicasOf } from "./voter-shortage.js";
 
 /** The timeout of a call. A call ends earlier if its receiver dies, or is a stalled leader that is replaced. */
 const callTimeoutMs = 30_000;
@@ -290,7 +290,8 @@ export class Group {
     if (outdated !== undefined) return whyOutdated(outdated.address);
     const { copies, shortage } = this.leader.replica;
     if (shortage !== undefined) {
-      const { text, remedy } = describeShortage(this.queue, shortage, ownServicesOf(this.hooks));
+      const replicas = runningReplicasOf(this.replicas);
+      const { text, remedy } = describeShortage(this.queue, shortage, replicas, ownServicesOf(this.hooks));
       return `it ${text}: ${shortage.failing.length > 0 && reason !== undefined ? `${reason}; ` : ""}${remedy}`;
     }
     const missing = copies - this.replicas.length;

@@ -9,7 +9,7 @@ import { json } from "../../api/messages/payload.js";
 import { queuePrefix } from "../../api/outbound/queue-name-hints.js";
 import type { Peer } from "../../api/peer.js";
 import type { Group } from "../group/group.js";
-import { describeShortage, ownServicesOf } from "../group/voter-shortage.js";
+import { describeShortage, ownServicesOf, runningReplicasOf } from "../group/voter-shortage.js";
 import type { QueueStatus } from "../types.js";
 import { LastingTroubles } from "./lasting-troubles.js";
 import { disagreementOf, shortageOf, type Trouble, troublesOf } from "./troubles.js";
@@ -118,10 +118,10 @@ export class TroubleWatch {
 
   /** The leader publishes one remedy for all processes, but the one for missing voters depends on the reader's service. */
   #withOwnRemedy(trouble: Trouble): Trouble {
-    const { queue, hooks, leader } = this.#group;
+    const { queue, hooks, leader, replicas } = this.#group;
     const shortage = leader?.replica.shortage;
     if (trouble.cause !== "missing-copies" || shortage === undefined) return trouble;
-    return { ...trouble, ...describeShortage(queue, shortage, ownServicesOf(hooks)) };
+    return { ...trouble, ...describeShortage(queue, shortage, runningReplicasOf(replicas), ownServicesOf(hooks)) };
   }
 
   /**

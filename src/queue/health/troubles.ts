@@ -1,7 +1,7 @@
 /** Judges the state of a queue. The logger, `hearsay doctor` and the dashboard all use these rules and words. */
 import type { QueueTroubleCause } from "../../api/events/queue-trouble-event.js";
 import type { ReplicaMember } from "../group/members.js";
-import { describeShortage, voterShortageOf } from "../group/voter-shortage.js";
+import { describeShortage, runningReplicasIn, voterShortageOf } from "../group/voter-shortage.js";
 import { settingOf } from "../model/memory-limit.js";
 import { shellWord } from "../model/shell-word.js";
 import type { QueueStatus } from "../types.js";
@@ -46,7 +46,8 @@ export function troublesOf(status: QueueStatus, hasTopicWorker: () => boolean, o
   const { name, copies, missingCopies, replicas, isPaused, counts, workers } = status;
   const troubles: Trouble[] = [];
   const shortage = voterShortageOf(status.voting);
-  if (shortage !== undefined) troubles.push({ cause: "missing-copies", ...describeShortage(name, shortage, own) });
+  if (shortage !== undefined)
+    troubles.push({ cause: "missing-copies", ...describeShortage(name, shortage, runningReplicasIn(status), own) });
   else if (missingCopies > 0) troubles.push(shortageOf(replicas.length, copies) ?? unsynced(status));
   if (isPaused) {
     const remedy = `call queue.resume(), or run: hearsay queue resume ${shellWord(name)}`;
