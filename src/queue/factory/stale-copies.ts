@@ -1,11 +1,14 @@
 /**
- * Tracks the dormant copies that may be *stale*: their queue has run since they were left, or may have while their
- * factory was down. If the disk with the newer copy is gone, such a copy looks exactly like the queue's last state.
+ * Warns when a factory of BullMQ runs jobs from a file that may be outdated.
  *
- * Setting its jobs aside would stop them after each restart of a holder, although the queue has rarely run meanwhile. So
- * they run, as after any automatic recovery, and the operator is told.
+ * A factory keeps a closed file of another service's queue as a backup, its *dormant copy*. That file is *stale* if the
+ * queue has continued on another disk since, and a factory that was down can't know whether it has. If the other disk is
+ * then lost, the stale file looks like the queue's last state, and jobs that have finished run again.
  *
- * A copy stops being stale when its factory is offered an equal or later copy that can't be stale.
+ * The factory could hold such jobs back for an operator. But every restart of the factory would then stop them, although
+ * the queue has rarely continued meanwhile. So the jobs run, as after any automatic recovery, and a warning says so.
+ *
+ * The doubt ends when another factory offers an equal or later file that can't be stale.
  *
  * Specification: docs/internals/protocol/formats.md, "Factories".
  */

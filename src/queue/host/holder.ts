@@ -1,10 +1,11 @@
 /**
- * Decides which process of a data directory holds its files. The directory's lock is the only authority: gossip merely
- * says who should try first, and whether to ask for the lock.
+ * Several processes can share a data directory, but only one of them, the *holder*, may open its queue files. This file
+ * decides which one. A process is the holder exactly while the directory's lock names it. Gossip can be outdated, so it
+ * only tells a process whether to let another try for the lock first, and whether to ask the holder for it.
  *
- * A process that starts in a deleted directory can't know of the earlier holder. Until that holder's next check, it
- * serves empty queues, like one side of a partition. No job is lost to that, but one may be repeated, and a read or a
- * `remove` may miss it.
+ * If the directory is deleted while it is in use, its lock goes too. A process that starts then takes a new lock, and
+ * serves empty queues until the earlier holder's next check takes the lock back. As in a partition, no job is lost
+ * meanwhile, but one may run twice, and a read or a `remove` may miss it.
  *
  * Specification: docs/internals/protocol/formats.md, "The directory's lock".
  */

@@ -77,10 +77,9 @@ export function isStranger(own: Origin, other: Origin): boolean {
 }
 
 /**
- * The part of a copy's horizon that applies to the jobs of another copy. A horizon says nothing about the jobs of a
- * founding that its copy has not seen. A job does not name its founding, but can't belong to a later one. So if the
- * copy has seen only some of the other's foundings, its horizon applies only to jobs that are older than the unseen
- * ones.
+ * The time up to which the copy `own` may take a job of `other` for completed and forgotten, if it does not know that
+ * job. -1 if it may take none. That is usually its horizon, but `own` can't have completed the jobs of a founding that it
+ * has never seen. Jobs don't record their founding, so the time is lowered to just before the earliest unseen founding.
  */
 export function horizonFor(own: Origin, other: Origin): number {
   if (own.horizon < 0 || hasSeenNone(own, other)) return -1;
@@ -88,9 +87,11 @@ export function horizonFor(own: Origin, other: Origin): number {
 }
 
 /**
- * The foundings of a copy that has merged another.
+ * The list of foundings that the copy `own` stores when it merges the copy `other`. It then has the jobs of both, so it
+ * lists the foundings of both. A copy that has never had a job adds none, unless the other one has none to list.
  *
- * @param partialAt - if the merge has not finished yet, the time at which it began
+ * @param partialAt - the time at which an unfinished merge began. The added foundings are marked with it, or after an
+ *   interruption, the jobs that the merge has yet to fetch would count as completed and forgotten
  */
 export function unitedFoundings(own: Origin, other: Origin, partialAt?: number): readonly Founding[] {
   const marked = (one: Founding): Founding => (partialAt === undefined ? one : { ...one, partialAt });
