@@ -3,7 +3,7 @@
 import { Heap } from "../../core/collections/heap.js";
 import { backoffMs } from "../../core/timing/backoff.js";
 import type { Schedule } from "../scheduling/schedule.js";
-import { type OpenCalls, OwnerOverload } from "./owner-overload.js";
+import { OwnerOverload } from "./owner-overload.js";
 
 /** The pause between two rounds. It doubles after each round with a refusal, up to {@link pauseMaxMs}. */
 const pauseMinMs = 25;
@@ -45,13 +45,8 @@ export class OwnerBacklog {
     this.#schedule = schedule;
   }
 
-  /** The number of waiting requests. */
-  get size(): number {
-    return this.#waiting.items.length;
-  }
-
   /**
-   * Adds a request that was just refused. Must not be called during a core input.
+   * Adds a request that was just refused. Safe to call during a core input.
    *
    * @returns a function that removes the request, if it still waits
    */
@@ -59,7 +54,7 @@ export class OwnerBacklog {
     const waiting = { ...request, place: 0 };
     this.#waiting.add(waiting);
     this.#wasRefused = true;
-    this.#planRound();
+    if (!this.#isRoundDue) this.#schedule.soon(() => this.#planRound());
     return () => {
       if (this.#waiting.items[waiting.place] === waiting) this.#waiting.remove(waiting);
     };
@@ -68,14 +63,20 @@ export class OwnerBacklog {
   /**
    * The responder's standing queue has refused a request, which has just been added. If this caller outpaces it, all
    * waiting requests are shed, or their stale answers would keep new requests out. Must not be called during a core input.
+   *
+   * @param inFlight - the requests that the responder has
+   * @param total - see `OpenCalls.total`
    */
-  onStandingRefusal(open: OpenCalls): void {
+  onStandingRefusal(inFlight: number, total: number): void {
+    const { items } = this.#waiting;
+    const open = { atOwner: inFlight + items.length, total };
     const clockMs = this.#schedule.clockMs();
-    if (this.#overload === undefined || this.#overload.isOver(clockMs))
+    if (this.#overload === undefined || this.#overload.isOver(clockMs, open))
       this.#overload = new OwnerOverload(clockMs, open);
     this.#overload.onRefused(clockMs, open);
-    const { items } = this.#waiting;
-    while (this.#overload.isOutpaced && items.length > 0) this.#waiting.remove(items[0]!).shed();
+    if (!this.#overload.isOutpaced) return;
+    this.#overload.onShed(items.length);
+    while (items.length > 0) this.#waiting.remove(items[0]!).shed();
   }
 
   /** A refused request has timed out or was aborted, this long after its call. Safe to call during a core input. */

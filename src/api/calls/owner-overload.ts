@@ -7,7 +7,7 @@
  * refusals alone decide nothing, and the caller looks for signs that it does not slow down.
  */
 
-/** The overload is over once the owner's standing queue has refused nothing for this long. */
+/** The overload is over once the owner has refused nothing for this long, or the caller has kept its pace for as long. */
 const quietMs = 5_000;
 /** The growth of the open requests that counts as a sign. Less than that is the usual variation. */
 const growthMin = { share: 0.1, calls: 8 } as const;
@@ -16,6 +16,11 @@ const growthMin = { share: 0.1, calls: 8 } as const;
  * happens within `apartMs` counts as one.
  */
 const signsNeeded = { count: 2, apartMs: 1_000 } as const;
+/**
+ * A burst or a pool that starts during the shedding would lose all its work at once. It shows as a surge: within `spanMs`,
+ * the unanswered requests grow by far more than the number of refusals in the span before.
+ */
+const surge = { spanMs: 1_000, factor: 2 } as const;
 
 /** How many calls a caller has open. */
 export interface OpenCalls {
@@ -25,7 +30,10 @@ export interface OpenCalls {
   readonly total: number;
 }
 
-/** One overload of one owner, as one caller sees it. Times come from the wall clock. */
+/**
+ * One overload of one owner, as one caller sees it. Times come from the wall clock. The *unanswered* requests are those
+ * that are open at the owner, and those that this overload has shed.
+ */
 export class OwnerOverload {
   /** The open calls at the start of the overload, or at the last sign. */
   #baseline: OpenCalls;
@@ -33,6 +41,11 @@ export class OwnerOverload {
   #signAt: number;
   #refusedAt: number;
   #slowestAnswerMs = 0;
+  #shed = 0;
+  /** The most unanswered requests since shedding has begun, and their time. */
+  #peak = { unanswered: 0, at: 0 };
+  /** The current span of {@link surge}, with the unanswered requests at its start. */
+  #span = { begunAt: Number.NEGATIVE_INFINITY, unanswered: 0, refusalsBefore: 0, refusals: 0 };
 
   constructor(clockMs: number, open: OpenCalls) {
     this.#baseline = open;
@@ -44,20 +57,29 @@ export class OwnerOverload {
     return this.#signs >= signsNeeded.count;
   }
 
-  isOver(clockMs: number): boolean {
-    return Math.abs(clockMs - this.#refusedAt) > quietMs;
+  /** Whether a further refusal belongs to a new overload, because the signs so far no longer describe the caller. */
+  isOver(clockMs: number, { atOwner }: OpenCalls): boolean {
+    if (Math.abs(clockMs - this.#refusedAt) > quietMs) return true;
+    if (!this.isOutpaced) return false;
+    const unanswered = atOwner + this.#shed;
+    const isSurge = unanswered - this.#span.unanswered > surge.factor * this.#span.refusalsBefore + growthMin.calls;
+    return isSurge || (unanswered <= this.#peak.unanswered && clockMs - this.#peak.at > quietMs);
   }
 
-  /**
-   * The owner's standing queue has refused a request. The open calls must have grown both at this owner and in total:
-   * the calls of a pool gather at its slowest owner, and the total also varies with unrelated calls.
-   */
+  /** The owner's standing queue has refused a request. */
   onRefused(clockMs: number, open: OpenCalls): void {
     this.#refusedAt = clockMs;
-    const { atOwner, total } = this.#baseline;
-    if (Math.min(open.atOwner - atOwner, open.total - total) > growthMin.share * atOwner + growthMin.calls)
-      this.#noteSign(clockMs);
+    const unanswered = open.atOwner + this.#shed;
+    if (!this.isOutpaced || unanswered > this.#peak.unanswered) this.#peak = { unanswered, at: clockMs };
+    if (clockMs - this.#span.begunAt >= surge.spanMs)
+      this.#span = { begunAt: clockMs, unanswered, refusalsBefore: this.#span.refusals, refusals: 0 };
+    this.#span.refusals++;
+    if (this.#hasGrown(open)) this.#noteSign(clockMs);
     if (clockMs - this.#signAt < signsNeeded.apartMs) this.#baseline = open;
+  }
+
+  onShed(count: number): void {
+    this.#shed += count;
   }
 
   onAnswered(ageMs: number): void {
@@ -70,6 +92,12 @@ export class OwnerOverload {
    */
   onGivenUp(clockMs: number, ageMs: number): void {
     if (ageMs >= this.#slowestAnswerMs) this.#noteSign(clockMs);
+  }
+
+  /** Both numbers must grow: the calls of a pool gather at its slowest owner, and the total varies with unrelated calls. */
+  #hasGrown(open: OpenCalls): boolean {
+    const { atOwner, total } = this.#baseline;
+    return Math.min(open.atOwner - atOwner, open.total - total) > growthMin.share * atOwner + growthMin.calls;
   }
 
   #noteSign(clockMs: number): void {

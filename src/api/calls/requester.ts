@@ -65,7 +65,7 @@ export class Request extends Call<Answer | AnswerStream> {
   /** Set after a handshake has taken too long. The request then prefers responders that are already connected. */
   #needsLink = false;
   /** Set while a keyed request waits for its busy owner. */
-  #ownerWait: { readonly describe: () => HearsayError; cancel?: () => void } | undefined;
+  #ownerWait: { readonly describe: () => HearsayError; readonly cancel: () => void } | undefined;
   /** The backlog that the request has last waited in, until the request is finished or shed. */
   #backlog: OwnerBacklog | undefined;
   #sentAt = 0;
@@ -185,7 +185,7 @@ export class Request extends Call<Answer | AnswerStream> {
     this.#backlog?.onGivenUp(this.#ageMs);
     if (provider === undefined) {
       this.sources.parked.delete(this);
-      this.#ownerWait?.cancel?.();
+      this.#ownerWait?.cancel();
       return;
     }
     provider.load.onEnded();
@@ -213,30 +213,25 @@ export class Request extends Call<Answer | AnswerStream> {
   #awaitOwner(owner: Provider, describe: () => HearsayError, isStanding: boolean): void {
     const { schedule, open, providers } = this.sources;
     const { note, timeoutMs } = this.request;
-    this.#ownerWait = { describe };
-    schedule.soon(() => {
-      if (this.isSettled) return;
-      owner.backlog ??= new OwnerBacklog(schedule);
-      const { backlog, load } = owner;
-      const cancel = backlog.add({
-        call: note.call,
-        resend: () => {
-          if (this.#deadline - schedule.now < Math.min(timeoutMs / 10, resendMarginMaxMs)) return;
-          this.#ownerWait = undefined;
-          this.place();
-        },
-        shed: () => {
-          this.#backlog = undefined;
-          providers.shedRequests++;
-          this.fail(describe());
-        },
-      });
-      this.#backlog = backlog;
-      this.#ownerWait = { describe, cancel };
-      if (!isStanding) return;
-      const total = open.current.size + providers.shedRequests;
-      backlog.onStandingRefusal({ atOwner: load.inFlight + backlog.size, total });
+    owner.backlog ??= new OwnerBacklog(schedule);
+    const { backlog, load } = owner;
+    const cancel = backlog.add({
+      call: note.call,
+      resend: () => {
+        if (this.#deadline - schedule.now < Math.min(timeoutMs / 10, resendMarginMaxMs)) return;
+        this.#ownerWait = undefined;
+        this.place();
+      },
+      shed: () => {
+        this.#backlog = undefined;
+        providers.shedRequests++;
+        this.fail(describe());
+      },
     });
+    this.#backlog = backlog;
+    this.#ownerWait = { describe, cancel };
+    if (isStanding)
+      schedule.soon(() => backlog.onStandingRefusal(load.inFlight, open.current.size + providers.shedRequests));
   }
 
   /**

@@ -105,13 +105,27 @@ test("many unrelated open calls don't delay shedding", async () => {
   expectShedding(40_000, 50_000);
 });
 
-test("after an overload, a burst and a pool complete again", async () => {
-  const { world, results, pool, steadily, outcomes } = await scene();
-  await world.until(steadily(15, 45_000));
-  await world.until(world.sleep(5_000));
-  results.length = 0;
-  await world.until(pool(50, { left: 400 }));
-  expect(outcomes()).toEqual(["answered"]);
+test.each([50, 400])("a pool of %i that starts while an overload is shed completes", async (size) => {
+  const { world, results, ask, pool, steadily, outcomes } = await scene();
+  await world.until(steadily(15, 45_000, () => void ask()));
+  expect(outcomes()).toEqual(["answered", "busy"]);
+  await world.until(pool(size, { left: 400 }, { timeoutMs: 100_000 }));
+  expect(outcomes(results.filter(({ timeoutMs }) => timeoutMs !== undefined))).toEqual(["answered"]);
+});
+
+test("a pool that is too small to show at once loses only its first requests to the shedding", async () => {
+  const { world, results, ask, pool, steadily } = await scene();
+  await world.until(steadily(15, 45_000, () => void ask()));
+  await world.until(pool(15, { left: 400 }, { timeoutMs: 100_000 }));
+  expect(results.filter(({ timeoutMs, outcome }) => timeoutMs && outcome === "busy").length).toBeLessThan(20);
+});
+
+test("a caller that has slowed down waits again, while the owner works off its queue", async () => {
+  const { world, results, ask, steadily, outcomes } = await scene();
+  await world.until(steadily(30, 35_000, () => void ask({ timeoutMs: 100_000 })));
+  await world.until(steadily(7, 20_000, () => ask({ timeoutMs: 100_000 })));
+  expect(outcomes(results.filter(({ calledAt }) => calledAt < 35_000))).toEqual(["answered", "busy"]);
+  expect(outcomes(results.filter(({ calledAt }) => calledAt > 41_000))).toEqual(["answered"]);
 });
 
 test("a burst completes, and so does a further one during its backlog", async () => {
