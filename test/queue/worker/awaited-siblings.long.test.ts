@@ -1,9 +1,13 @@
 /** Which jobs a drain starts besides the awaited ones, and in which order. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { deferred } from "../../../src/api/scheduling/waiting.js";
+import { createTestNetwork } from "../../../src/index.js";
 import { JobWaits } from "../../../src/queue/client/job-waits.js";
+import { openQueue } from "../../../src/queue/index.js";
 import { Store } from "../../../src/queue/model/store.js";
+import { closedAtEnd } from "../../support/cleanup.js";
 import { kept, run, shop } from "../support/shop.js";
-import { numbers, sleep } from "../support/world.js";
+import { numbers, sleep, TestDisk } from "../support/world.js";
 
 /**
  * Runs one order, which adds parcels, and drains when the order calls `drain`. The parcels' worker starts only then, so
@@ -133,6 +137,38 @@ test("steps keep their order if they get the numbers of refused jobs", async () 
     await run(parcels, "send");
   }
   expect((await drainDuring(order)).starts).toEqual(["create", "charge", "send"]);
+});
+
+test.each([0, 1_050, 2_500])("a drain goes on with the siblings if the leader crashes after %i ms", async (afterMs) => {
+  const network = closedAtEnd(await createTestNetwork({ peers: 4, latencyMs: [1, 2] }));
+  const [app, ...replicas] = network.peers;
+  await network.until(Promise.all(replicas.map((peer) => openQueue(peer, "parcels", { file: new TestDisk() }))));
+  const parcels = await network.until(openQueue(app, "parcels"));
+  const starts: string[] = [];
+  async function pack(job): Promise<void> {
+    starts.push(job.text());
+    await sleep(app, 1_000);
+  }
+  parcels.work(pack, { concurrency: 3 });
+  const added = deferred();
+  app.answer("ship", async () => {
+    await sleep(app, 500);
+    await parcels.add("create");
+    const ids = await addAll(parcels, 14);
+    added.resolve();
+    for (const id of ids) await parcels.waitFor(id);
+  });
+  await network.advance(5_000);
+  const { leader } = await network.until(parcels.status());
+  const answered = app.request("ship", "", { timeoutMs: 60_000 });
+  await network.advance(100);
+  const begunAt = network.now;
+  const draining = app.drain();
+  await network.until(added.promise);
+  await network.advance(afterMs);
+  network.crash(replicas.find(({ id }) => id === leader));
+  await network.until(Promise.all([draining, answered]));
+  expect([starts, network.now - begunAt < 12_000]).toEqual([["create", ...numbers(14)], true]);
 });
 
 describe.each([
