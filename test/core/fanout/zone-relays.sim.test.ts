@@ -255,6 +255,25 @@ describe("a zone relay that keeps being late", () => {
     scene.expectAll(1_000);
   });
 
+  test("causes few direct copies while one successor after another dials its members", async () => {
+    const scene = await started("abc".repeat(6));
+    await lateShare(scene, scene.inZone("b"), { forMs: 60_000, blockMs: 260 });
+    // Each of five handovers may send 2 s of messages directly to five members.
+    expect(scene.entered("b")).toBeLessThan(1_000 + 5 * 34 * 5);
+  });
+
+  test("stays if its successor would have to get seconds of backlog again", async () => {
+    const scene = await started("abbb");
+    const { world, publisher } = scene;
+    world.network.setBandwidth({ peerBytesPerS: 250_000 }, [publisher.address]);
+    await world.stream(publisher, 5, 200);
+    await world.stream(publisher, 80, 0, { bytes: 25_000 });
+    await world.run(5_000);
+    await world.stream(publisher, 1, 10_000);
+    expect(scene.entered("b")).toBe(86);
+    scene.expectAll(86);
+  });
+
   test("stays if it is blocked only once in 5 s", async () => {
     const scene = await started("abbb");
     await lateShare(scene, [scene.relay], { periodMs: 5_000, forMs: 30_000 });

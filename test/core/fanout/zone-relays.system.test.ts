@@ -56,3 +56,27 @@ test.runIf(hasRelease(releases["0.9"])).each([releases["1.0"], releases["0.9"]])
     await expectAll(readers.slice(0, 2));
   },
 );
+
+test.runIf(hasRelease(releases["1.1"]))("peers of 1.1 and of this version relay each other's messages", async () => {
+  const released = await import(pathToFileURL(await buildRelease(releases["1.1"], tempFolder())).href);
+  const peers: Peer[] = [];
+  // Zone b has only peers of 1.1, zone c has none, and the others have one of each.
+  for (const [zone, isOld] of [..."aabbccdd"].map((zone, place) => [zone, [0, 2, 3, 6].includes(place)] as const)) {
+    const options = { ...common, zone, peers: peers.slice(0, 1).map(({ address }) => address) };
+    peers.push(closedAtEnd(await (isOld ? released.createPeer : createPeer)(options)));
+  }
+  const readers = peers.slice(2).map(read);
+  let count = 0;
+  for (const publisher of peers.slice(0, 2)) {
+    await expect.poll(() => publisher.findPeers({ subscribes: "news" })).toHaveLength(readers.length);
+    const copiesOfMessage = async (): Promise<number> => {
+      const before = publisher.counters().crossZoneBytes!;
+      const payload = Buffer.alloc(10 * bytes);
+      payload.writeUInt32BE(++count);
+      await publisher.publish("news", payload);
+      await expect.poll(() => readers).toEqual(readers.map(() => ({ got: upTo(count), trouble: [] })));
+      return Math.round((publisher.counters().crossZoneBytes! - before) / payload.length);
+    };
+    await expect.poll(copiesOfMessage, { interval: 500 }).toBe(3);
+  }
+});
