@@ -36,7 +36,7 @@ const ofMessages: readonly Accepted[] = [
   {
     subject: "messages",
     reason: "A loop that takes one message now gets the waiting one, and has ended when the next arrives.",
-    programs: /((end|take-one).* send( wait-20s)?|send \S+ end wait-20s) take-one .*send/,
+    programs: /((end|take-one).* send( wait-20s| end)?|send \S+ end wait-20s) take-one .*send/,
     changes: [/^take-one after an ended (reader|pattern), later send: read -> missed$/],
   },
   {
@@ -44,7 +44,7 @@ const ofMessages: readonly Accepted[] = [
     reason: "A message whose reader has ended waits for the next one, and is reported then or after 30 s.",
     programs: /end|take-one/,
     changes: ["seconds until the first report: more"],
-    atMost: 32,
+    amounts: [0, 32],
   },
   {
     subject: "messages",
@@ -54,5 +54,134 @@ const ofMessages: readonly Accepted[] = [
   },
 ];
 
+/** Keyed requests that come faster than their owner can answer, for longer than its queue counts as a burst. */
+const outpacing = /^(keyed\S*|shards): .*(overload|flood)/;
+/** Those that follow at once, while the owner's queue still stands. */
+const afterOutpacing = /^(keyed\S*|shards): (overload|flood) \S+$/;
+
+const ofRequests: readonly Accepted[] = [
+  {
+    subject: "requests",
+    reason: "A keyed request is shed once its caller outpaces the owner.",
+    programs: outpacing,
+    changes: [/^(overload|flood|trickle): completes -> has rejections$/],
+  },
+  {
+    subject: "requests",
+    reason:
+      "Shedding leaves no backlog that is answered after the overload, so the share answered is the owner's capacity.",
+    programs: outpacing,
+    changes: [/^overload, percent answered: (less|more)$/],
+    amounts: [55, 75],
+  },
+  {
+    subject: "requests",
+    reason: "The same, at three times the capacity.",
+    programs: outpacing,
+    changes: ["flood, percent answered: less"],
+    amounts: [20, 50],
+  },
+  {
+    subject: "requests",
+    reason: "The same with a long timeout, for which the owner has queued more before shedding begins.",
+    programs: /^keyed-2min-timeout: .*flood/,
+    changes: [/^(flood|overload), percent answered: less$/],
+    amounts: [25, 70],
+  },
+  {
+    subject: "requests",
+    reason: "While requests are shed, the others are answered within about a second, and busy comes at once.",
+    programs: outpacing,
+    changes: [/^\S+, median seconds until (answer|busy): less$/],
+    amounts: [0, 3],
+  },
+  {
+    subject: "requests",
+    reason: "The backlog of an overload no longer makes later requests time out.",
+    programs: afterOutpacing,
+    changes: ["steady-load: has rejections -> completes"],
+  },
+  {
+    subject: "requests",
+    reason: "The price of shedding: until the owner's queue has emptied, it also hits the caller's other requests.",
+    programs: afterOutpacing,
+    changes: [/^(burst|big-burst|pool|steady-load)(: completes -> has rejections|, percent answered: less)$/],
+    amounts: [0, 70],
+  },
+];
+
+/** The parent adds a job during the drain, and awaits a later one without it. */
+const awaitsLaterJob =
+  /^(?!other-worker).*drain .*((add-many|add\S* .*add\S*) .*await-last|add-and-forget add .*await)/;
+/** The parent awaits its jobs in a loop, and a slot is free for the next ones. */
+const loopsWithFreeSlots = /^(four-slots|rate-limit): .*drain .*await-each/;
+/** An HTTP server of the draining process adds a job ahead of the awaited one. */
+const hasOpenServer = /^(?!other-worker).*drain .*server-adds-long add .*await/;
+
+const ofDrains: readonly Accepted[] = [
+  {
+    subject: "drains",
+    reason: "A drain first starts the jobs that its process has added during the drain, before the awaited one.",
+    programs: awaitsLaterJob,
+    changes: [
+      "children: are overtaken -> start in order",
+      "children that the drain starts: more",
+      "seconds of the drain: more",
+    ],
+    amounts: [2, 15],
+  },
+  {
+    subject: "drains",
+    reason: "A drain warns when it starts a job ahead of earlier ones, or no longer does so.",
+    programs: /^(?!other-worker).*await/,
+    changes: ["order: FAULT is broken without a warning -> none"],
+  },
+  {
+    subject: "drains",
+    reason: "A drain starts the later siblings of an awaited job, so a loop of waitFor uses all slots.",
+    programs: loopsWithFreeSlots,
+    changes: [
+      "parent: is cut off -> finishes",
+      "drain: rejects with timeout -> resolves",
+      "a short child: is cut off -> is not cut off",
+      "children that the drain starts: more",
+      "seconds of the drain: less",
+    ],
+    amounts: [2, 15],
+  },
+  {
+    subject: "drains",
+    reason:
+      "The price of order, as on 1.0: earlier siblings that need longer than the timeout keep the awaited job waiting.",
+    programs:
+      /^(one-slot|rate-limit): .*drain .*add-many .*await-last|^one-slot: .*drain .*(add|server-adds)-long add .*await/,
+    changes: [
+      "parent: finishes -> is cut off",
+      "drain: resolves -> rejects with timeout",
+      "a short child: is not cut off -> is cut off",
+    ],
+  },
+  {
+    subject: "drains",
+    reason: "The price of order: an earlier sibling that outlasts the timeout is started and cut off.",
+    programs: /^(?!other-worker).*drain .*add-long add .*await-last/,
+    changes: ["a long child: is not cut off -> is cut off"],
+  },
+  {
+    subject: "drains",
+    reason: "A job that an open server adds during the drain can't be told from a sibling.",
+    programs: hasOpenServer,
+    changes: ["the unrelated job: is left alone -> is started by the drain", "seconds of the drain: more"],
+    amounts: [9, 11],
+  },
+  {
+    subject: "drains",
+    reason: "If such a job is long, it takes the only slot.",
+    programs: /^one-slot: .*drain .*server-adds-long add .*await/,
+    changes: ["children that the drain starts: less"],
+    amounts: [0, 1],
+  },
+];
+
 /** A difference belongs to the first entry that matches it. */
-export const accepted: readonly Accepted[] = [...ofMessages];
+export const accepted: readonly Accepted[] = [...ofMessages, ...ofRequests, ...ofDrains];

@@ -11,8 +11,8 @@ export interface Accepted {
   readonly programs: RegExp;
   /** Their classes, as the checker prints them. */
   readonly changes: readonly (string | RegExp)[];
-  /** The largest new amount. A measure that grows is accepted only with this limit. */
-  readonly atMost?: number;
+  /** The range of the new amounts. A change of a measure is accepted only within it. */
+  readonly amounts?: readonly [min: number, max: number];
 }
 
 /** The programs that differ in the same way, and for the same reason. */
@@ -56,10 +56,10 @@ export function unusedOf(entries: readonly Accepted[], classes: readonly Differe
   });
 }
 
-function accepts(entry: Accepted, program: Program, { change, isFault, base, changed }: Difference): boolean {
+function accepts(entry: Accepted, program: Program, { change, isFault, changed }: Difference): boolean {
   if (isFault || entry.subject !== program.subject) return false;
-  if (typeof base === "number" && typeof changed === "number" && changed > Math.max(base, entry.atMost ?? 0))
-    return false;
+  const { amounts } = entry;
+  if (typeof changed === "number" && !(amounts && amounts[0] <= changed && changed <= amounts[1])) return false;
   const text = describeProgram(program).slice(`${program.subject}/`.length);
   return entry.programs.test(text) && entry.changes.some((wanted) => matches(wanted, change));
 }

@@ -47,9 +47,10 @@ export async function runPrograms(options: Options, folder: string): Promise<boo
     const all = single ? [single] : programsOf(subject, options.steps);
     const supported = all.filter((program) => isSupported(program, builds));
     const programs = sample ? sampleOf(supported, subjects[subject].sampleSize, randomSeed) : supported;
-    const { differing, faulty } = await comparer.compare(programs, progressOf(subject, programs.length));
+    const { differing, faulty, firstFaulty } = await comparer.compare(programs, progressOf(subject, programs.length));
     const counts = { programs: programs.length, unsupported: all.length - supported.length };
-    print({ event: "subject", subject, ...counts, differing: differing.length, faulty });
+    const faultyExample = firstFaulty && describeProgram(firstFaulty);
+    print({ event: "subject", subject, ...counts, differing: differing.length, faulty, faultyExample });
     const own = entries.filter((entry) => entry.subject === subject);
     const classes = classesOf(differing, own);
     for (const one of classes) print(eventOfClass(one, options));

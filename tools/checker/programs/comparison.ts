@@ -14,6 +14,8 @@ export interface Comparison {
   readonly differing: readonly Compared[];
   /** How many programs have a fault. One that both sides share is no difference. */
   readonly faulty: Sides<number>;
+  /** The first such program of the changed side. */
+  readonly firstFaulty: Program | undefined;
 }
 
 /** Compares two builds. */
@@ -36,20 +38,25 @@ export class Comparer {
   async compare(programs: readonly Program[], onProgress: (done: number) => void): Promise<Comparison> {
     const size = (programs[0] && subjects[programs[0].subject].programsPerNetwork) ?? 1;
     const byBatch: Compared[][] = [];
-    const faulty = { base: 0, changed: 0 };
+    const faulty = { base: new Set<Program>(), changed: new Set<Program>() };
     let done = 0;
     await this.#pool.forEach(Array(Math.ceil(programs.length / size)).keys(), async (batch) => {
       const some = programs.slice(batch * size, (batch + 1) * size);
       const facts = await this.factsOf(some);
       for (const side of ["base", "changed"] as const)
-        faulty[side] += facts.filter((both) => Object.values(both[side]).some(isFault)).length;
+        for (const [index, both] of facts.entries())
+          if (Object.values(both[side]).some(isFault)) faulty[side].add(some[index]!);
       byBatch[batch] = some
         .map((program, index) => ({ program, differences: differencesOf(facts[index]!) }))
         .filter(({ differences }) => differences.length > 0);
       done += some.length;
       onProgress(done);
     });
-    return { differing: byBatch.flat(), faulty };
+    return {
+      differing: byBatch.flat(),
+      faulty: { base: faulty.base.size, changed: faulty.changed.size },
+      firstFaulty: programs.find((program) => faulty.changed.has(program)),
+    };
   }
 
   /** Runs programs in one network for each side. */

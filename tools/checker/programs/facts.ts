@@ -11,6 +11,7 @@ export interface Measure {
 /**
  * Facts by name. A fact that only one side has is not compared, such as the duration of a drain that has failed on the
  * other. Names and texts may refer to a step by its position, as in `#3`, which is left out of the class of a difference.
+ * A program that did not end has only the fact `program`.
  */
 export type Facts = Record<string, string | Measure>;
 
@@ -19,7 +20,7 @@ export interface Difference extends Sides<string | number> {
   readonly fact: string;
   /** Its class, such as `drain: resolves -> rejects` or `seconds of the drain: more`. */
   readonly change: string;
-  /** Whether the changed side has a fault that the base lacks. */
+  /** Whether the changed side has a fault that the base lacks, or its program did not end. */
   readonly isFault: boolean;
 }
 
@@ -50,7 +51,8 @@ export function differencesOf(facts: Sides<Facts>): Difference[] {
   const differences: Difference[] = [];
   for (const fact of Object.keys({ ...facts.base, ...facts.changed })) {
     const [base, changed] = [facts.base[fact], facts.changed[fact]];
-    if (base === changed) continue;
+    // A program that hangs or throws on both sides has compared nothing, which must not pass.
+    if (base === changed && fact !== "program") continue;
     if (typeof base === "object" && typeof changed === "object") {
       if (Math.abs(changed.amount - base.amount) <= Math.max(base.tolerance, changed.tolerance)) continue;
       const change = withoutPositions(`${fact}: ${changed.amount > base.amount ? "more" : "less"}`);

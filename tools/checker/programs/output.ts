@@ -36,6 +36,8 @@ export interface SubjectEvent {
   readonly unsupported: number;
   readonly differing: number;
   readonly faulty: Sides<number>;
+  /** The shortest program with a fault on the changed side, new or not. */
+  readonly faultyExample: string | undefined;
 }
 
 /** The last line. It counts classes. */
@@ -58,7 +60,8 @@ export function linesOf(event: ProgramsEvent, names: Sides<string>): string[] {
     case "subject": {
       const left = event.unsupported === 0 ? "" : `; ${event.unsupported} more need a later release`;
       const counts = `${event.differing} of ${event.programs} programs differ`;
-      return [`== ${event.subject}: ${counts}; with a fault: ${both(event.faulty)}${left}`];
+      const example = event.faultyExample === undefined ? "" : `, such as '${event.faultyExample}'`;
+      return [`== ${event.subject}: ${counts}${left}; with a fault: ${both(event.faulty)}${example}`];
     }
     case "comparison": {
       const failures = `${event.unexplained} unexplained, ${event.fault} new faults, ${event.unused} unused entries`;

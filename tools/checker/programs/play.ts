@@ -1,10 +1,8 @@
 /** Runs programs on one build, in virtual time. */
-import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
-import type { Peer } from "../../../src/api/peer.js";
 import type { LatencyRange } from "../../../src/sim/paths.js";
 import { type Facts, fault } from "./facts.js";
 import type { Program } from "./program.js";
-import type { Library, Scene } from "./subject.js";
+import { hooksOf, type Library, type Scene } from "./subject.js";
 import { subjects } from "./subjects/index.js";
 
 /** Programs of one subject that share a network. */
@@ -21,7 +19,7 @@ const programMaxMs = 1_800_000;
 /** @returns the facts of each program */
 export async function play({ programs, randomSeed, latencyMs = [1, 3] }: Batch, library: Library): Promise<Facts[]> {
   const network = await library.createTestNetwork({ ...subjects[programs[0]!.subject].network, randomSeed, latencyMs });
-  const { schedule } = (network.peers[0] as Peer & { [extensionKey]: ExtensionHooks })[extensionKey];
+  const { schedule } = hooksOf(network.peers[0]!);
   const sleep = (forMs: number): Promise<void> => new Promise((resolve) => schedule.after(forMs, resolve));
   const all: Facts[] = programs.map(() => ({ program: fault("hangs") }));
   const runs = programs.map(async (program, index) => {

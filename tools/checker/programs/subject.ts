@@ -1,4 +1,6 @@
 /** A subject is a part of the API: the steps from which programs are formed, and what to observe of them. */
+import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
+import type { Peer } from "../../../src/api/peer.js";
 import type { openShards } from "../../../src/shards/index.js";
 import type { TestNetwork, TestNetworkOptions } from "../../../src/sim/test-network.js";
 import type { StoryLibrary } from "../stories/app.js";
@@ -53,6 +55,11 @@ export interface Subject<World = unknown, Setup extends BaseSetup = BaseSetup> {
   begin(scene: Scene, setup: Setup): World | Promise<World>;
   /** Lets the network come to rest after the last step, and says what has happened. */
   observe(world: World): Promise<Facts>;
+}
+
+/** The timers and the logger of a peer, of any build. */
+export function hooksOf(peer: Peer): ExtensionHooks {
+  return (peer as Peer & { [extensionKey]: ExtensionHooks })[extensionKey];
 }
 
 /** How many of these steps have one of the names. */

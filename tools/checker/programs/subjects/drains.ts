@@ -3,8 +3,8 @@
  * Its process works on both queues, and drains at the step `drain`. Afterwards, another process runs what is left.
  */
 import type { Queue } from "../../../../src/queue/index.js";
-import { exactly, type Facts, fault, seconds } from "../facts.js";
-import { type BaseSetup, countOf, type Scene, type Step, type Subject } from "../subject.js";
+import { type Facts, fault, seconds } from "../facts.js";
+import { type BaseSetup, countOf, hooksOf, type Scene, type Step, type Subject } from "../subject.js";
 
 interface Setup extends BaseSetup {
   readonly concurrency: number;
@@ -25,6 +25,9 @@ interface Job {
 
 interface World {
   readonly scene: Scene;
+  readonly setup: Setup;
+  /** Those of the process that drains. */
+  readonly warnings: string[];
   /** The second queue, in the process that drains and in the other one. */
   readonly queues: { readonly own: Queue; readonly other: Queue };
   /** In the order in which they were added. Their payload is their index. */
@@ -78,11 +81,12 @@ export const drains: Subject<World, Setup> = {
     "await-all": awaiting(2, (ids, waitFor) => Promise.all(ids.map(waitFor))),
   },
   stepsMax: 5,
-  sampleSize: 100,
+  sampleSize: 50,
   // A drain starts jobs only for the sake of a wait, so few programs need to end without one.
   isComplete: (steps) => steps.includes("drain") && (steps.length <= 2 || awaits.includes(steps.at(-1)!)),
 
-  async begin(scene, { concurrency, isRateLimited, hasOtherWorker }) {
+  async begin(scene, setup) {
+    const { concurrency, isRateLimited, hasOtherWorker } = setup;
     const { network, library, sleep } = scene;
     const [otherPeer, peer] = [network.peers[0]!, network.peers[1]!];
     const queues = {
@@ -91,6 +95,8 @@ export const drains: Subject<World, Setup> = {
     };
     const parents = await library.openQueue(peer, "parents");
     const [jobs, started] = [[] as Job[], new Set<Job>()];
+    const warnings: string[] = [];
+    hooksOf(peer).warn = (message) => void warnings.push(message);
     let isOver = false;
     const work = (queue: Queue): unknown =>
       queue.work(
@@ -122,6 +128,8 @@ export const drains: Subject<World, Setup> = {
     if (hasOtherWorker) work(queues.other);
     return {
       scene,
+      setup,
+      warnings,
       queues,
       jobs,
       started,
@@ -131,13 +139,13 @@ export const drains: Subject<World, Setup> = {
       drain: () => peer.drain({ timeoutMs }),
       startOtherWorker() {
         isOver = true;
-        work(queues.other);
+        if (!hasOtherWorker) work(queues.other);
       },
     };
   },
 
   async observe(world) {
-    const { scene, jobs, started } = world;
+    const { scene, setup, warnings, jobs, started } = world;
     // The parent stores its result.
     await scene.sleep(300);
     const facts: Facts = { parent: world.failure ?? (world.signal.aborted ? "is cut off" : "finishes") };
@@ -145,6 +153,7 @@ export const drains: Subject<World, Setup> = {
     const { outcome, tookMs } = await world.drained!;
     facts.drain = outcome;
     if (outcome === "resolves") facts["seconds of the drain"] = seconds(tookMs, 500);
+    else if (facts.parent === "finishes") facts.timeout = fault("a job that the drain has started makes it reject");
     world.startOtherWorker();
     const hasRun = ({ runs, wasCutOff }: Job): boolean => runs > (wasCutOff ? 1 : 0);
     for (let waitedMs = 0; !jobs.every(hasRun) && waitedMs < 2 * longMs; waitedMs += 500) await scene.sleep(500);
@@ -152,7 +161,16 @@ export const drains: Subject<World, Setup> = {
     const children = jobs.filter(({ isChild }) => isChild);
     const order = [...started].filter(({ isChild }) => isChild);
     facts.children = order.every((job, index) => job === children[index]) ? "start in order" : "are overtaken";
-    facts["children that the drain starts"] = exactly(children.filter((job) => job.isStartedByDrain).length);
+    // Between two workers, no order is promised.
+    if (
+      facts.children === "are overtaken" &&
+      !setup.hasOtherWorker &&
+      !warnings.some((text) => text.includes("ahead of"))
+    )
+      facts.order = fault("is broken without a warning");
+    // The last start of a drain that times out may fall on either side of the timeout.
+    const amount = children.filter((job) => job.isStartedByDrain).length;
+    facts["children that the drain starts"] = { amount, tolerance: outcome === "resolves" || amount < 5 ? 0 : 1 };
     for (const [name, forMs] of Object.entries({ short: shortMs, long: longMs })) {
       const isCutOff = children.some((job) => job.wasCutOff && job.forMs === forMs);
       facts[`a ${name} child`] = isCutOff ? "is cut off" : "is not cut off";

@@ -1,8 +1,8 @@
 /** Elections: the candidates for one task stall, are cut off, end and join. Each step is observed until all is quiet. */
 import type { Peer } from "../../../../src/api/peer.js";
 import { exactly, type Facts, fault, seconds } from "../facts.js";
-import type { Scene, Step, Subject } from "../subject.js";
-import { type HostSetup, Hosts, hostSetups, stallsMs } from "./hosts.js";
+import { countOf, type Scene, type Step, type Subject } from "../subject.js";
+import { type HostSetup, Hosts, hostSetups, quietMs, stallsMs } from "./hosts.js";
 
 interface World {
   readonly scene: Scene;
@@ -15,8 +15,8 @@ interface World {
   starts: number;
 }
 
-/** Longer than any lease or declared pause. */
-const quietMs = 45_000;
+/** Each of these resembles another step, so only that one is combined with others. */
+const singleSteps = ["withdraw", "stall-leader-briefly", "stall-leader-beyond-pause", "cut-and-stall-leader"];
 
 /** See the top of this file. */
 export const elections: Subject<World, HostSetup> = {
@@ -42,12 +42,18 @@ export const elections: Subject<World, HostSetup> = {
       hosts.isolate(peer);
       return hosts.stall(peer, stallsMs.long);
     }),
-    // When links recover is a matter of chance, so only the next step is observed.
-    heal: { mayFollow: (earlier) => earlier.at(-1)?.startsWith("cut-") === true, run: ({ hosts }) => hosts.heal() },
+    // When the links recover is a matter of chance, so only the next step and the end are observed.
+    "cut-and-heal-leader": {
+      async run({ scene, hosts }) {
+        for (const peer of hosts.runnersOf(0)) hosts.isolate(peer);
+        await scene.sleep(quietMs);
+        await hosts.heal();
+      },
+    },
   },
   stepsMax: 2,
-  sampleSize: 80,
-  isComplete: (steps) => steps.at(-1) !== "heal",
+  sampleSize: 40,
+  isComplete: (steps) => steps.length === 1 || countOf(steps, ...singleSteps) === 0,
 
   async begin(scene, setup) {
     const world: World = {

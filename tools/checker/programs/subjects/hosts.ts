@@ -125,6 +125,9 @@ export class Hosts {
 /** Far from the limits at which a process counts as dead: about 5 s by default, and 35 s with the declared pause. */
 export const stallsMs = { brief: 1_500, long: 15_000, beyondPause: 50_000 } as const;
 
+/** For how long a step is observed. It is longer than any lease or declared pause. */
+export const quietMs = 45_000;
+
 /** A data directory declares this pause by default. */
 const maxPauseMs = 30_000;
 

@@ -2,12 +2,11 @@
  * Requests under overload: one caller sends bursts, pools and steady streams to responders whose handlers block the
  * event loop. Loads are given in seconds of work for all responders, or as a multiple of their capacity.
  */
-import { type ExtensionHooks, extensionKey } from "../../../../src/api/extension.js";
 import type { Answer } from "../../../../src/api/outbound/unicast.js";
 import type { Peer } from "../../../../src/api/peer.js";
 import type { PeerRunner } from "../../../../src/api/runner.js";
 import { type Facts, fault, seconds } from "../facts.js";
-import type { BaseSetup, Scene, Step, Subject } from "../subject.js";
+import { type BaseSetup, hooksOf, type Scene, type Step, type Subject } from "../subject.js";
 
 interface Setup extends BaseSetup {
   readonly route: "any" | "key" | "shard";
@@ -66,7 +65,7 @@ export const requests: Subject<World, Setup> = {
     },
   },
   stepsMax: 2,
-  sampleSize: 30,
+  sampleSize: 20,
 
   async begin(scene, { route, responders, timeoutMs }) {
     const { network, library } = scene;
@@ -133,13 +132,16 @@ export const requests: Subject<World, Setup> = {
 };
 
 function factsOfStep(label: string, calls: readonly Call[]): Facts {
+  const isAnswered = ({ outcome }: Call): boolean => outcome === "answered";
+  const outcome = { [label]: calls.every(isAnswered) ? "completes" : "has rejections" };
+  // Which of a trickle's few requests get through another step's overload is a matter of chance.
+  if (label.startsWith("trickle")) return outcome;
   const percentOf = (isCounted: (call: Call) => boolean): Facts[string] => ({
     amount: Math.round((100 * calls.filter(isCounted).length) / calls.length),
     tolerance: 10,
   });
-  const isAnswered = ({ outcome }: Call): boolean => outcome === "answered";
   const facts: Facts = {
-    [label]: calls.every(isAnswered) ? "completes" : "has rejections",
+    ...outcome,
     [`${label}, percent answered`]: percentOf(isAnswered),
     [`${label}, percent that fail without busy`]: percentOf((call) => !isAnswered(call) && call.outcome !== "busy"),
   };
@@ -199,7 +201,7 @@ function withEventLoop(peer: Peer, { network, sleep }: Scene): (forMs: number) =
     await sleep(1);
     while (busyUntil > network.now) await sleep(busyUntil - network.now);
   };
-  const { runner } = (peer as Peer & { [extensionKey]: ExtensionHooks })[extensionKey].schedule;
+  const { runner } = hooksOf(peer).schedule;
   Object.assign(runner, { monotonicMs, nextTurn } satisfies Partial<PeerRunner>);
   return (forMs) => {
     busyUntil = monotonicMs() + forMs;

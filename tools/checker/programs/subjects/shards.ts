@@ -3,10 +3,10 @@
  * The same hosts run a second set of shards, which are tasks. Each step is observed until all is quiet.
  */
 import type { Peer } from "../../../../src/api/peer.js";
-import type { Shard, ShardContext, Shards } from "../../../../src/shards/index.js";
+import type { Shard, ShardContext, ShardQuestion, Shards } from "../../../../src/shards/index.js";
 import { exactly, type Facts, fault, seconds } from "../facts.js";
-import type { Scene, Step, Subject } from "../subject.js";
-import { type HostSetup, Hosts, hostSetups, stallsMs } from "./hosts.js";
+import { countOf, type Scene, type Step, type Subject } from "../subject.js";
+import { type HostSetup, Hosts, hostSetups, quietMs, stallsMs } from "./hosts.js";
 
 /** What the client has seen in one step. */
 interface Tally {
@@ -32,8 +32,8 @@ interface World {
 
 const count = 6;
 const callIntervalMs = 2_000;
-/** Longer than any lease or declared pause. */
-const quietMs = 45_000;
+/** Each of these resembles another step, so only that one is combined with others. */
+const singleSteps = ["drain-during-long-polls", "stall-briefly", "stall-beyond-pause", "cut-and-stall"];
 
 /** See the top of this file. Steps strike the oldest healthy host. */
 export const shards: Subject<World, HostSetup> = {
@@ -43,6 +43,12 @@ export const shards: Subject<World, HostSetup> = {
     join: observed((world) => join(world)),
     "join-broken": faulty((world) => world.broken.add(join(world))),
     drain: observed((world, label) => drain(world, label)),
+    "drain-during-long-polls": observed(async (world, label) => {
+      const counters = open(world, world.scene.network.peers[0]!, "counters");
+      for (let shard = 0; shard < count; shard++) counters.request(keyOf(counters, shard), "poll").catch(() => {});
+      await world.scene.sleep(100);
+      await drain(world, label);
+    }),
     crash: faulty(({ hosts }, peer) => hosts.crash(peer)),
     "stall-briefly": observed(({ hosts }) => hosts.healthy[0] && hosts.stall(hosts.healthy[0], stallsMs.brief)),
     stall: faulty(({ hosts }, peer) => hosts.stall(peer, stallsMs.long)),
@@ -57,7 +63,8 @@ export const shards: Subject<World, HostSetup> = {
     }),
   },
   stepsMax: 2,
-  sampleSize: 30,
+  sampleSize: 16,
+  isComplete: (steps) => steps.length === 1 || countOf(steps, ...singleSteps) === 0,
 
   async begin(scene, setup) {
     const hosts = new Hosts(scene, setup, count);
@@ -106,10 +113,19 @@ function join(world: World): Peer {
   const connect = (): void => {
     if (world.broken.has(peer)) throw new Error("the database refuses the password");
   };
-  open(world, peer, "counters").host((_shard: number, { saved }: ShardContext): Shard => {
+  open(world, peer, "counters").host((_shard: number, context: ShardContext): Shard => {
     connect();
-    let calls = Number(saved?.text() ?? 0);
-    return { answer: () => `${++calls}`, save: () => `${calls}` };
+    let calls = Number(context.saved?.text() ?? 0);
+    // A long poll ends at any signal that its release offers.
+    const poll = ({ signal }: ShardQuestion): Promise<void> =>
+      new Promise((resolve) => {
+        const signals = [signal, ...Object.values(context).filter((value) => value instanceof AbortSignal)];
+        for (const one of signals) one.addEventListener("abort", () => resolve());
+      });
+    return {
+      answer: (question) => (question.text() === "poll" ? poll(question) : `${++calls}`),
+      save: () => `${calls}`,
+    };
   });
   open(world, peer, "tasks").host((shard, { signal }) => {
     connect();
@@ -131,11 +147,10 @@ async function drain(world: World, label: string): Promise<void> {
 
 async function keepCalling(world: World, counters: Shards, shard: number): Promise<void> {
   const { network, sleep } = world.scene;
-  let key = 0;
-  while (counters.shardOf(`${key}`) !== shard) key++;
+  const key = keyOf(counters, shard);
   world.answeredAt[shard] = network.now;
   for (let last = 0; !world.isOver; await sleep(callIntervalMs)) {
-    const answer = await counters.request(`${key}`).catch(() => undefined);
+    const answer = await counters.request(key).catch(() => undefined);
     if (answer === undefined) continue;
     const { tally, answeredAt } = world;
     if (Number(answer.text()) <= last) tally.resets.push(shard);
@@ -143,6 +158,12 @@ async function keepCalling(world: World, counters: Shards, shard: number): Promi
     tally.longestWaitMs = Math.max(tally.longestWaitMs, network.now - answeredAt[shard]! - callIntervalMs);
     answeredAt[shard] = network.now;
   }
+}
+
+function keyOf(shards: Shards, shard: number): string {
+  let key = 0;
+  while (shards.shardOf(`${key}`) !== shard) key++;
+  return `${key}`;
 }
 
 function newTally(world: World): Tally {
