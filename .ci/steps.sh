@@ -55,8 +55,16 @@ runs_repeat() {
   [ -n "$here" ] && [ "$here" = "$newer" ]
 }
 
+# Runs this many plans from each range of seeds that has shards or zones.
+check_shards_and_zones() {
+  step "shard checker" npm run -s checker -- --workload shards --runs "$1" --random-seed 1
+  step "zone checker" npm run -s checker -- --runs "$1" --random-seed 900000
+  step "slow zone checker" npm run -s checker -- --runs "$1" --random-seed 910000
+}
+
 # The checks outside Vitest. Most of them use one core, so they run in two series. The ranges of random seeds
-# are fixed, so a failure means that the commit broke something. `.ci/search` draws fresh ones.
+# are fixed, so a failure means that the commit broke something. `.ci/search` draws fresh ones. The argument is passed
+# to `check_shards_and_zones`.
 check_sources_and_fixed_seeds() {
   {
     step site npm run -s site
@@ -64,6 +72,7 @@ check_sources_and_fixed_seeds() {
     step "runs repeat" runs_repeat
     step "machine checker" npm run -s checker -- --workload machines --runs 20 --random-seed 1
     step stories npm run -s checker -- --workload stories --runs 30 --random-seed 1
+    step "sample of programs" npm run -s checker -- --workload programs --sample
   } &
   step lint npm run -s lint
   step types npm run -s types
@@ -75,6 +84,7 @@ check_sources_and_fixed_seeds() {
   step "waitFor checker" npm run -s checker -- --workload queues --runs 20 --random-seed 100000
   step "BullMQ checker" npm run -s checker -- --workload bullmq --runs 30 --random-seed 1
   step "directory checker" npm run -s checker -- --workload directories --runs 30 --random-seed 1
+  check_shards_and_zones "${1:-8}"
   # Without an argument, `wait` would succeed even if the series was killed before it recorded its steps.
   wait $!
 }
