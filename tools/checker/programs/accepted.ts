@@ -56,7 +56,7 @@ const ofMessages: readonly Accepted[] = [
 
 /** Keyed requests that come faster than their owner can answer, for longer than its queue counts as a burst. */
 const outpacing = /^(keyed\S*|shards): .*(overload|flood)/;
-/** Those that follow at once, while the owner's queue still stands. */
+/** Other requests that follow them at once. */
 const afterOutpacing = /^(keyed\S*|shards): (overload|flood) \S+$/;
 
 const ofRequests: readonly Accepted[] = [
@@ -97,16 +97,35 @@ const ofRequests: readonly Accepted[] = [
   },
   {
     subject: "requests",
-    reason: "The backlog of an overload no longer makes later requests time out.",
-    programs: afterOutpacing,
-    changes: ["steady-load: has rejections -> completes"],
+    reason: "A second flood meets the queue that the owner has accepted from the first, for a long timeout.",
+    programs: /^keyed-2min-timeout: flood flood$/,
+    changes: ["flood, percent answered: less"],
+    amounts: [1, 25],
   },
   {
     subject: "requests",
-    reason: "The price of shedding: until the owner's queue has emptied, it also hits the caller's other requests.",
+    reason: "An overload leaves no backlog at the caller, behind which later requests would wait or time out.",
     programs: afterOutpacing,
-    changes: [/^(burst|big-burst|pool|steady-load)(: completes -> has rejections|, percent answered: less)$/],
-    amounts: [0, 70],
+    changes: [
+      /^(burst|big-burst|pool|steady-load): has rejections -> completes$/,
+      /^(burst|big-burst|pool), percent answered: more$/,
+      /^(burst|big-burst|steady-load), median seconds until answer: less$/,
+    ],
+    amounts: [0, 100],
+  },
+  {
+    subject: "requests",
+    reason: "With a short timeout, most of such a pool times out in any case. Those that don't may wait for longer.",
+    programs: /^keyed-5s-timeout: overload pool$/,
+    changes: ["pool, median seconds until answer: more"],
+    amounts: [0, 5],
+  },
+  {
+    subject: "requests",
+    reason: "The price of shedding: it goes on for 5 s, until the caller's slower pace shows.",
+    programs: /^(keyed\S*|shards): flood steady-load$/,
+    changes: ["steady-load: completes -> has rejections", "steady-load, percent answered: less"],
+    amounts: [75, 100],
   },
 ];
 
