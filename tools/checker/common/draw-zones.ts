@@ -27,7 +27,7 @@ export function drawZonePlan(randomSeed: number): Plan {
   const isSlow = randomSeed >= firstSlowSeed;
   const base = dice.oneIn(isSlow ? 4 : 2) ? ordinary : { ...ordinary, steps: [] };
   const mayExport = base.slots.length < 8 && base.slots.every(({ bytesPerS }) => bytesPerS === undefined);
-  const plan = mayExport && dice.oneIn(4) ? bulkExport(dice, base) : base;
+  const plan = mayExport && dice.oneIn(isSlow ? 8 : 4) ? bulkExport(dice, base) : base;
   const names = ["a", "b", "c"].slice(0, plan.slots.length < 6 ? 2 : dice.between(2, 3));
   const zones = plan.slots.map((_slot, index) => names[index % names.length]!);
   const episodes = dice.repeat(1, isSlow ? 2 : 3, () => (isSlow ? slowEpisode : episode)(dice, plan, zones));
@@ -58,7 +58,7 @@ function episode(dice: Dice, plan: Plan, zones: readonly string[]): Step[] {
 
 /**
  * One replica publishes and requests steadily, while peers of one zone are blocked for most of the time, but too briefly
- * for any timeout. A zone relay among them hands over after a few seconds, and a fault strikes at about that time.
+ * for any timeout. A zone relay among them hands over after a few seconds, while stalls and another fault strike.
  */
 function slowEpisode(dice: Dice, plan: Plan, zones: readonly string[]): Step[] {
   const [startMs, slot, forMs] = [startOf(dice, plan) + dice.between(0, 20_000), anySlot(dice, plan), 9_000];
@@ -78,17 +78,18 @@ function slowEpisode(dice: Dice, plan: Plan, zones: readonly string[]): Step[] {
   const zone = all.filter((other) => zones[other] === zones[victim]);
   const healthy = dice.pick([dice.pick(zone), undefined]);
   const requests = every(150, (atMs) => callAt(atMs, healthy ?? victim, { kind: "request" }));
-  const [blockMs, isFrozen] = [dice.pick([200, 300, 300]), dice.oneIn(3)];
-  const blocksOf = (slow: number): Step[] =>
-    every(blockMs + dice.between(20, 60), (atMs) =>
-      // A bystander has no listener that could compute.
-      isFrozen || plan.slots[slow]!.isBystander
-        ? { atMs, slot: slow, do: "freeze", forMs: blockMs }
-        : callAt(atMs, slot, { kind: "send", to: slow, computeMs: blockMs }),
-    );
-  const blocks = zone.filter((one) => one !== healthy).flatMap(blocksOf);
+  const computeMs = dice.pick([200, 300, 300]);
+  // Handlers cause the blocks, because a freeze excuses errors. A bystander has no listener that could compute.
+  const slow = zone.filter((one) => one !== healthy && !plan.slots[one]!.isBystander);
+  const blocks = slow.flatMap((to) =>
+    every(computeMs + dice.between(20, 60), (atMs) => callAt(atMs, slot, { kind: "send", to, computeMs })),
+  );
+  const stalls = dice.repeat(0, 2, (index): Step => {
+    const atMs = startMs + 4_000 * index + dice.between(0, 2_000);
+    return { atMs, slot: dice.pick(zone), do: "freeze", forMs: dice.between(300, 2_000) };
+  });
   const fault = faultOf(dice, zones, slot, victim, startMs + dice.between(2_000, 7_000));
-  return [...stream, ...(dice.oneIn(2) ? requests : []), ...blocks, ...fault];
+  return [...stream, ...(dice.oneIn(2) ? requests : []), ...blocks, ...stalls, ...fault];
 }
 
 /** The plan can't know which peer is a relay. In zones this small, the victim often is. */
