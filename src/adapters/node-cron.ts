@@ -4,6 +4,7 @@
  * For each run, one peer decides: the owner of the run's key (see `Peer.owner`). The first process that asks the owner
  * may run the task. The owner publishes its decision. So if another peer becomes the owner, it gives the same answer.
  */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import * as cron from "node-cron";
 import { mayCountAsDead } from "../api/recent-stall.js";
 import type { Peer, PeerId, Presence, Question } from "../index.js";
@@ -12,8 +13,8 @@ import { plannedAt, RunHold, timeLength } from "./node-cron/run-hold.js";
 
 const topic = "node-cron";
 /**
- * The other processes ask the next peer in line if an owner answers late, or has stalled until they declared it dead.
- * So such an owner asks that peer on this topic, and adopts its decision.
+ * Another peer may have decided a run if its owner answers late, or if the deciding process has stalled until the
+ * others declared it dead. Such a process asks the first other peer in line on this topic, and adopts its decision.
  */
 const lateTopic = "node-cron/late";
 /** An owner counts as late this long after a run's planned time. That is half of the shortest timeout for an owner. */
@@ -132,6 +133,8 @@ export class HearsayRunCoordinator implements cron.RunCoordinator {
       const isOver = reason === "dead" || reason === "left" || (reason === "timeout" && timeoutMs < answerMaxMs);
       if (!isOver || to === this.#peer.id) throw new Error(`the peer that decides who runs ${key} failed: ${message}`);
       passedOver.add(to);
+      // If this process was blocked, the owner's decision is still unread, and this process may be the next in line.
+      if (reason === "timeout") await nextTurn();
     }
   }
 
@@ -153,8 +156,8 @@ export class HearsayRunCoordinator implements cron.RunCoordinator {
     this.#remember(key, asker);
     await this.#messenger.publish(topic, JSON.stringify([key, asker])).catch(this.#messenger.warn);
     const self = this.#peer.id;
-    const mayBePassedOver = Date.now() - plannedAt(key) > lateMs || mayCountAsDead(this.#peer);
-    if (!mayBePassedOver || this.#ownerOf(key) !== self) return;
+    const isLateOwner = Date.now() - plannedAt(key) > lateMs && this.#ownerOf(key) === self;
+    if (!isLateOwner && !mayCountAsDead(this.#peer)) return;
     const how = { to: this.#ownerOf(key, new Set([self])), timeoutMs: answerMaxMs };
     const { answers } = await this.#peer.ask(lateTopic, JSON.stringify([key, asker]), how);
     if (answers[0] !== undefined) this.#runners.set(key, answers[0].text());

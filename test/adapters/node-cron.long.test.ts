@@ -173,6 +173,31 @@ describe("exactly one process may run a task", () => {
     },
   );
 
+  test("when one is blocked and declared dead just after it has asked", async () => {
+    const blocked = network.peers[5]!;
+    const keysAt = (atMs: number) => runs.map((task) => `${task}:${new Date(atMs).toISOString()}`);
+    for (const key of keysAt(Date.now())) void coordinators[0]!.shouldRun(key);
+    await pass(1_000);
+    const deciders = new Set(network.peers.slice(2).map(({ id }) => id));
+    const keys = keysAt(Date.now()).filter(
+      (key) => blocked.owner(key, { where: ({ id }) => deciders.has(id!) })!.id !== blocked.id,
+    );
+    const allowed: string[] = [];
+    const tick = (one: HearsayRunCoordinator) => {
+      for (const key of keys) void one.shouldRun(key).then((may) => may && allowed.push(key));
+    };
+    network.partition([blocked]);
+    coordinators.forEach(tick);
+    await pass(0);
+    network.freeze(blocked);
+    for (let passedMs = 0; passedMs < 14_000; passedMs += 20) {
+      if (passedMs === 7_000) network.thaw(blocked);
+      if (passedMs === 7_200) network.heal();
+      await pass(20);
+    }
+    expect(allowed.sort()).toEqual(keys.sort());
+  });
+
   test("even if the key's owner asks late, and the next peer in line answers slowly", async () => {
     const [owner, next] = [network.peers[2]!, network.peers[3]!];
     for (const peer of network.peers.slice(4)) await network.until(peer.close());
