@@ -4,6 +4,7 @@ import { errorCharactersMax, textOf } from "../api/messages/thrown.js";
 import { backoffMs } from "../core/timing/backoff.js";
 import { HearsayError, type HearsayErrorCode, text } from "../index.js";
 import { isBytes, stateMaxBytes } from "./protocol.js";
+import type { Reporter } from "./reporter.js";
 import type { Runtime } from "./runtime.js";
 import type { OpenShard, SavedState, Shard, ShardQuestion } from "./types.js";
 
@@ -17,12 +18,12 @@ export type Result = ReturnType<NonNullable<Shard["answer"]>>;
 /** What a copy needs from its host. */
 export interface CopySources {
   readonly runtime: Runtime;
+  readonly reporter: Reporter;
   readonly name: string;
   readonly open: OpenShard;
   readonly timeoutMs: number;
   /** The phase has changed. */
   changed(): void;
-  report(error: HearsayError): void;
   /** A number that this host has not used before. */
   nextVersion(): number;
 }
@@ -128,7 +129,7 @@ export class Copy {
 
   /** Lets the running calls finish, stops the shard, and parks the copy with its state. It must be running. */
   async close(): Promise<void> {
-    const { runtime, timeoutMs, report } = this.#sources;
+    const { runtime, timeoutMs, reporter } = this.#sources;
     const run = this.#run!;
     this.#enter("closing");
     if (run.calls > 0) {
@@ -136,13 +137,16 @@ export class Copy {
         run.onIdle = resolve;
       });
       if (!(await runtime.within(timeoutMs, idle))) {
-        report(this.#error("timeout", `closes with ${run.calls} calls unfinished after ${timeoutMs} ms`));
+        reporter.report(this.#error("timeout", `closes with ${run.calls} calls unfinished after ${timeoutMs} ms`));
       }
     }
     await runtime.inTurn(() => this.#stop(run, "the shard is closing"));
     let { state } = this;
     if (await runtime.within(timeoutMs, run.opened)) state = await this.#save(run);
-    else report(this.#error("timeout", `has not ended ${timeoutMs} ms after its signal, so it may now run twice`));
+    else
+      reporter.report(
+        this.#error("timeout", `has not ended ${timeoutMs} ms after its signal, so it may now run twice`),
+      );
     if (this.phase !== "closing") return;
     this.state = state;
     this.#park();
@@ -165,7 +169,7 @@ export class Copy {
   }
 
   async #open(run: Run): Promise<void> {
-    const { runtime, open, report } = this.#sources;
+    const { runtime, open, reporter } = this.#sources;
     const { signal } = run.controller;
     const startedAt = runtime.peer.now();
     try {
@@ -178,7 +182,7 @@ export class Copy {
       if (runtime.isEnded) return;
       const error = this.#error("failed", `has failed: ${reasonOf(cause)}`, cause);
       if (this.#isOpening(run)) this.#fail(run, error, runtime.peer.now() - startedAt);
-      else if (cause !== signal.reason && (cause as Error | undefined)?.name !== "AbortError") report(error);
+      else if (cause !== signal.reason && (cause as Error | undefined)?.name !== "AbortError") reporter.report(error);
       return;
     }
     if (!this.#isOpening(run)) return;
@@ -199,7 +203,7 @@ export class Copy {
     const count = lastedMs >= retryMaxMs ? 0 : (this.failure?.count ?? 0);
     const retryAt = this.#sources.runtime.peer.now() + backoffMs(count, retryMinMs, retryMaxMs);
     this.failure = { count: count + 1, retryAt, message: error.message };
-    this.#sources.report(error);
+    this.#sources.reporter.report(error);
   }
 
   async #finish(run: Run, result: Result): Promise<Awaited<Result>> {
@@ -221,7 +225,7 @@ export class Copy {
 
   /** The state for the next host. A shard that has never opened passes on the one that it was given. */
   async #save(run: Run): Promise<Uint8Array | undefined> {
-    const { runtime, timeoutMs, report } = this.#sources;
+    const { runtime, timeoutMs, reporter } = this.#sources;
     if (run.shard?.save === undefined) return this.state;
     try {
       // The application may reuse its buffer for the next shard, so a result is copied in the same turn. The timeout
@@ -231,12 +235,12 @@ export class Copy {
         if (typeof result !== "object" || result === null || !("then" in result)) return bytesOf(result);
         const saving = Promise.resolve(result.then(bytesOf));
         if (await runtime.within(timeoutMs, saving)) return saving;
-        report(this.#error("timeout", `has not been saved within ${timeoutMs} ms, so its state is lost`));
+        reporter.report(this.#error("timeout", `has not been saved within ${timeoutMs} ms, so its state is lost`));
         return undefined;
       });
     } catch (cause) {
       const code = cause instanceof StateSizeError ? "too-large" : "failed";
-      report(this.#error(code, `could not be saved, so its state is lost: ${reasonOf(cause)}`, cause));
+      reporter.report(this.#error(code, `could not be saved, so its state is lost: ${reasonOf(cause)}`, cause));
       return undefined;
     }
   }

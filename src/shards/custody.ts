@@ -20,8 +20,6 @@ export interface CustodySources extends CopySources {
   readonly contacts: Contacts;
   /** Whether this host should run the shard now. */
   isWanted(shard: number): boolean;
-  /** Used copies have been discarded, because the shards have also run elsewhere. */
-  duplicated(shards: readonly number[]): void;
 }
 
 /** The outcome of {@link Custody.round}. */
@@ -194,7 +192,7 @@ export class Custody {
   #discard(shards: readonly number[]): number[] {
     const used = shards.filter((shard) => this.copies.get(shard)?.isUsed && !this.copies.get(shard)!.isDiscarded);
     for (const shard of shards) this.copies.get(shard)?.discard("the shard has also run elsewhere");
-    if (used.length > 0) this.#sources.duplicated(used);
+    this.#sources.reporter.reportLoss("aborted", used, "they have also run in another process");
     return used;
   }
 }

@@ -1,9 +1,22 @@
 /** Shows where the shards are, for `Shards.placement` and the dashboard. No decision depends on it. */
 import type { Peer } from "../index.js";
 import { countMax, publicName } from "./protocol.js";
+import type { Runtime } from "./runtime.js";
 import type { ShardHost } from "./types.js";
 
 const key = "shards";
+/** Each change of the placement goes to all peers, so those of one move are written together. */
+const writeDelayMs = 100;
+
+/** What a {@link PlacementWriter} needs from its host. */
+export interface PlacementSources {
+  readonly runtime: Runtime;
+  readonly name: string;
+  readonly count: number;
+  readonly copies: ReadonlyMap<number, { readonly isRunning: boolean }>;
+  /** See `Reporter.tryWrite`. */
+  tryWrite(write: () => void): void;
+}
 
 /** Writes numbers as ranges: `0-3,7`. */
 export function rangesOf(shards: Iterable<number>): string {
@@ -16,16 +29,38 @@ export function rangesOf(shards: Iterable<number>): string {
   return ranges.map(([first, last]) => (first === last ? first : `${first}-${last}`)).join(",");
 }
 
-/** The entry of a host with these shards. */
-export function placementEntry(count: number, shards: Iterable<number>): string {
-  return JSON.stringify({ count, shards: rangesOf(shards) });
-}
+/** Publishes the shards that run at one host. */
+export class PlacementWriter {
+  readonly #sources: PlacementSources;
+  #written = "";
+  #cancel: (() => void) | undefined;
 
-/** Publishes this host's entry. Undefined removes it. */
-export function writePlacement(peer: Peer, name: string, entry: string | undefined): void {
-  const list = peer.presence(publicName(name));
-  if (entry === undefined) list.untrack(key);
-  else list.track(key, entry);
+  constructor(sources: PlacementSources) {
+    this.#sources = sources;
+  }
+
+  /** Writes the entry, if it has changed. */
+  writeSoon(): void {
+    const { runtime, name, tryWrite } = this.#sources;
+    if (this.#cancel !== undefined || this.#entry() === this.#written) return;
+    this.#cancel = runtime.after(writeDelayMs, () => {
+      this.#cancel = undefined;
+      this.#written = this.#entry();
+      tryWrite(() => runtime.peer.presence(publicName(name)).track(key, this.#written));
+    });
+  }
+
+  remove(): void {
+    const { runtime, name, tryWrite } = this.#sources;
+    this.#cancel?.();
+    tryWrite(() => runtime.peer.presence(publicName(name)).untrack(key));
+  }
+
+  #entry(): string {
+    const { count, copies } = this.#sources;
+    const running = [...copies].flatMap(([shard, { isRunning }]) => (isRunning ? shard : []));
+    return JSON.stringify({ count, shards: rangesOf(running) });
+  }
 }
 
 /** Implements `Shards.placement`. */

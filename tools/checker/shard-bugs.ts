@@ -38,7 +38,7 @@ export const shardBugs: Readonly<Record<string, ShardBug>> = {
   "shard-saved-early": bug("no older state", 1, "copy", "if (run.calls > 0) {", "if (run.calls < 0) {"),
   // The last host does not wait for one that is known to be starting.
   "shard-start-ignored": {
-    ...bug("graceful shutdown", 7, "host", "view.isHostStarting ? startMaxMs : 0", "0"),
+    ...bug("graceful shutdown", 7, "departure", "view.isHostStarting ? startMaxMs : 0", "0"),
     needs: (plan) => isShardPlan(plan) && plan.shards.hasBystander === true,
   },
   // The others do not wait for the lease of a host that is cut off.

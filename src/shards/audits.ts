@@ -1,0 +1,81 @@
+/**
+ * Decides when a host must look for duplicates of its copies, and which copies wait for that. An *audit* is a survey
+ * that all contacts answer, and that leaves no duplicate. Audits are numbered.
+ *
+ * Specification: docs/internals/protocol/shards.md, "Partitions".
+ */
+import type { Copy } from "./copy.js";
+
+/** The audits of one host. */
+export class Audits {
+  #due = 0;
+  #done = 0;
+  /** The contacts at the last review, by process. */
+  #known: ReadonlySet<string> = new Set();
+  /**
+   * The audit that was due when each used copy was closed. A copy without state is kept until that one is done. Otherwise
+   * its duplicate would go unnoticed, and keep answering from a memory that lacks this copy's updates.
+   */
+  readonly #dueAtClose = new WeakMap<Copy, number>();
+  /**
+   * A host that has started alone may only have been cut off. When it meets the network, callers can learn of it before
+   * it learns of their hosts, and one call to an unused copy would cost the other copy its state. So such calls wait
+   * while it is `alone`, then `meeting` the other hosts, and then until the audit of this number is done.
+   */
+  #isolation: "alone" | "meeting" | number = 0;
+
+  /** The number that an audit has if it begins now. */
+  get next(): number {
+    return this.#due;
+  }
+
+  get isDue(): boolean {
+    return this.#done < this.#due;
+  }
+
+  finish(audit: number): void {
+    this.#done = Math.max(this.#done, audit);
+  }
+
+  knows(process: string): boolean {
+    return this.#known.has(process);
+  }
+
+  /** A new contact may have been cut off, and have the same shards. @returns whether there is one */
+  noteContacts(processes: Iterable<string>): boolean {
+    const known = new Set(processes);
+    const hasNew = [...known].some((process) => !this.#known.has(process));
+    if (hasNew) this.#due++;
+    this.#known = known;
+    return hasNew;
+  }
+
+  /** The host has other peers. @returns whether it has had none, so that it must look for hosts again */
+  endSolitude(): boolean {
+    if (this.#isolation !== "alone") return false;
+    this.#isolation = "meeting";
+    return true;
+  }
+
+  /** The host has looked for other hosts. */
+  discovered(isAlone: boolean): void {
+    if (isAlone) this.#isolation = "alone";
+    else if (this.#isolation === "meeting") this.#isolation = ++this.#due;
+  }
+
+  noteClose(copy: Copy): void {
+    if (copy.isUsed) this.#dueAtClose.set(copy, this.#due);
+  }
+
+  /** Whether a closed copy must be kept for an audit. */
+  needs(copy: Copy): boolean {
+    return this.#done < (this.#dueAtClose.get(copy) ?? 0);
+  }
+
+  /** Whether a call to an open copy must wait for an audit. */
+  delaysCall(copy: Copy, isOwnCall: boolean): boolean {
+    const isolation = this.#isolation;
+    if (copy.isUsed || (isolation === "alone" && isOwnCall)) return false;
+    return typeof isolation !== "number" || this.#done < isolation;
+  }
+}
