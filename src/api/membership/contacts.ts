@@ -6,12 +6,13 @@
  */
 import type { PeerId } from "../../core/model/identity.js";
 import type { Schedule } from "../scheduling/schedule.js";
+import { Lease } from "./lease.js";
 
 /** How often contact is renewed and checked. */
 const renewMs = 1_000;
 /** How long an answer counts, from the sending of its question. It outlasts a few lost packets. */
 const leaseMs = 4_000;
-/** A process without `maxPauseMs` notices within this time that it is cut off. */
+/** A process notices within this much running time that it is cut off. */
 export const noticeMaxMs = leaseMs + renewMs;
 
 /** What {@link Contacts} needs from its peer. */
@@ -33,18 +34,18 @@ interface Contact {
 }
 
 /** The contact of one election. */
-interface Lease {
+interface Support {
   /** The candidates that count. */
   readonly ids: readonly PeerId[];
-  /** When enough of them were last in contact. It outlasts the loss of one, so that another has time to answer. */
-  readonly confirmedAt: number;
+  /** It outlasts the loss of one candidate, so that another has time to answer. */
+  readonly lease: Lease;
 }
 
 /** The leases of one peer, which all its elections share. It sends nothing while no election needs it. */
 export class Contacts {
   readonly #sources: ContactSources;
   readonly #contacts = new Map<PeerId, Contact>();
-  readonly #leases = new Map<object, Lease>();
+  readonly #elections = new Map<object, Support>();
   #isTickDue = false;
 
   constructor(sources: ContactSources) {
@@ -59,18 +60,18 @@ export class Contacts {
     const known = ids.map((id) => ({ id, contact: this.#contactOf(id) }));
     known.sort((one, other) => other.contact.confirmedAt - one.contact.confirmedAt);
     const latest = known[count - 1]!.contact.confirmedAt;
-    const confirmedAt = Math.max(latest, this.#leases.get(election)?.confirmedAt ?? latest);
-    this.#leases.set(election, { ids, confirmedAt });
+    const lease = this.#elections.get(election)?.lease ?? new Lease(schedule, leaseMs);
+    lease.renew(latest);
+    this.#elections.set(election, { ids, lease });
     // While enough peers answer promptly, the others are not asked.
     for (const { id, contact } of now - latest <= 1.5 * renewMs ? known.slice(0, count) : known) {
       if (!contact.isAwaited && now - contact.askedAt >= renewMs / 2) this.#ask(now, id, contact);
     }
-    // No other peer declares this one dead within its declared pause, so such a pause must not end its task.
-    return now - confirmedAt < leaseMs + schedule.runner.call((core) => core.inspection.maxPauseMs);
+    return now < lease.endsAt;
   }
 
   release(election: object): void {
-    this.#leases.delete(election);
+    this.#elections.delete(election);
   }
 
   #contactOf(id: PeerId): Contact {
@@ -98,7 +99,7 @@ export class Contacts {
     this.#isTickDue = true;
     schedule.after(renewMs, () => {
       this.#isTickDue = false;
-      const counted = new Set([...this.#leases.values()].flatMap(({ ids }) => ids));
+      const counted = new Set([...this.#elections.values()].flatMap(({ ids }) => ids));
       for (const [id, { giveUp }] of this.#contacts) {
         if (counted.has(id)) continue;
         giveUp?.();

@@ -23,7 +23,8 @@ export interface ElectOptions {
   /**
    * Runs the task only while this many processes that have called `elect` with its name are in contact, counting this
    * one. Those that drain don't count. With a majority of all candidates, a process that is cut off from the others
-   * doesn't run the task: it aborts it within 5 s, plus its `maxPauseMs`. After any peer's death, a successor waits 5 s.
+   * doesn't run the task: it aborts it within 5 s, not counting its own stalls up to `maxPauseMs`. After any peer's
+   * death, a successor waits 5 s. With `atLeast: 2` of two candidates, the task stops when the standby stops or stalls.
    *
    * The process that runs the task asks others for an answer each second. Processes of 1.0 count, but ignore the
    * option. Default: 1, so a process that is alone runs the task.

@@ -33,3 +33,14 @@ test("a request with a key goes to the key's owner among the peers that answer",
     expect([answer.text()]).toEqual(idsOf(caller!.owners(key, 1, { where: { isSelf: false } })));
   }
 });
+
+test("with spread, each zone has an owner before any zone has two, and the first owner stays the same", async () => {
+  await using network = await createTestNetwork({ peers: 0 });
+  const [peer] = ["east", "east", "east", "west"].map((zone) => network.addPeer({ zone }));
+  await network.advance(2_000);
+  for (const key of ["a", "b", "c", "d", "e", "f"]) {
+    const owners = peer!.owners(key, 3, { spread: "zones" });
+    expect(owners[0]!.id).toBe(peer!.owner(key)!.id);
+    expect([new Set(owners.slice(0, 2).map(({ zone }) => zone)).size, owners[2]!.zone]).toEqual([2, "east"]);
+  }
+});

@@ -90,6 +90,30 @@ test("a pause within maxPauseMs does not end the task", async () => {
   expect([runs.started.length, runs.running]).toEqual([1, [leader]]);
 });
 
+test("of two candidates that need each other, the standby's pause ends the task, which then starts again", async () => {
+  await using network = await createTestNetwork({ peers: 0 });
+  for (let count = 0; count < 2; count++) network.addPeer({ maxPauseMs: 20_000 });
+  const { runs, others } = await elected(network, 2);
+  network.freeze(others[0]);
+  await network.advance(10_000);
+  expect(runs.running).toEqual([]);
+  network.thaw(others[0]);
+  await network.advance(10_000);
+  expect([runs.running.length, runs.most]).toEqual([1, 1]);
+});
+
+test("a leader that has stalled while it was cut off ends its task within 5 s after it resumes", async () => {
+  await using network = await createTestNetwork({ peers: 0 });
+  for (let count = 0; count < 3; count++) network.addPeer({ maxPauseMs: 30_000 });
+  const { runs, leader } = await elected(network, 2);
+  network.partition([leader]);
+  network.freeze(leader);
+  await network.advance(12_000);
+  network.thaw(leader);
+  await network.advance(5_000);
+  expect(runs.running).not.toContain(leader);
+});
+
 test("a leader that resumes after a freeze does not say that it lacks candidates", async () => {
   const start = vi.spyOn(PeerServices.prototype, "start");
   await using network = await createTestNetwork({ peers: 3 });
