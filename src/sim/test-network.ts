@@ -43,7 +43,7 @@ import { messageBytes } from "./message-bytes.js";
 import { VirtualNetwork } from "./network.js";
 import type { LatencyRange } from "./paths.js";
 import type { ProcessorModel } from "./processors/model.js";
-import { type AnyMessage, VirtualPeer } from "./virtual-peer.js";
+import { type AnyMessage, type StartPeer, startKey, VirtualPeer } from "./virtual-peer.js";
 import { WaitCondition } from "./wait-condition.js";
 
 /** Options of a test network. */
@@ -284,7 +284,9 @@ export class TestNetwork implements AsyncDisposable {
         onActivity,
       );
     const peers = hasContacts && this.#seeds.length === 0 ? this.#joinAddresses() : [];
-    const virtual: VirtualPeer = new VirtualPeer(this.#network, {
+    const start: StartPeer =
+      (options as { [startKey]?: StartPeer })[startKey] ?? ((...given) => new VirtualPeer(...given));
+    const virtual: VirtualPeer = start(this.#network, {
       self,
       config: this.#config,
       makeClassic: bridgeWith((bytes) => createHash("sha256").update(bytes).digest("hex")),

@@ -48,6 +48,12 @@ export interface VirtualPeerOptions {
   readonly eventLoop?: Required<Pick<PeerRunner, "monotonicMs" | "nextTurn">>;
 }
 
+/** The key of an internal option of `TestNetwork.addPeer`, with which the checker starts peers of an earlier release. */
+export const startKey: unique symbol = Symbol("start");
+
+/** Starts a virtual peer. */
+export type StartPeer = (network: VirtualNetwork<AnyMessage>, options: VirtualPeerOptions) => VirtualPeer;
+
 /** The real core and public API of one peer, in a process of a virtual network. */
 export class VirtualPeer {
   readonly peer: Peer;

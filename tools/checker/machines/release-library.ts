@@ -34,6 +34,7 @@ export async function bundleRelease(release: string, folder: string): Promise<st
   exports.push("DirectoryStorage", "VirtualDirectory");
   if (isAtLeast("0.8", release)) exports.push("recoverQueue");
   if (isAtLeast("0.9", release)) exports.push("deleteQueue");
+  if (isAtLeast("1.1", release)) exports.push("openShards");
   const script = join(folder, "release.mjs");
   writeFileSync(script, await bundleCommit(resolveCommit(release).hash, exports));
   return pathToFileURL(script).href;

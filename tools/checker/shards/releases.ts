@@ -1,0 +1,25 @@
+/** Puts hosts of an earlier release into a test network. */
+import type { peerConfig } from "../../../src/core/config.js";
+import type { Peer, TestNetwork, TestPeerOptions } from "../../../src/index.js";
+import type { openShards } from "../../../src/shards/index.js";
+import type { virtualClassicSide } from "../../../src/sim/classic-side.js";
+import { type StartPeer, startKey, type VirtualPeer } from "../../../src/sim/virtual-peer.js";
+
+/** What hosts need of a bundle of `bundleRelease`. */
+export interface ShardRelease {
+  readonly VirtualPeer: typeof VirtualPeer;
+  readonly peerConfig: typeof peerConfig;
+  readonly virtualClassicSide: typeof virtualClassicSide;
+  readonly openShards: typeof openShards;
+}
+
+/** Like `TestNetwork.addPeer`, with the release's own core and tunables. */
+export function addPeerOf(release: ShardRelease, network: TestNetwork, options: TestPeerOptions = {}): Peer {
+  const start: StartPeer = (virtual, given) =>
+    new release.VirtualPeer(virtual, {
+      ...given,
+      config: release.peerConfig(),
+      makeClassic: release.virtualClassicSide,
+    });
+  return network.addPeer({ ...options, [startKey]: start } as TestPeerOptions);
+}
