@@ -17,6 +17,14 @@ import type { InternalResponder } from "./short-path/internal-calls.js";
 /** The key of a peer's `ExtensionHooks`. It uses `Symbol.for`, because an extension may be bundled separately. */
 export const extensionKey: unique symbol = Symbol.for("hearsay.extension");
 
+/** What the hosts of one set of shards have done in one process. The metrics' `HELP` lines define the counts. */
+export interface ShardCounts {
+  open: number;
+  moves: number;
+  failedOpens: number;
+  lostStates: number;
+}
+
 /** The internal API that one peer exposes to extensions. */
 export class ExtensionHooks {
   readonly maxPayloadBytes: number;
@@ -30,6 +38,8 @@ export class ExtensionHooks {
   readonly schedule: Schedule;
   readonly interceptors: Interceptors;
   readonly handlerWarnings: HandlerWarnings;
+  /** By the names of the shards that this peer has hosted. */
+  readonly shardCounts: Map<string, ShardCounts> = new Map();
   readonly #services: PeerServices;
   readonly #service: string | undefined;
 

@@ -6,6 +6,7 @@
 
 import { type Aggregator, Counter, collectDefaultMetrics, Gauge, Histogram, type Metric, Registry } from "prom-client";
 import { HearsayError } from "../api/errors.js";
+import { type ExtensionHooks, extensionKey, type ShardCounts } from "../api/extension.js";
 import type { PeerCounters } from "../core/peer-events.js";
 import { type CustomMetric, type CustomMetrics, readMetric } from "../observe/custom-metrics.js";
 import { version } from "../observe/version.js";
@@ -98,6 +99,7 @@ export class Metrics {
       this.#addPeers();
       this.#addTopics();
       this.#addQueues();
+      this.#addShards();
     }
     if (subject.kind !== "peer") this.#addSeeds();
     if (subject.customMetrics !== undefined) this.#followCustom(subject.customMetrics);
@@ -234,6 +236,36 @@ export class Metrics {
   #addQueues(): void {
     const read = () => this.#subject.peers().flatMap(({ peer }) => localQueues(peer));
     for (const [name, metric] of queueMetrics(read)) this.#add(name, metric);
+  }
+
+  /** A set of shards has series from the moment when this process hosts it. */
+  #addShards(): void {
+    const read = (count: keyof ShardCounts) => (): [string, number][] => {
+      const sums = new Map<string, number>();
+      for (const { peer } of this.#subject.peers()) {
+        const hooks = (peer as { readonly [extensionKey]?: ExtensionHooks })[extensionKey];
+        for (const [name, counts] of hooks?.shardCounts ?? []) sums.set(name, (sums.get(name) ?? 0) + counts[count]);
+      }
+      return [...sums];
+    };
+    const label = "The label shards has the name of their set.";
+    this.#gaugeBy(
+      "shards",
+      "hearsay_shards_open",
+      `Shards that run or are opening in this process. ${label}`,
+      read("open"),
+    );
+    for (const [name, help, count] of [
+      ["hearsay_shard_moves_total", "Shards that this process has taken, also at their first start.", "moves"],
+      ["hearsay_shard_failed_opens_total", "Calls of a shard's open that have thrown or timed out.", "failedOpens"],
+      [
+        "hearsay_shard_lost_states_total",
+        "States that this process has dropped or failed to save, and shards with save that it has opened without state because their host has died. After a partition, both sides may count one loss.",
+        "lostStates",
+      ],
+    ] as const) {
+      this.#counterBy("shards", name, `${help} ${label}`, read(count));
+    }
   }
 
   #addSeeds(): void {

@@ -5,9 +5,15 @@
  * Specification: docs/internals/protocol/shards.md, "Partitions".
  */
 import type { Copy } from "./copy.js";
+import type { Runtime } from "./runtime.js";
+
+/** How long calls wait for silent hosts in the audit after a freeze. Another frozen host would delay them for longer. */
+const thawMaxMs = 5_000;
 
 /** The audits of one host. */
 export class Audits {
+  readonly #runtime: Runtime;
+  readonly #changed: () => void;
   #due = 0;
   #done = 0;
   /** The contacts at the last review, by process. */
@@ -23,6 +29,16 @@ export class Audits {
    * while it is `alone`, then `meeting` the other hosts, and then until the audit of this number is done.
    */
   #isolation: "alone" | "meeting" | number = 0;
+  /** After a freeze, other hosts may have opened this host's shards. Calls to its idle copies wait for this audit. */
+  #thaw = { audit: 0 };
+  /** Ends that wait. Undefined once it has ended. */
+  #cancelWait: (() => void) | undefined;
+
+  /** @param changed - called when an audit has become due, or calls need not wait any longer */
+  constructor(runtime: Runtime, changed: () => void) {
+    this.#runtime = runtime;
+    this.#changed = changed;
+  }
 
   /** The number that an audit has if it begins now. */
   get next(): number {
@@ -63,6 +79,32 @@ export class Audits {
     else if (this.#isolation === "meeting") this.#isolation = ++this.#due;
   }
 
+  /** The process has been frozen. @param discovery - the search for the hosts that have started meanwhile */
+  thaw(discovery: Promise<void>): void {
+    const thaw = { audit: Infinity };
+    this.#thaw = thaw;
+    void discovery.then(() => {
+      thaw.audit = ++this.#due;
+      this.#changed();
+    });
+    this.prolongThaw();
+  }
+
+  /** Lets calls wait anew for the audit after a freeze, if that is not done. */
+  prolongThaw(): void {
+    if (this.#done >= this.#thaw.audit) return;
+    this.#cancelWait?.();
+    this.#cancelWait = this.#runtime.after(thawMaxMs, () => {
+      this.#cancelWait = undefined;
+      this.#changed();
+    });
+  }
+
+  /** Whether another host may have opened the copy's shard during a freeze, as far as this host has found out. */
+  mayBeStale(copy: Copy): boolean {
+    return copy.idleSince !== undefined && this.#done < this.#thaw.audit;
+  }
+
   noteClose(copy: Copy): void {
     if (copy.isUsed) this.#dueAtClose.set(copy, this.#due);
   }
@@ -74,6 +116,7 @@ export class Audits {
 
   /** Whether a call to an open copy must wait for an audit. */
   delaysCall(copy: Copy, isOwnCall: boolean): boolean {
+    if (this.#cancelWait !== undefined && this.mayBeStale(copy)) return true;
     const isolation = this.#isolation;
     if (copy.isUsed || (isolation === "alone" && isOwnCall)) return false;
     return typeof isolation !== "number" || this.#done < isolation;

@@ -1,11 +1,9 @@
 /** The processes that a host must ask before it takes a shard, and the requests to them. */
 import { type Answer, json, type PeerState, type Question } from "../index.js";
-import { type Control, type Holdings, internalName, type Memory, processOf } from "./protocol.js";
+import { type Control, type Holdings, internalName, type Memory, processOf, refusals } from "./protocol.js";
 import { isLive, type Roster } from "./roster.js";
 import type { Runtime } from "./runtime.js";
 
-/** A survey that a contact has not answered by then is repeated. */
-const surveyTimeoutMs = 5_000;
 /** The pause before another try, while the peer is joining. */
 const joinPauseMs = 100;
 
@@ -19,6 +17,8 @@ export interface Survey {
   readonly reports: readonly Report[];
   /** The address or name of a process that may have a copy, and has not answered. */
   readonly missing: string | undefined;
+  /** Whether a contact has replied that it does not list this host as alive. */
+  readonly isDisowned?: boolean;
 }
 
 /** Specification: docs/internals/protocol/shards.md, "Moves". */
@@ -32,6 +32,11 @@ export class Contacts {
   readonly #leases = new Map<string, number>();
   /** Ids of the present and former contacts, by process, until they leave or the member list forgets them. */
   readonly #met = new Map<string, string>();
+  /** The token of each process that has pinged, for as long as it has been a contact without interruption. */
+  readonly #tokens = new Map<string, number>();
+  #lastToken = 0;
+  /** The processes that the last survey has found to be no hosts. */
+  #empty: ReadonlySet<string> = new Set();
   readonly #startedAt: number;
   readonly #grantMs: number;
 
@@ -58,6 +63,7 @@ export class Contacts {
       if (peer === undefined || peer.status === "left" || processOf(peer) !== process) this.#met.delete(process);
     }
     for (const [process, { id }] of all) this.#met.set(process, id!);
+    for (const process of this.#tokens.keys()) if (!all.has(process)) this.#tokens.delete(process);
     return all;
   }
 
@@ -97,34 +103,38 @@ export class Contacts {
   /**
    * Makes the sender of a request a contact.
    *
-   * @returns false if this host's own surveys would not reach the sender, so that it must get no answer
+   * @returns the sender. Undefined if this host's own surveys would not reach the sender, so that it must get no answer
    */
-  admit({ origin, epoch }: Question): boolean {
+  admit({ origin, epoch }: Question): PeerState | undefined {
     const peer = this.#roster.view.peers.get(origin);
-    if (!isLive(peer) || peer.epoch !== epoch) return false;
+    if (!isLive(peer) || peer.epoch !== epoch) return undefined;
     this.#introduce(peer);
-    return true;
+    return peer;
   }
 
-  grantLease({ origin, epoch }: Question): void {
-    this.#leases.set(processOf({ id: origin, epoch }), this.#runtime.peer.now() + this.#grantMs);
+  /** Answers a ping. @returns a token that changes whenever this host has stopped counting the sender as a contact */
+  grantLease(to: PeerState): string {
+    const process = processOf(to);
+    this.#leases.set(process, this.#runtime.peer.now() + this.#grantMs);
+    if (!this.#tokens.has(process)) this.#tokens.set(process, ++this.#lastToken);
+    return String(this.#tokens.get(process));
   }
 
   /** Asks all contacts what they hold. */
-  async survey(): Promise<Survey> {
+  async survey(timeoutMs: number): Promise<Survey> {
     const { peer } = this.#runtime;
     // After a long absence, the member list is incomplete until the peer has joined again. No key has an owner then.
     if (peer.owner(this.#topic) === undefined) return { reports: [], missing: "the member list" };
     const to = [...this.all.values()].map(({ id }) => id!);
-    const { answers, missing } = await peer.ask(this.#topic, json({ type: "survey" }), {
-      to,
-      timeoutMs: surveyTimeoutMs,
-    });
+    const { answers, missing } = await peer.ask(this.#topic, json({ type: "survey" }), { to, timeoutMs });
     const reports = answers.map((answer) => ({ ...answer.json<Holdings>(), peer: answer.peer }));
     const empty = missing.filter(({ reason }) => reason === "no-handler" || reason === "left");
     const heard = new Set([...answers, ...empty].map((one) => processOf(one.peer)));
     const { peers } = this.#roster.view;
     let unheard = missing.find((one) => !empty.includes(one))?.peer.address as string | undefined;
+    // A host that has just ended may have passed its copies to a keeper that had already answered.
+    unheard ??= empty.find((one) => !this.#empty.has(processOf(one.peer)))?.peer.address;
+    this.#empty = new Set(empty.map((one) => processOf(one.peer)));
     for (const process of new Set([...this.required, ...reports.flatMap(({ contacts }) => contacts)])) {
       const [id, epoch] = process.split("/");
       const known = peers.get(id!);
@@ -134,16 +144,22 @@ export class Contacts {
       if (isSame) this.#introduce(known);
       unheard ??= known?.address ?? id;
     }
-    return { reports, missing: unheard };
+    return { reports, missing: unheard, isDisowned: missing.some(({ message }) => message === refusals.unknownHost) };
   }
 
-  /** Asks one process. @returns `ended` if it has died, left or stopped hosting, and undefined if it has given no answer */
-  async ask(to: PeerState, control: Control, timeoutMs?: number): Promise<Answer | "ended" | undefined> {
+  /**
+   * Asks one process.
+   *
+   * @returns `ended` if it has died, left or stopped hosting, `refused` after one of the {@link refusals}, and undefined
+   *   after any other failure
+   */
+  async ask(to: PeerState, control: Control, timeoutMs?: number): Promise<Answer | "ended" | "refused" | undefined> {
     const known = this.#roster.view.peers.get(to.id!);
     if (!isLive(known) || known.epoch !== to.epoch) return "ended";
     // A failure here means that this peer has closed, or has just forgotten the other one.
     const result = await this.#runtime.peer.ask(this.#topic, json(control), { to: to.id!, timeoutMs }).catch(() => {});
-    const reason = result?.missing[0]?.reason;
+    const { reason, message } = result?.missing[0] ?? {};
+    if (Object.values<string | undefined>(refusals).includes(message)) return "refused";
     return reason === "dead" || reason === "left" || reason === "no-handler" ? "ended" : result?.answers[0];
   }
 

@@ -1,16 +1,20 @@
 /** One shard at one host. This is the only code that calls the application. */
+import { setMaxListeners } from "node:events";
 import { withoutPasswords } from "../api/messages/redaction.js";
 import { errorCharactersMax, textOf } from "../api/messages/thrown.js";
 import { backoffMs } from "../core/timing/backoff.js";
 import { HearsayError, type HearsayErrorCode, text } from "../index.js";
 import { isBytes, stateMaxBytes } from "./protocol.js";
+import type { Quorum } from "./quorum.js";
 import type { Reporter } from "./reporter.js";
 import type { Runtime } from "./runtime.js";
+import type { Tally } from "./tally.js";
 import type { OpenShard, SavedState, Shard, ShardQuestion } from "./types.js";
 
-/** The pause after a failed opening doubles with each further failure. An opening that lasts longer resets it. */
+/** The pause after a failed opening doubles with each further failure. An opening that outlasts the longest resets it. */
 const retryMinMs = 100;
-const retryMaxMs = 30_000;
+/** The longest such pause. */
+export const retryMaxMs = 30_000;
 
 /** What a call returns. */
 export type Result = ReturnType<NonNullable<Shard["answer"]>>;
@@ -19,6 +23,8 @@ export type Result = ReturnType<NonNullable<Shard["answer"]>>;
 export interface CopySources {
   readonly runtime: Runtime;
   readonly reporter: Reporter;
+  readonly tally: Tally;
+  readonly quorum: Pick<Quorum, "awaitDecision">;
   readonly name: string;
   readonly open: OpenShard;
   readonly timeoutMs: number;
@@ -28,9 +34,18 @@ export interface CopySources {
   nextVersion(): number;
 }
 
+/** The latest of the openings that have failed in a row. */
+interface Failure {
+  readonly count: number;
+  readonly triedAt: number;
+  readonly retryAt: number;
+  readonly error: HearsayError;
+}
+
 /** One call of the application's `open`, and what it has returned. */
 interface Run {
   readonly controller: AbortController;
+  readonly closing: AbortController;
   /** Resolves when `open` has returned or thrown. */
   opened: Promise<void>;
   shard: Shard | undefined;
@@ -51,18 +66,25 @@ export class Copy {
   state: Uint8Array | undefined;
   /** Changes each time that the copy is parked. */
   version: number;
+  /** When this host began to take the copy. */
+  readonly takenAt: number;
   parkedAt: number;
+  /** When the last opening began. */
+  openedAt = -Infinity;
+  /** Set until the next call, if another host may have opened the shard since this time: see `Duplicates`. */
+  idleSince: number | undefined;
   /** Whether the copy may know something that a newly opened one would not. */
   isUsed: boolean;
   /** Set after a failed opening, until one succeeds. */
-  failure: { readonly count: number; readonly retryAt: number; readonly message: string } | undefined;
+  failure: Failure | undefined;
   readonly #number: number;
   readonly #sources: CopySources;
   #run: Run | undefined;
 
-  constructor(number: number, state: Uint8Array | undefined, sources: CopySources) {
+  constructor(number: number, state: Uint8Array | undefined, takenAt: number, sources: CopySources) {
     this.#number = number;
     this.#sources = sources;
+    this.takenAt = takenAt;
     this.state = state;
     this.isUsed = state !== undefined;
     this.version = sources.nextVersion();
@@ -82,14 +104,20 @@ export class Copy {
     return this.state !== undefined || (this.phase !== "parked" && this.#run?.shard?.save !== undefined);
   }
 
+  /** Whether the shard is open, and is no task. */
+  get answersCalls(): boolean {
+    return this.phase === "open" && this.#run!.shard!.answer !== undefined;
+  }
+
   /** Whether the shard only answers calls, so that it has nothing to finish or save. */
   get isStateless(): boolean {
-    return this.phase === "open" && !this.hasState && this.#run!.shard!.answer !== undefined;
+    return this.answersCalls && !this.hasState;
   }
 
   open(): void {
     const run: Run = {
       controller: new AbortController(),
+      closing: new AbortController(),
       opened: Promise.resolve(),
       shard: undefined,
       calls: 0,
@@ -97,6 +125,9 @@ export class Copy {
       isOver: false,
       cancelWatch: undefined,
     };
+    allowManyListeners(run.closing.signal);
+    if (this.openedAt === -Infinity) this.#sources.tally.counts.moves++;
+    this.openedAt = this.#sources.runtime.peer.now();
     this.#run = run;
     this.#enter("opening");
     run.opened = this.#open(run);
@@ -122,6 +153,7 @@ export class Copy {
     const run = this.#run!;
     if (run.shard!.answer === undefined) throw this.#error("failed", "has no answer function");
     this.isUsed = true;
+    this.idleSince = undefined;
     const result = run.shard!.answer(question);
     const isAsync = typeof (result as PromiseLike<unknown> | undefined)?.then === "function";
     return isAsync ? this.#finish(run, result) : this.#checked(result);
@@ -136,6 +168,7 @@ export class Copy {
       const idle = new Promise<void>((resolve) => {
         run.onIdle = resolve;
       });
+      void runtime.inTurn(() => run.closing.abort(new HearsayError("aborted", "the shard is closing")));
       if (!(await runtime.within(timeoutMs, idle))) {
         reporter.report(this.#error("timeout", `closes with ${run.calls} calls unfinished after ${timeoutMs} ms`));
       }
@@ -157,6 +190,7 @@ export class Copy {
     const { runtime, timeoutMs } = this.#sources;
     const run = this.#run;
     if (this.isDiscarded) return;
+    if (this.isUsed && this.hasState) this.#sources.tally.counts.lostStates++;
     this.state = undefined;
     this.#enter(run === undefined ? "gone" : "stopping");
     if (run === undefined) return;
@@ -171,22 +205,22 @@ export class Copy {
   async #open(run: Run): Promise<void> {
     const { runtime, open, reporter } = this.#sources;
     const { signal } = run.controller;
-    const startedAt = runtime.peer.now();
     try {
       const saved = this.state && savedStateOf(this.state);
       const shard = await runtime.inTurn(() =>
-        this.#isOpening(run) ? open(this.#number, { saved, signal }) : undefined,
+        this.#isOpening(run) ? open(this.#number, { saved, signal, closingSignal: run.closing.signal }) : undefined,
       );
       run.shard = checkedShard(shard);
     } catch (cause) {
       if (runtime.isEnded) return;
       const error = this.#error("failed", `has failed: ${reasonOf(cause)}`, cause);
-      if (this.#isOpening(run)) this.#fail(run, error, runtime.peer.now() - startedAt);
+      if (this.#isOpening(run)) this.#fail(run, error, runtime.peer.now() - this.openedAt);
       else if (cause !== signal.reason && (cause as Error | undefined)?.name !== "AbortError") reporter.report(error);
       return;
     }
     if (!this.#isOpening(run)) return;
     run.cancelWatch?.();
+    this.#sources.tally.noteOpen(this.#number, this.state === undefined && run.shard.save !== undefined);
     this.state = undefined;
     this.failure = undefined;
     this.isUsed ||= run.shard.answer === undefined;
@@ -202,7 +236,8 @@ export class Copy {
   #noteFailure(error: HearsayError, lastedMs: number): void {
     const count = lastedMs >= retryMaxMs ? 0 : (this.failure?.count ?? 0);
     const retryAt = this.#sources.runtime.peer.now() + backoffMs(count, retryMinMs, retryMaxMs);
-    this.failure = { count: count + 1, retryAt, message: error.message };
+    this.failure = { count: count + 1, triedAt: this.openedAt, retryAt, error };
+    this.#sources.tally.counts.failedOpens++;
     this.#sources.reporter.report(error);
   }
 
@@ -210,6 +245,9 @@ export class Copy {
     run.calls++;
     try {
       const value = await result;
+      // A call that began before a stall must not be confirmed if another host has taken the shard meanwhile.
+      const decision = run.isOver ? undefined : this.#sources.quorum.awaitDecision();
+      if (decision !== undefined) await decision;
       if (run.isOver) throw this.#error("failed", "was closed before the call had finished");
       return this.#checked(value);
     } finally {
@@ -225,7 +263,7 @@ export class Copy {
 
   /** The state for the next host. A shard that has never opened passes on the one that it was given. */
   async #save(run: Run): Promise<Uint8Array | undefined> {
-    const { runtime, timeoutMs, reporter } = this.#sources;
+    const { runtime, timeoutMs } = this.#sources;
     if (run.shard?.save === undefined) return this.state;
     try {
       // The application may reuse its buffer for the next shard, so a result is copied in the same turn. The timeout
@@ -235,20 +273,25 @@ export class Copy {
         if (typeof result !== "object" || result === null || !("then" in result)) return bytesOf(result);
         const saving = Promise.resolve(result.then(bytesOf));
         if (await runtime.within(timeoutMs, saving)) return saving;
-        reporter.report(this.#error("timeout", `has not been saved within ${timeoutMs} ms, so its state is lost`));
-        return undefined;
+        return this.#lose(this.#error("timeout", `has not been saved within ${timeoutMs} ms, so its state is lost`));
       });
     } catch (cause) {
       const code = cause instanceof StateSizeError ? "too-large" : "failed";
-      reporter.report(this.#error(code, `could not be saved, so its state is lost: ${reasonOf(cause)}`, cause));
-      return undefined;
+      return this.#lose(this.#error(code, `could not be saved, so its state is lost: ${reasonOf(cause)}`, cause));
     }
+  }
+
+  #lose(error: HearsayError): undefined {
+    this.#sources.tally.counts.lostStates++;
+    this.#sources.reporter.report(error);
   }
 
   #stop(run: Run, reason: string): void {
     run.isOver = true;
     run.cancelWatch?.();
-    run.controller.abort(new HearsayError("aborted", reason));
+    const error = new HearsayError("aborted", reason);
+    run.closing.abort(error);
+    run.controller.abort(error);
   }
 
   #park(): void {
@@ -260,7 +303,9 @@ export class Copy {
   }
 
   #enter(phase: Copy["phase"]): void {
+    const wasRunning = this.isRunning;
     this.phase = phase;
+    this.#sources.tally.counts.open += Number(this.isRunning) - Number(wasRunning);
     this.#sources.changed();
   }
 
@@ -271,6 +316,15 @@ export class Copy {
 }
 
 class StateSizeError extends RangeError {}
+
+/** Every waiting call may listen to the signal, and Node.js would warn of a leak from the eleventh on. */
+function allowManyListeners(signal: AbortSignal): void {
+  try {
+    setMaxListeners(Infinity, signal);
+  } catch {
+    // The signals of other implementations, such as jsdom's, have no such limit, and are refused.
+  }
+}
 
 function reasonOf(thrown: unknown): string {
   return withoutPasswords(textOf(thrown, "shard")).slice(0, errorCharactersMax);

@@ -4,22 +4,33 @@
  * Specification, with the safety argument: docs/internals/protocol/shards.md.
  */
 import { json, type PeerState } from "../index.js";
-import type { Contacts, Report } from "./contacts.js";
+import type { Audits } from "./audits.js";
+import type { Report } from "./contacts.js";
 import { Copy, type CopySources } from "./copy.js";
-import { mayHideLease } from "./lease.js";
-import type { Control, Holdings, Parked } from "./protocol.js";
+import { type DuplicateSources, Duplicates } from "./duplicates.js";
+import { Handover, type HandoverSources } from "./handover.js";
+import { type Control, copiesOf, type Holdings, type Parked, processOf, refusals } from "./protocol.js";
+import { type LeaseState, mayHideLease } from "./quorum.js";
 import { Transfers } from "./transfer.js";
 
 /** Beginning to take a thousand shards at once would block the event loop. */
 const takesPerTurn = 100;
+/** A survey that a contact has not answered by then is repeated. */
+const surveyTimeoutMs = 5_000;
+/** A leaving host waits less, and at most a quarter of its drain's remaining time, because its offers come after that. */
+const leavingSurveyMinMs = 100;
+const leavingSurveyMaxMs = 2_000;
 
 /** What the custody needs from its host. */
-export interface CustodySources extends CopySources {
+export interface CustodySources extends CopySources, DuplicateSources, HandoverSources {
   readonly count: number;
   readonly atLeast: number;
-  readonly contacts: Contacts;
+  readonly audits: Audits;
   /** Whether this host should run the shard now. */
   isWanted(shard: number): boolean;
+  phase(): "starting" | "hosting" | "leaving" | "ended";
+  /** Acts on a freeze or the end of the lease that has gone unnoticed so far. */
+  catchUp(): LeaseState;
 }
 
 /** The outcome of {@link Custody.round}. */
@@ -33,20 +44,33 @@ export interface Round {
 /** The claims and copies of one host. */
 export class Custody {
   readonly copies = new Map<number, Copy>();
-  /** The shards that this host is trying to take. */
-  readonly claims = new Set<number>();
   readonly #sources: CustodySources;
   readonly #transfers: Transfers;
-  /** Shards with a second copy, which must not move until it is known whether that one was used. */
-  readonly #disputed = new Set<number>();
-  /** The last released version of each shard, for a release that is repeated. */
-  readonly #released = new Map<number, number>();
+  readonly #duplicates: Duplicates;
+  readonly #handover: Handover;
+  /** The shards that the running round is trying to take. */
+  readonly #surveyed = new Set<number>();
+  /** The shards whose states are on their way here. */
+  readonly #incoming = new Set<number>();
   /** Counts the calls of {@link discardAll}. A claim from before one of them is void. */
   #resets = 0;
+  /** Counts the calls of {@link noteFreeze}. A survey from before one of them is outdated. */
+  #freezes = 0;
 
   constructor(sources: CustodySources) {
     this.#sources = sources;
     this.#transfers = new Transfers(sources.runtime, sources.contacts);
+    this.#duplicates = new Duplicates(sources, this.copies);
+    this.#handover = new Handover(sources, this.copies, this.#duplicates.disputed);
+  }
+
+  /** Whether this host is trying to take any shard. */
+  get hasClaims(): boolean {
+    return this.#surveyed.size + this.#incoming.size > 0;
+  }
+
+  isClaimed(shard: number): boolean {
+    return this.#surveyed.has(shard) || this.#incoming.has(shard);
   }
 
   /** @returns the shards that had a copy */
@@ -57,146 +81,161 @@ export class Custody {
     return live.map(([shard]) => shard);
   }
 
+  /** The process has been frozen, and has started no call since the given time. */
+  noteFreeze(idleSince: number): void {
+    this.#freezes++;
+    for (const copy of this.copies.values()) copy.idleSince ??= Math.max(idleSince, copy.takenAt);
+  }
+
   /** Answers another host. */
-  answer(control: Control): Uint8Array {
+  answer(control: Control, from: PeerState): Uint8Array {
     switch (control.type) {
       case "survey":
         return json(this.#holdings());
-      case "fetch": {
-        const state = this.#parked(control.shard, control.version)?.state;
-        if (state === undefined) throw new Error(`shard ${control.shard} is not parked here`);
-        return state.subarray(control.start, control.end);
-      }
-      case "release": {
-        const { shard, version } = control;
-        if (this.#parked(shard, version) !== undefined) {
-          this.copies.delete(shard);
-          this.#released.set(shard, version);
-          this.#sources.changed();
-        }
-        return json(this.#released.get(shard) === version);
-      }
+      case "fetch":
+        return this.#handover.fetch(processOf(from), control.shard, control.version, control.start, control.end);
+      case "release":
+        return json(this.#handover.release(control.shard, control.version));
+      case "keep":
+        if (this.#canKeep()) void this.#keep(from, control.parked);
+        return new Uint8Array(0);
+      case "compare":
+        return json(this.#duplicates.compare(control.copies));
       case "discard":
-        return json(this.#discard(control.shards));
+        return json(this.#duplicates.discard(control.shards));
       default:
-        throw new Error("this request is not known");
+        throw new Error(refusals.unknownRequest);
     }
   }
 
   /** Claims shards, surveys the other hosts, resolves duplicates, and begins to take the shards that are free. */
   async round(shards: readonly number[]): Promise<Round> {
-    const { runtime, contacts, count, atLeast, isWanted } = this.#sources;
-    const resets = this.#resets;
+    const { contacts, audits, count, atLeast, phase, catchUp } = this.#sources;
+    const [resets, freezes] = [this.#resets, this.#freezes];
+    // `catchUp` comes first, because it may change the counts.
+    const isCurrent = (): boolean => catchUp() === "held" && resets === this.#resets && freezes === this.#freezes;
     const before = new Map(this.copies);
-    const unsettled = new Set(shards);
-    for (const shard of shards) this.claims.add(shard);
+    for (const shard of shards) this.#surveyed.add(shard);
     try {
-      const { reports, missing } = await contacts.survey();
+      this.#handover.beginSurvey();
+      const { reports, missing, isDisowned } = await contacts.survey(this.#surveyTimeoutMs());
+      // A host that still lists this one as dead has probably taken its shards.
+      if (isDisowned) audits.prolongThaw();
+      if (!isCurrent()) return { isAudited: false, blocker: missing ?? `${atLeast} hosts` };
       const alike = reports.filter((report) => report.count === count);
-      const undecided = await Promise.all(alike.map((report) => this.#resolveDuplicates(report, before)));
+      const areSettled = await Promise.all(alike.map((report) => this.#duplicates.resolve(report, before)));
+      if (phase() === "leaving" && isCurrent()) this.#handover.offer({ reports: alike, missing });
       const stranger = reports.find(
         (report) => report.count !== count && copiesOf(report).length + report.claimed.length > 0,
       );
-      const blocker = missing ?? stranger?.peer.address ?? undecided.find((address) => address !== undefined);
+      const blocker = missing ?? (stranger ?? alike[areSettled.indexOf(false)])?.peer.address;
       if (blocker !== undefined) return { isAudited: false, blocker };
-      if (resets !== this.#resets || alike.length < atLeast - 1)
-        return { isAudited: false, blocker: `${atLeast} hosts` };
-      const busy = new Map<number, PeerState>();
-      const parked = new Map<number, { readonly peer: PeerState; readonly copy: Parked }>();
-      for (const { peer, ...holdings } of alike) {
-        for (const shard of [...holdings.claimed, ...holdings.running]) busy.set(shard, peer);
-        for (const copy of holdings.parked) {
-          if (parked.has(copy[0]) || this.copies.has(copy[0])) busy.set(copy[0], peer);
-          parked.set(copy[0], { peer, copy });
-        }
-      }
-      const mayRunElsewhere = mayHideLease([contacts.memory, ...alike], atLeast);
-      for (const [index, shard] of shards.entries()) {
-        if (index % takesPerTurn === takesPerTurn - 1) await runtime.sleep(1);
-        if (busy.has(shard) || !isWanted(shard) || resets !== this.#resets) continue;
-        const source = parked.get(shard);
-        // A parked copy is the only one, so only a shard without any copy can be at a host that is cut off.
-        if (mayRunElsewhere && source === undefined && !this.copies.has(shard)) continue;
-        if (source === undefined) this.#open(shard, undefined);
-        else if (unsettled.delete(shard)) void this.#take(source.peer, source.copy);
-      }
-      return { isAudited: true, blocker: busy.get(shards.find((shard) => busy.has(shard)) ?? -1)?.address };
+      if (!isCurrent() || alike.length < atLeast - 1) return { isAudited: false, blocker: `${atLeast} hosts` };
+      const isAudited = !alike.some((report) => this.#mayHideDuplicate(report));
+      return { isAudited, blocker: await this.#takeFree(shards, alike, isCurrent) };
     } finally {
-      for (const shard of unsettled) this.claims.delete(shard);
+      this.#surveyed.clear();
     }
   }
 
-  async #take(from: PeerState, parked: Parked): Promise<void> {
-    const { runtime, isWanted, changed } = this.#sources;
+  #surveyTimeoutMs(): number {
+    const { runtime, phase } = this.#sources;
+    if (phase() !== "leaving") return surveyTimeoutMs;
+    const shareMs = Math.ceil((runtime.drainDeadline - runtime.peer.now()) / 4);
+    return Math.max(leavingSurveyMinMs, Math.min(leavingSurveyMaxMs, shareMs));
+  }
+
+  /** A copy that is being taken, or was closed without state, is reported as a claim. It may be newer than an idle one. */
+  #mayHideDuplicate({ claimed }: Report): boolean {
+    return claimed.some((shard) => {
+      const copy = this.copies.get(shard);
+      return copy?.isRunning && copy.isUsed && copy.idleSince !== undefined && this.#sources.isWanted(shard);
+    });
+  }
+
+  /** Takes the shards that a complete survey has shown to be free. @returns the address of a host that has another one */
+  async #takeFree(
+    shards: readonly number[],
+    reports: readonly Report[],
+    isCurrent: () => boolean,
+  ): Promise<string | undefined> {
+    const { runtime, contacts, atLeast, isWanted } = this.#sources;
+    const busy = new Map<number, PeerState>();
+    const parked = new Map<number, { readonly peer: PeerState; readonly copy: Parked }>();
+    for (const { peer, ...holdings } of reports) {
+      for (const shard of [...holdings.claimed, ...holdings.running]) busy.set(shard, peer);
+      for (const copy of holdings.parked) {
+        if (parked.has(copy[0]) || this.copies.has(copy[0])) busy.set(copy[0], peer);
+        parked.set(copy[0], { peer, copy });
+      }
+    }
+    const mayRunElsewhere = mayHideLease([contacts.memory, ...reports], atLeast);
+    for (const [index, shard] of shards.entries()) {
+      if (index % takesPerTurn === takesPerTurn - 1) await runtime.sleep(1);
+      if (busy.has(shard) || this.#incoming.has(shard) || !isCurrent() || !isWanted(shard)) continue;
+      const source = parked.get(shard);
+      // A parked copy is the only one, so only a shard without any copy can be at a host that is cut off.
+      if (mayRunElsewhere && source === undefined && !this.copies.has(shard)) continue;
+      if (source === undefined) this.#open(shard);
+      else if (!this.copies.has(shard)) void this.#take(source.peer, source.copy, "surveyed");
+    }
+    return busy.get(shards.find((shard) => busy.has(shard)) ?? -1)?.address;
+  }
+
+  #canKeep(): boolean {
+    return this.#sources.phase() === "hosting" && this.#sources.catchUp() === "held";
+  }
+
+  /** Accepts the offers of a leaving host. */
+  async #keep(from: PeerState, offers: readonly Parked[]): Promise<void> {
+    for (const [index, parked] of offers.entries()) {
+      if (index % takesPerTurn === takesPerTurn - 1) await this.#sources.runtime.sleep(1);
+      const [shard] = parked;
+      if (this.#canKeep() && !this.copies.has(shard) && !this.#incoming.has(shard))
+        void this.#take(from, parked, "offered");
+    }
+  }
+
+  async #take(from: PeerState, parked: Parked, how: "surveyed" | "offered"): Promise<void> {
+    const { runtime, isWanted, catchUp, changed } = this.#sources;
     const [shard] = parked;
-    const resets = this.#resets;
+    const [resets, freezes, takenAt] = [this.#resets, this.#freezes, runtime.peer.now()];
+    this.#incoming.add(shard);
     const state = await this.#transfers.take(from, parked);
     if (runtime.isEnded) return;
-    // This comes first, because it may find that the lease has ended.
-    const mayOpen = isWanted(shard);
+    // This comes first, because it may find a freeze, or that the lease has ended.
+    const mayOpen = catchUp() === "held" && isWanted(shard);
     if (state !== undefined && resets === this.#resets) {
-      if (mayOpen) this.#open(shard, state);
-      else this.copies.set(shard, new Copy(shard, state, this.#sources));
+      const copy = new Copy(shard, state, takenAt, this.#sources);
+      // In both cases, a host that this one has not heard from may have opened the shard since.
+      if (how === "offered" || freezes !== this.#freezes) copy.idleSince = takenAt;
+      this.copies.set(shard, copy);
+      if (mayOpen) copy.open();
     }
-    this.claims.delete(shard);
+    this.#incoming.delete(shard);
     changed();
   }
 
-  #open(shard: number, state: Uint8Array | undefined): void {
-    const copy = this.copies.get(shard) ?? new Copy(shard, state, this.#sources);
+  #open(shard: number): void {
+    const copy = this.copies.get(shard) ?? new Copy(shard, undefined, this.#sources.runtime.peer.now(), this.#sources);
     this.copies.set(shard, copy);
     if (copy.phase === "parked") copy.open();
   }
 
-  #parked(shard: number, version: number): Copy | undefined {
-    const copy = this.copies.get(shard);
-    return copy?.phase === "parked" && copy.version === version && !this.#disputed.has(shard) ? copy : undefined;
-  }
-
   #holdings(): Holdings {
-    const claimed = new Set([...this.claims, ...this.#disputed]);
+    const handover = this.#handover;
+    const claimed = new Set([...this.#surveyed, ...this.#incoming, ...this.#duplicates.disputed, ...handover.passedOn]);
     const running: number[] = [];
     const parked: Parked[] = [];
-    for (const [shard, { phase, state, version, isDiscarded }] of this.copies) {
-      if (phase === "parked" && state !== undefined) parked.push([shard, version, state.length]);
-      else if (phase === "parked" || isDiscarded) claimed.add(shard);
+    for (const [shard, copy] of this.copies) {
+      const { phase, state, version } = copy;
+      if (phase === "parked" && state !== undefined && !handover.isOffered(copy))
+        parked.push([shard, version, state.length]);
+      else if (phase === "parked" || copy.isDiscarded) claimed.add(shard);
       else running.push(shard);
     }
     const { count, contacts } = this.#sources;
-    return { count, contacts: contacts.required, ...contacts.memory, claimed: [...claimed], running, parked };
+    const canKeep = this.#canKeep();
+    return { count, contacts: contacts.required, ...contacts.memory, canKeep, claimed: [...claimed], running, parked };
   }
-
-  /**
-   * A copy that was here before the survey, and still is, can't be the one that the other host has reported.
-   *
-   * @returns the address of the other host, if it may still have its copies
-   */
-  async #resolveDuplicates(report: Report, before: ReadonlyMap<number, Copy>): Promise<string | undefined> {
-    const isHeld = (shard: number): boolean => {
-      const copy = this.copies.get(shard);
-      return copy !== undefined && copy === before.get(shard) && !copy.isDiscarded;
-    };
-    const duplicates = copiesOf(report).filter(isHeld);
-    const shards = duplicates.filter((shard) => this.copies.get(shard)!.isUsed);
-    this.#discard(duplicates.filter((shard) => !this.copies.get(shard)!.isUsed));
-    if (shards.length === 0) return undefined;
-    for (const shard of shards) this.#disputed.add(shard);
-    const answer = await this.#sources.contacts.ask(report.peer, { type: "discard", shards });
-    for (const shard of shards) this.#disputed.delete(shard);
-    // Without an answer, the other copy may have had later updates, and may be gone by the next survey.
-    this.#discard((typeof answer === "object" ? answer.json<number[]>() : shards).filter(isHeld));
-    return answer === undefined ? report.peer.address : undefined;
-  }
-
-  /** @returns the shards whose copies had been used */
-  #discard(shards: readonly number[]): number[] {
-    const used = shards.filter((shard) => this.copies.get(shard)?.isUsed && !this.copies.get(shard)!.isDiscarded);
-    for (const shard of shards) this.copies.get(shard)?.discard("the shard has also run elsewhere");
-    this.#sources.reporter.reportLoss("aborted", used, "they have also run in another process");
-    return used;
-  }
-}
-
-function copiesOf({ running, parked }: Holdings): number[] {
-  return [...running, ...parked.map(([shard]) => shard)];
 }

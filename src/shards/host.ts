@@ -5,18 +5,22 @@ import { Contacts } from "./contacts.js";
 import type { Result } from "./copy.js";
 import { Custody } from "./custody.js";
 import { Departure } from "./departure.js";
-import { grantMs, Lease } from "./lease.js";
+import { Health } from "./health.js";
 import { PlacementWriter } from "./placement.js";
-import { type Control, internalName, processOf } from "./protocol.js";
+import { type Control, internalName, processOf, refusals } from "./protocol.js";
+import { grantMs, type LeaseState, Quorum } from "./quorum.js";
 import { Reporter } from "./reporter.js";
 import type { Roster, View } from "./roster.js";
 import { Rounds } from "./rounds.js";
 import { Router } from "./router.js";
 import type { Runtime } from "./runtime.js";
+import { Tally } from "./tally.js";
 import type { OpenShard } from "./types.js";
 
 /** A start that takes longer than this is announced, so that the last host waits for it. */
 const slowStartMs = 100;
+/** A process that stalls for this long may have been declared dead, whatever its `maxPauseMs` if its machine stalled too. */
+const frozenMinMs = 3_000;
 
 /** The validated arguments of `openShards` and `Shards.host`. */
 export interface HostSettings {
@@ -39,14 +43,17 @@ export class Host {
   readonly #settings: HostSettings;
   readonly #reporter: Reporter;
   readonly #contacts: Contacts;
-  readonly #lease: Lease;
-  readonly #audits = new Audits();
+  readonly #tally: Tally;
+  readonly #quorum: Quorum;
+  readonly #audits: Audits;
+  readonly #health: Health;
   readonly #custody: Custody;
   readonly #rounds: Rounds;
   readonly #router: Router;
   readonly #placement: PlacementWriter;
   readonly #departure: Departure;
   readonly #reviewSoon: () => void;
+  readonly #checkForFreeze: () => void;
   readonly #cleanups: (() => void)[];
   #phase: "starting" | "hosting" | "leaving" | "ended" = "starting";
   #view: View | undefined;
@@ -61,16 +68,24 @@ export class Host {
     this.#reporter = reporter;
     this.#reviewSoon = runtime.once(() => this.#review());
     this.#contacts = new Contacts(runtime, roster, settings.name, grantMs);
-    this.#lease = new Lease(runtime, this.#contacts, settings.atLeast, (isHeld) => this.#leaseChanged(isHeld));
+    this.#checkForFreeze = runtime.watchFreezes(frozenMinMs, (since) => this.#thaw(since));
+    this.#tally = new Tally(runtime.countsOf(settings.name));
+    this.#quorum = new Quorum(runtime, this.#contacts, settings.atLeast, (state) => this.#leaseChanged(state));
+    this.#audits = new Audits(runtime, this.#reviewSoon);
+    this.#health = new Health(settings.name, reporter);
     const sources = {
       ...settings,
       runtime,
       reporter,
       contacts: this.#contacts,
-      lease: this.#lease,
+      roster,
+      tally: this.#tally,
+      quorum: this.#quorum,
       audits: this.#audits,
       changed: this.#reviewSoon,
       isWanted: (shard: number) => this.#isWanted(shard),
+      phase: () => this.#phase,
+      catchUp: () => this.#catchUp(),
     };
     let version = Math.floor(peer.now());
     this.#custody = new Custody({ ...sources, nextVersion: () => ++version });
@@ -122,17 +137,31 @@ export class Host {
     this.#reviewSoon();
   }
 
-  #control(question: Question): Uint8Array | undefined {
+  #control(question: Question): Uint8Array | string {
     const control = question.json<Control>();
-    if (!this.#contacts.admit(question)) throw new AnswerError("unknown-host", "the sender is not known to be alive");
-    if (!this.#audits.knows(processOf({ id: question.origin, epoch: question.epoch }))) this.#reviewSoon();
-    if (control.type !== "ping") return this.#custody.answer(control);
-    this.#contacts.grantLease(question);
-    return undefined;
+    const lease = this.#catchUp();
+    const from = this.#contacts.admit(question);
+    if (from === undefined) throw new AnswerError("unknown-host", refusals.unknownHost);
+    if (!this.#audits.knows(processOf(from))) this.#reviewSoon();
+    if (control.type === "ping") return this.#contacts.grantLease(from);
+    if (lease === "lapsed") throw new AnswerError("lapsed", refusals.lapsed);
+    return this.#custody.answer(control, from);
+  }
+
+  /** A process that resumes reads its sockets before it runs its timers, so everything that uses a copy calls this first. */
+  #catchUp(): LeaseState {
+    if (this.#phase === "ended" || this.#runtime.isEnded) return "none";
+    this.#checkForFreeze();
+    return this.#quorum.check();
+  }
+
+  #thaw(idleSince: number): void {
+    this.#custody.noteFreeze(idleSince);
+    if (this.#custody.copies.size > 0 || this.#custody.hasClaims) this.#audits.thaw(this.#discover());
   }
 
   #isWanted(shard: number): boolean {
-    if (this.#phase !== "hosting" || this.#runtime.isEnded || !this.#lease.check()) return false;
+    if (this.#phase !== "hosting" || this.#runtime.isEnded || this.#quorum.check() === "none") return false;
     return this.#roster.view.owners[shard]?.peer.isSelf === true;
   }
 
@@ -140,13 +169,13 @@ export class Host {
     if (this.#phase !== "hosting" && this.#phase !== "leaving") return;
     // A closing peer has an empty member list for some time before it ends.
     if (this.#roster.view.peers.size === 0) return;
-    const { copies, claims } = this.#custody;
+    const { copies } = this.#custody;
     const isLeaving = this.#phase === "leaving";
     const now = this.#runtime.peer.now();
-    this.#reporter.tryWrite(() => this.#roster.enter(isLeaving));
+    const lease = this.#catchUp();
+    const healthAt = this.#announce(now);
     const { view } = this.#roster;
     this.#noteChanges(view);
-    this.#lease.check();
     if (view.count !== this.#settings.count) this.#discardAll("aborted", `other hosts have count ${view.count}`);
     const giveUpAt = isLeaving ? this.#departure.giveUpAt(view, copies.values(), now) : Infinity;
     const mustGiveUp = now >= giveUpAt;
@@ -154,18 +183,30 @@ export class Host {
     const mayStay = view.owners.length === 0 && this.#runtime.peer.isDraining;
     this.#closeUnwanted(view, mustGiveUp, mayStay);
     this.#router.review();
-    const nextAt = Math.min(this.#rounds.review(view, now), mustGiveUp ? Infinity : giveUpAt);
+    const roundAt = lease === "lapsed" ? Infinity : this.#rounds.review(view, now);
+    const nextAt = Math.min(roundAt, healthAt, mustGiveUp ? Infinity : giveUpAt);
     this.#cancelTimer();
     this.#cancelTimer = this.#runtime.after(nextAt - now, this.#reviewSoon);
     this.#placement.writeSoon();
-    if (!isLeaving || claims.size > 0) return;
+    if (!isLeaving || this.#custody.hasClaims) return;
     if ([...copies.values()].every((copy) => mustGiveUp && mayStay && copy.isStateless)) this.#finishLeaving();
   }
 
+  /** Writes the entry that tells the others whether this host takes shards. @returns when to look again */
+  #announce(now: number): number {
+    const health = this.#health;
+    const owned = [...this.#custody.copies].flatMap(([shard, copy]) => (this.#isWanted(shard) ? copy : []));
+    const nextAt = health.review(this.#roster.view, owned, now);
+    const isLeaving = this.#phase === "leaving" || health.isStandingBack;
+    this.#reporter.tryWrite(() => this.#roster.enter(isLeaving, health.isFailing));
+    return nextAt;
+  }
+
   #noteChanges(view: View): void {
+    if (this.#view !== undefined && view !== this.#view) this.#tally.noteChange(this.#view, view);
     if (view.peers.size > 1 && this.#audits.endSolitude()) void this.#discover();
     const hasNewContact = this.#audits.noteContacts(this.#contacts.all.keys());
-    if (hasNewContact || this.#view === undefined) this.#lease.renew();
+    if (hasNewContact || this.#view === undefined) this.#quorum.renew();
     this.#view = view;
   }
 
@@ -184,12 +225,17 @@ export class Host {
       if (copy.phase === "parked" && (copy.state === undefined || mustGiveUp)) {
         copies.delete(shard);
         if (mustGiveUp) this.#departure.abandon(shard);
+        if (copy.state !== undefined) this.#tally.counts.lostStates++;
       }
     }
   }
 
-  #leaseChanged(isHeld: boolean): void {
-    if (!isHeld) this.#discardAll("alone", `fewer than ${this.#settings.atLeast} hosts are in contact`);
+  #leaseChanged(state: LeaseState): void {
+    if (state === "none") this.#discardAll("alone", `fewer than ${this.#settings.atLeast} hosts are in contact`);
+    if (state === "lapsed") {
+      // A task works without calls, so it could run beside its successor. Any state that it has stays parked here.
+      for (const copy of this.#custody.copies.values()) if (copy.isRunning && !copy.answersCalls) void copy.close();
+    }
     this.#reviewSoon();
   }
 
@@ -213,7 +259,7 @@ export class Host {
 
   #end(): void {
     this.#phase = "ended";
-    this.#lease.stop();
+    this.#quorum.stop();
     this.#cancelTimer();
     for (const cleanUp of this.#cleanups) cleanUp();
     this.#router.end();

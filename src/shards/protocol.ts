@@ -38,10 +38,22 @@ export type Control =
       readonly end: number;
     }
   | { readonly type: "release"; readonly shard: number; readonly version: number }
+  | { readonly type: "keep"; readonly parked: readonly Parked[] }
+  | { readonly type: "compare"; readonly copies: readonly UsedCopy[] }
   | { readonly type: "discard"; readonly shards: readonly number[] };
+
+/** The messages with which a host refuses a request. Unlike other failures, they prove that it has had no effect. */
+export const refusals = {
+  unknownHost: "the sender is not known to be alive",
+  unknownRequest: "this request is not known",
+  lapsed: "the lease of this host has lapsed",
+} as const;
 
 /** A closed shard whose state waits for its next host. */
 export type Parked = readonly [shard: number, version: number, bytes: number];
+
+/** How long a host has had a used copy, and how long that has been idle. Durations need no common clock. */
+export type UsedCopy = readonly [shard: number, ageMs: number, idleMs: number];
 
 /** What a host can tell about the leases of hosts that are cut off. */
 export interface Memory {
@@ -56,9 +68,16 @@ export interface Holdings extends Memory {
   readonly count: number;
   /** The processes that must answer the survey too. */
   readonly contacts: readonly string[];
+  /** Whether the host accepts the offers of a leaving one. Release 1.1 omits it. */
+  readonly canKeep?: boolean;
   readonly claimed: readonly number[];
   readonly running: readonly number[];
   readonly parked: readonly Parked[];
+}
+
+/** The shards of which a host has reported a copy. */
+export function copiesOf({ running, parked }: Holdings): number[] {
+  return [...running, ...parked.map(([shard]) => shard)];
 }
 
 /** A key that UTF-8 would change could hash to one shard at the caller, and to another at the host. */

@@ -9,7 +9,10 @@ interface Entry {
   readonly count: number;
   /** Orders the counts by the time since when they have been hosted. */
   readonly since: number;
+  /** Also set while the host stands back, so that processes of release 1.1 compute the same owners. */
   readonly isLeaving: boolean;
+  /** See `Health.isFailing`. */
+  readonly isFailing?: boolean | undefined;
 }
 
 /** A live process that has an entry. */
@@ -82,13 +85,13 @@ export class Roster {
   }
 
   /** Writes this host's entry, if it has changed. */
-  enter(isLeaving: boolean): void {
+  enter(isLeaving: boolean, isFailing: boolean): void {
     const { hosts } = this.view;
     const count = this.#count;
     const alike = hosts.filter((host) => host.count === count).map(({ since }) => since);
     // A new count must not overtake the ruling one because this machine's clock is behind.
     const newest = Math.max(Math.floor(this.#runtime.peer.now()), ...hosts.map(({ since }) => since + 1));
-    const entry: Entry = { count, since: Math.min(newest, ...alike), isLeaving };
+    const entry: Entry = { count, since: Math.min(newest, ...alike), isLeaving, ...(isFailing && { isFailing }) };
     if (JSON.stringify(entry) === this.#written) return;
     this.#list.track("host", json(entry));
     this.#written = JSON.stringify(entry);
@@ -155,9 +158,10 @@ function startingEntry(count: number): string {
 function memberOf(present: Present, peer: PeerState | undefined): Member | undefined {
   if (!isLive(peer) || processOf(peer) !== processOf(present.peer)) return undefined;
   try {
-    const { count, since, isLeaving } = present.json<Entry>();
+    const { count, since, isLeaving, isFailing } = present.json<Entry>();
     if (!(Number.isInteger(count) && count >= 1 && count <= countMax && Number.isFinite(since))) return undefined;
-    return { peer, count, since, isLeaving, where: ({ id, epoch }) => id === peer.id && epoch === peer.epoch };
+    const where = ({ id, epoch }: PeerState): boolean => id === peer.id && epoch === peer.epoch;
+    return { peer, count, since, isLeaving, isFailing, where };
   } catch {
     return undefined;
   }

@@ -42,15 +42,15 @@ export class Rounds {
   /** Starts a round, if one is due. @returns when to look again */
   review(view: View, now: number): number {
     const { custody, audits, isWanted } = this.#sources;
-    const { copies, claims } = custody;
+    const { copies } = custody;
     if (view !== this.#view) [this.#view, this.#pauses, this.#nextAt] = [view, 0, 0];
     if (this.#isRunning) return Infinity;
-    if (copies.size + claims.size === 0) audits.finish(audits.next);
+    if (copies.size === 0 && !custody.hasClaims) audits.finish(audits.next);
     let dueAt = audits.isDue ? now : Infinity;
     const wanted: number[] = [];
     for (let shard = 0; shard < view.count; shard++) {
       const copy = copies.get(shard);
-      if (claims.has(shard) || (copy !== undefined && copy.phase !== "parked")) continue;
+      if (custody.isClaimed(shard) || (copy !== undefined && copy.phase !== "parked")) continue;
       if (isWanted(shard)) {
         const retryAt = copy?.failure?.retryAt ?? now;
         dueAt = Math.min(dueAt, retryAt);
@@ -67,7 +67,7 @@ export class Rounds {
     const { runtime, custody, audits, reporter, changed } = this.#sources;
     const view = this.#view;
     // A copy that is still on its way here can't be compared with those of the others.
-    const audit = custody.claims.size === 0 ? audits.next : undefined;
+    const audit = custody.hasClaims ? undefined : audits.next;
     this.#isRunning = true;
     const { isAudited, blocker } = await custody
       .round(shards)

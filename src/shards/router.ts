@@ -4,8 +4,8 @@ import { shardOfKey } from "./assignment.js";
 import type { Audits } from "./audits.js";
 import type { Copy, Result } from "./copy.js";
 import { HeldCalls, refusal } from "./held-calls.js";
-import type { Lease } from "./lease.js";
 import { readCall } from "./protocol.js";
+import type { LeaseState } from "./quorum.js";
 import type { Runtime } from "./runtime.js";
 import type { ShardQuestion } from "./types.js";
 
@@ -16,7 +16,8 @@ export interface RouterSources {
   readonly atLeast: number;
   readonly copies: ReadonlyMap<number, Copy>;
   readonly audits: Audits;
-  readonly lease: Lease;
+  /** Acts on a freeze or the end of the lease that has gone unnoticed so far. */
+  catchUp(): LeaseState;
   /** Whether this host should run the shard now. */
   isWanted(shard: number): boolean;
 }
@@ -37,11 +38,12 @@ export class Router {
 
   /** Routes the held calls again that need not wait any longer. */
   review(): void {
-    const { copies, isWanted } = this.#sources;
+    const { copies, catchUp, isWanted } = this.#sources;
+    const lease = catchUp();
     for (const shard of this.#held.shards) {
       const copy = copies.get(shard);
       const hasFailed = copy?.phase === "parked" && copy.failure !== undefined;
-      if (this.#isReady(copy, true) || hasFailed || !isWanted(shard)) this.#held.release(shard);
+      if (this.#isReady(copy, lease, true) || hasFailed || !isWanted(shard)) this.#held.release(shard);
       else copy?.watchOpening();
     }
   }
@@ -52,21 +54,29 @@ export class Router {
   }
 
   /** Whether a call may run on this copy now. */
-  #isReady(copy: Copy | undefined, isOwnCall: boolean): boolean {
-    return copy?.phase === "open" && !this.#sources.audits.delaysCall(copy, isOwnCall);
+  #isReady(copy: Copy | undefined, lease: LeaseState, isOwnCall: boolean): boolean {
+    return copy?.phase === "open" && lease === "held" && !this.#sources.audits.delaysCall(copy, isOwnCall);
   }
 
   #route(shard: number, call: ShardQuestion): Result {
-    const { runtime, atLeast, copies, lease, isWanted } = this.#sources;
-    const isLeased = lease.check();
+    const { runtime, atLeast, copies, catchUp, isWanted } = this.#sources;
+    const lease = catchUp();
     const copy = copies.get(shard);
-    if (this.#isReady(copy, call.origin === runtime.peer.id)) return copy!.answer(call);
-    if (!isLeased) return refusal(`fewer than ${atLeast} hosts are in contact`);
+    if (this.#isReady(copy, lease, call.origin === runtime.peer.id)) return copy!.answer(call);
+    if (lease === "none" && atLeast > 1) return refusal(`fewer than ${atLeast} hosts are in contact`);
     if (!isWanted(shard)) return refusal("the shard is moving");
-    if (copy?.phase === "parked" && copy.failure !== undefined) return refusal(copy.failure.message);
+    if (copy?.phase === "parked" && copy.failure !== undefined) return refusal(copy.failure.error.message);
     copy?.watchOpening();
+    return this.#held.hold(shard, call, () => runtime.inTurn(() => this.#resume(shard, call)));
+  }
+
+  #resume(shard: number, call: ShardQuestion): Result {
+    const { copies, audits } = this.#sources;
     // A call whose caller has given up must not start.
-    const resume = (): Result => (call.signal.aborted ? refusal("it was canceled") : this.#route(shard, call));
-    return this.#held.hold(shard, call, () => runtime.inTurn(resume));
+    if (call.signal.aborted) return refusal("it was canceled");
+    // A host that was frozen can't tell whether a caller has declared it dead. One that has not sends the call again.
+    const copy = copies.get(shard);
+    if (copy !== undefined && audits.mayBeStale(copy)) return refusal("its host has been frozen");
+    return this.#route(shard, call);
   }
 }

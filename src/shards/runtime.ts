@@ -1,9 +1,12 @@
 /**
- * What shards need of their peer beyond its public methods: timers that follow virtual time, the logger, and two limits.
- * Everything that they send goes through the public API.
+ * What shards need of their peer beyond its public methods: timers that follow virtual time, its stalls, the logger, the
+ * metrics, and two limits. Everything that they send goes through the public API.
  */
-import { type ExtensionHooks, extensionKey } from "../api/extension.js";
+import { type ExtensionHooks, extensionKey, type ShardCounts } from "../api/extension.js";
+import { Lease } from "../api/membership/lease.js";
 import { HearsayError, type Peer } from "../index.js";
+
+export type { ShardCounts };
 
 /** The longest time for which the application's functions are called back to back. */
 const sliceMs = 8;
@@ -35,6 +38,34 @@ export class Runtime {
   /** When the peer's drain times out. Infinity until it begins. */
   get drainDeadline(): number {
     return this.#hooks.drainDeadline;
+  }
+
+  newLease(durationMs: number): Lease {
+    return new Lease(this.#hooks.schedule, durationMs);
+  }
+
+  /**
+   * Returns a check that calls the listener if the process has been stopped for `forMs` at a stretch since the previous
+   * check. The listener gets the time of that check.
+   */
+  watchFreezes(forMs: number, listener: (since: number) => void): () => void {
+    const { schedule } = this.#hooks;
+    let checkedAt = schedule.now;
+    return () => {
+      const since = checkedAt;
+      const wasFrozen = schedule.runner.call((core, now) => {
+        checkedAt = now;
+        return now - since >= forMs && core.inspection.wasFrozen(since, forMs);
+      });
+      if (wasFrozen) listener(since);
+    };
+  }
+
+  /** The counts of the shards with this name. They outlast a host, because a counter must not decrease. */
+  countsOf(name: string): ShardCounts {
+    const { shardCounts } = this.#hooks;
+    if (!shardCounts.has(name)) shardCounts.set(name, { open: 0, moves: 0, failedOpens: 0, lostStates: 0 });
+    return shardCounts.get(name)!;
   }
 
   warn(message: string): void {

@@ -48,13 +48,15 @@ export class Transfers {
         state.set(answer.payload, start);
       }
     };
-    await Promise.all(Array.from({ length: Math.ceil(bytes / partBytes) }, (_, part) => fetch(part * partBytes)));
+    // An empty state is fetched too, so that its host knows of this taker.
+    const parts = Math.max(1, Math.ceil(bytes / partBytes));
+    await Promise.all(Array.from({ length: parts }, (_, part) => fetch(part * partBytes)));
     if (hasFailed) return undefined;
     // An unanswered release may have taken effect, and this host then has the only state. So it asks until it knows.
     for (; ; await this.#runtime.sleep(releasePauseMs)) {
       const answer = await this.#contacts.ask(from, { type: "release", shard, version });
-      if (answer === "ended" || answer?.json() === true) return state ?? new Uint8Array(0);
-      if (answer !== undefined) return undefined;
+      if (answer === "ended") return state;
+      if (typeof answer === "object") return answer.json() === true ? state : undefined;
     }
   }
 

@@ -1,4 +1,5 @@
 /** The public types of `hearsay/shards`. */
+import type { Added } from "../api/added.js";
 import type { Answer, PeerState, Question, Reply, RequestOptions } from "../index.js";
 
 /** Options of `openShards`. */
@@ -14,7 +15,10 @@ export interface ShardsOptions {
   /**
    * A host keeps its shards only while this many hosts, itself included, are in contact. Above 1, hosts ping each other
    * every second. After 5 s without enough answers, a host aborts its shards without saving them, also if the others
-   * have only been stopped. With a majority of the hosts, the others open these shards only after that.
+   * have only been stopped or stalled. With a majority of the hosts, the others open these shards only after that.
+   *
+   * The host's own stalls don't count, up to its `maxPauseMs`. After a stall of 5 s it stops its tasks, and starts no
+   * call, until enough hosts confirm that they have not declared it dead.
    *
    * This is still no lock: code that ignores its signal, or resumes after a freeze, overlaps with its successor.
    * Default: 1.
@@ -36,8 +40,16 @@ export interface SavedState {
   json<T = unknown>(): T;
 }
 
+type WithClosingSignal = Added<{
+  /**
+   * Fires when the shard begins to close, while its calls still run. A call that waits for an event should return then,
+   * because the move waits for it. Its caller's next call goes to the next host.
+   */
+  closingSignal?: AbortSignal;
+}>;
+
 /** What a shard is opened with. */
-export interface ShardContext {
+export interface ShardContext extends WithClosingSignal {
   /**
    * The shard's latest state. Undefined at the first start, and whenever that state is lost: after a crash, a `close`
    * without a drain, a failed `save`, or a partition in which both sides have used the shard.
@@ -79,6 +91,9 @@ export interface Shard {
  * If it throws, or has kept a call waiting for the host's `timeoutMs`, its signal fires and the error is reported. Once
  * it has ended, or after another `timeoutMs`, the same host tries again with the same saved state. The pause between two
  * tries is 100 ms, doubling up to 30 s.
+ *
+ * A host whose shards have all failed three times leaves them to the other hosts, if any of those is not failing. It
+ * tries again after 10 s, doubling up to 5 min.
  */
 export type OpenShard = (shard: number, context: ShardContext) => MaybePromise<Shard | Nothing>;
 

@@ -25,6 +25,8 @@ const queue = (name: string, instance = "a") => of(instance, `hearsay_queue_${na
 const jobs = (state: string) => of("a", "hearsay_queue_jobs", `,queue="mail",state="${state}"`);
 const oldest = queue("oldest_waiting_seconds");
 const dispatchFailed = of("a", "hearsay_jobs_failed_total", ',topic="mail"');
+const failedOpens = of("a", "hearsay_shard_failed_opens_total", ',shards="rooms"');
+const lostStates = of("a", "hearsay_shard_lost_states_total", ',shards="rooms"');
 const peerNames = ["a", "b", "c", "d"];
 const seedNames = ["s1", "s2", "s3"];
 
@@ -52,6 +54,8 @@ const healthy: Series = {
   [jobs("waiting")]: always(100),
   [jobs("failed")]: always(0),
   [dispatchFailed]: always(0),
+  [failedOpens]: always(0),
+  [lostStates]: always(0),
   [refused]: always(0),
   [expiry]: always(30 * 86_400),
   'up{job="other",instance="a"}': always(0),
@@ -140,6 +144,17 @@ const cases: readonly (readonly [
     [5, 180],
   ],
   ["a burst passes", { [of("a", "hearsay_neighbors_congested")]: "1 1 0+0x20" }, undefined, [1, 5]],
+  ["a new host can't open its shards", { [failedOpens]: "_x10 48+0x20" }, "HearsayShardsFailToOpen", [10, 18]],
+  [
+    "a host that stands back fails again every five minutes",
+    { [failedOpens]: "0+0x9 48+0x4 64+0x4 80+0x4 96+0x4" },
+    "HearsayShardsFailToOpen",
+    [10, 14, 19, 24, 29],
+  ],
+  ["a host has recovered", { [failedOpens]: "0+0x9 48+0x180" }, undefined, [21, 180]],
+  ["shards lose their state", { [lostStates]: "0+0x9 16+0x20" }, "HearsayShardStateLost", [10, 13]],
+  ["a new host inherits lost shards", { [lostStates]: "_x10 16+0x20" }, "HearsayShardStateLost", [10, 13]],
+  ["states were lost long ago", { [lostStates]: "0+0x9 16+0x180" }, undefined, [16, 180]],
   ["a queue lacks a replica", { [queue("missing_copies")]: always(1) }, "HearsayQueueUnavailable", [2, 20]],
   [
     "a queue has no replica",

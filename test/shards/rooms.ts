@@ -9,6 +9,7 @@ import {
   type ShardsOptions,
 } from "../../src/shards/index.js";
 import { Runtime } from "../../src/shards/runtime.js";
+import { addPeerOf, type ShardRelease } from "../../tools/checker/shards/releases.js";
 
 /** A process that hosts the counters. */
 export interface Host {
@@ -28,6 +29,9 @@ export interface HostPlan extends Partial<ShardsOptions>, HostOptions {
   readonly open?: OpenShard;
   /** A peer that is already running. */
   readonly peer?: Peer;
+  readonly maxPauseMs?: number;
+  /** Makes it a process of an earlier release. */
+  readonly release?: ShardRelease;
 }
 
 /** Counts the calls of each key. */
@@ -68,9 +72,10 @@ export class Rooms {
   }
 
   /** Starts a host, without letting time pass. */
-  add({ name, open = counters, peer: given, count, atLeast, ...options }: HostPlan = {}): Host {
-    const peer = given ?? this.network.addPeer({ stableName: name });
-    const shards = openShards(peer, "rooms", {
+  add({ name, open = counters, peer: given, count, atLeast, maxPauseMs, release, ...options }: HostPlan = {}): Host {
+    const traits = { stableName: name, maxPauseMs };
+    const peer = given ?? (release ? addPeerOf(release, this.network, traits) : this.network.addPeer(traits));
+    const shards = (release?.openShards ?? openShards)(peer, "rooms", {
       count: count ?? this.#options.count,
       atLeast: atLeast ?? this.#options.atLeast,
     });
@@ -90,6 +95,25 @@ export class Rooms {
     const host = this.add(plan);
     await this.network.advance(1_000);
     return host;
+  }
+
+  /** Starts hosts one by one. */
+  async hosts(count: number, plan: HostPlan = {}): Promise<Host[]> {
+    const hosts: Host[] = [];
+    while (hosts.length < count) hosts.push(await this.host(plan));
+    return hosts;
+  }
+
+  /** Freezes a host for a time. */
+  async stall({ peer }: Host, forMs: number): Promise<void> {
+    this.network.freeze(peer);
+    await this.network.advance(forMs);
+    this.network.thaw(peer);
+  }
+
+  /** Calls one shard. @returns its count */
+  async count(shard: number, from = this.client): Promise<number> {
+    return (await this.network.until(from.request(this.keys[shard]!))).json();
   }
 
   /** Calls each shard once. @returns the different counts */

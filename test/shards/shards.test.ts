@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { AnswerError, createTestNetwork, json } from "../../src/index.js";
 import { assign, shardOfKey } from "../../src/shards/assignment.js";
-import { openShards } from "../../src/shards/index.js";
+import { openShards, type Shard } from "../../src/shards/index.js";
 import { counters, loadsOf, Rooms } from "./rooms.js";
 
 test("shards keep their state while a host joins and another drains", async () => {
@@ -16,6 +16,32 @@ test("shards keep their state while a host joins and another drains", async () =
   expect(await rooms.countAll()).toEqual([2]);
   await rooms.network.until(drained);
   expect([second.running.size, first.errors, second.errors]).toEqual([5, [], []]);
+});
+
+test("a shard that has opened forgets its saved state, so that state never comes back", async () => {
+  const rooms = await Rooms.start({ count: 1 });
+  const first = await rooms.host();
+  await rooms.countAll();
+  const second = rooms.add({ open: (...given) => ({ answer: (counters(...given) as Shard).answer }) });
+  await rooms.network.until(first.withdraw());
+  expect(await rooms.countAll()).toEqual([2]);
+  rooms.add({ peer: first.peer });
+  await rooms.network.until(second.withdraw());
+  expect(await rooms.countAll()).toEqual([1]);
+});
+
+test("with atLeast, shards wait for enough hosts, survive a declared pause, and stop at a host that is cut off", async () => {
+  const rooms = await Rooms.start({ count: 3, atLeast: 2 });
+  const first = await rooms.host({ maxPauseMs: 30_000 });
+  expect(first.running.size).toBe(0);
+  await rooms.hosts(2);
+  await rooms.countAll();
+  expect(first.running.size).toBe(1);
+  await rooms.stall(first, 6_000);
+  expect(await rooms.countAll()).toEqual([2]);
+  rooms.network.partition([first.peer]);
+  await rooms.network.advance(5_000);
+  expect([first.running.size, first.errors]).toMatchObject([0, [{ code: "alone" }]]);
 });
 
 test("one process alone answers its own calls, with their key, payload, headers and errors", async () => {

@@ -1,0 +1,124 @@
+/**
+ * Decides between two copies of one shard, which exist after a live host has counted as dead.
+ *
+ * Specification: docs/internals/protocol/shards.md, "Partitions".
+ */
+import type { PeerState } from "../index.js";
+import type { Contacts, Report } from "./contacts.js";
+import type { Copy } from "./copy.js";
+import { type Control, copiesOf, type UsedCopy } from "./protocol.js";
+import type { Reporter } from "./reporter.js";
+import type { Runtime } from "./runtime.js";
+
+/** How long an idle copy waits for a host of release 1.1 to find the duplicate itself. Then the idle copy is discarded. */
+const olderHostMaxMs = 2_000;
+
+/** What {@link Duplicates} needs from its host. */
+export interface DuplicateSources {
+  readonly runtime: Runtime;
+  readonly contacts: Contacts;
+  readonly reporter: Reporter;
+}
+
+/**
+ * An unused copy yields to any other. A used one yields if it has been idle since before the other one was taken, as
+ * after a freeze. Otherwise neither has all updates, and both are discarded.
+ */
+export class Duplicates {
+  /** Shards with a second copy, which must not move until it is known whether that one was used. */
+  readonly disputed = new Set<number>();
+  readonly #sources: DuplicateSources;
+  readonly #copies: ReadonlyMap<number, Copy>;
+  /** Since when each idle copy has waited for a host of release 1.1. */
+  readonly #waitingSince = new WeakMap<Copy, number>();
+
+  constructor(sources: DuplicateSources, copies: ReadonlyMap<number, Copy>) {
+    this.#sources = sources;
+    this.#copies = copies;
+  }
+
+  /**
+   * Resolves the duplicates that a survey has found.
+   *
+   * @param before - the copies from before the survey. One that is still here can't be the one that the other host has
+   * @returns whether no duplicate is left
+   */
+  async resolve(report: Report, before: ReadonlyMap<number, Copy>): Promise<boolean> {
+    const isHeld = (shard: number): boolean => {
+      const copy = this.#copies.get(shard);
+      return copy !== undefined && copy === before.get(shard) && !copy.isDiscarded;
+    };
+    const duplicates = copiesOf(report).filter(isHeld);
+    const shards = duplicates.filter((shard) => this.#isUsed(shard));
+    this.#discard(duplicates.filter((shard) => !this.#isUsed(shard)));
+    if (shards.length === 0) return true;
+    const copies = shards.map((shard) => this.#describe(shard));
+    const outcome = await this.#dispute(report.peer, { type: "compare", copies }, shards, isHeld);
+    if (outcome !== "refused") return outcome === "resolved";
+    // A host of release 1.1 can't compare, and would discard its own copy. But it audits too, and so learns of an idle one.
+    const isIdle = (shard: number): boolean => this.#copies.get(shard)!.idleSince !== undefined;
+    const idle = shards.filter(isHeld).filter(isIdle);
+    const active = shards.filter((shard) => isHeld(shard) && !isIdle(shard));
+    this.#discard(idle.filter((shard) => this.#hasWaited(this.#copies.get(shard)!)));
+    if (active.length > 0) await this.#dispute(report.peer, { type: "discard", shards: active }, active, isHeld);
+    return false;
+  }
+
+  /** Answers `compare`. @returns the shards whose copies the sender must discard */
+  compare(others: readonly UsedCopy[]): number[] {
+    const lost: number[] = [];
+    const beaten: number[] = [];
+    for (const [shard, otherAgeMs, otherIdleMs] of others) {
+      const [, ageMs, idleMs] = this.#isUsed(shard) ? this.#describe(shard) : [shard, Infinity, Infinity];
+      if (otherIdleMs <= ageMs) lost.push(shard);
+      if (idleMs <= otherAgeMs) beaten.push(shard);
+    }
+    this.#discard(lost);
+    return beaten;
+  }
+
+  /** Answers `discard`, which tells nothing of the sender's copies. @returns the shards whose copies it must discard too */
+  discard(shards: readonly number[]): number[] {
+    const beaten = shards.filter((shard) => this.#isUsed(shard) && this.#copies.get(shard)!.idleSince === undefined);
+    this.#discard(shards);
+    return beaten;
+  }
+
+  async #dispute(
+    other: PeerState,
+    control: Control,
+    shards: readonly number[],
+    isHeld: (shard: number) => boolean,
+  ): Promise<"resolved" | "refused" | "unanswered"> {
+    for (const shard of shards) this.disputed.add(shard);
+    const answer = await this.#sources.contacts.ask(other, control);
+    for (const shard of shards) this.disputed.delete(shard);
+    if (answer === "refused") return answer;
+    // Without an answer, the other copy may have had later updates, and may be gone by the next survey.
+    this.#discard((typeof answer === "object" ? answer.json<number[]>() : shards).filter(isHeld));
+    return answer === undefined ? "unanswered" : "resolved";
+  }
+
+  #hasWaited(copy: Copy): boolean {
+    const now = this.#sources.runtime.peer.now();
+    if (!this.#waitingSince.has(copy)) this.#waitingSince.set(copy, now);
+    return now - this.#waitingSince.get(copy)! >= olderHostMaxMs;
+  }
+
+  #describe(shard: number): UsedCopy {
+    const now = this.#sources.runtime.peer.now();
+    const { takenAt, idleSince = now } = this.#copies.get(shard)!;
+    return [shard, Math.round(now - takenAt), Math.round(now - idleSince)];
+  }
+
+  #isUsed(shard: number): boolean {
+    const copy = this.#copies.get(shard);
+    return copy?.isUsed === true && !copy.isDiscarded;
+  }
+
+  #discard(shards: readonly number[]): void {
+    const used = shards.filter((shard) => this.#isUsed(shard));
+    for (const shard of shards) this.#copies.get(shard)?.discard("the shard has also run elsewhere");
+    this.#sources.reporter.reportLoss("aborted", used, "they have also run in another process");
+  }
+}
