@@ -10,6 +10,7 @@ import { isAtLeast } from "./common/release.js";
 import { isMachinePlan } from "./machines/plan.js";
 import { plantedBugs } from "./planted-bugs.js";
 import { type SubjectName, subjectNames } from "./programs/subjects/index.js";
+import { isShardPlan } from "./shards/plan.js";
 import { type Comparison, isComparison, simulatedWorkloadOption, type Workload, workloads } from "./workloads.js";
 
 /** The releases that have data directories. */
@@ -65,7 +66,7 @@ export function parseOptions(): Options {
     .addOption(
       new Option(
         "--upgrade-from <version>",
-        "for machines: start with this release, and return to it; for peers: mix it with the working tree",
+        "for machines: start with this release, and return to it; for peers and shards: mix it with the working tree",
       )
         .choices(releasesSince("0.9").map(({ version }) => version))
         .conflicts("release"),
@@ -140,10 +141,12 @@ export function* plansOf(options: Options): Iterable<Plan> {
   const firstSeed = randomSeed ?? saved?.randomSeed ?? 1;
   for (let seed = firstSeed; seed < firstSeed + runs; seed++) {
     const plan = saved ? { ...saved, randomSeed: seed } : workloads[bug?.workload ?? workload](seed);
-    const isMixable =
-      workload === "peers" && plan.queue === undefined && upgradeFrom !== undefined && isAtLeast("1.1", upgradeFrom);
+    const mixesReleases = isShardPlan(plan) || (workload === "peers" && plan.queue === undefined);
+    const isMixable = mixesReleases && upgradeFrom !== undefined && isAtLeast("1.1", upgradeFrom);
     if ((release ?? upgradeFrom) && !isMachinePlan(plan) && !isMixable)
-      refuse("--release and --upgrade-from need the workload machines. For peers, --upgrade-from takes 1.1 or later");
+      refuse(
+        "--release and --upgrade-from need the workload machines. For peers and shards, --upgrade-from takes 1.1 or later",
+      );
     if (saved !== undefined || bug?.needs?.(plan) !== false) yield plan;
   }
 }

@@ -1,8 +1,8 @@
-/** Planted bugs of `hearsay/shards`. Each drops one rule of its protocol. */
+/** Planted bugs of `hearsay/shards` and of elections. Each drops one rule of their protocols. */
 import type { Guarantee } from "./common/checks/violation.js";
 import type { Plan } from "./common/plan.js";
 import type { Edit } from "./edits.js";
-import { isShardPlan } from "./shards/plan.js";
+import { isShardPlan, type ShardOperation } from "./shards/plan.js";
 
 interface ShardBug {
   readonly violates: Guarantee;
@@ -14,6 +14,11 @@ interface ShardBug {
 
 function bug(violates: Guarantee, foundBy: number, file: string, from: string, to: string): ShardBug {
   return { violates, foundBy, workload: "shards", edits: [{ file: `src/shards/${file}.ts`, from, to }] };
+}
+
+/** Whether a plan with unhealthy hosts has this operation. */
+function has(plan: Plan, operation: ShardOperation["do"]): boolean {
+  return isShardPlan(plan) && plan.shards.hasElection === true && plan.changes.some((one) => one.do === operation);
 }
 
 /** The bugs, by their names for `--plant`. */
@@ -43,7 +48,36 @@ export const shardBugs: Readonly<Record<string, ShardBug>> = {
   },
   // The others do not wait for the lease of a host that is cut off.
   "shard-lease-ignored": {
-    ...bug("one host at a time", 14, "lease", "this.#until = since + leaseMs;", "this.#until = since + 4 * leaseMs;"),
+    ...bug(
+      "one host at a time",
+      14,
+      "quorum",
+      "this.#lease.renew(sentAt);",
+      "this.#lease.renew(sentAt + 3 * leaseMs);",
+    ),
     needs: (plan) => isShardPlan(plan) && plan.shards.atLeast !== undefined,
+  },
+  // A host that resumes after a freeze makes the healthy ones discard their copies.
+  "shard-freeze-ignored": {
+    ...bug("one host harms only itself", 1_000_000, "host", "const frozenMinMs = 3_000;", "const frozenMinMs = 3e9;"),
+    needs: (plan) => has(plan, "freeze"),
+  },
+  // A leaving host waits for a stalled one, until its drain times out.
+  "shard-never-offered": {
+    ...bug("graceful shutdown", 1_000_000, "handover", "canKeep === true", "canKeep === null"),
+    needs: (plan) => has(plan, "stall-in-drain"),
+  },
+  // A host that can't open its shards keeps them.
+  "shard-failures-ignored": {
+    ...bug("one host harms only itself", 1_000_000, "health", "const triesMax = 3;", "const triesMax = 3e9;"),
+    needs: (plan) => has(plan, "break"),
+  },
+  // A leader that is cut off keeps its task for its whole declared pause.
+  "leader-pause-assumed": {
+    violates: "one leader at a time",
+    foundBy: 1_000_000,
+    workload: "shards",
+    needs: (plan) => has(plan, "split"),
+    edits: [{ file: "src/api/membership/lease.ts", from: "pausedMs(this.#askedAt)", to: "maxPauseMs" }],
   },
 };

@@ -38,7 +38,7 @@ async function run(
 parentPort!.on("message", async ({ plan, trace, library }: Task) => {
   exhausted.clear();
   if (isShardPlan(plan)) {
-    const { lines, ...outcome } = await simulateShards(plan);
+    const { lines, ...outcome } = await simulateShards(plan, library && (await import(library.url)));
     if (trace !== undefined) writeHistory(trace, { lines });
     parentPort!.postMessage({ ...outcome, exhausted: [...exhausted] } satisfies Outcome);
     return;

@@ -12,6 +12,7 @@ import { drawMachinePlan } from "./machines/draw-plan.js";
 import { drawQueuePlan } from "./queues/draw-plan.js";
 import { drawStallPlan } from "./queues/draw-stalls.js";
 import { withDrawnWaits } from "./queues/waits.js";
+import { drawUnhealthyPlan, isUnhealthySeed } from "./shards/draw-unhealthy.js";
 import { drawShardPlan } from "./shards/plan.js";
 
 /** A value of `--workload`. */
@@ -39,7 +40,7 @@ export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>>
   stalls: (randomSeed) => withDrawnWaits(drawStallPlan(randomSeed)),
   directories: (randomSeed) => withDrawnWaits(drawDirectoryPlan(randomSeed)),
   machines: drawMachinePlan,
-  shards: drawShardPlan,
+  shards: (randomSeed) => (isUnhealthySeed(randomSeed) ? drawUnhealthyPlan : drawShardPlan)(randomSeed),
 };
 
 /** `--workload` of the soak, which lacks the other workloads. */

@@ -2,6 +2,9 @@
 import { Dice } from "../common/dice.js";
 import type { Plan } from "../common/plan.js";
 
+type Deployment = "start" | "stop" | "restart" | "surge" | "stop-two";
+type Stall = "stall" | "stall-in-drain" | "stall-in-split";
+
 /** A change of the hosts, or a fault. */
 export interface ShardOperation {
   /**
@@ -10,8 +13,13 @@ export interface ShardOperation {
    * - `stop-two`: two hosts stop at once.
    * - `crash-in-move`: a host starts, and `forMs` after the next `save` or opening, that one or another crashes.
    * - `split`, `freeze`: one host is cut off or frozen for `forMs`.
+   * - `stall`: one host is frozen for `forMs`, which is within its `maxPauseMs`.
+   * - `stall-in-drain`: another host is drained meanwhile, with a timeout that may end first, and then restarted.
+   * - `stall-in-split`: the stalled host is also cut off, as if its machine were paused.
+   * - `slow`: for `forMs`, one host runs only for moments between short stalls.
+   * - `break`: a host restarts with an `open` that fails for `forMs`.
    */
-  readonly do: "start" | "stop" | "restart" | "surge" | "stop-two" | "crash-in-move" | "split" | "freeze";
+  readonly do: Deployment | "crash-in-move" | "split" | "freeze" | Stall | "slow" | "break";
   /** Selects the host, modulo their number. */
   readonly host: number;
   /** How a host is stopped. */
@@ -32,6 +40,10 @@ export interface ShardPlan extends Plan {
     readonly workMaxMs: number;
     /** Whether a peer that hosts nothing is frozen during each surge. That delays the new host, and excuses no loss. */
     readonly hasBystander?: boolean;
+    /** The pause that each host declares. */
+    readonly maxPauseMs?: number;
+    /** Whether the hosts also have zones, elect a task with the same `atLeast`, and look up owners. */
+    readonly hasElection?: boolean;
   };
   readonly changes: readonly ShardOperation[];
 }

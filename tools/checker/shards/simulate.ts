@@ -1,22 +1,41 @@
 /** Runs the plans of the workload `shards`, on the public API and a test network. */
-import { createTestNetwork, type HearsayError, json, type Peer, type TestNetwork } from "../../../src/index.js";
+import {
+  createTestNetwork,
+  type HearsayError,
+  json,
+  type Peer,
+  type TestNetwork,
+  type TestPeerOptions,
+} from "../../../src/index.js";
 import { openShards, type Shards } from "../../../src/shards/index.js";
 import { Runtime } from "../../../src/shards/runtime.js";
 import { Dice } from "../common/dice.js";
 import type { Outcome } from "../report.js";
 import { Ledger, type Opening } from "./ledger.js";
 import type { ShardOperation, ShardPlan } from "./plan.js";
+import { addPeerOf, type ShardRelease } from "./releases.js";
+import { Roles } from "./roles.js";
 
 const keys = 6;
 const callIntervalMs = 150;
 /** After a split, links recover at their next retransmission, which can take a minute. */
 const calmMaxMs = 180_000;
+/** A call outlasts a declared pause, and the moves that have waited for it. */
+const patientCallMs = 90_000;
+/** A failing host stands back within a second, unless the only other one has just failed too: it then takes this long. */
+const brokenMaxMs = 30_000;
+/** After a stall, a lease lasts for this much running time. */
+const leaseMs = 5_000;
+
+const brokenOpen = new Error("the database refuses the password");
 
 interface Process {
   readonly name: string;
   readonly label: string;
   readonly peer: Peer;
   readonly withdraw: () => Promise<void>;
+  /** Whether it runs the earlier release, which keeps none of the guarantees about unhealthy hosts. */
+  readonly isOld: boolean;
 }
 
 interface State {
@@ -24,13 +43,14 @@ interface State {
   readonly counters: Record<string, number>;
 }
 
-/** Runs a plan in the simulator. */
+/** Runs a plan in the simulator. @param release - if given, each process runs it or the working tree, at random */
 export async function simulateShards(
   plan: ShardPlan,
+  release?: ShardRelease,
 ): Promise<Pick<Outcome, "violations" | "calls"> & { readonly lines: readonly object[] }> {
   const { randomSeed, seeds, latencyMaxMs } = plan;
   const network = await createTestNetwork({ peers: 1, seeds, randomSeed, latencyMs: [1, latencyMaxMs] });
-  const run = new Run(plan, network);
+  const run = new Run(plan, network, release);
   await run.play();
   const { violations, lines } = run.ledger;
   const outcome = { violations: [...violations], calls: run.calls, lines };
@@ -43,7 +63,15 @@ class Run {
   calls = 0;
   readonly #plan: ShardPlan;
   readonly #network: TestNetwork;
+  readonly #release: ShardRelease | undefined;
   readonly #dice: Dice;
+  readonly #roles: Roles;
+  readonly #startedAt: number;
+  readonly #oldPeers = new Set<Peer>();
+  /** The peers whose drains have met a stall, and when they began. */
+  readonly #drainsInStalls = new Map<Peer, "before" | "during">();
+  /** When each unfinished call began. */
+  readonly #pending = new Set<{ readonly at: number }>();
   readonly #hosts: Process[] = [];
   /** The handle of a process that hosts nothing, and never fails. */
   readonly #client: Shards;
@@ -51,13 +79,16 @@ class Run {
   #moves = 0;
   #isOver = false;
 
-  constructor(plan: ShardPlan, network: TestNetwork) {
+  constructor(plan: ShardPlan, network: TestNetwork, release: ShardRelease | undefined) {
     const startedAt = network.now;
+    this.#startedAt = startedAt;
+    this.#release = release;
     this.#plan = plan;
     this.#network = network;
     this.#dice = new Dice(plan.randomSeed);
     this.ledger = new Ledger(() => network.now - startedAt, plan.shards.atLeast !== undefined);
-    this.#client = this.#open(network.peers[0]!);
+    this.#roles = new Roles(this.ledger, plan.shards.atLeast);
+    this.#client = this.#open(release === undefined ? network.peers[0]! : this.#addPeer({}));
   }
 
   async play(): Promise<void> {
@@ -71,26 +102,47 @@ class Run {
       await network.advance(operation.thenMs);
     }
     this.#isOver = true;
-    await network.until(clients);
-    // Twice, because a copy that runs on both sides of a healed split is balanced until the sides meet.
-    for (let waitedMs = 0, calm = 0; calm < 2; waitedMs += 1_000) {
-      await network.advance(1_000);
-      const fault = this.#imbalance();
-      calm = fault === undefined ? calm + 1 : 0;
-      if (fault !== undefined && waitedMs >= calmMaxMs) return this.ledger.violate("shards are spread evenly", fault);
-    }
+    await network.until(clients, { limitMs: 2 * patientCallMs });
+    if (!(await this.#calmDown())) return;
     const last = Array.from({ length: keys }, (_none, index) => this.#call(`room-${index}`));
     await network.until(Promise.all(last)).catch((error: Error) => this.ledger.violate("calm again", error.message));
   }
 
-  #open(peer: Peer): Shards {
-    const { count, atLeast } = this.#plan.shards;
-    return openShards(peer, "counters", { count, atLeast });
+  /** Waits until shards, leaders and owners are as they should be. @returns false after a violation */
+  async #calmDown(): Promise<boolean> {
+    const peers = this.#hosts.map(({ peer }) => peer);
+    // Twice, because a copy that runs on both sides of a healed split is balanced until the sides meet.
+    for (let waitedMs = 0, calm = 0; calm < 2; waitedMs += 1_000) {
+      await this.#network.advance(1_000);
+      const imbalance = this.#imbalance();
+      const fault = imbalance ?? (this.#plan.shards.hasElection ? this.#roles.disagreement(peers) : undefined);
+      calm = fault === undefined ? calm + 1 : 0;
+      if (fault === undefined || waitedMs < calmMaxMs) continue;
+      this.ledger.violate(imbalance === undefined ? "leaders and owners agree" : "shards are spread evenly", fault);
+      return false;
+    }
+    return true;
   }
 
-  #start(name = `host-${this.#names++}`): void {
+  #addPeer(options: TestPeerOptions): Peer {
+    if (this.#release === undefined || this.#dice.oneIn(2)) return this.#network.addPeer(options);
+    const peer = addPeerOf(this.#release, this.#network, options);
+    this.#oldPeers.add(peer);
+    return peer;
+  }
+
+  #open(peer: Peer): Shards {
+    const { count, atLeast } = this.#plan.shards;
+    return (this.#oldPeers.has(peer) ? this.#release!.openShards : openShards)(peer, "counters", { count, atLeast });
+  }
+
+  /** @param brokenUntil - until when its `open` fails */
+  #start(name = `host-${this.#names++}`, brokenUntil = 0): void {
     const { ledger } = this;
-    const peer = this.#network.addPeer({ stableName: name });
+    const { maxPauseMs, hasElection } = this.#plan.shards;
+    const zone = hasElection ? this.#dice.pick(["east", "west"]) : undefined;
+    const peer = this.#addPeer({ stableName: name, maxPauseMs, zone });
+    const isOld = this.#oldPeers.has(peer);
     const label = `${name} at ${peer.address}`;
     const runtime = new Runtime(peer);
     const { workMaxMs } = this.#plan.shards;
@@ -98,10 +150,16 @@ class Run {
       workMaxMs === 0 ? code() : runtime.sleep(this.#dice.between(0, workMaxMs)).then(code);
     const onError = (error: Error): void => {
       ledger.record({ event: "error", host: label, message: error.message });
+      if (error.cause === brokenOpen || this.#isExcusedTimeout(peer, error)) return;
       if (ledger.isFaultless) ledger.violate("graceful shutdown", `${label} reports: ${error.message}`);
     };
     const withdraw = this.#open(peer).host(
       (shard, { saved, signal }) => {
+        if (this.#network.now < brokenUntil) {
+          return work(() => {
+            throw brokenOpen;
+          });
+        }
         const state = saved?.json<State>() ?? { lastCall: 0, counters: {} };
         const opening: Opening = { host: label, shard, signal, isSaved: false };
         ledger.opened(opening, saved && state.lastCall);
@@ -119,36 +177,58 @@ class Run {
           return json(state);
         };
         return work(() => ({
-          answer: (question) => work(() => answer(question.key, Number(question.text()))),
+          answer(question) {
+            const call = Number(question.text());
+            ledger.began(opening, call);
+            return work(() => answer(question.key, call));
+          },
           save: () => work(save),
         }));
       },
       { onError },
     );
-    this.#hosts.push({ name, label, peer, withdraw });
-    ledger.record({ event: "started", host: label });
+    // A leader of release 1.1 takes its `maxPauseMs` longer to notice a split.
+    if (hasElection) this.#roles.elect(label, peer, (other) => this.#oldPeers.has(other) && ledger.hasSplit);
+    this.#hosts.push({ name, label, peer, withdraw, isOld });
+    ledger.record({ event: "started", host: label, ...(isOld && { isOld }) });
   }
 
-  async #stop({ peer, label, withdraw }: Process, how: ShardOperation["how"]): Promise<void> {
+  async #stop({ peer, label, withdraw }: Process, how: ShardOperation["how"], timeoutMs?: number): Promise<void> {
     this.ledger.record({ event: how, host: label });
     if (how === "crash" || how === "close") this.ledger.lost(label);
     if (how === "crash") return this.#network.crash(peer);
     if (how === "close") return peer.close();
     try {
-      await (how === "drain" ? peer.drain() : withdraw().then(() => peer.drain()));
+      await (how === "drain" ? peer.drain({ timeoutMs }) : withdraw().then(() => peer.drain()));
     } catch (error) {
+      if (this.#isExcusedTimeout(peer, error as Error)) return;
       if (this.ledger.isFaultless) this.ledger.violate("graceful shutdown", `${label}: ${(error as Error).message}`);
       this.ledger.lost(label);
     }
   }
 
+  /**
+   * A drain times out if a host that it has answered stalls before it acknowledges that, or before it releases a state
+   * that it has fetched. That excuses no loss of state.
+   */
+  #isExcusedTimeout(peer: Peer, error: Error): boolean {
+    if (!this.#drainsInStalls.has(peer) || (error as HearsayError).code !== "timeout") return false;
+    return this.#drainsInStalls.get(peer) === "before" || error.message.endsWith("calls unfinished");
+  }
+
   /** Never stops the last host, unless another one has been started. */
-  async #apply({ do: what, host, how, forMs }: ShardOperation): Promise<void> {
+  async #apply(operation: ShardOperation): Promise<void> {
+    const { do: what, host, how, forMs } = operation;
     const network = this.#network;
     const hosts = this.#hosts;
-    const { name, label, peer } = hosts[host % hosts.length]!;
+    const { name, label, peer, isOld } = hosts[host % hosts.length]!;
     const take = (): Process => hosts.splice(host % hosts.length, 1)[0]!;
-    if (what === "split" || what === "freeze") {
+    if (what.startsWith("stall")) await this.#stall(operation);
+    else if (what === "slow") await this.#slowDown(peer, forMs);
+    else if (what === "break") await this.#break(operation);
+    else if (what === "split" || what === "freeze") {
+      const mustYield = what === "freeze" && this.#plan.shards.hasElection === true && (await this.#calmDown());
+      this.ledger.yielding = mustYield && !isOld ? label : undefined;
       this.ledger.hasSplit = true;
       if (what === "split") network.partition([peer]);
       else network.freeze(peer);
@@ -183,6 +263,75 @@ class Run {
     }
   }
 
+  /** A declared pause may cost no state and no task, unless the host is also cut off. */
+  async #stall({ do: what, host, forMs }: ShardOperation): Promise<void> {
+    const { ledger } = this;
+    const network = this.#network;
+    const hosts = this.#hosts;
+    const { atLeast = 1 } = this.#plan.shards;
+    // With `atLeast`, the others lose their leases if this host is one of the few that they have met so far.
+    if (atLeast > 1) await this.#calmDown();
+    const stalled = hosts[host % hosts.length]!;
+    // A process that stalls before it has joined misses its seed's reply and starts alone, which is a split.
+    await network.until(() => stalled.peer.owner("any") !== undefined);
+    const leaders = this.#roles.running;
+    if (atLeast > 1 && hosts.some(({ isOld }) => isOld)) ledger.excuseLoss();
+    if (what === "stall-in-split") {
+      ledger.hasSplit = true;
+      ledger.halted.add(stalled.label);
+      network.partition([stalled.peer]);
+    }
+    const canDrain = what === "stall-in-drain" && hosts.length - 2 >= atLeast;
+    const [leaving] = canDrain ? hosts.splice((host + 1) % hosts.length, 1) : [];
+    if (leaving?.isOld || (leaving && hosts.every((one) => one === stalled || one.isOld))) ledger.excuseLoss();
+    // The stall begins before the drain, or in the middle of its moves.
+    const drain = (): Promise<void> | undefined =>
+      leaving && this.#stop(leaving, "drain", this.#dice.pick([12_000, 20_000]));
+    const early = leaving !== undefined && this.#dice.oneIn(3) ? drain() : undefined;
+    if (leaving !== undefined) this.#drainsInStalls.set(leaving.peer, early === undefined ? "during" : "before");
+    if (early !== undefined) await network.advance(this.#dice.between(0, 4 * this.#plan.latencyMaxMs));
+    network.freeze(stalled.peer);
+    const stopped = early ?? drain();
+    await network.advance(forMs);
+    network.thaw(stalled.peer);
+    if (what === "stall-in-split") {
+      ledger.extendedUntil.set(stalled.label, network.now - this.#startedAt + leaseMs);
+      ledger.halted.delete(stalled.label);
+      await network.advance(this.#dice.pick([0, 0, 2_000, 8_000]));
+      network.heal();
+    } else if (leaving !== undefined) {
+      await network.until(stopped!);
+      this.#start(leaving.name);
+    } else {
+      await network.advance(1_500);
+      if (!ledger.hasSplit && leaders.some(({ signal }) => signal.aborted))
+        ledger.violate("one host harms only itself", `the stall of ${stalled.label} has aborted the elected task`);
+    }
+  }
+
+  async #slowDown(peer: Peer, forMs: number): Promise<void> {
+    const network = this.#network;
+    for (const endAt = network.now + forMs; network.now < endAt; ) {
+      network.freeze(peer);
+      await network.advance(this.#dice.between(100, 700));
+      network.thaw(peer);
+      await network.advance(this.#dice.between(1, 100));
+    }
+  }
+
+  /** While one host can't open its shards, the others must answer their calls. */
+  async #break({ host, how, forMs }: ShardOperation): Promise<void> {
+    const network = this.#network;
+    const [replaced] = this.#hosts.splice(host % this.#hosts.length, 1);
+    await network.until(this.#stop(replaced!, how));
+    const since = network.now;
+    this.#start(replaced!.name, since + forMs);
+    const { label, isOld } = this.#hosts.at(-1)!;
+    await network.advance(forMs);
+    if (!isOld && [...this.#pending].some(({ at }) => network.now - Math.max(at, since) > brokenMaxMs))
+      this.ledger.violate("one host harms only itself", `a call waits for ${label}, which can't open its shards`);
+  }
+
   async #freezeBystander(): Promise<Peer> {
     const peer = this.#network.addPeer();
     await this.#network.advance(1_000);
@@ -192,7 +341,14 @@ class Run {
   }
 
   async #call(key: string): Promise<number> {
-    return Number((await this.#client.request(key, String(++this.calls))).text());
+    const call = { at: this.#network.now };
+    const timeoutMs = this.#plan.shards.hasElection ? patientCallMs : undefined;
+    this.#pending.add(call);
+    try {
+      return Number((await this.#client.request(key, String(++this.calls), { timeoutMs })).text());
+    } finally {
+      this.#pending.delete(call);
+    }
   }
 
   /** Without faults, a key counts 1, 2, 3, and no call fails. */

@@ -139,6 +139,12 @@ export const guarantees = [
   "no older state",
   // After the faults, each shard runs once, and the hosts differ by at most one shard.
   "shards are spread evenly",
+  // A host that stalls or can't open its shards costs the others no state, and keeps no shard closed for long.
+  "one host harms only itself",
+  // An elected task starts only when its previous run has been aborted. After a split, this needs `atLeast`.
+  "one leader at a time",
+  // After the faults, all processes name the one that runs the elected task, and the same live owners for a key.
+  "leaders and owners agree",
   // Every promise settles.
   "calls settle",
   // All survivors have the latest values and the right presence entries.
