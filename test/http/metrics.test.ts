@@ -4,6 +4,7 @@ import { queryDirectory } from "../../src/net/diagnostics/directory-query.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { openQueue } from "../../src/queue/index.js";
 import { environment } from "../../src/runtime/environment.js";
+import { openShards } from "../../src/shards/index.js";
 import { allMetrics } from "../../tools/build/metrics.js";
 import { TestAuthority } from "../net/security/test-authority.js";
 import { tempFolder } from "../support/cleanup.js";
@@ -20,6 +21,7 @@ beforeAll(async () => {
   const made = {
     peer: peerScene(),
     queue: peerScene().then(withQueue),
+    shards: peerScene().then(withShards),
     seed: seedScene(),
     network: networkScene(3),
     secret: peerScene({}, { secret }).then(visited),
@@ -35,6 +37,11 @@ beforeAll(async () => {
 
 async function withQueue(scene: PeerScene): Promise<PeerScene> {
   await (await openQueue(scene.first.peer, "mail", { store: true, copies: 1 })).counts();
+  return scene;
+}
+
+function withShards(scene: PeerScene): PeerScene {
+  openShards(scene.first.peer, "rooms", { count: 1 }).host(() => {});
   return scene;
 }
 
