@@ -20,7 +20,7 @@ import type { OpenShard } from "./types.js";
 /** A start that takes longer than this is announced, so that the last host waits for it. */
 const slowStartMs = 100;
 /** A process that stalls for this long may have been declared dead, whatever its `maxPauseMs` if its machine stalled too. */
-const frozenMinMs = 3_000;
+const frozenMinMs = 2_500;
 
 /** The validated arguments of `openShards` and `Shards.host`. */
 export interface HostSettings {

@@ -59,23 +59,23 @@ export const shardBugs: Readonly<Record<string, ShardBug>> = {
   },
   // A host that resumes after a freeze makes the healthy ones discard their copies.
   "shard-freeze-ignored": {
-    ...bug("one host harms only itself", 1_000_000, "host", "const frozenMinMs = 3_000;", "const frozenMinMs = 3e9;"),
+    ...bug("one host harms only itself", 1_000_010, "host", "const frozenMinMs = 2_500;", "const frozenMinMs = 3e9;"),
     needs: (plan) => has(plan, "freeze"),
   },
   // A leaving host waits for a stalled one, until its drain times out.
   "shard-never-offered": {
-    ...bug("graceful shutdown", 1_000_000, "handover", "canKeep === true", "canKeep === null"),
+    ...bug("graceful shutdown", 1_000_001, "handover", "canKeep === true", "canKeep === null"),
     needs: (plan) => has(plan, "stall-in-drain"),
   },
   // A host that can't open its shards keeps them.
   "shard-failures-ignored": {
-    ...bug("one host harms only itself", 1_000_000, "health", "const triesMax = 3;", "const triesMax = 3e9;"),
+    ...bug("one host harms only itself", 1_000_011, "health", "const triesMax = 3;", "const triesMax = 3e9;"),
     needs: (plan) => has(plan, "break"),
   },
   // A leader that is cut off keeps its task for its whole declared pause.
   "leader-pause-assumed": {
     violates: "one leader at a time",
-    foundBy: 1_000_000,
+    foundBy: 1_000_080,
     workload: "shards",
     needs: (plan) => has(plan, "split"),
     edits: [{ file: "src/api/membership/lease.ts", from: "pausedMs(this.#askedAt)", to: "maxPauseMs" }],

@@ -221,7 +221,9 @@ class Run {
     const { do: what, host, how, forMs } = operation;
     const network = this.#network;
     const hosts = this.#hosts;
-    const { name, label, peer, isOld } = hosts[host % hosts.length]!;
+    // Only a split that cuts off the leader tests its lease, so half of them aim at it.
+    const aim = what === "split" && host < 30 ? this.#roles.running[0]?.peer : undefined;
+    const { name, label, peer, isOld } = hosts.find((one) => one.peer === aim) ?? hosts[host % hosts.length]!;
     const take = (): Process => hosts.splice(host % hosts.length, 1)[0]!;
     if (what.startsWith("stall")) await this.#stall(operation);
     else if (what === "slow") await this.#slowDown(peer, forMs);
