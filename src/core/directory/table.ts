@@ -9,7 +9,7 @@
 import { type Digest, DigestIndex, hashOf } from "../anti-entropy/digest-index.js";
 import type { DirectoryConfig } from "../config.js";
 import type { PeerId } from "../model/identity.js";
-import type { Members } from "../model/members.js";
+import { type Members, mediumNetworkMax, type SizeOverride } from "../model/members.js";
 import type { Summary } from "../model/message.js";
 import { type Accusation, isNewer, type PeerRecord, type PeerStatus } from "../model/record.js";
 import { applicationTags, isUndialable } from "../model/reserved-tags.js";
@@ -64,7 +64,7 @@ export class DirectoryTable implements Members {
   readonly endedMaxAgeMs: number;
   /** When an entry last changed. A new incarnation without other changes does not count. */
   readonly changedAt: number = longAgo;
-  readonly #config: DirectoryConfig;
+  readonly #config: DirectoryConfig & SizeOverride;
   readonly #unconfirmedTimer: Timer;
   readonly #forgetTimer: Timer;
   readonly #onChange: Changed;
@@ -88,6 +88,11 @@ export class DirectoryTable implements Members {
 
   get present(): number {
     return this.#records.size - this.#ended;
+  }
+
+  /** See {@link Members}. */
+  get isLarge(): boolean {
+    return this.present > (this.#config.mediumNetworkMax ?? mediumNetworkMax);
   }
 
   /** Whether some peers from before {@link invalidate} have not yet been confirmed by a neighbor or declared dead. */

@@ -54,12 +54,15 @@ export class PublishedTopics {
     const present = table.present(now);
     if (present === this.#present) return;
     this.#present = present;
-    for (const session of [...present, ...table.absent]) {
-      if (this.#reviewed.has(session)) continue;
-      this.#reviewed.add(session);
-      if (this.#forgotten !== undefined) session.losses.add(undefined, this.#forgotten);
-      this.review(now, session);
-    }
+    for (const session of [...present, ...table.absent]) this.reviewIfNew(now, session);
+  }
+
+  /** Reviews a session that is present or tracks losses, unless that was done before. */
+  reviewIfNew(now: number, session: Session): void {
+    if (this.#reviewed.has(session)) return;
+    this.#reviewed.add(session);
+    if (this.#forgotten !== undefined) session.losses.add(undefined, this.#forgotten);
+    this.review(now, session);
   }
 
   /** Updates which topics a process reads. While its subscriptions are unknown, it counts as a reader of all topics. */

@@ -97,7 +97,7 @@ export class FanoutReceiver {
     const { broadcastIn, broadcastOut, interest } = session;
     const queuedBytes = broadcastOut.queue.bytes;
     session.markBroadcastUse(now);
-    if (!session.isPresent) this.#table.invalidate();
+    if (!session.isPresent) this.#table.invalidate(origin);
     switch (frame.type) {
       case "straight": {
         if (frame.batch.origin === origin && frame.batch.epoch === epoch)

@@ -58,8 +58,8 @@ export class StallMonitor {
   }
 
   /** Sends the acks and loss reports that are due, and handles the sessions whose ack is overdue. */
-  check(now: number): void {
-    for (const session of this.#table.all) {
+  check(now: number, sessions: Iterable<Session>): void {
+    for (const session of sessions) {
       const { broadcastIn, broadcastOut } = session;
       if (now >= broadcastIn.ackAt) broadcastIn.sendAck("nothing");
       else if (broadcastIn.ackAt !== never) this.#context.checkBy(broadcastIn.ackAt);
@@ -97,7 +97,7 @@ export class StallMonitor {
     if (queue.toArray().some(({ isAwaited }) => isAwaited)) this.#sender.askAll(now, true);
   }
 
-  /** Empties the queue for a process that has ended or is unreachable. */
+  /** Empties the queue for a process that has ended or is unreachable. The caller schedules a {@link check}. */
   giveUp(now: number, session: Session): void {
     if (session.isPresent) this.requestAnnouncements(now, session);
     else {
@@ -109,7 +109,6 @@ export class StallMonitor {
     // After a partition, TCP's retransmission backoff can last as long as the partition did. Redialing is faster.
     session.detach(now);
     session.broadcastOut.giveUp(now);
-    this.#checkTimer.setBy(now);
   }
 
   /**
@@ -151,6 +150,7 @@ export class StallMonitor {
     }
     session.markUnreachable();
     this.giveUp(now, session);
+    this.#checkTimer.setBy(now);
     this.#rounds.warn(now, session);
     // The reply to this request will show that a connection works again.
     session.interest.request(now);

@@ -11,6 +11,8 @@ export interface Members {
   readonly possibleAccusers: number;
   /** Number of peers that are alive or suspect. */
   readonly present: number;
+  /** Whether more peers are present than {@link mediumNetworkMax}. */
+  readonly isLarge: boolean;
   /** The digest of the member list, as a frame. */
   readonly summary: Summary;
   get(id: PeerId): PeerRecord | undefined;
@@ -31,3 +33,15 @@ export interface Members {
  * connections take a quarter of a second of CPU time.
  */
 export const smallNetworkMax = 13;
+
+/**
+ * A network with more peers than this is *large*. Work that grows with the number of peers then dominates a peer's CPU
+ * time, so it is done only where it is needed.
+ */
+export const mediumNetworkMax = 32;
+
+/** Lets a test reach the rules of large networks with a few peers. It is not a setting for applications. */
+export interface SizeOverride {
+  /** Replaces {@link mediumNetworkMax}. */
+  readonly mediumNetworkMax?: number;
+}

@@ -1,6 +1,7 @@
 import { lastProgressAt, type PooledConnection, transferPauseMs } from "../links/connection.js";
 import type { PeerId } from "../model/identity.js";
 import { epochKey } from "../model/message.js";
+import type { PeerRecord } from "../model/record.js";
 import { longAgo, never } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
 import { fingerprintOf, type PeerProcess } from "./remote-process.js";
@@ -21,7 +22,8 @@ const endedMs = 60_000;
  * Creates, finds and evicts sessions, and decides which processes receive broadcasts.
  *
  * A session is *present* while its process is in the member list, is a neighbor, or has just begun to publish.
- * Otherwise it is *absent*, and may be *forgotten* once idle. Presence is recomputed lazily after {@link invalidate}.
+ * Otherwise it is *absent*, and may be *forgotten* once idle. Presence is recomputed lazily after {@link invalidate}:
+ * for all sessions, or in a large network only for those of the peers that have changed.
  *
  * Invariants:
  * - There is at most one session per ID and epoch.
@@ -44,7 +46,10 @@ export class SessionTable {
   /** The highest outgoing sequence number evicted from `#forgotten`. New sessions start above it. */
   #forgottenSeq = 0;
   #present: readonly Session[] = [];
+  /** When all sessions must be scanned again. Until then, only those of `#changedPeers` can be stale. */
   #validUntil = longAgo;
+  readonly #changedPeers = new Set<PeerId>();
+  #changesSinceScan = 0;
   /** Whether to keep a session for every known process. That is needed only once this peer takes part in broadcasts. */
   #hasAll = false;
 
@@ -73,7 +78,7 @@ export class SessionTable {
     this.#forgotten.delete(key);
     this.#byId.set(process.id, [...this.ofPeer(process.id), session]);
     this.#all.add(session);
-    this.invalidate();
+    this.invalidate(process.id);
     if (!session.isPresent) this.#context.checkBy(this.#context.io.clock.now);
     return session;
   }
@@ -94,37 +99,53 @@ export class SessionTable {
 
   /** All other processes that get this peer's broadcasts. */
   present(now: number): readonly Session[] {
-    if (now >= this.#validUntil || !this.#hasAll) {
-      this.#hasAll = true;
-      this.invalidate();
-      this.refresh(now);
-    }
+    if (!this.#hasAll) this.invalidate();
+    this.#hasAll = true;
+    this.refresh(now);
     return this.#present;
   }
 
-  /** The member list or the neighbors have changed. */
-  invalidate(): void {
-    this.#validUntil = longAgo;
+  /**
+   * The member list or the neighbors have changed.
+   *
+   * @param id - the only peer that the change concerns. Default: any peer
+   */
+  invalidate(id?: PeerId): void {
+    // Only a scan evicts sessions. One scan per n changes among n sessions keeps the amortized cost constant.
+    if (id !== undefined && this.#context.members.isLarge && ++this.#changesSinceScan <= this.#all.size)
+      this.#changedPeers.add(id);
+    else this.#validUntil = longAgo;
   }
 
   /** Recomputes which processes are present, if the last result is stale. */
   refresh(now: number): void {
-    if (now < this.#validUntil) return;
-    const { members, observer } = this.#context;
-    const neighbors = this.#openExpected();
+    if (now >= this.#validUntil) this.#scan(now);
+    else if (this.#changedPeers.size > 0) this.#update(now);
+  }
+
+  /** The present sessions of the peers that pass a test. In a large network, this opens none with other peers. */
+  presentAmong(now: number, isWanted: (id: PeerId) => boolean): Session[] {
+    const { members, self } = this.#context;
+    if (!members.isLarge) return this.present(now).filter(({ process }) => isWanted(process.id));
+    for (const record of members.records())
+      if (isWanted(record.id) && members.isPresent(record.id) && record.id !== self.contact.id) this.open(record);
+    this.refresh(now);
+    return this.#present.filter(({ process }) => isWanted(process.id));
+  }
+
+  /** Recomputes the presence of all sessions, and evicts those that are no longer needed. */
+  #scan(now: number): void {
+    if (this.#hasAll) for (const record of this.#context.members.records()) this.#openForBroadcasts(record);
+    const neighbors = this.#openNeighbors();
     this.#validUntil = never;
+    this.#changedPeers.clear();
+    this.#changesSinceScan = 0;
     const [present, absent, changed]: [Session[], Session[], Session[]] = [[], [], []];
     for (const session of this.#all) {
-      const { process, link, broadcastUsedAt, reliableOut } = session;
-      const isKnown = members.get(process.id)?.epoch === process.epoch;
-      const isInGrace = !isKnown && link !== undefined && now < broadcastUsedAt + unlistedGraceMs;
-      if (isInGrace) this.#validUntil = Math.min(this.#validUntil, broadcastUsedAt + unlistedGraceMs);
-      const isPresent = isInGrace || neighbors.has(session) || session.isListed;
-      if (session.isPresent !== isPresent) changed.push(session);
-      session.updatePresence(now, isPresent);
-      if (isPresent && this.#hasAll) session.trackLosses();
+      if (this.#updatePresence(now, session, neighbors)) changed.push(session);
+      const { link, reliableOut } = session;
       const isIdle = session.reliableDueAt === never && !reliableOut.isParked && !session.isDialing;
-      if (isPresent) present.push(session);
+      if (session.isPresent) present.push(session);
       else if (!isIdle) continue;
       else if (link === undefined && now - session.presentAt > endedMs && session.isOver) this.#forget(session);
       else absent.push(session);
@@ -134,25 +155,76 @@ export class SessionTable {
     if (absent.length > absentMax) absent.sort((a, b) => rankOf(a) - rankOf(b) || a.presentAt - b.presentAt);
     for (const session of absent.splice(0, absent.length - absentMax)) this.#forget(session);
     this.#writable.absent = [...this.#all].filter(({ isPresent, tracksLosses }) => tracksLosses && !isPresent);
-    // If all peers used the same order, they would all dial the same peer first and ask it for acks. So sort by hash
-    // distance from this peer.
-    const distanceOf = ({ fingerprint }: Session): number => (fingerprint - this.ownFingerprint) >>> 0;
-    this.#present = present.sort((a, b) => distanceOf(a) - distanceOf(b));
+    this.#present = present.sort((a, b) => this.#distanceOf(a) - this.#distanceOf(b));
     this.#writable.audience = present.reduce((sum, { fingerprint }) => (sum + fingerprint) | 0, this.ownFingerprint);
-    for (const session of changed) {
-      if (!session.isPresent) observer.lost(now, session);
-      else this.#returned(now, session);
-    }
+    this.#report(now, changed);
   }
 
-  /** Opens the sessions that broadcasts need. @returns those of the neighbors */
-  #openExpected(): Set<Session> {
-    const { members, topics, self } = this.#context;
-    for (const record of this.#hasAll ? members.records() : []) {
-      // A subscriber that counts as dead may return, and must then get a loss report.
-      const tracksLosses = members.isPresent(record.id) || topics.of(record.id, record.epoch) !== undefined;
-      if (tracksLosses && record.id !== self.contact.id) this.open(record).trackLosses();
+  /** Recomputes the presence of the sessions of changed peers, and reads no others. */
+  #update(now: number): void {
+    for (const id of this.#hasAll ? this.#changedPeers : []) {
+      const record = this.#context.members.get(id);
+      if (record !== undefined) this.#openForBroadcasts(record);
     }
+    const neighbors = this.#openNeighbors();
+    const sessions = [...this.#changedPeers].flatMap((id) => this.ofPeer(id));
+    this.#changedPeers.clear();
+    const changed = sessions.filter((session) => this.#updatePresence(now, session, neighbors));
+    // Callers may still be iterating over the old lists, so the changes go into copies.
+    const [present, absent] = [[...this.#present], [...this.absent]];
+    for (const session of sessions) {
+      if (remove(present, session)) this.#writable.audience = (this.audience - session.fingerprint) | 0;
+      else remove(absent, session);
+      if (session.isPresent) {
+        present.splice(this.#placeIn(present, session), 0, session);
+        this.#writable.audience = (this.audience + session.fingerprint) | 0;
+      } else if (session.tracksLosses) absent.push(session);
+    }
+    this.#present = present;
+    this.#writable.absent = absent;
+    this.#report(now, changed);
+  }
+
+  /** @returns whether the session's presence has changed */
+  #updatePresence(now: number, session: Session, neighbors: ReadonlySet<Session>): boolean {
+    const { process, link, broadcastUsedAt, isPresent: wasPresent } = session;
+    const isKnown = this.#context.members.get(process.id)?.epoch === process.epoch;
+    const isInGrace = !isKnown && link !== undefined && now < broadcastUsedAt + unlistedGraceMs;
+    if (isInGrace) this.#validUntil = Math.min(this.#validUntil, broadcastUsedAt + unlistedGraceMs);
+    const isPresent = isInGrace || neighbors.has(session) || session.isListed;
+    session.updatePresence(now, isPresent);
+    if (isPresent && this.#hasAll) session.trackLosses();
+    return isPresent !== wasPresent;
+  }
+
+  /**
+   * The order of the present sessions. If all peers used the same order, they would all dial the same peer first and
+   * ask it for acks. So each sorts by the hash distance from itself.
+   */
+  #distanceOf({ fingerprint }: Session): number {
+    return (fingerprint - this.ownFingerprint) >>> 0;
+  }
+
+  /** The index at which a session belongs in a sorted list. */
+  #placeIn(sorted: readonly Session[], session: Session): number {
+    let [low, high] = [0, sorted.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.#distanceOf(sorted[middle]!) <= this.#distanceOf(session)) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** Opens the session with a member, if broadcasts need it. */
+  #openForBroadcasts(record: PeerRecord): void {
+    const { members, topics, self } = this.#context;
+    // A subscriber that counts as dead may return, and must then get a loss report.
+    const tracksLosses = members.isPresent(record.id) || topics.of(record.id, record.epoch) !== undefined;
+    if (tracksLosses && record.id !== self.contact.id) this.open(record).trackLosses();
+  }
+
+  #openNeighbors(): Set<Session> {
     const neighbors = new Set<Session>();
     for (const neighbor of this.#context.io.neighbors) {
       const session = this.open({ ...neighbor.contact, epoch: neighbor.epoch });
@@ -160,6 +232,14 @@ export class SessionTable {
       session.markReached();
     }
     return neighbors;
+  }
+
+  /** Acts on the sessions that have become present or absent. */
+  #report(now: number, changed: readonly Session[]): void {
+    for (const session of changed) {
+      if (!session.isPresent) this.#context.observer.lost(now, session);
+      else this.#returned(now, session);
+    }
   }
 
   #returned(now: number, session: Session): void {
@@ -184,4 +264,11 @@ export class SessionTable {
       this.#forgottenSeq = Math.max(this.#forgottenSeq, sentSeq);
     }
   }
+}
+
+/** @returns whether the list had the session */
+function remove(sessions: Session[], session: Session): boolean {
+  const index = sessions.indexOf(session);
+  if (index >= 0) sessions.splice(index, 1);
+  return index >= 0;
 }

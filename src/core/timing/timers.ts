@@ -88,6 +88,7 @@ const timerNames = [
   "dial-sessions",
   "admit-dials",
   "check-readers",
+  "check-changed-readers",
 
   // alarms.ts
   "ring-alarms",

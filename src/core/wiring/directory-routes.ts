@@ -48,7 +48,7 @@ export class DirectoryRoutes {
     if (hasRestarted) {
       timing.delays.joined(now, record.id, directory.table.present, now - joinStatus.startedAt);
       timing.delays.started(now, record.epoch);
-      fanout.onMembersChanged(now);
+      fanout.onMembersChanged(now, record.id);
       flapDamping.onRestarted(record.id);
       if (this.#components.isDirectoryKnown) fanout.subscriptionTimes.appeared(now, record.id);
     }
@@ -66,7 +66,7 @@ export class DirectoryRoutes {
     const { overlay, fanout, maps, topics, sessions, self, effects, peerStates, joinStatus } = this.#components;
     this.markActive(now);
     overlay.onMemberChanged(now, change, record);
-    fanout.onMembersChanged(now);
+    fanout.onMembersChanged(now, record.id);
     if (change === "join") plantFirstTree(now, this.#components);
     maps.onMemberChanged(now, record.id);
     topics.memberChanged(now, record.id);

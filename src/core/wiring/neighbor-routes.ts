@@ -58,7 +58,7 @@ export class NeighborRoutes {
     topics.neighborUp(neighbor, !this.#components.isDirectoryKnown);
     keepalive.neighborUp(now, neighbor);
     plumtree.neighborUp(neighbor);
-    fanout.onMembersChanged(now);
+    fanout.onMembersChanged(now, neighbor.contact.id);
     repairSender.neighborUp(neighbor);
     watermarks.neighborUp(now, neighbor);
     effects.notify({ type: "link", neighbor: keepalive.stateOf(neighbor) });
@@ -86,7 +86,7 @@ export class NeighborRoutes {
     directoryBootstrap?.neighborDown(neighbor);
     keepalive.neighborDown(now, neighbor);
     plumtree.neighborDown(now, neighbor);
-    fanout.onMembersChanged(now);
+    fanout.onMembersChanged(now, neighbor.contact.id);
     repairSender.neighborDown(neighbor);
     watermarks.neighborDown(now, neighbor, isSilent);
     antiEntropy.neighborDown(neighbor);
