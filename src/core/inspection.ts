@@ -80,8 +80,9 @@ export class Inspection {
    * very large batches and when its uplink is saturated.
    */
   get sendsStraight(): boolean {
-    const { fanout, isDirectoryKnown } = this.#components;
-    return fanout.routes.isSmall && isDirectoryKnown && !fanout.routes.needsTree;
+    const { fanout, isDirectoryKnown, timing } = this.#components;
+    const { routes } = fanout;
+    return routes.isSmall && isDirectoryKnown && !routes.isOccasional(timing.clock.now) && !routes.needsTree;
   }
 
   trees(now: number): TreeState[] {

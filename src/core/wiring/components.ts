@@ -302,7 +302,9 @@ export class Components {
     // Direct fan-out takes over once its connections are up, so these batches do not start a new tree.
     const chooseTree = (now: number) => this.plumtree.trees.choose(now, epoch, false).id;
     const countBytes: FanoutSources["countBytes"] = (link, counter) => effects.countBytes?.(link, counter);
-    this.fanout = new DirectFanout(config, { ...shared, sessions: this.sessions, chooseTree, countBytes }, io);
+    const retained: FanoutSources["retained"] = (id) => history.get(id)?.batch;
+    const fanning = { ...shared, sessions: this.sessions, chooseTree, countBytes, retained };
+    this.fanout = new DirectFanout(config, fanning, io);
     const { plumtree, fanout } = this;
     const isAlone = () => this.overlay.isAlone;
     const listsOthers = () => members.present > 1;
