@@ -1,6 +1,7 @@
 /** The choice of plans that `npm run checker` and `npm run soak` share. */
 import { Option } from "commander";
 import { drawBullPlan } from "./bullmq/draw-plan.js";
+import { drawFleetPlan, isFleetSeed } from "./common/draw-fleets.js";
 import { withDrawnIncident } from "./common/draw-incidents.js";
 import { drawPlan } from "./common/draw-plan.js";
 import { drawZonePlan, isZoneSeed } from "./common/draw-zones.js";
@@ -32,9 +33,11 @@ export function isComparison(workload: Workload | Comparison): workload is Compa
 /** The generator of each workload's plans. */
 export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>> = {
   peers: (randomSeed) =>
-    isZoneSeed(randomSeed)
-      ? drawZonePlan(randomSeed)
-      : withDrawnIncident(withDrawnSharedAddress(withDrawnHandoffs(drawPlan(randomSeed)))),
+    isFleetSeed(randomSeed)
+      ? drawFleetPlan(randomSeed)
+      : isZoneSeed(randomSeed)
+        ? drawZonePlan(randomSeed)
+        : withDrawnIncident(withDrawnSharedAddress(withDrawnHandoffs(drawPlan(randomSeed)))),
   queues: (randomSeed) => withDrawnWaits(drawQueuePlan(randomSeed)),
   bullmq: drawBullPlan,
   stalls: (randomSeed) => withDrawnWaits(drawStallPlan(randomSeed)),

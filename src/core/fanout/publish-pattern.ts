@@ -83,7 +83,8 @@ export class PublishPattern {
       this.#steadyUntil = now + steadyMs;
     }
     if (isBulk) this.#burstUntil = this.#connectedAt;
-    else if (now >= this.#steadyUntil || (now >= this.#burstUntil && now < this.#connectedAt)) this.#remember(now, batch, volume);
+    else if (now >= this.#steadyUntil || (now >= this.#burstUntil && now < this.#connectedAt))
+      this.#remember(now, batch, volume);
   }
 
   /**

@@ -68,9 +68,12 @@ test("messages that are too large for direct fan-out don't make a publisher stea
 test("a burst after a quiet time reaches a paused subscriber, and the peers below it on the tree", async () => {
   const { world, counts, publisher, publish } = await fleet(33, { tuning: { history: { retainedMaxBytes: 1e6 } } });
   await publish(3, 3_000);
-  const isNearPublisher = (address: string) => [publisher, ...publisher.neighbors()].some((one) => one.address === address);
+  const isNearPublisher = (address: string) =>
+    [publisher, ...publisher.neighbors()].some((one) => one.address === address);
   const forwarders = world.frames.flatMap(({ message, from }) => (message.type === "gossip" ? from : []));
-  const paused = world.members.filter(({ peer }) => forwarders.includes(peer.address) && !isNearPublisher(peer.address));
+  const paused = world.members.filter(
+    ({ peer }) => forwarders.includes(peer.address) && !isNearPublisher(peer.address),
+  );
   expect(paused).not.toHaveLength(0);
   for (const { process } of paused) {
     process.freeze();

@@ -13,6 +13,7 @@ import type { Plan, Slot, Step } from "./plan.js";
  * every method of a peer, and their handlers compute, await, throw and crash. Up to three patterns of faults overlap.
  * From seed 100,000 on, one plan in eight stages an *incident* instead: see `draw-incidents.ts`.
  * The seeds 900,000 to 909,999 add zones, packet loss and bursts: see `draw-zones.ts`.
+ * The seeds 950,000 to 969,999 reach the rules of large networks: see `draw-fleets.ts`.
  *
  * @param without - faults to remove, by their names in a scenario. `crash` includes handlers that crash
  * @param replicas - the number of slots. Default: drawn

@@ -214,6 +214,8 @@ export interface Plan {
   readonly bytesPerS?: number;
   /** The option `history.retainedMaxBytes` of all peers. A low limit is reached with little traffic. */
   readonly retainedMaxBytes?: number;
+  /** Networks with more peers than this follow the rules of large networks. Earlier releases have no such rules. */
+  readonly mediumNetworkMax?: number;
   readonly seeds: number;
   /** The number of slots, counted from the first, whose addresses processes join through. */
   readonly contacts: number;

@@ -11,6 +11,7 @@ import type { AnyMessage } from "../../../src/sim/virtual-peer.js";
 import { App } from "./app.js";
 import { clockAheadMsOf } from "./clocks.js";
 import type { Cluster } from "./cluster.js";
+import { withSizeOverride } from "./draw-fleets.js";
 import { History } from "./history.js";
 import type { Application, Command } from "./host.js";
 import { type Library, ownLibrary } from "./library.js";
@@ -140,7 +141,7 @@ export class VirtualCluster implements Cluster {
         signatures: library.trustingSignatures,
         testsAddress: true,
       },
-      config: library.peerConfig(tuningOf(plan)),
+      config: withSizeOverride(library.peerConfig(tuningOf(plan)), plan),
       makeClassic: library.virtualClassicSide,
       beginning: isForeign
         ? { seeds: [], peers: [] }
@@ -247,5 +248,5 @@ export class VirtualCluster implements Cluster {
 
 /** An address of a slot's machine. Default: the one that others are given. */
 export function addressOf(slot: number, ownPort: number = port): Address {
-  return joinAddress(`10.0.0.${slot + 1}`, ownPort)!;
+  return joinAddress(`10.0.${(slot + 1) >> 8}.${(slot + 1) & 255}`, ownPort)!;
 }
