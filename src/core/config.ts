@@ -148,7 +148,8 @@ export interface BroadcastConfig {
   readonly ihaveBatchCount: number;
   /**
    * Publishers connect to each subscriber (direct fan-out) in networks of up to this many peers. Broadcast trees reach
-   * unconnected peers, and all peers in larger networks. Default: 256.
+   * unconnected peers, and all peers in larger networks. With more than 32 peers, they also carry the messages of a
+   * peer without a zone that publishes only now and then. Default: 256.
    */
   readonly straightPeersMax: number;
 }

@@ -120,7 +120,7 @@ export const neighborSchema = z
 
 const sendsStraight = z
   .boolean()
-  .describe("true: the network is small, so this peer sends its messages to every peer itself, and not on a tree");
+  .describe("true: this peer sends its messages to every peer itself, and not on a tree");
 
 /** `GET /api/v1/neighbors`. */
 export const neighborsSchema = z
