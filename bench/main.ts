@@ -1,6 +1,8 @@
 /** `npm run -s bench -- <name>`: measures what the project claims. The exit code is 1 if a benchmark's check fails. */
+import { writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { Command, Option } from "commander";
+import { svgOf } from "../tools/lab/picture/svg.js";
 import { agingTable } from "./aging/rows.js";
 import { type AgingOptions, agingLayouts, benchAging, periodMinDays } from "./aging.js";
 import { benchDirectory } from "./directory.js";
@@ -25,6 +27,10 @@ import { benchQueue, type QueueBenchOptions, queueParts, usualQueueParts } from 
 import { benchRecovery, type RecoveryOptions, recoveryLayouts, recoveryParts, usualRecoveryParts } from "./recovery.js";
 import { benchRedis, redisTable } from "./redis.js";
 import { benchRestart, type RestartOptions, restartParts, restartTable } from "./restart.js";
+import { phases } from "./scale/phases.js";
+import { scalePicture } from "./scale/picture.js";
+import { scaleTable } from "./scale/rows.js";
+import { benchScale, type ScaleOptions } from "./scale.js";
 import { sceneTable } from "./scene-figures.js";
 import { benchShards, type ShardsBenchOptions, shardParts } from "./shards.js";
 import { benchSizing, sizingTable } from "./sizing.js";
@@ -74,10 +80,18 @@ interface AgingFlags extends Omit<AgingOptions, "progress"> {
   readonly json?: boolean;
 }
 
+interface ScaleFlags extends Omit<ScaleOptions, "progress"> {
+  readonly chart?: string;
+  readonly json?: boolean;
+  readonly rivals: boolean;
+}
+
 interface SizingFlags {
   readonly peers: readonly number[];
   readonly seconds: number;
 }
+
+const scaleSystems = ["hearsay", "memberlist"] as const;
 
 const program = new Command("bench").description("Measures what Hearsay claims, side by side with other systems.");
 
@@ -159,6 +173,33 @@ program
     const systems = flags.systems.filter((name) => flags.rivals || name !== "nats");
     const measured = await benchFleet({ ...flags, systems, rates, script, profileDir: flags.profile, progress });
     report(measured, fleetTable, flags.json);
+  });
+
+program
+  .command("scale")
+  .description("the cost of a peer in networks of up to 1,000, on real sockets, beside memberlist (Linux, as root)")
+  .option("--peers <list>", "sizes of the network", integers(4, 2_000), [64, 256, 1_000])
+  .option("--systems <list>", "what to measure", someOf("Systems", scaleSystems), [...scaleSystems])
+  .option("--phases <list>", "what happens after the start", someOf("Phases", phases), [...phases])
+  .addOption(
+    new Option("--clock <kind>", "the clock of Hearsay's peers").choices(["stepped", "real"]).default("stepped"),
+  )
+  .option("--seconds <n>", "length of idle, publish and partition", integer(1, 3_600), 20)
+  .option("--settle-seconds <n>", "pause before idle", integer(0, 3_600), 60)
+  .option("--rate <n>", "publish: messages a second, of the whole fleet", integer(1, 1_000), 5)
+  .option("--restarts <n>", "restart: peers that are replaced", integer(1, 1_000), 5)
+  .option("--limit-seconds <n>", "how long a phase waits for member lists and messages", integer(1, 3_600), 120)
+  .option("--baseline <dir>", "another checkout, which runs too")
+  .option("--no-rivals", "leave out memberlist")
+  .option("--chart <file>", "also draw cost against size, as SVG")
+  .option("--json", "print one JSON object for each fleet and phase")
+  .action(async ({ json, rivals, chart, ...flags }: ScaleFlags) => {
+    const chosen = flags.systems.filter((name) => rivals || name !== "memberlist");
+    const systems = flags.baseline === undefined ? chosen : [...chosen, "baseline" as const];
+    const played = phases.filter((phase) => phase === "start" || flags.phases.includes(phase));
+    const rows = await benchScale({ ...flags, systems, phases: played, progress });
+    report(rows, scaleTable, json);
+    if (chart !== undefined) writeFileSync(chart, svgOf(scalePicture(rows)));
   });
 
 program
