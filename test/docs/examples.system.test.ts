@@ -23,6 +23,8 @@ describe("the examples", () => {
       "cache-invalidation.ts",
       "config-push.ts",
       "data-directory.ts",
+      // It needs PostgreSQL: test/shards/documents.system.test.ts.
+      "documents.ts",
       "faults.ts",
       // It runs in several processes: test/shards/game-rooms.system.test.ts.
       "game-rooms.ts",
