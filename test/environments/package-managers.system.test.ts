@@ -1,8 +1,8 @@
-/** Each package manager installs the package, from a registry on loopback, and npm also from a tarball and from Git. */
+/** Each package manager installs the package, from a registry on loopback, and npm and Yarn 1 also from Git. */
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { delimiter, dirname, join } from "node:path";
@@ -16,6 +16,8 @@ import { pack } from "../support/pack.js";
 import { patienceMs } from "../support/patience.js";
 import { hasNoOthers, within } from "./runtimes.js";
 
+/** Ends a hung install of all development dependencies, which takes minutes on a busy host. */
+const realBuildMs = 840_000;
 const peers = Object.keys(manifest.peerDependenciesMeta);
 
 function folderWith(files: Record<string, unknown>, folder = tempFolder()): string {
@@ -147,6 +149,45 @@ describe.skipIf(hasNoOthers)("with the package managers in HEARSAY_RUNTIMES", ()
     const failure = await run(project(), `${install} git+file://${broken}`).catch((error) => error);
     expect(failure.code).toBe(1);
     expect(failure.stdout + failure.stderr).toContain("build:changed");
+  });
+
+  // Yarn 1 ignores package-lock.json, so the newest development dependencies may need a newer Node.js than this one.
+  test("Yarn 1 builds the real repository from a Git URL, with this host's Node.js and registry", async () => {
+    const run = async (cwd: string, program: string, ...words: string[]) =>
+      (await promisify(execFile)(program, words, { cwd, timeout: realBuildMs, maxBuffer: 2 ** 26 })).stdout;
+    const clone = tempFolder();
+    const files = await run(".", "git", "ls-files", "-z", "--cached", "--others", "--exclude-standard");
+    for (const file of files.split("\0").filter(existsSync)) cpSync(file, join(clone, file));
+    const commit = "git -c user.name=test -c user.email=test@example.com commit -qm test";
+    await run(clone, "sh", "-ec", `git init -q && git add --force . && ${commit}`);
+
+    const project = folderWith({ "package.json": { private: true }, ".yarnrc": "disable-self-update-check true" });
+    const variables = [
+      `YARN_REGISTRY=${(await run(".", "npm", "config", "get", "registry")).trim()}`,
+      `YARN_CACHE_FOLDER=${tempFolder()}`,
+    ];
+    await run(project, "env", ...variables, process.execPath, within("yarn/bin/yarn.js"), "add", `git+file://${clone}`);
+    expect(await run(project, join(project, "node_modules/.bin/hearsay"), "--version")).toContain(manifest.version);
+    const program = 'import { createPeer } from "hearsay"; console.log(typeof createPeer)';
+    expect(await run(project, process.execPath, "--input-type=module", "-e", program)).toBe("function\n");
+  });
+
+  test("Yarn 1 builds a Git URL whose development dependencies ask for a newer Node.js", async () => {
+    const run = shellWith("yarn", "yarn/bin/yarn.js");
+    const clone = await cloneWith(run);
+    const stand = JSON.parse(readFileSync(join(clone, "package.json"), "utf8"));
+    const files = {
+      "package.json": { ...stand, devDependencies: { tool: "file:./tool" } },
+      "tool/package.json": { name: "tool", version: "1.0.0", engines: { node: ">=1000" } },
+      ".yarnrc": readFileSync(".yarnrc", "utf8"),
+    };
+    await run(
+      folderWith(files, clone),
+      "git add . && git -c user.name=test -c user.email=test@example.com commit -qm tool",
+    );
+    const project = folderWith({ "package.json": {}, ".yarnrc": "disable-self-update-check true" });
+    await run(project, `yarn add git+file://${clone}`);
+    expect(isBuiltIn(project)).toBe(true);
   });
 
   // These layouts keep the package outside of the project, so it finds only the libraries that are linked to it.
