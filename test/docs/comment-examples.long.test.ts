@@ -70,7 +70,10 @@ async function surroundingsOf(code: string, printed: string[]) {
 
 async function openTenant(peer: hearsay.Peer, replica: hearsay.Peer) {
   await queue.openQueue(replica, "tenant-42", { store: true, copies: 1 });
-  return queue.openQueue(peer, "tenant-42", { copies: 1 });
+  const tenant = await queue.openQueue(peer, "tenant-42", { copies: 1 });
+  // A confirmed job shows that gossip has told this peer of the replica.
+  await tenant.add("job");
+  return tenant;
 }
 
 test("the examples are found, and the list of fragments is current", () => {
