@@ -2,6 +2,8 @@
 const capacityAtFirst = 4;
 /** An answer is late if it takes twice as long as usual, plus this margin for jitter. */
 const lateMarginMs = 20;
+/** How long a responder's longest request is remembered. */
+const longestValidMs = 60_000;
 /**
  * How long after an overdue request a timely answer ends the doubt about a responder. An answer on another topic says
  * less, because only one handler may be stuck.
@@ -22,6 +24,13 @@ export class ResponderLoad {
   #idleSentAt: number | undefined;
   /** The average latency of such requests, which includes no queueing behind this peer's other requests. */
   #usualMs: number | undefined;
+  /** When the newest request was sent whose answer took no longer than usual. */
+  #promptSentAt = Number.NEGATIVE_INFINITY;
+  /**
+   * The longest recent request that such an answer has overtaken. Its handler was slow, but no queue had formed, so that
+   * much time is no sign of one. Otherwise each slow request would send the next ones to other zones.
+   */
+  #longest = { ms: 0, until: Number.NEGATIVE_INFINITY };
   /** How many requests the responder has been seen to take at once, without answering late. */
   #capacity = capacityAtFirst;
   /** The last request that was overdue, until the responder has recovered. */
@@ -53,7 +62,7 @@ export class ResponderLoad {
    */
   isSaturated(clockMs: number): boolean {
     if (this.#inFlight === 0) return false;
-    return this.#isRejecting || this.#inFlight >= this.#capacity || this.#isLate(clockMs - this.#progressAt);
+    return this.#isRejecting || this.#inFlight >= this.#capacity || this.#isLate(clockMs, this.#progressAt);
   }
 
   /**
@@ -64,7 +73,12 @@ export class ResponderLoad {
     return this.#overdue !== undefined;
   }
 
-  #isLate(latencyMs: number): boolean {
+  #isLate(clockMs: number, since: number): boolean {
+    const longestMs = clockMs < this.#longest.until ? this.#longest.ms : 0;
+    return this.#isUnusual(clockMs - since) && clockMs - since > longestMs + lateMarginMs;
+  }
+
+  #isUnusual(latencyMs: number): boolean {
     return this.#usualMs !== undefined && latencyMs > 2 * this.#usualMs + lateMarginMs;
   }
 
@@ -77,11 +91,14 @@ export class ResponderLoad {
     this.#progressAt = clockMs;
     const latencyMs = clockMs - sentAt;
     this.#lastLatencyMs = latencyMs;
+    if (!this.#isUnusual(latencyMs)) this.#promptSentAt = Math.max(this.#promptSentAt, sentAt);
+    else if (sentAt < this.#promptSentAt && (latencyMs >= this.#longest.ms || clockMs >= this.#longest.until))
+      this.#longest = { ms: latencyMs, until: clockMs + longestValidMs };
     if (sentAt === this.#idleSentAt) {
       this.#idleSentAt = undefined;
       this.#usualMs = (3 * (this.#usualMs ?? latencyMs) + latencyMs) / 4;
     }
-    if (this.#isLate(latencyMs)) this.#capacity = Math.ceil(this.#capacity / 2);
+    if (this.#isLate(clockMs, sentAt)) this.#capacity = Math.ceil(this.#capacity / 2);
     else if (2 * this.#inFlight >= this.#capacity) this.#capacity++;
     const overdue = this.#overdue;
     // A queue that keeps growing must be noticed before requests time out in it.

@@ -64,3 +64,34 @@ test("one slow answer from another zone does not hide a slow responder for long"
   run(700, latencyOf);
   expect(run(200, latencyOf)[0]).toBeLessThan(0.3);
 });
+
+test.each([
+  ["it was overtaken", 30, false],
+  ["the next one waited", 505, true],
+])("a long request counts as a queue, unless one as long has lately caused none: %s", (_name, at, isBusy) => {
+  const { load } = new Provider({ zone: "a" });
+  const answer = (clockMs: number, sentAt: number): void => {
+    load.onAnswered(clockMs, sentAt, "topic", 30_000);
+    load.onEnded();
+  };
+  const quickOnes = (from: number): void => {
+    for (let sentAt = from; sentAt < from + 200; sentAt += 10) {
+      load.onSent(sentAt);
+      answer(sentAt + 5, sentAt);
+    }
+  };
+  quickOnes(-200);
+  for (const sentAt of [0, 25]) load.onSent(sentAt);
+  const answers = [
+    [500, 0],
+    [at, 25],
+  ];
+  for (const [clockMs, sentAt] of answers.sort(([one], [other]) => one - other)) answer(clockMs, sentAt);
+  quickOnes(1_000);
+  load.onSent(2_000);
+  expect([2_400, 2_600].map((clockMs) => load.isSaturated(clockMs))).toEqual([isBusy, true]);
+  answer(2_600, 2_000);
+  quickOnes(61_000);
+  load.onSent(62_000);
+  expect(load.isSaturated(62_400)).toBe(true);
+});
