@@ -61,6 +61,12 @@ const bytesHeaders = { "content-type": "application/octet-stream" };
 /**
  * Publishes events to all servers, and subscribes to them. Events travel as JSON.
  *
+ * - Buffers are preserved, even when nested.
+ * - The `deserializer` receives whatever the `serializer` returned, either a string or a Buffer. With Redis, it always
+ *   receives a Buffer and the channel.
+ * - Trigger names are limited to 247 bytes.
+ * - With `{ pattern: true }`, `*` matches any string. The Redis wildcards `?` and `[…]` are treated literally.
+ *
  * ```ts
  * const pubsub = new HearsayPubSub(peer);
  * const resolvers = { Subscription: { posted: { subscribe: () => pubsub.asyncIterableIterator("POSTED") } } };

@@ -25,6 +25,15 @@ export interface BackendOptions extends Pick<QueueOptions, "copies" | "maxJobs" 
   /**
    * A plain folder with one file per queue, which no other process uses.
    *
+   * A factory that drains without a successor leaves dormant copies of its queues with other factories:
+   *
+   * - Calls wait until a storing factory opens the queue, or a new one with a plain folder creates it for them.
+   * - Each later drain passes the copy on, unless it has only completed jobs, and no pause or setting.
+   * - The copy is deleted once the queue runs elsewhere. With `copies: 1`, one with jobs stays until the queue has only
+   *   completed ones, or a daily check finds it outdated.
+   * - If the factories that stay can't take a copy, the drain emits `storage` with the code `jobs-left-behind`. It is
+   *   silent if none stays that has its service name or one of its queues.
+   *
    * @deprecated Pass `dataDir` to `createPeer`, or set `HEARSAY_DATA_DIR`. The queues of a data directory survive more
    * failures, and the same folder keeps its jobs.
    */

@@ -39,6 +39,17 @@ export interface QueueOptions {
   /**
    * The limit for the size of the stored jobs, including their results and logs, and of the schedules. Default: a share
    * of the heap with `dataDir`, otherwise 64 MiB.
+   *
+   * The heap counts with at most 75% of the memory limit:
+   *
+   * - In a cgroup, that limit is the lowest of the process's group and its visible ancestors, including `memory.high`.
+   *   A reservation does not count, but on cgroup v1 Node.js sizes its heap by it unless you pass
+   *   `--max-old-space-size`.
+   * - With `node --permission`, allow reading `/proc/self/cgroup` and `/sys/fs/cgroup`. Otherwise a parent group's
+   *   limit is missed, and a reservation on cgroup v1 counts as the limit.
+   * - On Bun without that flag, the heap is assumed to be half of the memory, up to 4 GiB.
+   * - On Deno, pass the flag in `--v8-flags=`. The container's limit counts only with `--allow-sys=systemMemoryInfo`,
+   *   and a parent group's only with `--allow-all`.
    */
   readonly maxBytes?: number | undefined;
   /** Default options for the jobs that this handle adds or schedules. Default: none. */

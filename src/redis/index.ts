@@ -29,6 +29,17 @@ export interface RedisServer extends AsyncDisposable {
  * const redis = await serveRedis(peer, { port: 6379 });
  * ```
  *
+ * The supported commands reply like Redis 7.0, with these differences:
+ *
+ * - The limits are lower: see docs/redis.md#limits.
+ * - The server identifies as Redis 7.2 and follows its behavior: a client's own message arrives after the reply to its
+ *   `PUBLISH` or `EXEC`, `CLIENT SETINFO` and `NO-TOUCH` exist, and `HELLO` validates all options before applying any.
+ * - Where Redis leaves the order undefined, names are listed oldest first. This applies to `UNSUBSCRIBE` without
+ *   arguments, `PUBSUB CHANNELS` and matching patterns.
+ * - `INFO`, `COMMAND`, `CONFIG GET`, `CLIENT INFO`, `CLIENT LIST` and `HELP` return fewer entries. Client IDs differ,
+ *   and `CLIENT KILL` has no `LADDR` filter.
+ * - An inline command may contain a null byte. Replies to commands that precede an HTTP line are still sent.
+ *
  * @throws HearsayError as a rejection: `bad-option`, also for a host that other machines can reach without a password
  *   and TLS; `closed`. ListenError if the port or the path is not available
  */

@@ -30,6 +30,9 @@ const jsonStart = /^(?:\{|\[\s*(?:$|["{[\]]))/;
 /**
  * The seeds in a file, in its order, without repetitions.
  *
+ * A spreadsheet's export works too, in UTF-8 or UTF-16, with commas, semicolons or tabs. If it has extra columns, give
+ * it a header that names `IP` (or `Address` or `Host`) and `Port`. Remove any row of totals.
+ *
  * @throws {@link SeedsFileError} `unreadable`, `empty`, or `bad-line`
  */
 export async function readSeedsFile(path: string): Promise<Address[]> {

@@ -1,6 +1,6 @@
 /**
  * Compares the server with a real one, byte by byte. What the random requests leave out is the list of differences in
- * docs/redis.md.
+ * the doc comment of `serveRedis`.
  */
 import { beforeAll, describe, expect, test } from "vitest";
 import { keyCommands } from "../../src/redis/commands/key-commands.js";

@@ -16,6 +16,7 @@ export const scopes = {
   "start.md": ["Peer", ...queue, start],
   "guarantees.md": ["Peer", "RequestOptions", "PublishOptions", "queue/Queue", "queue/QueueOptions", ...shards, start],
   "api/create-peer.md": [start, "Peer"],
+  "api/events.md": ["Logger"],
   "api/messages.md": ["Peer", ...messages],
   "api/peer.md": ["Peer", start, "AskOptions"],
   "api/queue.md": queue,
@@ -53,6 +54,7 @@ export const receiversOfPages = {
   "guides/recipes.md": { job: "queue/Job" },
   "guides/requests.md": { question: "Question" },
   "guides/shards.md": { rooms: "shards/Shards", question: "shards/ShardQuestion" },
+  "operate/queues.md": { BackendOptions: "bullmq/BackendOptions" },
   "guides/shared-state.md": { settings: "Latest", room: "Presence" },
 };
 
@@ -60,13 +62,13 @@ export const receiversOfPages = {
 export const otherMeanings = {
   "api/bullmq.md": ["Worker"],
   "api/create-peer.md": ["neighbors"],
+  "api/events.md": ["error"],
   "api/tunables.md": ["classic"],
   "guides/migrating.md": ["publish(channel, message)", "subscribe(channel, listener)", "headers()", "peers", "ready()"],
   "guides/publish-subscribe.md": ["history"],
   "guides/queues.md": ["concurrency"],
   "guides/testing.md": ["Queue"],
   "guides/typescript.md": ["Job"],
-  "operate/network.md": ["Address"],
   "operate/security.md": ["classic", "secret"],
 };
 

@@ -30,8 +30,27 @@ const limitFields = [["concurrency"], ["max", "duration"]] as const;
  *
  * If the report is incomplete, or after an error or a crash, call it again: no job is lost or repeated. If an
  * error leaves a queue paused until that next call, its message says so.
- * docs/api/bullmq.md#moving-a-queue says what a move keeps, and how it handles a full target, duplicates and
- * interruptions.
+ *
+ * After a crash, or if a queue becomes unreachable during a copy, the source stays paused. So can the target, if the
+ * move was changing a scheduler or failing a stalled job. The target can have a delayed job named
+ * `hearsay-move-receipt`, which lists the current batch: don't promote or remove it. A third-party backend gets no
+ * receipt, and neither does a queue that the batch fills. There, a job of that batch runs twice if it has been
+ * completed and deleted in between.
+ *
+ * If a moved job has a deduplication ID, the call reads all of the target's jobs once, including the finished ones.
+ * Where both queues have:
+ *
+ * - A scheduler with the same pattern or interval, the target's template and limits stay. A time that either queue has
+ *   run is not repeated, and an interval gets the phase of the older scheduler. The source's overdue run happens,
+ *   unless the target has started one since.
+ * - A scheduler with different rules, the target's stays, and the source's next run is dropped, as by an upsert.
+ * - A pending job with one deduplication ID, the older job stays, as if the newer one were added now. So `replace` and
+ *   `reschedule` apply to an older job that is delayed. `extend` is ignored.
+ * - One deduplication ID whose job the target has started, that is the one run, for as long as the job holds the ID.
+ *   After its deletion and its `ttl`, nothing shows that it has run.
+ *
+ * A deduplication window that has ended drops no job with a `jobId`, which could be an earlier call's copy.
+ * docs/api/bullmq.md#moving-a-queue says what a move keeps, and how it handles a full target.
  *
  * @throws HearsayError as a rejection: `bad-option`, also if both are the same queue; `aborted`; the errors of both
  *   backends
