@@ -202,5 +202,129 @@ const ofDrains: readonly Accepted[] = [
   },
 ];
 
+const ofElections: readonly Accepted[] = [
+  {
+    subject: "elections",
+    reason: "A declared pause no longer extends the lease of a leader that is cut off, so its runs don't overlap.",
+    programs: /at-least-pause: .*cut-leader/,
+    changes: ["cut-leader, seconds with two leaders: less"],
+    amounts: [0, 0],
+  },
+  {
+    subject: "elections",
+    reason: "That leader stops before its successor starts, as it does without a declared pause.",
+    programs: /at-least-pause: .*cut-leader/,
+    changes: ["cut-leader, seconds without a leader: more"],
+    amounts: [0, 7],
+  },
+  {
+    subject: "elections",
+    reason: "It stops just as early if too few candidates remain for a successor.",
+    programs: /^two-at-least-pause: (?!join).*cut-|^at-least-pause: (drain|crash|cut)-\S+ cut-leader/,
+    changes: [/^cut-(and-stall-)?leader, seconds without a leader: more$/],
+    amounts: [40, 58],
+  },
+  {
+    subject: "elections",
+    reason: "Only its real stall extends the lease, so a leader that resumes while cut off stops within 5 s.",
+    programs: /^at-least-pause: cut-and-stall-leader/,
+    changes: ["cut-and-stall-leader, seconds with two leaders: less"],
+    amounts: [0, 5],
+  },
+  {
+    subject: "elections",
+    reason: "The price: with atLeast 2 of two candidates, the task stops while the standby stalls.",
+    programs: /^two-at-least-pause: (?!join).*stall-standby|^at-least-pause: (drain|crash|cut)-\S+ stall-standby/,
+    changes: [
+      "stall-standby: leaves the old leader -> leaves a new leader",
+      /^stall-standby, (starts of the task|seconds without a leader): more$/,
+    ],
+    amounts: [1, 14],
+  },
+];
+
+const ofShards: readonly Accepted[] = [
+  {
+    subject: "shards",
+    reason: "A host that can open no shard stands back, so that its share runs elsewhere within a second.",
+    programs: /join-broken/,
+    changes: [
+      "in the end: FAULT a shard stays down -> none",
+      /^(join-broken|join|drain), (longest outage in seconds|seconds with a task not running): less$/,
+    ],
+    amounts: [0, 2],
+  },
+  {
+    subject: "shards",
+    reason: "The same, after an outage for lack of a second host, which the broken one ends.",
+    programs: /^two-at-least-pause: (drain|crash|drain-beside-stall|cut) join-broken/,
+    changes: [/^join-broken, (longest outage in seconds|seconds with a task not running): less$/],
+    amounts: [0, 75],
+  },
+  {
+    subject: "shards",
+    reason: "The outage of a later fault is now its own, and no longer that of the broken host's shards.",
+    programs: /: join-broken (crash|stall|drain-beside-stall|cut)$/,
+    changes: [
+      /^(crash|stall|drain-beside-stall|cut), (longest outage in seconds|seconds with a task not running): less$/,
+    ],
+    amounts: [0, 32],
+  },
+  {
+    subject: "shards",
+    reason: "The healthy hosts run the broken one's shards, so a fault costs one of them its whole share.",
+    programs: /: (join-broken (crash|stall|cut)|cut join-broken)$/,
+    changes: [/^(crash|stall|cut), losses of state: more$/, /^healing, shards that lose state: (more|less)$/],
+    amounts: [0, 3],
+  },
+  {
+    subject: "shards",
+    reason:
+      "All shards had lost their state for lack of a second host. Those of the broken one now answer, and show it.",
+    programs: /^two-at-least-pause: (drain|crash|drain-beside-stall|cut) join-broken/,
+    changes: ["join-broken, losses of state: more"],
+    amounts: [6, 6],
+  },
+  {
+    subject: "shards",
+    reason: "A long poll ends at closingSignal, so it does not hold up a move.",
+    programs: /drain-during-long-polls/,
+    changes: [/^drain-during-long-polls, (seconds of the drain|longest outage in seconds): less$/],
+    amounts: [0, 2],
+  },
+  {
+    subject: "shards",
+    reason: "A host that was frozen takes over its successor's state, and with atLeast keeps its own within its pause.",
+    programs: /stall/,
+    changes: [/^(stall|stall-beyond-pause), losses of state: less$/],
+    amounts: [0, 3],
+  },
+  {
+    subject: "shards",
+    reason: "The same once a frozen host that was also cut off meets the others again.",
+    programs: /: cut-and-stall$/,
+    changes: ["healing, shards that lose state: less"],
+    amounts: [0, 0],
+  },
+  {
+    subject: "shards",
+    reason: "A draining host passes its states to the hosts that answer, instead of waiting for a stalled one.",
+    programs: /drain-beside-stall/,
+    changes: [
+      "drain-beside-stall, drain: rejects with timeout -> resolves",
+      /^drain-beside-stall, (losses of state|seconds of the drain): less$/,
+    ],
+    amounts: [0, 6],
+  },
+  {
+    subject: "shards",
+    reason:
+      "One host alone is fewer than atLeast, so shards wait for the stalled one. On 1.1, some were lost twice instead.",
+    programs: /^at-least: .*drain-beside-stall/,
+    changes: ["drain-beside-stall, longest outage in seconds: more"],
+    amounts: [20, 30],
+  },
+];
+
 /** A difference belongs to the first entry that matches it. */
-export const accepted: readonly Accepted[] = [...ofMessages, ...ofRequests, ...ofDrains];
+export const accepted: readonly Accepted[] = [...ofMessages, ...ofRequests, ...ofDrains, ...ofElections, ...ofShards];
