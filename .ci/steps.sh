@@ -55,16 +55,19 @@ runs_repeat() {
   [ -n "$here" ] && [ "$here" = "$newer" ]
 }
 
-# Runs this many plans from each range of seeds that has shards or zones.
-check_shards_and_zones() {
+# Runs this many plans from each range of seeds that has shards, zones or the rules of large networks.
+check_special_seeds() {
   step "shard checker" npm run -s checker -- --workload shards --runs "$1" --random-seed 1
+  step "unhealthy shard checker" npm run -s checker -- --workload shards --runs "$1" --random-seed 1000000
   step "zone checker" npm run -s checker -- --runs "$1" --random-seed 900000
   step "slow zone checker" npm run -s checker -- --runs "$1" --random-seed 910000
+  # These plans lower the size from which a network counts as large.
+  step "large network checker" npm run -s checker -- --runs "$1" --random-seed 950000
 }
 
 # The checks outside Vitest. Most of them use one core, so they run in two series. The ranges of random seeds
 # are fixed, so a failure means that the commit broke something. `.ci/search` draws fresh ones. The argument is passed
-# to `check_shards_and_zones`.
+# to `check_special_seeds`.
 check_sources_and_fixed_seeds() {
   {
     step site npm run -s site
@@ -84,7 +87,7 @@ check_sources_and_fixed_seeds() {
   step "waitFor checker" npm run -s checker -- --workload queues --runs 20 --random-seed 100000
   step "BullMQ checker" npm run -s checker -- --workload bullmq --runs 30 --random-seed 1
   step "directory checker" npm run -s checker -- --workload directories --runs 30 --random-seed 1
-  check_shards_and_zones "${1:-8}"
+  check_special_seeds "${1:-8}"
   # Without an argument, `wait` would succeed even if the series was killed before it recorded its steps.
   wait $!
 }
