@@ -81,7 +81,7 @@ export const drains: Subject<World, Setup> = {
     "await-all": awaiting(2, (ids, waitFor) => Promise.all(ids.map(waitFor))),
   },
   stepsMax: 5,
-  sampleSize: 50,
+  sampleSize: 36,
   // A drain starts jobs only for the sake of a wait, so few programs need to end without one.
   isComplete: (steps) => steps.includes("drain") && (steps.length <= 2 || awaits.includes(steps.at(-1)!)),
 

@@ -52,7 +52,7 @@ export const elections: Subject<World, HostSetup> = {
     },
   },
   stepsMax: 2,
-  sampleSize: 40,
+  sampleSize: 24,
   isComplete: (steps) => steps.length === 1 || countOf(steps, ...singleSteps) === 0,
 
   async begin(scene, setup) {

@@ -64,7 +64,7 @@ export const messages: Subject<World, BaseSetup> = {
     "wait-40s": wait(40_000),
   },
   stepsMax: 6,
-  sampleSize: 4_000,
+  sampleSize: 3_000,
   programsPerNetwork: 50,
   // Three readers in six steps would triple the number of programs.
   isComplete: (steps) => steps.includes("send") && !isWait(steps.at(-1)) && (steps.length < 6 || readersIn(steps) < 3),

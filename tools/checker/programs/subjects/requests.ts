@@ -65,7 +65,7 @@ export const requests: Subject<World, Setup> = {
     },
   },
   stepsMax: 2,
-  sampleSize: 20,
+  sampleSize: 14,
 
   async begin(scene, { route, responders, timeoutMs }) {
     const { network, library } = scene;

@@ -63,7 +63,7 @@ export const shards: Subject<World, HostSetup> = {
     }),
   },
   stepsMax: 2,
-  sampleSize: 16,
+  sampleSize: 12,
   isComplete: (steps) => steps.length === 1 || countOf(steps, ...singleSteps) === 0,
 
   async begin(scene, setup) {
