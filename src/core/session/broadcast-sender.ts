@@ -464,6 +464,7 @@ export class BroadcastSender {
       if (!outbound.isAcked) this.#context.observer.acked(now, outbound, this);
     }
     this.#isIntroduced ||= queue.size < before;
+    if (queue.size < before) this.zonePath.onProgress(now);
     if (queue.size < before || knowsDrop) this.progressed(now);
   }
 

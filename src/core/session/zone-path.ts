@@ -4,9 +4,13 @@ import { ackEveryBytes } from "./broadcast-receiver.js";
 import { broadcastLimits, type LaneQueue } from "./lane.js";
 import type { RemoteProcess } from "./remote-process.js";
 
+/** How much later than its relay a member should have a batch. */
+const passMarginMs = 100;
+
 /** A batch in the queue of a lane. */
 interface Queued {
   readonly frame: Straight;
+  readonly publishedAt: number;
   readonly bytes: number;
 }
 
@@ -131,6 +135,18 @@ export class ZonePath {
   /** The peer has acknowledged a batch that was published this long ago. */
   onAcked(delayMs: number): void {
     if (delayMs < this.fastestAckMs && this.isRelay) this.#writable.fastestAckMs = delayMs;
+  }
+
+  /**
+   * The peer has acknowledged all that it has. If this member lacks a batch that its relay has long had, the two may be
+   * cut off from each other. That ack restarts the lane's timeout, which would take seconds, so another one is requested.
+   */
+  onProgress(now: number): void {
+    const { via, lane } = this;
+    if (via === undefined || !this.hasPassed || this.#isUnacked(this.#askedUpTo)) return;
+    const { frame, publishedAt } = lane.queue.first!;
+    if (!via.#isUnacked(frame.number) && now - publishedAt > via.fastestAckMs + passMarginMs)
+      this.askForAck(now, this.#passedUpTo);
   }
 
   /** Resets {@link fastestAckMs}, because the path may have become longer since this lane last was a relay. */

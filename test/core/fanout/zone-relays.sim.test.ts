@@ -80,6 +80,7 @@ describe("without faults", () => {
     await scene.world.stream(scene.publisher, 100, 150);
     scene.expectAll(100);
     expect([..."abc"].map(scene.entered)).toEqual([0, 100, 100]);
+    expect(scene.world.count(["ack-request"])).toBe(0);
   });
 
   test("a burst enters each other zone once, also with messages that would otherwise take a tree", async () => {
@@ -366,6 +367,18 @@ describe("a peer behind a relay", () => {
     await scene.world.run(3_000);
     scene.expectAll(300);
   });
+
+  test.each([1, 3, 6, 9, 11, 14])(
+    "gets a message within 3 s if it is cut off from the relay after %i others, whose ack is delayed",
+    async (before) => {
+      const scene = await started("abbb");
+      await scene.world.run(2_000);
+      await scene.world.stream(scene.publisher, before, 100);
+      for (const peer of scene.inZone("b")) if (peer !== scene.member) scene.world.separate(peer, scene.member);
+      await scene.world.stream(scene.publisher, 30, 100);
+      expect(scene.readers.get(scene.member)!.got).toContain(before + 1);
+    },
+  );
 
   test("gets an unretained message within a second, although the relayed one before it is lost", async () => {
     const scene = await started("abbb");
