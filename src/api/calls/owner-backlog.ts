@@ -3,7 +3,7 @@
 import { Heap } from "../../core/collections/heap.js";
 import { backoffMs } from "../../core/timing/backoff.js";
 import type { Schedule } from "../scheduling/schedule.js";
-import { OwnerOverload } from "./owner-overload.js";
+import { OwnerOverload, RecentPeak } from "./owner-overload.js";
 
 /** The pause between two rounds. It doubles after each round with a refusal, up to {@link pauseMaxMs}. */
 const pauseMinMs = 25;
@@ -40,9 +40,15 @@ export class OwnerBacklog {
   #isRoundDue = false;
   /** The latest overload, which may be over. */
   #overload: OwnerOverload | undefined;
+  readonly #peak = new RecentPeak();
 
   constructor(schedule: Schedule) {
     this.#schedule = schedule;
+  }
+
+  /** A keyed request has been sent. @param inFlight - the requests that the responder has, with this one */
+  onSent(clockMs: number, inFlight: number): void {
+    this.#peak.note(clockMs, inFlight + this.#waiting.items.length);
   }
 
   /**
@@ -69,13 +75,16 @@ export class OwnerBacklog {
    */
   onStandingRefusal(inFlight: number, total: number): void {
     const { items } = this.#waiting;
-    const open = { atOwner: inFlight + items.length, total };
+    const atOwner = inFlight + items.length;
+    const open = { atOwner, peakAtOwner: Math.max(atOwner, this.#peak.value), total };
     const clockMs = this.#schedule.clockMs();
     if (this.#overload === undefined || this.#overload.isOver(clockMs, open))
       this.#overload = new OwnerOverload(clockMs, open);
     this.#overload.onRefused(clockMs, open);
     if (!this.#overload.isOutpaced) return;
     this.#overload.onShed(items.length);
+    // This overload's peak would delay the shedding in the next one.
+    this.#peak.forget();
     while (items.length > 0) this.#waiting.remove(items[0]!).shed();
   }
 

@@ -21,13 +21,49 @@ const signsNeeded = { count: 2, apartMs: 1_000 } as const;
  * the unanswered requests grow by far more than the number of refusals in the span before.
  */
 const surge = { spanMs: 1_000, factor: 2 } as const;
+/**
+ * {@link RecentPeak} covers the last 25 s or so, in spans. A queue counts as standing after that time, so a burst from
+ * before the queue began does not delay the shedding.
+ */
+const peakSpans = { ms: 5_000, count: 5 } as const;
 
 /** How many calls a caller has open. */
 export interface OpenCalls {
   /** Those that are in flight at this owner, or wait for it. */
   readonly atOwner: number;
+  /** The {@link RecentPeak} of that number. */
+  readonly peakAtOwner: number;
   /** All of them. Those that were ever shed still count, or shedding at one owner would hide the growth at another. */
   readonly total: number;
+}
+
+/**
+ * The most requests that were recently open at one owner.
+ *
+ * If each task of a pool makes several requests, their number rises and falls although the pool waits for its answers.
+ * So a rise counts as growth only above this peak.
+ */
+export class RecentPeak {
+  /** Oldest first. */
+  #spans: { readonly begunAt: number; peak: number }[] = [];
+
+  /** The peak at the time of the last {@link note}. */
+  get value(): number {
+    return Math.max(0, ...this.#spans.map(({ peak }) => peak));
+  }
+
+  note(clockMs: number, atOwner: number): void {
+    const last = this.#spans.at(-1);
+    if (last !== undefined && Math.abs(clockMs - last.begunAt) < peakSpans.ms) last.peak = Math.max(last.peak, atOwner);
+    else {
+      const recent = this.#spans.filter(({ begunAt }) => Math.abs(clockMs - begunAt) < peakSpans.count * peakSpans.ms);
+      this.#spans = [...recent, { begunAt: clockMs, peak: atOwner }];
+    }
+  }
+
+  forget(): void {
+    this.#spans = [];
+  }
 }
 
 /**
@@ -96,8 +132,8 @@ export class OwnerOverload {
 
   /** Both numbers must grow: the calls of a pool gather at its slowest owner, and the total varies with unrelated calls. */
   #hasGrown(open: OpenCalls): boolean {
-    const { atOwner, total } = this.#baseline;
-    return Math.min(open.atOwner - atOwner, open.total - total) > growthMin.share * atOwner + growthMin.calls;
+    const { peakAtOwner: peak, total } = this.#baseline;
+    return Math.min(open.atOwner - peak, open.total - total) > growthMin.share * peak + growthMin.calls;
   }
 
   #noteSign(clockMs: number): void {

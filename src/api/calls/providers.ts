@@ -35,7 +35,7 @@ export class Provider {
    * Polls for the process's responders and workers while the network has peers that don't replicate the topic table.
    */
   watch: OfferWatch | undefined;
-  /** The keyed requests that wait for the process. Undefined until it has refused one. */
+  /** The keyed requests that wait for the process. Undefined until it has been sent one. */
   backlog: OwnerBacklog | undefined;
   #turn = 0;
 

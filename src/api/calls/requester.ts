@@ -107,6 +107,7 @@ export class Request extends Call<Answer | AnswerStream> {
       parked.delete(this);
       this.#sentAt = this.sources.schedule.clockMs();
       provider.load.onSent(this.#sentAt);
+      if (this.request.key !== undefined) this.#backlogOf(provider).onSent(this.#sentAt, provider.load.inFlight);
       provider.failures.chosen(topic, now);
       this.send(provider, { topic, payload, note: writeNote(withTimeout(note, this.#deadline - now)) }, "none");
       if (this.request.key === undefined) this.#watchHandshake(provider);
@@ -200,6 +201,11 @@ export class Request extends Call<Answer | AnswerStream> {
     return this.sources.schedule.clockMs() - this.#calledAt;
   }
 
+  #backlogOf(owner: Provider): OwnerBacklog {
+    owner.backlog ??= new OwnerBacklog(this.sources.schedule);
+    return owner.backlog;
+  }
+
   #onFinishedBy({ backlog }: Provider): void {
     this.#backlog = undefined;
     backlog?.onFinished(this.#ageMs);
@@ -213,8 +219,7 @@ export class Request extends Call<Answer | AnswerStream> {
   #awaitOwner(owner: Provider, describe: () => HearsayError, isStanding: boolean): void {
     const { schedule, open, providers } = this.sources;
     const { note, timeoutMs } = this.request;
-    owner.backlog ??= new OwnerBacklog(schedule);
-    const { backlog, load } = owner;
+    const backlog = this.#backlogOf(owner);
     const cancel = backlog.add({
       call: note.call,
       resend: () => {
@@ -231,7 +236,7 @@ export class Request extends Call<Answer | AnswerStream> {
     this.#backlog = backlog;
     this.#ownerWait = { describe, cancel };
     if (isStanding)
-      schedule.soon(() => backlog.onStandingRefusal(load.inFlight, open.current.size + providers.shedRequests));
+      schedule.soon(() => backlog.onStandingRefusal(owner.load.inFlight, open.current.size + providers.shedRequests));
   }
 
   /**

@@ -142,6 +142,25 @@ test.each([1, 3])("a pool completes at %i owners", async (owners) => {
   expect(outcomes()).toEqual(["answered"]);
 });
 
+test("a pool completes whose tasks each make a varying number of requests", async () => {
+  const { world, ask, repeat, outcomes } = await scene();
+  const sizes = [9, 2, 27, 14, 5, 30, 21, 1, 17, 8, 24, 3, 12];
+  let tasks = 0;
+  const work = async () => {
+    while (tasks < 70) await repeat(sizes[tasks++ % sizes.length], () => ask());
+  };
+  await world.until(repeat(8, work));
+  expect(outcomes()).toEqual(["answered"]);
+});
+
+test("an overload is shed although its caller had more requests open in an earlier burst", async () => {
+  const { world, ask, repeat, steadily, expectShedding } = await scene();
+  await world.until(repeat(200, () => ask()));
+  await world.until(world.sleep(5_000));
+  await world.until(steadily(15, 50_000));
+  expectShedding(65_000, 75_000);
+});
+
 test("a pool that is enlarged during its backlog completes", async () => {
   const { world, pool, outcomes } = await scene();
   const work = { left: 500 };
