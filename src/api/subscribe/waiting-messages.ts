@@ -1,7 +1,9 @@
 /** Stores the direct messages that wait for a reader, within a limit. `unclaimed-messages.ts` decides their fate. */
 import { readNote } from "../messages/message-note.js";
 import { ReceivedMessage } from "../messages/received-message.js";
+import { globPrefix } from "./glob.js";
 import type { TopicFilter } from "./topic-filter.js";
+import { TopicsByPrefix } from "./topics-by-prefix.js";
 
 /**
  * How long a message waits, and how much may wait. Once the count or the bytes are reached, late messages give way, and
@@ -45,6 +47,7 @@ export class WaitingMessages {
   readonly #all = new Set<Waiting>();
   readonly #late = new Set<Waiting>();
   readonly #byTopic = new Map<string, Set<Waiting>>();
+  readonly #byPrefix = new TopicsByPrefix(this.#byTopic);
   #bytes = 0;
   #lateBytes = 0;
   #arrivals = 0;
@@ -65,7 +68,11 @@ export class WaitingMessages {
     const waiting = { message: withNote({ message, note: "" }), note, bytes, number: this.#arrivals++, since };
     if (isLate && this.isFull) return [waiting];
     const evicted = reachesLimit(this.#all.size, this.#bytes) ? this.#evictLate() : [];
-    this.#byTopic.set(message.topic, (this.#byTopic.get(message.topic) ?? new Set<Waiting>()).add(waiting));
+    if (!this.#byTopic.has(message.topic)) {
+      this.#byTopic.set(message.topic, new Set());
+      this.#byPrefix.onAdded(message.topic);
+    }
+    this.#byTopic.get(message.topic)!.add(waiting);
     this.#all.add(waiting);
     this.#bytes += bytes;
     if (isLate) {
@@ -79,7 +86,10 @@ export class WaitingMessages {
     const { topic } = waiting.message;
     const ofTopic = this.#byTopic.get(topic)!;
     ofTopic.delete(waiting);
-    if (ofTopic.size === 0) this.#byTopic.delete(topic);
+    if (ofTopic.size === 0) {
+      this.#byTopic.delete(topic);
+      this.#byPrefix.onDeleted();
+    }
     this.#all.delete(waiting);
     this.#bytes -= waiting.bytes;
     if (this.#late.delete(waiting)) this.#lateBytes -= waiting.bytes;
@@ -87,9 +97,9 @@ export class WaitingMessages {
 
   /** The topics with waiting messages that a filter matches. */
   topicsOf(filter: TopicFilter): string[] {
-    const hasPatterns = filter.prefixes.size + filter.globs.size > 0;
-    if (hasPatterns) return [...this.#byTopic.keys()].filter((topic) => filter.matches(topic));
-    return [...filter.topics].filter((topic) => this.#byTopic.has(topic));
+    const prefixes = new Set([...filter.prefixes, ...Array.from(filter.globs, globPrefix)]);
+    const candidates = new Set([...filter.topics, ...[...prefixes].flatMap((prefix) => this.#byPrefix.find(prefix))]);
+    return [...candidates].filter((topic) => this.#byTopic.has(topic) && filter.matches(topic));
   }
 
   /** The messages on these results of {@link topicsOf}, oldest first. */

@@ -69,3 +69,28 @@ seededRuns("the topic index finds the same items as a linear scan", 1, (randomSe
     }
   }
 });
+
+test("a new pattern looks only at the waiting topics under its prefix, and gets all of their messages", async () => {
+  const network = await createTestNetwork({ peers: 2 });
+  onTestFinished(() => network.close());
+  const [sender, receiver] = network.peers;
+  receiver.on("unclaimed", () => {});
+  const send = (ids: number[]) =>
+    network.until(Promise.all(ids.map((id) => sender.send(receiver.id, `task/${id}/done`, `${id}`))));
+  const looks = vi.spyOn(TopicFilter.prototype, "matches");
+  onTestFinished(() => looks.mockRestore());
+  async function read(pattern: string, match = "prefix") {
+    const ids = [];
+    looks.mockClear();
+    receiver.listen(pattern, (message) => void ids.push(Number(message.text())), { match });
+    await network.advance(0);
+    expect(looks.mock.calls.length).toBeLessThan(20);
+    return ids;
+  }
+  await send(Array.from({ length: 300 }, (_, id) => id));
+  expect(await read("task/7/*")).toEqual([7]);
+  await send([1_000, 1_001]);
+  expect(await read("task/100*")).toEqual([100, 1_000, 1_001]);
+  await send(Array.from({ length: 300 }, (_, id) => 2_000 + id));
+  expect(await read("task/229[12]/*", "glob")).toEqual([2_291, 2_292]);
+});
