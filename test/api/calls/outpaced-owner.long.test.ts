@@ -1,5 +1,6 @@
 /** Keyed requests under a lasting overload, with the real run queue and handlers that take virtual time. */
 import { expect, test } from "vitest";
+import { seededRandom } from "../../../src/core/random.js";
 import { peersOf } from "./scene.js";
 
 const handlerMs = 100;
@@ -142,14 +143,16 @@ test.each([1, 3])("a pool completes at %i owners", async (owners) => {
   expect(outcomes()).toEqual(["answered"]);
 });
 
-test("a pool completes whose tasks each make a varying number of requests", async () => {
-  const { world, ask, repeat, outcomes } = await scene();
-  const sizes = [9, 2, 27, 14, 5, 30, 21, 1, 17, 8, 24, 3, 12];
-  let tasks = 0;
+test.each([
+  [6, 20],
+  [8, 30],
+])("a pool of %i completes whose tasks each make up to %i requests", async (size, requestsMax) => {
+  const { world, results, ask, repeat, outcomes } = await scene();
+  const random = seededRandom(1);
   const work = async () => {
-    while (tasks < 70) await repeat(sizes[tasks++ % sizes.length], () => ask());
+    while (results.length < 900) await repeat(1 + random.below(requestsMax), () => ask());
   };
-  await world.until(repeat(8, work));
+  await world.until(repeat(size, work));
   expect(outcomes()).toEqual(["answered"]);
 });
 
