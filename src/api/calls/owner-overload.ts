@@ -110,6 +110,8 @@ export class OwnerOverload {
     if (clockMs - this.#span.begunAt >= surge.spanMs)
       this.#span = { begunAt: clockMs, unanswered, refusalsBefore: this.#span.refusals, refusals: 0 };
     this.#span.refusals++;
+    // A caller whose open requests have halved waits for its answers, so its earlier rise was chance.
+    if (!this.isOutpaced && 2 * open.atOwner < this.#baseline.peakAtOwner) this.#signs = 0;
     if (this.#hasGrown(open)) this.#noteSign(clockMs);
     if (clockMs - this.#signAt < signsNeeded.apartMs) this.#baseline = open;
   }
