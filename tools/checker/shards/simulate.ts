@@ -274,8 +274,9 @@ class Run {
     // With `atLeast`, the others lose their leases if this host is one of the few that they have met so far.
     if (atLeast > 1) await this.#calmDown();
     const stalled = hosts[host % hosts.length]!;
-    // A process that stalls before it has joined misses its seed's reply and starts alone, which is a split.
-    await network.until(() => stalled.peer.owner("any") !== undefined);
+    // A process that stalls before it has met the others starts alone when it resumes, which is a split.
+    const lists = (one: Peer, { id }: Peer): boolean => one.peers().some((listed) => listed.id === id);
+    await network.until(() => hosts.every(({ peer }) => lists(peer, stalled.peer) && lists(stalled.peer, peer)));
     const leaders = this.#roles.running;
     if (atLeast > 1 && hosts.some(({ isOld }) => isOld)) ledger.excuseLoss();
     if (what === "stall-in-split") {
