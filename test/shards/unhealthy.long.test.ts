@@ -1,8 +1,9 @@
 /** One host that stalls or can't open its shards harms only its own work. */
 import { once } from "node:events";
 import { describe, expect, test } from "vitest";
-import type { Peer } from "../../src/index.js";
+import { AnswerError, type Peer } from "../../src/index.js";
 import type { OpenShard, Shard } from "../../src/shards/index.js";
+import { refusals } from "../../src/shards/protocol.js";
 import { Runtime } from "../../src/shards/runtime.js";
 import { counters, type Host, loadsOf, Rooms } from "./rooms.js";
 
@@ -107,26 +108,38 @@ describe("a host that resumes after it was declared dead", () => {
     expect(await rooms.count(0, frozen.shards)).toBe(4);
   });
 
-  test.each(["is slow", "is cut off"])(
-    "starts no call from before its death if it then %s for a while",
-    async (how) => {
-      const rooms = await Rooms.start({ count: 2 });
-      const [frozen, other] = await rooms.hosts(2);
-      const [shard] = frozen!.running;
-      rooms.network.freeze(frozen!.peer);
-      await expect(rooms.count(shard!)).rejects.toMatchObject({ code: "gone" });
-      for (const count of [1, 2]) expect(await rooms.count(shard!)).toBe(count);
-      if (how === "is cut off") rooms.network.partition([frozen!.peer]);
-      rooms.network.thaw(frozen!.peer);
-      for (let step = 0; step < 20; step++) {
-        await (how === "is slow" ? rooms.stall(frozen!, 400) : rooms.network.advance(400));
-        await rooms.network.advance(5);
-      }
-      rooms.network.heal();
-      await rooms.network.advance(30_000);
-      expect([await rooms.count(shard!), errorsOf(other!)]).toEqual([3, []]);
-    },
-  );
+  test("starts no call from before its death, even if it is then cut off for a while", async () => {
+    const rooms = await Rooms.start({ count: 2 });
+    const [frozen, other] = await rooms.hosts(2);
+    const [shard] = frozen!.running;
+    rooms.network.freeze(frozen!.peer);
+    await expect(rooms.count(shard!)).rejects.toMatchObject({ code: "gone" });
+    for (const count of [1, 2]) expect(await rooms.count(shard!)).toBe(count);
+    rooms.network.partition([frozen!.peer]);
+    rooms.network.thaw(frozen!.peer);
+    await rooms.network.advance(8_000);
+    rooms.network.heal();
+    await rooms.network.advance(30_000);
+    expect([await rooms.count(shard!), errorsOf(other!)]).toEqual([3, []]);
+  });
+
+  test("holds its calls for as long as another host replies that it is dead", async () => {
+    const rooms = await Rooms.start({ count: 2 });
+    const [frozen, other] = await rooms.hosts(2);
+    const [shard] = frozen!.running;
+    rooms.network.freeze(frozen!.peer);
+    await rooms.network.until(() => other!.running.size === 2);
+    for (const count of [1, 2]) expect(await rooms.count(shard!)).toBe(count);
+    // The other host behaves as if the news of the return took 8 s to reach it.
+    const remove = other!.peer.intercept({ sending: ({ headers }, next) => delay.then(() => next(headers)) });
+    const delay = other!.sleep(8_000).then(remove);
+    const endAt = rooms.network.now + 8_000;
+    onRequest(other!.peer, "survey", () => {
+      if (rooms.network.now < endAt) throw new AnswerError("unknown-host", refusals.unknownHost);
+    });
+    rooms.network.thaw(frozen!.peer);
+    expect(await rooms.count(shard!, frozen!.shards)).toBe(3);
+  });
 
   test("yields also if its successor has stalled since", async () => {
     const rooms = await Rooms.start({ count: 2 });

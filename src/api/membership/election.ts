@@ -44,6 +44,8 @@ const marks = { absent: 0, standby: 1, claiming: 2, stopping: 3 } as const;
 
 /** How long a claim waits for the topics of a live peer, which may show that this peer has the task. */
 const unknownMaxMs = 5_000;
+/** Other processes give up on a silent one after 3 s, and may start the task. A claim that has stalled for this long is repeated. */
+const staleClaimMs = 2_500;
 /** How long a successor waits for an aborted task to end. */
 const stopMaxMs = 10_000;
 /** After a failure, a process leaves the task to others for this long. The pause doubles with each further failure. */
@@ -71,6 +73,8 @@ type State =
   | {
       readonly phase: "claiming";
       readonly notBefore: number;
+      /** When the claim began. Undefined if it is a repetition, because a process that keeps stalling must finish too. */
+      readonly startedAt: number | undefined;
       isPolled: boolean;
       isOverdue: boolean;
       readonly cancelTimer: () => void;
@@ -175,13 +179,23 @@ export class Election {
       const isInformed = state.isPolled && (state.isOverdue || peers.every((peer) => this.#areTopicsKnown(peer)));
       const isAllowed = quorum === "confirmed" && this.#sources.schedule.now >= state.notBefore;
       if (active.some(({ mark }) => mark > marks.claiming) || !outranks(active)) this.#enterPhase({ phase: "standby" });
-      else if (active.length === 0 && isInformed && isAllowed && table.knowsPeers) this.#run(this.#candidacy!);
-    } else if (active.length === 0 && outranks(rivals.filter(({ peer }) => peer.status === "alive"))) this.#claim();
+      else if (this.#hasStalledSince(state.startedAt)) {
+        this.#enterPhase({ phase: "standby" });
+        this.#claim("again");
+      } else if (active.length === 0 && isInformed && isAllowed && table.knowsPeers) this.#run(this.#candidacy!);
+    } else if (active.length === 0 && outranks(rivals.filter(({ peer }) => peer.status === "alive")))
+      this.#claim("first");
   }
 
   /** Aborts the task, after the core has stopped. */
   end(): void {
     if (this.#state.phase === "running") this.#state.run.controller.abort(closedError());
+  }
+
+  #hasStalledSince(at: number | undefined): boolean {
+    return (
+      at !== undefined && this.#sources.schedule.runner.call((core) => core.inspection.wasFrozen(at, staleClaimMs))
+    );
   }
 
   #areTopicsKnown({ id, epoch, status, isSelf }: NativePeerState): boolean {
@@ -263,7 +277,7 @@ export class Election {
     this.#sources.reviewSoon();
   }
 
-  #claim(): void {
+  #claim(turn: "first" | "again"): void {
     const { schedule, table, candidates, reviewSoon } = this.#sources;
     // The dead peer may have run the task, and be only cut off. Give it the time to notice that.
     const diedAt = this.#quorum === undefined ? undefined : candidates.lastDeathAt;
@@ -272,7 +286,8 @@ export class Election {
       claim.isOverdue = true;
       reviewSoon();
     });
-    const claim = { phase: "claiming" as const, notBefore, isPolled: false, isOverdue: false, cancelTimer };
+    const startedAt = turn === "first" ? schedule.now : undefined;
+    const claim = { phase: "claiming" as const, notBefore, startedAt, isPolled: false, isOverdue: false, cancelTimer };
     this.#enterPhase(claim);
     schedule.runner.call((_core, now) =>
       table.poll(now, "read", () => {
