@@ -101,7 +101,9 @@ function expectNoFile(deployment: Deployment, queue: string): Promise<void> {
 
 /** Whatever disk returns, the queue must work, and have exactly what was added since its last deletion. */
 export async function deleteTenant(deployment: Deployment, operation: OperationOf<"delete">): Promise<void> {
-  const { absences, strikesAfterMs, reusesAfterMs, role, others, gapMs } = operation;
+  const { strikesAfterMs, reusesAfterMs, role, others, gapMs } = operation;
+  // An upgrade may have shrunk the deployment since the plan was drawn, and a majority must stay.
+  const absences = operation.absences.slice(0, Math.floor((deployment.machines.length - 1) / 2));
   const { dice } = deployment;
   const away: Machine[] = [];
   const returns: (() => Promise<void>)[] = [];
