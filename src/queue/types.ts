@@ -337,7 +337,18 @@ export interface ScheduleOptions extends QueueCallOptions, Omit<AddDefaults, "de
    * Default: none, so `everyMs` is needed.
    */
   readonly cron?: string | undefined;
-  /** An IANA name such as `Europe/Berlin`, for `cron`. Default: `UTC`. */
+  /**
+   * An IANA name such as `Europe/Berlin`, for `cron`. Default: `UTC`. When daylight saving time begins or ends:
+   *
+   * - Fixed times, such as `30 2 * * *`, `0 2,14 * * *` or `@daily`, get one run right after a skipped hour, for all
+   *   the times in it. In a repeated hour, they run in the first pass only.
+   * - If the minute or the hour begins with an asterisk, as in `0 * * * *` or `@hourly`, a skipped hour has no runs,
+   *   and a repeated one has them in both passes.
+   *
+   * Every replica's runtime must know the zone. Otherwise `schedule` rejects with `bad-option`, or, if such a replica
+   * becomes the leader later, the schedule stops after its pending run. That emits `storage`, and lasts until the
+   * leader changes.
+   */
   readonly timeZone?: string | undefined;
 }
 

@@ -37,6 +37,16 @@ const limitFields = [["concurrency"], ["max", "duration"]] as const;
  * receipt, and neither does a queue that the batch fills. There, a job of that batch runs twice if it has been
  * completed and deleted in between.
  *
+ * In the target:
+ *
+ * - An active job whose lock has expired moves ahead of the waiting ones. The stall counts, so the job fails in the
+ *   target if it exceeds `maxStalledCount`.
+ * - A pending job keeps its deduplication ID for the rest of its `ttl`. That of a finished job is not moved. A job
+ *   that `keepLastIfActive` holds back becomes an ordinary one.
+ * - Job schedulers keep their next run with its changed data, priority and due time, and earlier runs count toward
+ *   `limit`. An overdue run survives the next upsert. `iterationCount` and an interval's `startDate` are reset. For
+ *   repeatable jobs that BullMQ 6 can't read, the call rejects before it moves anything.
+ *
  * If a moved job has a deduplication ID, the call reads all of the target's jobs once, including the finished ones.
  * Where both queues have:
  *
@@ -50,7 +60,7 @@ const limitFields = [["concurrency"], ["max", "duration"]] as const;
  *   After its deletion and its `ttl`, nothing shows that it has run.
  *
  * A deduplication window that has ended drops no job with a `jobId`, which could be an earlier call's copy.
- * docs/api/bullmq.md#moving-a-queue says what a move keeps, and how it handles a full target.
+ * docs/api/bullmq.md#moving-a-queue says what else a move keeps, and how it handles a full target.
  *
  * @throws HearsayError as a rejection: `bad-option`, also if both are the same queue; `aborted`; the errors of both
  *   backends

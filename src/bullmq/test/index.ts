@@ -14,6 +14,14 @@ const entryPoint = "hearsay/bullmq/test";
  * beforeEach(() => setDefaultBackendFactory(createTestBackendFactory()));
  * ```
  *
+ * - Fake `Date` together with the timers. Otherwise jobs still become due, but only approximately on time.
+ * - With a synchronous tick, tick once for each run or retry. No job runs before the tick ends, as in a process that
+ *   was stopped, so a scheduler skips the runs that it has missed.
+ * - Don't call `runAllTimers`. It never ends while a worker is open, because BullMQ keeps checking for stalled jobs.
+ * - `setSystemTime` fires no timer, so the store notices it only at the next call or timer. Setting the clock back
+ *   leaves each job its remaining delay.
+ * - A sandboxed processor runs in real time, and can't reach the store with a `Queue` of its own.
+ *
  * @throws HearsayError `bad-option` if the application has loaded BullMQ 5 or older
  */
 export function createTestBackendFactory(): BackendFactory {
