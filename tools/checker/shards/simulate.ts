@@ -75,6 +75,8 @@ class Run {
   readonly #hosts: Process[] = [];
   /** The handle of a process that hosts nothing, and never fails. */
   readonly #client: Shards;
+  /** The peer that is in a declared pause. */
+  #stalled: Peer | undefined;
   #names = 0;
   #moves = 0;
   #isOver = false;
@@ -187,8 +189,10 @@ class Run {
       },
       { onError },
     );
-    // A leader of release 1.1 takes its `maxPauseMs` longer to notice a split.
-    if (hasElection) this.#roles.elect(label, peer, (other) => this.#oldPeers.has(other) && ledger.hasSplit);
+    // A leader may stall before the others know of its run. One of release 1.1 takes its `maxPauseMs` to notice a split.
+    const mayOverlap = (other: Peer): boolean =>
+      other === this.#stalled || (this.#oldPeers.has(other) && ledger.hasSplit);
+    if (hasElection) this.#roles.elect(label, peer, mayOverlap);
     this.#hosts.push({ name, label, peer, withdraw, isOld });
     ledger.record({ event: "started", host: label, ...(isOld && { isOld }) });
   }
@@ -294,9 +298,11 @@ class Run {
     if (leaving !== undefined) this.#drainsInStalls.set(leaving.peer, early === undefined ? "during" : "before");
     if (early !== undefined) await network.advance(this.#dice.between(0, 4 * this.#plan.latencyMaxMs));
     network.freeze(stalled.peer);
+    this.#stalled = stalled.peer;
     const stopped = early ?? drain();
     await network.advance(forMs);
     network.thaw(stalled.peer);
+    this.#stalled = undefined;
     if (what === "stall-in-split") {
       ledger.extendedUntil.set(stalled.label, network.now - this.#startedAt + leaseMs);
       ledger.halted.delete(stalled.label);
