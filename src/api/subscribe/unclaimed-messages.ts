@@ -100,7 +100,9 @@ export class UnclaimedMessages {
     if (this.#newReaders.size === 0) return;
     const newReaders = [...this.#newReaders];
     this.#newReaders.clear();
-    const takersByTopic = this.#takersAmong(newReaders.flatMap(([reader, end]) => (end === undefined ? [reader] : [])));
+    const { inOrder, inAnyOrder } = this.#sources;
+    const live = newReaders.flatMap(([one]) => (inOrder.all.has(one) || inAnyOrder.all.has(one) ? [one] : []));
+    const takersByTopic = this.#takersAmong(live);
     for (const waiting of this.#waiting.on(takersByTopic.keys())) {
       this.#waiting.delete(waiting);
       this.#handOver(waiting, takersByTopic.get(waiting.message.topic)!);
