@@ -14,7 +14,7 @@ import { type Identity, idOfKeyBytes } from "./keys.js";
 
 const keyBytes = 32;
 
-/** Limit of cached keys. Creating a key object takes longer than checking a signature. */
+/** Limit of cached keys. Beyond it, a signature check must first create its key, which makes it slightly slower. */
 const keysMax = 1_024;
 const keys = new Map<string, { readonly id: PeerId; readonly key: KeyObject }>();
 /**
