@@ -141,7 +141,7 @@ export class Copy {
     const { runtime, timeoutMs } = this.#sources;
     const run = this.#run;
     if (this.phase !== "opening" || run === undefined) return;
-    run.cancelWatch ??= runtime.after(timeoutMs, () => {
+    run.cancelWatch ??= runtime.afterRunning(timeoutMs, () => {
       if (!this.#isOpening(run)) return;
       this.#noteFailure(this.#error("timeout", `has not opened within ${timeoutMs} ms`), 0);
       void this.close();

@@ -95,10 +95,27 @@ export class Runtime {
     return new Promise((resolve) => this.after(delayMs, resolve));
   }
 
-  /** Waits for a promise, for at most `limitMs`. @returns whether it has resolved in time */
+  /**
+   * Like {@link after}, but a declared pause does not count. The application can't finish a step while its process
+   * stalls, and a `save` that timed out for that reason would lose its state.
+   */
+  afterRunning(delayMs: number, code: () => void): () => void {
+    if (this.isEnded) return () => {};
+    const lease = this.newLease(delayMs);
+    lease.renew(this.peer.now());
+    const check = (): void => {
+      const leftMs = lease.endsAt - this.peer.now();
+      if (leftMs > 0) cancel = this.after(leftMs, check);
+      else code();
+    };
+    let cancel = this.after(delayMs, check);
+    return () => cancel();
+  }
+
+  /** Waits for a promise, for at most `limitMs` of running time. @returns whether it has resolved in time */
   within(limitMs: number, promise: Promise<unknown>): Promise<boolean> {
     return new Promise((resolve, reject) => {
-      const cancel = this.after(limitMs, () => resolve(false));
+      const cancel = this.afterRunning(limitMs, () => resolve(false));
       promise.then(() => resolve(true), reject).finally(cancel);
     });
   }

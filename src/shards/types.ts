@@ -102,7 +102,7 @@ export interface HostOptions {
   /**
    * Longest wait for the application in each step, in milliseconds: for a shard to open while calls wait, for its last
    * calls to finish, for it to stop, and for `save`. A call that finishes later rejects with `failed`, because the saved
-   * state may lack its update. Default: 10,000.
+   * state may lack its update. Stalls within the peer's `maxPauseMs` don't count. Default: 10,000.
    */
   readonly timeoutMs?: number | undefined;
   /**

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { describe, expect, test, vi } from "vitest";
 import { createPeer, type HearsayError, json } from "../../src/index.js";
-import { type OpenShard, openShards } from "../../src/shards/index.js";
+import { type OpenShard, openShards, type Shard } from "../../src/shards/index.js";
 import { VirtualNetwork } from "../../src/sim/network.js";
 import { peerWithWarnings } from "../api/membership/warnings.js";
 import { counters, type Host, loadsOf, Rooms } from "./rooms.js";
@@ -143,6 +143,22 @@ describe("a graceful move", () => {
     await expect.poll(() => shards.placement()[0]?.shards.length).toBe(30);
     await withdraw();
     expect([saves, codes]).toEqual([30, ["alone"]]);
+  });
+
+  test("keeps its state if a declared pause outlasts the timeout of its save", async () => {
+    const rooms = await Rooms.start({ count: 1 });
+    const open: OpenShard = (...given) => {
+      const shard = counters(...given) as Required<Shard>;
+      const save = () => paused.sleep(100).then(() => paused.sleep(100).then(shard.save));
+      return { ...shard, save };
+    };
+    const paused: Host = await rooms.host({ open, maxPauseMs: 30_000 });
+    await rooms.countAll();
+    rooms.add();
+    void paused.withdraw();
+    await rooms.network.until(() => paused.running.size === 0);
+    await rooms.stall(paused, 15_000);
+    expect([await rooms.countAll(), paused.errors]).toEqual([[2], []]);
   });
 
   test("is followed by silence", async () => {
