@@ -129,6 +129,11 @@ export class LocalLoad {
     return totalMs;
   }
 
+  /** The longest single stall after `since`, less {@link stallCostMs}. */
+  longestStallMs(since: number): number {
+    return this.#stalls.reduce((longestMs, stall) => Math.max(longestMs, excusedMs(stall, since, stallCostMs)), 0);
+  }
+
   /** The deadline `durationMs` after `since`, not counting stalls. New stalls extend it, so recheck when it is due. */
   after(since: number, durationMs: number): number {
     return since + durationMs + this.stalledMs(since);

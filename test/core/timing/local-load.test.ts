@@ -67,6 +67,14 @@ test("a stall extends the deadlines of waits in progress, but not of later waits
   expect(load.deadline(60_000, 600)).toBe(60_600);
 });
 
+test("a long stall is still found after a short one", () => {
+  const load = new LocalLoad();
+  load.timerFired(0, 0);
+  load.timerFired(4_000, 3_900);
+  load.timerFired(4_300, 200);
+  expect([0, 1_000, 4_000, 4_300].map((since) => load.longestStallMs(since))).toEqual([3_950, 2_950, 250, 0]);
+});
+
 test("a deadline passes in a process that stalls at every turn", () => {
   const load = new LocalLoad();
   let now = 0;
