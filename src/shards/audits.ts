@@ -30,7 +30,7 @@ export class Audits {
    */
   #isolation: "alone" | "meeting" | number = 0;
   /** After a freeze, other hosts may have opened this host's shards. Calls to its idle copies wait for this audit. */
-  #thaw = { audit: 0 };
+  #thaw = { audit: 0, isPrecaution: true };
   /** Ends that wait. Undefined once it has ended. */
   #cancelWait: (() => void) | undefined;
 
@@ -47,6 +47,11 @@ export class Audits {
 
   get isDue(): boolean {
     return this.#done < this.#due;
+  }
+
+  /** Whether calls still wait for the audit after a freeze, if that is not done. */
+  get isThawing(): boolean {
+    return this.#cancelWait !== undefined;
   }
 
   finish(audit: number): void {
@@ -79,19 +84,38 @@ export class Audits {
     else if (this.#isolation === "meeting") this.#isolation = ++this.#due;
   }
 
-  /** The process has been frozen. @param discovery - the search for the hosts that have started meanwhile */
-  thaw(discovery: Promise<void>): void {
-    const thaw = { audit: Infinity };
+  /**
+   * The process has been frozen.
+   *
+   * @param discovery - the search for the hosts that have started meanwhile
+   * @param isPrecaution - whether the freeze may well have had no consequences
+   */
+  thaw(discovery: Promise<void>, isPrecaution: boolean): void {
+    const hasDoubts = this.#done < this.#thaw.audit && !this.#thaw.isPrecaution;
+    const thaw = { audit: Infinity, isPrecaution: isPrecaution && !hasDoubts };
     this.#thaw = thaw;
     void discovery.then(() => {
       thaw.audit = ++this.#due;
       this.#changed();
     });
-    this.prolongThaw();
+    this.#prolongThaw();
+  }
+
+  /** A contact has refused this host as dead. */
+  noteDisowned(): void {
+    this.#thaw.isPrecaution = false;
+    this.#prolongThaw();
+  }
+
+  /** Stops holding calls for the audit after a freeze, if that was only a precaution. */
+  dropPrecaution(): void {
+    if (!this.#thaw.isPrecaution) return;
+    this.#thaw = { audit: 0, isPrecaution: true };
+    this.#changed();
   }
 
   /** Lets calls wait anew for the audit after a freeze, if that is not done. */
-  prolongThaw(): void {
+  #prolongThaw(): void {
     if (this.#done >= this.#thaw.audit) return;
     this.#cancelWait?.();
     this.#cancelWait = this.#runtime.after(thawMaxMs, () => {
@@ -116,7 +140,7 @@ export class Audits {
 
   /** Whether a call to an open copy must wait for an audit. */
   delaysCall(copy: Copy, isOwnCall: boolean): boolean {
-    if (this.#cancelWait !== undefined && this.mayBeStale(copy)) return true;
+    if (this.isThawing && this.mayBeStale(copy)) return true;
     const isolation = this.#isolation;
     if (copy.isUsed || (isolation === "alone" && isOwnCall)) return false;
     return typeof isolation !== "number" || this.#done < isolation;

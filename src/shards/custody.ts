@@ -54,7 +54,7 @@ export class Custody {
   readonly #incoming = new Set<number>();
   /** Counts the calls of {@link discardAll}. A claim from before one of them is void. */
   #resets = 0;
-  /** Counts the calls of {@link noteFreeze}. A survey from before one of them is outdated. */
+  /** Counts the calls of {@link outdateSurveys}. A survey from before one of them is outdated. */
   #freezes = 0;
 
   constructor(sources: CustodySources) {
@@ -82,9 +82,13 @@ export class Custody {
   }
 
   /** The process has been frozen, and has started no call since the given time. */
-  noteFreeze(idleSince: number): void {
+  markIdle(since: number): void {
+    for (const copy of this.copies.values()) copy.idleSince ??= Math.max(since, copy.takenAt);
+  }
+
+  /** The other hosts may have declared this one dead since they last answered. */
+  outdateSurveys(): void {
     this.#freezes++;
-    for (const copy of this.copies.values()) copy.idleSince ??= Math.max(idleSince, copy.takenAt);
   }
 
   /** Answers another host. */
@@ -120,7 +124,7 @@ export class Custody {
       this.#handover.beginSurvey();
       const { reports, missing, isDisowned } = await contacts.survey(this.#surveyTimeoutMs());
       // A host that still lists this one as dead has probably taken its shards.
-      if (isDisowned) audits.prolongThaw();
+      if (isDisowned) audits.noteDisowned();
       if (!isCurrent()) return { isAudited: false, blocker: missing ?? `${atLeast} hosts` };
       const alike = reports.filter((report) => report.count === count);
       const areSettled = await Promise.all(alike.map((report) => this.#duplicates.resolve(report, before)));

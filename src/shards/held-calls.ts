@@ -24,6 +24,10 @@ export class HeldCalls {
     return [...this.#byShard.keys()];
   }
 
+  has(shard: number): boolean {
+    return this.#byShard.has(shard);
+  }
+
   /** @param resume - handles the call when it is released, or its caller has given up */
   hold(shard: number, question: ShardQuestion, resume: () => Result): Result {
     const { signal, payload } = question;

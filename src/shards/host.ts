@@ -13,7 +13,7 @@ import { Reporter } from "./reporter.js";
 import type { Roster, View } from "./roster.js";
 import { Rounds } from "./rounds.js";
 import { Router } from "./router.js";
-import type { Runtime } from "./runtime.js";
+import type { Freeze, Runtime } from "./runtime.js";
 import { Tally } from "./tally.js";
 import type { OpenShard } from "./types.js";
 
@@ -68,7 +68,7 @@ export class Host {
     this.#reporter = reporter;
     this.#reviewSoon = runtime.once(() => this.#review());
     this.#contacts = new Contacts(runtime, roster, settings.name, grantMs);
-    this.#checkForFreeze = runtime.watchFreezes(frozenMinMs, (since) => this.#thaw(since));
+    this.#checkForFreeze = runtime.watchFreezes(frozenMinMs, (freeze) => this.#thaw(freeze));
     this.#tally = new Tally(runtime.countsOf(settings.name));
     this.#quorum = new Quorum(runtime, this.#contacts, settings.atLeast, (state) => this.#leaseChanged(state));
     this.#audits = new Audits(runtime, this.#reviewSoon);
@@ -155,9 +155,16 @@ export class Host {
     return this.#quorum.check();
   }
 
-  #thaw(idleSince: number): void {
-    this.#custody.noteFreeze(idleSince);
-    if (this.#custody.copies.size > 0 || this.#custody.hasClaims) this.#audits.thaw(this.#discover());
+  #thaw({ since, isInSeries, isSurvivable }: Freeze): void {
+    this.#custody.markIdle(since);
+    const isPrecaution = isSurvivable || this.#roster.view.peers.size <= 1;
+    // A process that computes in one long block after another would never finish a survey, and so never run a call.
+    if (isInSeries && isPrecaution) {
+      this.#audits.dropPrecaution();
+      return;
+    }
+    this.#custody.outdateSurveys();
+    if (this.#custody.copies.size > 0 || this.#custody.hasClaims) this.#audits.thaw(this.#discover(), isPrecaution);
   }
 
   #isWanted(shard: number): boolean {

@@ -9,6 +9,15 @@ import type { LeaseState } from "./quorum.js";
 import type { Runtime } from "./runtime.js";
 import type { ShardQuestion } from "./types.js";
 
+/** How many new calls may join one line. Under overload, a line would never end, and no call in it can be shed. */
+const followersMax = 1_000;
+
+/** The calls of one shard that have been released, and wait for their turn. */
+interface Line {
+  length: number;
+  followers: number;
+}
+
 /** What the router needs from its host. */
 export interface RouterSources {
   readonly runtime: Runtime;
@@ -26,14 +35,20 @@ export interface RouterSources {
 export class Router {
   readonly #sources: RouterSources;
   readonly #held = new HeldCalls();
+  readonly #lines = new Map<number, Line>();
 
   constructor(sources: RouterSources) {
     this.#sources = sources;
   }
 
+  /** A new call goes behind the held calls of its shard, so that a stall does not change their order. */
   answer(question: Question): Result {
+    const { count, copies, catchUp } = this.#sources;
     const call = readCall(question);
-    return this.#route(shardOfKey(call.key, this.#sources.count), call);
+    const shard = shardOfKey(call.key, count);
+    if (this.#held.has(shard) && this.#isReady(copies.get(shard), catchUp(), false)) this.#held.release(shard);
+    const line = this.#lines.get(shard);
+    return line === undefined || ++line.followers > followersMax ? this.#route(shard, call) : this.#lineUp(shard, call);
   }
 
   /** Routes the held calls again that need not wait any longer. */
@@ -67,7 +82,17 @@ export class Router {
     if (!isWanted(shard)) return refusal("the shard is moving");
     if (copy?.phase === "parked" && copy.failure !== undefined) return refusal(copy.failure.error.message);
     copy?.watchOpening();
-    return this.#held.hold(shard, call, () => runtime.inTurn(() => this.#resume(shard, call)));
+    return this.#held.hold(shard, call, () => this.#lineUp(shard, call));
+  }
+
+  #lineUp(shard: number, call: ShardQuestion): Result {
+    const line = this.#lines.get(shard) ?? { length: 0, followers: 0 };
+    this.#lines.set(shard, line);
+    line.length++;
+    return this.#sources.runtime.inTurn(() => {
+      if (--line.length === 0) this.#lines.delete(shard);
+      return this.#resume(shard, call);
+    });
   }
 
   #resume(shard: number, call: ShardQuestion): Result {
@@ -76,7 +101,7 @@ export class Router {
     if (call.signal.aborted) return refusal("it was canceled");
     // A host that was frozen can't tell whether a caller has declared it dead. One that has not sends the call again.
     const copy = copies.get(shard);
-    if (copy !== undefined && audits.mayBeStale(copy)) return refusal("its host has been frozen");
+    if (copy !== undefined && audits.mayBeStale(copy) && !audits.isThawing) return refusal("its host has been frozen");
     return this.#route(shard, call);
   }
 }

@@ -10,6 +10,20 @@ export type { ShardCounts };
 
 /** The longest time for which the application's functions are called back to back. */
 const sliceMs = 8;
+/** Freezes with less running time between them than this form a series. A survey may not fit into such a gap. */
+const seriesGapMs = 1_000;
+/** Without a declared pause, a process that stalls for longer than this is usually declared dead. */
+const survivableMaxMs = 5_000;
+
+/** A long stall of this process. */
+export interface Freeze {
+  /** The last time at which the process is known to have run before it. */
+  readonly since: number;
+  /** Whether the process has hardly run since the previous one. */
+  readonly isInSeries: boolean;
+  /** Whether it was so short that the other peers may have waited for the process. */
+  readonly isSurvivable: boolean;
+}
 
 /** The timers and the logger of one peer. No timer fires after the peer has ended. */
 export class Runtime {
@@ -46,18 +60,23 @@ export class Runtime {
 
   /**
    * Returns a check that calls the listener if the process has been stopped for `forMs` at a stretch since the previous
-   * check. The listener gets the time of that check.
+   * check.
    */
-  watchFreezes(forMs: number, listener: (since: number) => void): () => void {
+  watchFreezes(forMs: number, listener: (freeze: Freeze) => void): () => void {
     const { schedule } = this.#hooks;
     let checkedAt = schedule.now;
+    let foundAt = -Infinity;
     return () => {
       const since = checkedAt;
-      const wasFrozen = schedule.runner.call((core, now) => {
+      const freeze = schedule.runner.call(({ inspection }, now) => {
         checkedAt = now;
-        return now - since >= forMs && core.inspection.wasFrozen(since, forMs);
+        if (now - since < forMs || !inspection.wasFrozen(since, forMs)) return undefined;
+        const isInSeries = now - foundAt - inspection.stalledMs(foundAt) < seriesGapMs;
+        foundAt = now;
+        const isSurvivable = !inspection.wasFrozen(since, Math.max(survivableMaxMs, inspection.maxPauseMs));
+        return { since, isInSeries, isSurvivable };
       });
-      if (wasFrozen) listener(since);
+      if (freeze !== undefined) listener(freeze);
     };
   }
 

@@ -190,6 +190,52 @@ test("after a stall, calls wait at most 5 s for another host that is stalled too
   expect(rooms.network.now - resumedAt).toBeLessThan(5_100);
 });
 
+test("a stall does not change the order of calls", async () => {
+  const rooms = await Rooms.start({ count: 2 });
+  const [host] = await rooms.hosts(2);
+  const key = rooms.keys[[...host!.running][0]!]!;
+  await rooms.countAll();
+  await rooms.stall(host!, 2_600);
+  const calls = [];
+  for (; calls.length < 50; await rooms.network.advance(1)) calls.push(rooms.client.request(key));
+  const answers = await rooms.network.until(Promise.all(calls));
+  expect(answers.map((answer) => answer.json())).toEqual(calls.map((_, index) => index + 2));
+});
+
+describe("a host that computes in one long block after another", () => {
+  test.each([
+    ["with default options", 2_900, {}],
+    ["within its declared pause", 6_000, patient],
+  ])("answers its calls %s", async (_how, blockMs, plan) => {
+    const rooms = await Rooms.start({ count: 2 });
+    const [host] = await rooms.hosts(2, plan);
+    const key = rooms.keys[[...host!.running][0]!]!;
+    await rooms.countAll();
+    const calls = [];
+    for (; calls.length < 15; await rooms.network.advance(5)) {
+      calls.push(rooms.client.request(key).catch(({ code }) => code));
+      await rooms.stall(host!, blockMs);
+    }
+    const outcomes = await rooms.network.until(Promise.all(calls));
+    expect(outcomes.filter((outcome) => typeof outcome === "string")).toEqual([]);
+  });
+
+  test("still yields after one that is far too long", async () => {
+    const rooms = await Rooms.start({ count: 2 });
+    const [host] = await rooms.hosts(2);
+    const [shard] = host!.running;
+    await rooms.countAll();
+    await rooms.stall(host!, 2_600);
+    expect(await rooms.count(shard!, host!.shards)).toBe(2);
+    rooms.network.freeze(host!.peer);
+    await rooms.network.advance(15_000);
+    for (const count of [1, 2, 3]) expect(await rooms.count(shard!)).toBe(count);
+    rooms.network.thaw(host!.peer);
+    await rooms.network.advance(1);
+    expect(await rooms.count(shard!, host!.shards)).toBe(4);
+  });
+});
+
 describe("a host that can open no shard", () => {
   test.each<[string, number, (host: Host) => Promise<never>]>([
     ["throws", 1_000, () => JSON.parse("{")],
