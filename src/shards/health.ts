@@ -27,6 +27,8 @@ export class Health {
   #clearAt = Infinity;
   /** How often it has stood back since a shard last worked. */
   #pauses = 0;
+  /** How often it has counted as healthy again since then. Each time, it may get a shard that no host can open. */
+  #clearings = 0;
 
   constructor(name: string, reporter: Reporter) {
     this.#name = name;
@@ -51,10 +53,12 @@ export class Health {
     this.#othersHealthySince = hasHealthyHost ? Math.min(this.#othersHealthySince, now) : Infinity;
     if (this.#returnAt !== undefined && hasHealthyHost && now < this.#returnAt) return this.#returnAt;
     this.#returnAt = undefined;
-    this.#clearAt = this.#isFailing && copies.length === 0 ? Math.min(this.#clearAt, now + pauseMinMs) : Infinity;
-    if (now >= this.#clearAt) [this.#isFailing, this.#clearAt] = [false, Infinity];
+    const clearAt = Math.min(this.#clearAt, now + backoffMs(this.#clearings, pauseMinMs, pauseMaxMs));
+    this.#clearAt = this.#isFailing && copies.length === 0 ? clearAt : Infinity;
+    if (now >= this.#clearAt)
+      [this.#isFailing, this.#clearAt, this.#clearings] = [false, Infinity, this.#clearings + 1];
     else if (this.#haveAllFailed(copies, -Infinity, now)) this.#isFailing = true;
-    else if (copies.some((copy) => works(copy, now))) [this.#isFailing, this.#pauses] = [false, 0];
+    else if (copies.some((copy) => works(copy, now))) [this.#isFailing, this.#pauses, this.#clearings] = [false, 0, 0];
     // Older tries don't count, or the first host to recover from a database's outage would get all shards.
     if (!this.#haveAllFailed(copies, this.#othersHealthySince, now)) {
       const tasks = this.#isFailing ? copies.filter((copy) => copy.phase === "opening" && !works(copy, now)) : [];

@@ -272,6 +272,13 @@ describe("a host that can open no shard", () => {
     expect(countsOf(broken)).toMatchObject({ moves: 5, open: 0, lostStates: 0 });
   });
 
+  test("passes a shard that no host can open back and forth less and less often", async () => {
+    const rooms = await Rooms.start({ count: 1 });
+    const hosts = await rooms.hosts(2, { open: () => JSON.parse("{") });
+    await rooms.network.advance(160_000);
+    for (const host of hosts) expect(countsOf(host).moves).toBeLessThanOrEqual(6);
+  });
+
   test("takes the states of the last healthy host", async () => {
     const rooms = await Rooms.start({ count: 4 });
     const healthy = await rooms.host();
