@@ -284,17 +284,27 @@ export class Election {
     const notBefore = diedAt === undefined ? 0 : diedAt + noticeMaxMs;
     const cancelTimer = schedule.after(unknownMaxMs, () => {
       claim.isOverdue = true;
+      read();
       reviewSoon();
     });
     const startedAt = turn === "first" ? schedule.now : undefined;
     const claim = { phase: "claiming" as const, notBefore, startedAt, isPolled: false, isOverdue: false, cancelTimer };
+    let isReading = false;
+    const read = (): void => {
+      if (isReading) return;
+      isReading = true;
+      schedule.runner.call((_core, now) =>
+        table.poll(now, "read", () => {
+          claim.isPolled = true;
+          reviewSoon();
+        }),
+      );
+    };
     this.#enterPhase(claim);
-    schedule.runner.call((_core, now) =>
-      table.poll(now, "read", () => {
-        claim.isPolled = true;
-        reviewSoon();
-      }),
-    );
+    // A `read` poll ends when gossip would have arrived, even without answers. After a stall, the neighbors may have
+    // dropped this process, and it would miss a run that began meanwhile. A `write` poll waits until they hear it again.
+    if (!this.#hasStalledSince(schedule.now - unknownMaxMs - staleClaimMs)) read();
+    else schedule.runner.call((_core, now) => table.poll(now, "write", () => schedule.soon(read)));
   }
 
   #run(candidacy: Candidacy): void {
