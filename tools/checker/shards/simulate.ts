@@ -77,6 +77,7 @@ class Run {
   readonly #client: Shards;
   /** The peer that is in a declared pause. */
   #stalled: Peer | undefined;
+  readonly #haveStalled = new Set<Peer>();
   #names = 0;
   #moves = 0;
   #isOver = false;
@@ -153,6 +154,8 @@ class Run {
     const onError = (error: Error): void => {
       ledger.record({ event: "error", host: label, message: error.message });
       if (error.cause === brokenOpen || this.#isExcusedTimeout(peer, error)) return;
+      // Release 1.1 counts a host's own declared pause against its timeouts.
+      if (isOld && this.#haveStalled.has(peer) && (error as HearsayError).code === "timeout") ledger.excuseLoss();
       if (ledger.isFaultless) ledger.violate("graceful shutdown", `${label} reports: ${error.message}`);
     };
     const withdraw = this.#open(peer).host(
@@ -299,6 +302,7 @@ class Run {
     if (early !== undefined) await network.advance(this.#dice.between(0, 4 * this.#plan.latencyMaxMs));
     network.freeze(stalled.peer);
     this.#stalled = stalled.peer;
+    this.#haveStalled.add(stalled.peer);
     const stopped = early ?? drain();
     await network.advance(forMs);
     network.thaw(stalled.peer);
