@@ -54,6 +54,11 @@ export class Audits {
     return this.#cancelWait !== undefined;
   }
 
+  /** Whether the audit after the last freeze is not done. */
+  get isThawDue(): boolean {
+    return this.#done < this.#thaw.audit;
+  }
+
   finish(audit: number): void {
     this.#done = Math.max(this.#done, audit);
   }
@@ -91,7 +96,7 @@ export class Audits {
    * @param isPrecaution - whether the freeze may well have had no consequences
    */
   thaw(discovery: Promise<void>, isPrecaution: boolean): void {
-    const hasDoubts = this.#done < this.#thaw.audit && !this.#thaw.isPrecaution;
+    const hasDoubts = this.isThawDue && !this.#thaw.isPrecaution;
     const thaw = { audit: Infinity, isPrecaution: isPrecaution && !hasDoubts };
     this.#thaw = thaw;
     void discovery.then(() => {
@@ -116,7 +121,7 @@ export class Audits {
 
   /** Lets calls wait anew for the audit after a freeze, if that is not done. */
   #prolongThaw(): void {
-    if (this.#done >= this.#thaw.audit) return;
+    if (!this.isThawDue) return;
     this.#cancelWait?.();
     this.#cancelWait = this.#runtime.after(thawMaxMs, () => {
       this.#cancelWait = undefined;
@@ -126,7 +131,7 @@ export class Audits {
 
   /** Whether another host may have opened the copy's shard during a freeze, as far as this host has found out. */
   mayBeStale(copy: Copy): boolean {
-    return copy.idleSince !== undefined && this.#done < this.#thaw.audit;
+    return copy.idleSince !== undefined && this.isThawDue;
   }
 
   noteClose(copy: Copy): void {

@@ -159,7 +159,7 @@ export class Host {
     this.#custody.markIdle(since);
     const isPrecaution = isSurvivable || this.#roster.view.peers.size <= 1;
     // A process that computes in one long block after another would never finish a survey, and so never run a call.
-    if (isInSeries && isPrecaution) {
+    if (isPrecaution && (isInSeries || this.#audits.isThawDue)) {
       this.#audits.dropPrecaution();
       return;
     }
