@@ -192,9 +192,12 @@ class Run {
       },
       { onError },
     );
-    // A leader may stall before the others know of its run. One of release 1.1 takes its `maxPauseMs` to notice a split.
+    // A leader may stall before the others know of its run. In release 1.1, a leader takes its `maxPauseMs` to notice a
+    // split, and a standby that resumes can miss a handover.
     const mayOverlap = (other: Peer): boolean =>
-      other === this.#stalled || (this.#oldPeers.has(other) && ledger.hasSplit);
+      other === this.#stalled ||
+      (this.#oldPeers.has(other) && ledger.hasSplit) ||
+      (isOld && this.#haveStalled.has(peer));
     if (hasElection) this.#roles.elect(label, peer, mayOverlap);
     this.#hosts.push({ name, label, peer, withdraw, isOld });
     ledger.record({ event: "started", host: label, ...(isOld && { isOld }) });
