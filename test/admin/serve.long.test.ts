@@ -8,6 +8,7 @@ import { SeatReadiness } from "../../src/http/seat-readiness.js";
 import { addMetrics, type CustomMetric, createPeer, createTestNetwork, ListenError } from "../../src/index.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { openQueue } from "../../src/queue/index.js";
+import { openShards } from "../../src/shards/index.js";
 import { TestAuthority } from "../net/security/test-authority.js";
 import { linkedPeers, startTestPeer } from "../support/api/loopback.js";
 import { atEnd, closedAtEnd, tempFolder } from "../support/cleanup.js";
@@ -142,10 +143,11 @@ describe("the registry of an application", () => {
   test("gets every metric that the shipped alerts use", async () => {
     const tls = new TestAuthority(tempFolder(), "ours").issue("peer");
     const [peer] = await linkedPeers(2, { tls });
-    // Metrics of queues and jobs have labels, and so exist only once these are used.
+    // Metrics of queues, jobs and shards have labels, and so exist only once these are used.
     await (await openQueue(peer!, "mail", { store: true, copies: 1 })).counts();
     peer!.work("resize", () => {});
     await peer!.dispatch("resize", "");
+    openShards(peer!, "rooms", { count: 1 }).host(() => {});
     const registry = new Registry();
     registerMetrics(peer!, registry);
     const text = await registry.metrics();
