@@ -75,7 +75,8 @@ async function deployment(program = example, variables = {}) {
     hostOf: (key: string) => placement().find(({ shards }) => shards.includes(documents.shardOf(key)))?.peer.stableName,
     /** Waits until exactly these hosts share all shards evenly. */
     async settled(...names: string[]) {
-      const hasShare = ({ shards }) => shards.length >= Math.floor(64 / names.length);
+      // The first host's entry can still list all shards when the second already lists its half.
+      const hasShare = ({ shards }) => Math.abs(shards.length - 64 / names.length) < 1;
       const hosts = () => placement().map((host) => hasShare(host) && host.peer.stableName);
       await expect.poll(() => hosts().sort()).toEqual(names);
     },
