@@ -50,7 +50,7 @@ export const shardBugs: Readonly<Record<string, ShardBug>> = {
   "shard-lease-ignored": {
     ...bug(
       "one host at a time",
-      14,
+      20,
       "quorum",
       "this.#lease.renew(sentAt);",
       "this.#lease.renew(sentAt + 3 * leaseMs);",
