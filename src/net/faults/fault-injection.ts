@@ -75,9 +75,10 @@ export class FaultInjection {
     if (wires === undefined) return;
     const { localPort } = socket;
     if (localPort === undefined) return;
-    wires.tap?.dialed(this.#target.port, localPort, splitAddress(remote).port);
-    socket.once("close", () => wires.hungUp(localPort));
-    wires.dialed(localPort, this.#target.port);
+    const to = splitAddress(remote).port;
+    wires.tap?.dialed(this.#target.port, localPort, to);
+    socket.once("close", () => wires.hungUp(localPort, to));
+    wires.dialed(localPort, this.#target.port, to);
   }
 
   /** Shows classic texts to the wiretap, before the core gets them. */
@@ -105,7 +106,7 @@ export class FaultInjection {
     if (this.isFrozen || this.#isStopped) return;
     for (const connection of this.#target.connections()) {
       const { port } = splitAddress(connection.remote);
-      if (this.isCut(connection.isInbound ? this.#wires?.dialerAt(port) : port)) connection.block();
+      if (this.isCut(connection.isInbound ? this.#wires?.dialerAt(port, this.#target.port) : port)) connection.block();
       else connection.unblock();
     }
   }

@@ -13,7 +13,7 @@ export class Wires {
   /** Observes the classic texts on these paths. */
   tap: Wiretap | undefined;
   readonly #listeners = new Map<number, () => void>();
-  /** Listening port of the dialer, by the port that its connection comes from. */
+  /** Listening port of the dialer, by the ports of its connection. Connections to different programs can share a port. */
   readonly #dialers = new Map<number, number>();
   #isCut: ((a: number, b: number) => boolean) | undefined;
 
@@ -36,19 +36,24 @@ export class Wires {
     this.#listeners.delete(port);
   }
 
-  /** The program that listens on `port` has dialed. Its connection comes from the port `from`. */
-  dialed(from: number, port: number): void {
-    this.#dialers.set(from, port);
-    if (this.#isCut !== undefined) for (const onChange of this.#listeners.values()) onChange();
+  /** The program that listens on `port` has dialed the one on `to`. Its connection comes from the port `from`. */
+  dialed(from: number, port: number, to: number): void {
+    this.#dialers.set(keyOf(from, to), port);
+    if (this.#isCut === undefined) return;
+    for (const end of [port, to]) this.#listeners.get(end)?.();
   }
 
-  /** The connection that came from this port is closed. */
-  hungUp(from: number): void {
-    this.#dialers.delete(from);
+  /** The connection between these ports is closed. */
+  hungUp(from: number, to: number): void {
+    this.#dialers.delete(keyOf(from, to));
   }
 
-  /** Listening port of the program whose connection comes from this port; undefined if it is not attached. */
-  dialerAt(from: number): number | undefined {
-    return this.#dialers.get(from);
+  /** Listening port of the program whose connection comes from the port `from`; undefined if it is not attached. */
+  dialerAt(from: number, to: number): number | undefined {
+    return this.#dialers.get(keyOf(from, to));
   }
+}
+
+function keyOf(from: number, to: number): number {
+  return from * 65_536 + to;
 }
