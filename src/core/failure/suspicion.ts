@@ -125,6 +125,11 @@ const unheardFactor = 4;
 export const accusersMax = 8;
 /** Limit for simultaneous suspects. Above it, accusations of further peers are ignored. */
 const casesMax = 100_000;
+/**
+ * A review reads all cases, and each case has its own deadlines. When half of a large network is lost, that would be
+ * quadratic work. So the pause between reviews is at least a millisecond for each full group of this many cases.
+ */
+const casesPerPauseMs = 32;
 
 /**
  * Collects accusations, and declares suspects dead.
@@ -148,6 +153,7 @@ export class Suspicion {
   readonly connectivity: Connectivity;
   readonly #cases = new Map<PeerId, Case>();
   readonly #quorum: AccuserQuorum;
+  #nextReviewAt = Number.NEGATIVE_INFINITY;
 
   constructor(
     self: ComponentSelf,
@@ -226,7 +232,7 @@ export class Suspicion {
       this.#io.emit(now, { type: "accused", record, accusation, accusations: one.accusations, from: undefined });
     } else if (one.agreedAt === undefined) {
       one.checkAt = Math.max(now, linkedAt + returnMs);
-      this.#timer.setBy(one.checkAt);
+      this.#reviewBy(one.checkAt);
     }
   }
 
@@ -284,6 +290,7 @@ export class Suspicion {
   /** Decides the cases that are due, and asks for checks of suspects with too few accusers. */
   timeout(now: number): void {
     this.#probeSeedsIfDue(now);
+    this.#nextReviewAt = now + Math.floor(this.#cases.size / casesPerPauseMs);
     for (const [id, one] of this.#cases) {
       const record = this.#sources.members.get(id);
       if (this.connectivity.isCutOff(now)) one.hearingSince = now;
@@ -305,9 +312,13 @@ export class Suspicion {
           else if (this.#hasLostAccusers(one)) this.onCheckPassed(now, record);
           else this.#repeat(now, record, one);
         }
-        this.#timer.setBy(Math.min(one.checkAt, deadline));
+        this.#reviewBy(Math.min(one.checkAt, deadline));
       }
     }
+  }
+
+  #reviewBy(at: number): void {
+    this.#timer.setBy(Math.max(at, this.#nextReviewAt));
   }
 
   /** Probes the seeds while all peers are silent, until one is heard again or none is left. */
@@ -386,7 +397,7 @@ export class Suspicion {
         this.#verifyRefusal(now, one);
       }
     }
-    this.#timer.setBy(Math.max(now, Math.min(this.#deadlineOf(now, one), one.checkAt)));
+    this.#reviewBy(Math.max(now, Math.min(this.#deadlineOf(now, one), one.checkAt)));
   }
 
   /**

@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { peerDefaults } from "../../../src/core/config.js";
 import { AccusationDamping } from "../../../src/core/failure/accusation-damping.js";
 import { accusersNeeded } from "../../../src/core/failure/accuser-quorum.js";
@@ -533,4 +533,19 @@ test("after three peers have refuted their silence, a fourth survives although i
     scene.suspicion.onRecordRenewed(refutesAt, { id: idOf(slow) }, false);
   }
   expect(scene.died).toEqual([]);
+});
+
+test("many suspects share their reviews, and each still dies within a moment of its own deadline", () => {
+  const scene = new Scene(3);
+  const suspects = 320;
+  const reviews = vi.spyOn(scene.suspicion, "timeout");
+  for (let at = 0; at < suspects; at++) {
+    for (const accuser of [1, 2, 99]) scene.accuse({ ...by(accuser, "silent"), subject: idOf(100 + at) }, at);
+  }
+  scene.run(suspicionMaxMs);
+  const delays = scene.died.map(([, at], index) => at - index - silentGraceMs);
+  expect(delays).toHaveLength(suspects);
+  expect(Math.min(...delays)).toBeGreaterThanOrEqual(0);
+  expect(Math.max(...delays)).toBeLessThan(20);
+  expect(reviews.mock.calls.length).toBeLessThan(suspects / 2);
 });
