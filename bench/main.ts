@@ -184,6 +184,7 @@ program
   .addOption(
     new Option("--clock <kind>", "the clock of Hearsay's peers").choices(["stepped", "real"]).default("stepped"),
   )
+  .option("--real-time-peers <n>", "memberlist: larger fleets get slower timers", integer(1, 2_000), 100)
   .option("--seconds <n>", "length of idle, publish and partition", integer(1, 3_600), 20)
   .option("--settle-seconds <n>", "pause before idle", integer(0, 3_600), 60)
   .option("--rate <n>", "publish: messages a second, of the whole fleet", integer(1, 1_000), 5)

@@ -16,8 +16,9 @@
  * Hearsay also publishes during the last three phases, and every message must reach every peer that still runs.
  *
  * One core can't run hundreds of peers in real time while they all start. So Hearsay's clock is stepped by default: see
- * `scale/stepped-clock.ts`. Its times are then those of a fleet that never lacks CPU. memberlist always has the real
- * clock and its own timers, so it needs an otherwise idle host.
+ * `scale/stepped-clock.ts`. Its times are then those of a fleet that never lacks CPU. memberlist has the real clock, so
+ * it needs an otherwise idle host. Where its own timers would overload that host, they are all stretched by one factor,
+ * and its times are divided by that factor.
  */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
@@ -36,7 +37,9 @@ export interface ScaleOptions extends Omit<FleetPlan, "peers"> {
   readonly peers: readonly number[];
   readonly systems: readonly ScaleSystem[];
   /** The clock of Hearsay's fleets. */
-  readonly clock: ScaleRow["clock"];
+  readonly clock: "real" | "stepped";
+  /** The largest fleet of memberlist that keeps its own timers. Those of larger ones are stretched in proportion. */
+  readonly realTimePeers: number;
   /** The checkout that runs as `baseline`. */
   readonly baseline?: string | undefined;
   progress(line: string): void;
@@ -48,7 +51,7 @@ const goPath = "/usr/share/gocode";
 
 /** Runs each system at each size. */
 export function benchScale(options: ScaleOptions): Promise<ScaleRow[]> {
-  const { peers: sizes, systems, clock: ownClock, baseline, progress, ...script } = options;
+  const { peers: sizes, systems, clock: ownClock, realTimePeers, baseline, progress, ...script } = options;
   if (spawnSync("unshare", ["--net", "ip", "link"]).status !== 0)
     throw new BenchError("this benchmark needs root and iproute2, to give each fleet a network namespace");
   if (script.restarts + 3 > Math.min(...sizes))
@@ -65,9 +68,12 @@ export function benchScale(options: ScaleOptions): Promise<ScaleRow[]> {
     const rows: ScaleRow[] = [];
     for (const peers of sizes) {
       for (const [system, command] of commands) {
-        const clock = system === "memberlist" ? "real" : ownClock;
+        const slowdown = Math.ceil(peers / realTimePeers);
+        const isRival = system === "memberlist";
+        const clock: ScaleRow["clock"] = !isRival ? ownClock : slowdown === 1 ? "real" : `slowed ${slowdown}×`;
+        const argument = isRival ? String(slowdown) : clock;
         const plan: FleetPlan = { ...script, peers };
-        for await (const line of linesOf([...command, JSON.stringify(plan), clock], signal)) {
+        for await (const line of linesOf([...command, JSON.stringify(plan), argument], signal)) {
           rows.push(rowOf({ system, peers, clock }, JSON.parse(line)));
           progress(`${peers} ${system}: ${line}`);
         }

@@ -1,5 +1,6 @@
-// The process of a memberlist fleet: encrypted, and with the defaults for a LAN. Its argument is the plan as JSON, and
-// it prints a line for each phase. phases.ts defines both.
+// The process of a memberlist fleet: encrypted, and with the defaults for a LAN. Its first argument is the plan as JSON,
+// and it prints a line for each phase. phases.ts defines both. The second argument is the factor that stretches all timers.
+// Durations are divided by it before they are printed.
 package main
 
 import (
@@ -22,20 +23,19 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-const (
-	// Below the ephemeral ports. Nothing else listens in the namespace.
-	firstPort = 10000
-	aftermath = 2 * time.Second
-)
+// Below the ephemeral ports. Nothing else listens in the namespace.
+const firstPort = 10000
 
 var (
 	plan struct {
 		Peers, SettleSeconds, Seconds, Restarts, LimitSeconds int
 		Phases                                                []string
 	}
-	secret  = make([]byte, 32)
-	members []*member
-	started int
+	slowdown  int
+	aftermath time.Duration
+	secret    = make([]byte, 32)
+	members   []*member
+	started   int
 	// The running members by address, which is also their name.
 	running     sync.Map
 	falseDeaths atomic.Int64
@@ -99,6 +99,10 @@ func add() *member {
 	check(err)
 	m := &member{Transport: transport, address: fmt.Sprintf("127.0.0.1:%d", port)}
 	config := memberlist.DefaultLANConfig()
+	for _, timer := range []*time.Duration{&config.TCPTimeout, &config.PushPullInterval, &config.ProbeTimeout,
+		&config.ProbeInterval, &config.GossipInterval, &config.GossipToTheDeadTime} {
+		*timer *= time.Duration(slowdown)
+	}
 	config.Name, config.AdvertiseAddr, config.AdvertisePort = m.address, "127.0.0.1", port
 	config.Transport, config.Events, config.SecretKey, config.Logger = m, m, secret, silent
 	m.list, err = memberlist.Create(config)
@@ -120,7 +124,7 @@ func (m *member) join(oldest []*member) {
 		if count, _ := m.list.Join(contacts); count > 0 {
 			return
 		}
-		time.Sleep(time.Second)
+		time.Sleep(seconds(1))
 	}
 }
 
@@ -137,20 +141,22 @@ func remove(victim *member) {
 
 // The seconds until each member lists as many members as there are, or nil at the plan's limit.
 func right() *float64 {
-	for since := time.Now(); time.Since(since) < seconds(plan.LimitSeconds); time.Sleep(50 * time.Millisecond) {
+	for since := time.Now(); time.Since(since) < seconds(plan.LimitSeconds); time.Sleep(seconds(1) / 20) {
 		isRight := true
 		for _, m := range members {
 			isRight = isRight && m.listed.Load() == int64(len(members))
 		}
 		if isRight {
-			elapsed := time.Since(since).Seconds()
+			elapsed := secondsSince(since)
 			return &elapsed
 		}
 	}
 	return nil
 }
 
-func seconds(count int) time.Duration { return time.Duration(count) * time.Second }
+func seconds(count int) time.Duration { return time.Duration(count*slowdown) * time.Second }
+
+func secondsSince(since time.Time) float64 { return time.Since(since).Seconds() / float64(slowdown) }
 
 var phases = map[string]func() *float64{
 	"start": func() *float64 {
@@ -227,6 +233,9 @@ func main() {
 	check(json.Unmarshal([]byte(os.Args[1]), &plan))
 	_, err := rand.Read(secret)
 	check(err)
+	slowdown, err = strconv.Atoi(os.Args[2])
+	check(err)
+	aftermath = seconds(2)
 	emptyHeap := heapBytes()
 	for _, phase := range plan.Phases {
 		play, isKnown := phases[phase]
@@ -243,7 +252,7 @@ func main() {
 		count := float64(len(members))
 		check(json.NewEncoder(os.Stdout).Encode(map[string]any{
 			"phase":        phase,
-			"seconds":      time.Since(since).Seconds(),
+			"seconds":      secondsSince(since),
 			"rightSeconds": rightSeconds,
 			"cpuMs":        (cpuMs - cpuBefore) / count,
 			"bytes":        (bytes - bytesBefore) / count,

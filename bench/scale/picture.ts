@@ -19,10 +19,13 @@ export function scalePicture(rows: readonly ScaleRow[]): Picture {
       })),
     };
   };
-  const isStepped = rows.some(({ clock }) => clock === "stepped");
+  const notes = ["Encrypted, on real sockets in one process"];
+  if (rows.some(({ clock }) => clock === "stepped")) notes.push("Hearsay's clock is stepped");
+  const slowed = rows.filter(({ clock }) => clock.startsWith("slowed")).map(({ peers }) => peers);
+  if (slowed.length > 0) notes.push(`memberlist's timers are slowed from ${Math.min(...slowed)} peers`);
   return {
     title: "The cost of one peer as its network grows",
-    subtitle: `Encrypted, on real sockets in one process${isStepped ? ". Hearsay's clock is stepped" : ""}`,
+    subtitle: notes.join(". "),
     source: null,
     panels: [
       panel("All start at once", "CPU (ms)", "start", ({ cpuMs }) => cpuMs),

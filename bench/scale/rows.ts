@@ -9,7 +9,8 @@ export type ScaleSystem = "hearsay" | "baseline" | "memberlist";
 export interface ScaleRow extends Reading {
   readonly system: ScaleSystem;
   readonly peers: number;
-  readonly clock: "real" | "stepped";
+  /** Hearsay's clock can be stepped, and memberlist's timers can be slowed. */
+  readonly clock: "real" | "stepped" | `slowed ${number}×`;
   /** Whether the member lists became right, without a false death or a lost message. Null for other systems. */
   readonly met: boolean | null;
 }

@@ -25,6 +25,12 @@ test.each([{ lost: 1 }, { falseDeaths: 1 }, { rightSeconds: null }])(
   },
 );
 
+test("the table and the chart say where memberlist's timers were slowed", () => {
+  const rows = [rowOf({ system: "memberlist", peers: 256, clock: "slowed 3×" }, sound)];
+  expect(scaleTable(rows)).toContain("slowed 3×");
+  expect(scalePicture(rows).subtitle).toContain("slowed from 256 peers");
+});
+
 test("the chart names a stepped clock, and leaves out what was not measured", () => {
   const { subtitle, panels } = scalePicture([
     rowOf(ours, sound),
