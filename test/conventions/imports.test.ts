@@ -54,11 +54,11 @@ test.each([
   expect(stdout.trim().split(",")).toEqual(Object.keys(source).sort());
 });
 
-test('import "hearsay/sim" loads no Node.js module, and no package except a hash library', () => {
+test('import "hearsay/sim" loads no Node.js module, and no package', () => {
   const { sources, packages } = loadedBy("lib/sim/index.js");
   expect(sources).toContain("src/core/peer-core.ts");
   expect(sources).toContain("src/sim/scenario/run.ts");
-  expect(packages).toEqual(["@noble/hashes"]);
+  expect(packages).toEqual([]);
 });
 
 test.each([

@@ -1,5 +1,6 @@
 /** The page's connection to the worker that runs the simulator. */
-import { scenarioFragment, scenarioOfFragment } from "../../src/sim/scenario/fragment.js";
+import { scenarioFragment } from "../../src/sim/scenario/fragment.js";
+import { scenarioOfFragment } from "../../src/sim/scenario/fragment-reader.js";
 import type { Fault, Scenario } from "../../src/sim/scenario/scenario.js";
 import type { Frame, WorkerCommand, WorkerReply } from "./frames.js";
 

@@ -1,8 +1,9 @@
 import { StatusIcon, statusLabels } from "../graph/status-icon.js";
 import { Copies, Coverages, Curve } from "./curve.js";
 import { type Frame, type Status, statuses } from "./frames.js";
-import { medianOf, ofScene, sceneOf, scenes, sliders, withSlider } from "./scenes.js";
+import { ofScene, sceneOf, scenes } from "./scenes.js";
 import type { Session } from "./session.js";
+import { medianOf, sliders, withSlider } from "./sliders.js";
 
 /** The sidebar: scenario, numbers, guarantees, sliders and the event log. */
 export function Side({ session, onTrace }: { readonly session: Session; onTrace(file: File): void }) {

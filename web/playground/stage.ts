@@ -3,10 +3,10 @@
 import { ScenarioRun } from "../../src/sim/scenario/run.js";
 import { scenario as checked, type Fault, type Scenario } from "../../src/sim/scenario/scenario.js";
 import { type TraceLine, traceLineExcess } from "../../src/sim/trace/trace-lines.js";
+import { isComparedWithClassic } from "./beside-classic.js";
 import { Chronicle } from "./chronicle.js";
 import { ClassicTwin } from "./classic-twin.js";
 import type { ShownViolation } from "./frames.js";
-import { isComparedWithClassic } from "./scenes.js";
 
 /** A run that can be played forwards, and from the start again. */
 export interface Stage {

@@ -1,5 +1,7 @@
 /** One process of a peer in a scenario. A restart creates a new instance, with the same `number`. */
 
+import { bridgeWith } from "../../classic/bridge.js";
+import type { MakeClassicSide } from "../../core/classic.js";
 import type { PeerConfig } from "../../core/config.js";
 import type { Effects } from "../../core/effects.js";
 import type { Address } from "../../core/model/address.js";
@@ -9,7 +11,6 @@ import type { Channel, Message } from "../../core/model/message.js";
 import { PeerCore } from "../../core/peer-core.js";
 import type { PeerEvent } from "../../core/peer-events.js";
 import { type Random, sample } from "../../core/random.js";
-import { virtualClassicSide } from "../classic-side.js";
 import type { VirtualNetwork } from "../network.js";
 import type { VirtualProcess } from "../process.js";
 import { chargedSignatures } from "../processors/work.js";
@@ -58,6 +59,14 @@ export const workloadTopic = "t";
 const falseAccusations = 3;
 /** Messages that a replayer remembers. */
 const recordedMax = 256;
+
+/**
+ * A peer needs its classic side, because it may take a slow seed for a classic one. That side hashes only texts that
+ * classic programs have written, and a scenario has no such program. So browsers need not load a hash function.
+ */
+const classicSide: MakeClassicSide = bridgeWith(() => {
+  throw new Error("a peer of a scenario got a text from a classic program");
+});
 
 /**
  * A real core in a virtual process, with a record of what it has delivered, against which the guarantees are checked.
@@ -139,7 +148,7 @@ export class SimulatedPeer {
         this.#effects = effects;
         const fragments = effects.fragments!;
         const signatures = chargedSignatures(simulatedSignatures, work);
-        const core = new PeerCore({ ...self, signatures }, config, virtualClassicSide, coreRandom, {
+        const core = new PeerCore({ ...self, signatures }, config, classicSide, coreRandom, {
           dial: (to, dialect) => effects.dial(to, dialect),
           send: (link, message) => {
             if (this.#isDropped(message)) return;

@@ -45,8 +45,8 @@ describe("the package", () => {
   test("has the full license of each bundled package", () => {
     const [, ...sections] = shipped("lib/THIRD-PARTY-LICENSES.md").split(/^## (?=\S+ \d\S+ \()/m);
     const names = sections.map((section) => section.split(" ")[0]!);
-    // One each from the library, the command line, the dashboard, its worker and the playground's worker.
-    const samples = ["prom-client", "log-update", "preact", "graphology-layout-forceatlas2", "@noble/hashes"];
+    // One each from the library, the command line, the dashboard and its worker.
+    const samples = ["prom-client", "log-update", "preact", "graphology-layout-forceatlas2"];
     expect(names).toEqual(expect.arrayContaining(samples));
     for (const section of sections) {
       const [name, version] = section.split(" ");

@@ -4,6 +4,8 @@
  *
  * Texts mark a new word with stars, and explain it in the same place.
  */
+
+import type { Scenario, Step as ScenarioStep } from "../../../src/sim/scenario/model.js";
 import {
   at,
   count,
@@ -12,12 +14,10 @@ import {
   heal,
   partition,
   publish,
-  type Scenario,
   type ScenarioParts,
-  type Step as ScenarioStep,
-  scenario,
   these,
-} from "../../../src/sim/scenario/scenario.js";
+  withDefaults,
+} from "../../../src/sim/scenario/parts.js";
 import { ofScene, onTrees, scenes } from "../scenes.js";
 import type { Pace } from "./pace.js";
 
@@ -98,7 +98,14 @@ const plumtree = { name: "Plumtree, 2007", address: "https://doi.org/10.1109/SRD
 
 /** A scenario in which peers publish only what the story makes them publish. */
 function quiet(parts: ScenarioParts): Scenario {
-  return scenario({ name: "story", joinEveryMs: 20, workload: { everyMs: 0 }, forMs: 60_000, ...onTrees, ...parts });
+  return withDefaults({
+    name: "story",
+    joinEveryMs: 20,
+    workload: { everyMs: 0 },
+    forMs: 60_000,
+    ...onTrees,
+    ...parts,
+  });
 }
 
 /** The numbered steps but the last one, which is `ending.tsx`. */
@@ -319,5 +326,5 @@ export function runOf(
     added.push(...act.faults(choice, toMs));
     toMs = act.untilMs;
   }
-  return { scenario: scenario({ ...step.scenario, steps: [...step.scenario.steps, ...added] }), toMs };
+  return { scenario: withDefaults({ ...step.scenario, steps: [...step.scenario.steps, ...added] }), toMs };
 }
