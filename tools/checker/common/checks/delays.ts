@@ -1,5 +1,6 @@
 /** Upper bounds for delays between healthy processes, derived from link speeds, latency, handler times and pauses. */
 import { sliceMs } from "../../../../src/api/scheduling/handler-slices.js";
+import { suspicionMaxMs } from "../../../../src/core/failure/suspicion.js";
 import { smallNetworkMax } from "../../../../src/core/model/members.js";
 import { receiveBuffer } from "../../../../src/sim/receive-buffers.js";
 import type { CallRecord, HandlerRun, History, ProcessRecord } from "../history.js";
@@ -116,7 +117,7 @@ export function transitMs(history: History, call: CallRecord, receiver: ProcessR
   const trips = setupTrips + Math.ceil(slowStartTrips + bufferTrips + windows);
   const pausesMs = sum(path, (one) => pausedMs(history, one, called.at, toMs));
   const pacedMs = wasOverloaded(path, called.at, toMs) ? overload.pacingMs + overload.fetchMs : 0;
-  const treeMs = mayUseTree(history, call) ? announcementMs + pacedMs : 0;
+  const treeMs = (mayUseTree(history, call) ? announcementMs : 0) + (mayBePaced(history, call) ? pacedMs : 0);
   return (
     trips * tripMs + uploadMs(history, [...path, ...pacersOf(history, call, toMs)], called.at, toMs) + pausesMs + treeMs
   );
@@ -212,4 +213,10 @@ function endMs({ settled, caller, runs }: CallRecord): number {
 
 function sum<Item>(items: readonly Item[], amountOf: (item: Item) => number): number {
   return items.reduce((total, item) => total + amountOf(item), 0);
+}
+
+/** Pacing depends on the length of the publisher's member list, and a crashed process is listed until its verdict. */
+function mayBePaced(history: History, call: CallRecord): boolean {
+  const listed = runningDuring(history, call.called.at - suspicionMaxMs, call.called.at);
+  return mayUseTree(history, call) || (listed.length > smallNetworkMax && isKind(call.plan, "publish", "enqueue"));
 }
