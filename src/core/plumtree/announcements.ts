@@ -8,7 +8,7 @@
 import type { BroadcastConfig } from "../config.js";
 import { bySlot, type Neighbor, type PeerId } from "../model/identity.js";
 import type { Announcement } from "../model/message.js";
-import { never, type Timer, type TimerHandler } from "../timing/timers.js";
+import { longAgo, never, type Timer, type TimerHandler } from "../timing/timers.js";
 import type { Timing } from "../timing/timing.js";
 
 /** The longest wait of an announcement while no message is missing. */
@@ -17,6 +17,11 @@ export const slowIntervalMs = 8_000;
 const fastIntervalMs = 250;
 /** How long announcements stay frequent after a missing message or a lost neighbor. */
 const fastModeMs = 10_000;
+/**
+ * A tree can come apart while nothing is published, and only a missing message shows that. Occasional publishers depend
+ * on trees, so in a large network a message that follows a pause of this length is announced as in fast mode.
+ */
+const quietMs = 2_000;
 /** The minimum delay before announcements are sent because their count has reached the batch size. */
 const pauseMs = 100;
 /** During a backlog, neighbors delay their requests anyway, so announcements are delayed too, up to this long. */
@@ -48,6 +53,8 @@ interface Waiting {
   count: number;
   /** When the oldest pending announcement was queued. */
   since: number;
+  /** When the newest announcement was queued. */
+  addedAt: number;
   flushAt: number;
   /** True until the first announcement to this neighbor. */
   isNew: boolean;
@@ -65,15 +72,18 @@ export class Announcements {
   readonly #timing: Timing;
   readonly #timer: Timer;
   readonly #batchCount: number;
+  readonly #isLarge: () => boolean;
   readonly #waiting: Waiting[] = [];
   #runs: Run[] = [];
   #fastUntil = Number.NEGATIVE_INFINITY;
 
   /**
    * @param jitter - 0 to 1, different for each peer, so that neighbors do not announce at the same time
+   * @param isLarge - see `Members.isLarge`
    * @param send - sends the announcements that are {@link due}
    */
-  constructor(config: BroadcastConfig, jitter: number, timing: Timing, send: TimerHandler) {
+  constructor(config: BroadcastConfig, jitter: number, timing: Timing, isLarge: () => boolean, send: TimerHandler) {
+    this.#isLarge = isLarge;
     this.#timing = timing;
     this.#timer = timing.timers.add("send-announcements", send);
     this.#batchCount = Math.max(1, Math.round(config.ihaveBatchCount * (0.75 + jitter / 2)));
@@ -103,6 +113,8 @@ export class Announcements {
         waiting.since = now;
         this.#flushBy(waiting, now + (isFast ? this.#fastIntervalMs(now) : slowIntervalMs));
       }
+      if (now - waiting.addedAt >= quietMs && this.#isLarge()) this.#flushBy(waiting, now + this.#fastIntervalMs(now));
+      waiting.addedAt = now;
       if (before < this.#batchCount && waiting.count >= this.#batchCount) {
         this.#flushBy(waiting, Math.max(now, waiting.since + pauseMs));
       }
@@ -199,7 +211,7 @@ export class Announcements {
 
   /** The link to a new neighbor may be the only one between two parts of the network: announce soon. */
   neighborUp(neighbor: Neighbor): void {
-    this.#waiting.push({ neighbor, count: 0, since: 0, flushAt: never, isNew: true });
+    this.#waiting.push({ neighbor, count: 0, since: 0, addedAt: longAgo, flushAt: never, isNew: true });
     this.#waiting.sort(bySlot);
   }
 

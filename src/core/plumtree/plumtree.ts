@@ -57,13 +57,14 @@ export class Plumtree {
     history: History,
     fetch: RepairFetcher,
     io: ComponentContext<PlumtreeEvent>,
+    isLarge: () => boolean = () => false,
   ) {
     this.#history = history;
     this.#fetch = fetch;
     this.#io = io;
     this.trees = new Trees(self, io);
     const jitter = Number.parseInt(self.slice(-2), 16) / 255;
-    this.#announcements = new Announcements(config, jitter, io, (now) => {
+    this.#announcements = new Announcements(config, jitter, io, isLarge, (now) => {
       for (const neighbor of this.#announcements.due(now)) this.#flush(neighbor);
     });
     io.timers.add("fetch-missing", (now) => this.#ask(now));

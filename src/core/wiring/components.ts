@@ -226,7 +226,14 @@ export class Components {
       (id) => links.lastDownloadFrom(id),
       (id) => this.fanout.receiver.isInTransfer(io.clock.now, id, config.reconcile.holeAfterMs),
     );
-    this.plumtree = new Plumtree(self.contact.id, config.broadcast, history, fetch, io);
+    this.plumtree = new Plumtree(
+      self.contact.id,
+      config.broadcast,
+      history,
+      fetch,
+      io,
+      () => this.directory.table.isLarge,
+    );
     this.repairSender = new RepairSender(history, io, signatures, links);
     const isRunning: IsRunning = ({ origin, epoch }) =>
       this.directory.table.isPresent(origin) && this.directory.table.get(origin)?.epoch === epoch;

@@ -28,14 +28,14 @@ function beacon(root: number, distance = 1): Beacon {
 }
 
 /** Peer 0, with neighbors 0, 1, … in the slots of these numbers. */
-function peerWith(count: number) {
+function peerWith(count: number, isLarge = false) {
   const delivered: number[] = [];
   const { io, sent, run, neighbors } = partIo<PlumtreeEvent>((_now, event) => {
     if (event.type === "delivered") delivered.push(event.batch.seq);
   });
   const history = new History(peerDefaults.history);
   const fetch = new RepairFetcher(history, io);
-  const broadcast = new Plumtree(idOf(0), peerDefaults.broadcast, history, fetch, io);
+  const broadcast = new Plumtree(idOf(0), peerDefaults.broadcast, history, fetch, io, () => isLarge);
   for (let slot = 0; slot < count; slot++) {
     neighbors.push(neighborOf(slot, (100 + slot) as LinkId));
     broadcast.neighborUp(neighbors[slot]!);
@@ -76,8 +76,8 @@ function peerWith(count: number) {
 }
 
 /** A peer that receives peer 9's tree through slot 0, and sends only announcements to slots 1 and 2. */
-function leaf() {
-  const peer = peerWith(3);
+function leaf(isLarge = false) {
+  const peer = peerWith(3, isLarge);
   peer.gossip(0, 0, 9, 2, batch(9, 1));
   for (const slot of [1, 2]) peer.receive(1, slot, { type: "prune", tree: idOf(9) });
   // The first announcement on a link comes soon: these are the later ones.
@@ -140,6 +140,27 @@ describe("under overload", () => {
 });
 
 describe("announcements", () => {
+  test.each([
+    ["large", 2],
+    ["small", 0],
+  ])("in a %s network, a message after a pause is announced to %i neighbors within 300 ms", (size, count) => {
+    const { gossip, runTo } = leaf(size === "large");
+    for (const seq of [2, 3, 4]) {
+      gossip(20_000 + 2_000 * seq, 0, 9, 2, batch(9, seq));
+      expect(runTo(20_300 + 2_000 * seq)).toHaveLength(count);
+    }
+  });
+
+  test("in a large network, the announcements of a steady stream still wait", () => {
+    const { gossip, runTo } = leaf(true);
+    gossip(30_000, 0, 9, 2, batch(9, 2));
+    runTo(30_900);
+    for (let seq = 3; seq < 9; seq++) {
+      gossip(28_000 + 1_000 * seq, 0, 9, 2, batch(9, seq));
+      expect(runTo(28_900 + 1_000 * seq)).toEqual([]);
+    }
+  });
+
   test("a stream of any length needs one entry per announcement frame", () => {
     const { gossip, runTo } = leaf();
     for (let seq = 2; seq <= 1_001; seq++) gossip(30_000, 0, 9, 2, batch(9, seq));
