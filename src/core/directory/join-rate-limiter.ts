@@ -2,14 +2,18 @@
  * Limits how many unknown peers each neighbor may add to the member list.
  *
  * An invented peer looks like a real one until it is dialed. It costs memory at all peers, and dials to an address that
- * the attacker chose. Honest neighbors seldom report many new peers, with two exceptions:
+ * the attacker chose. Honest neighbors seldom report many new peers, with three exceptions:
  * - Very many peers join at once. Each of five neighbors then is the first to report a few hundred. The burst allows
  *   for them.
- * - This peer itself is new. Then one neighbor may report all peers of the network.
+ * - Two networks merge, and one link reports all peers of the other side. That neighbor draws on a reserve, which all
+ *   neighbors share.
+ * - This peer itself is new. Until it has joined, any neighbor may report all peers of the network, because the join
+ *   would otherwise end with an incomplete list. Afterwards only one may.
  *
  * A refused peer is not lost: anti-entropy brings it again.
  *
- * This only bounds the rate: of thousands of identities that an attacker invents, hundreds still enter the member list.
+ * This only bounds the rate: an attacker that holds all five links can add 4,000 invented peers at once, and then 100
+ * per second.
  */
 
 import type { Neighbor } from "../model/identity.js";
@@ -17,9 +21,12 @@ import { TokenBucket } from "../timing/rate-limits.js";
 import { longAgo } from "../timing/timers.js";
 
 /** The average number of new peers that a neighbor may add per second. */
-const perSecond = 20;
+const perSecond = 16;
 /** The number of new peers that a neighbor may add in one burst. */
-const burst = 800;
+const burst = 400;
+/** The average rate and the burst of the reserve. */
+const reservePerSecond = 20;
+const reserveBurst = 2_000;
 /** A peer counts as new for this long after it last knew no other peer. */
 const newMs = 10_000;
 
@@ -32,6 +39,7 @@ export class JoinRateLimiter {
   readonly #budgets = new Map<Neighbor, TokenBucket>();
   /** Buckets of former neighbors. New neighbors inherit them, so an attacker gains nothing by connecting again. */
   readonly #freeBudgets: TokenBucket[] = [];
+  readonly #reserve = new TokenBucket(reservePerSecond, reserveBurst);
   #newUntil = longAgo;
   /** The neighbor that is exempt from the limit while this peer is new. It is the first neighbor to report a peer. */
   #guide: Neighbor | undefined;
@@ -40,16 +48,17 @@ export class JoinRateLimiter {
    * Whether a neighbor may add one more peer.
    *
    * @param known - number of peers in the member list, this one included
+   * @param isJoining - whether this peer is still fetching its first member list
    */
-  take(now: number, neighbor: Neighbor, known: number): boolean {
+  take(now: number, neighbor: Neighbor, known: number, isJoining: boolean): boolean {
     if (known === 1) this.#newUntil = now + newMs;
     if (now < this.#newUntil) {
       this.#guide ??= neighbor;
-      if (this.#guide === neighbor) return true;
+      if (isJoining || this.#guide === neighbor) return true;
     }
     const budget = this.#budgets.get(neighbor) ?? this.#freeBudgets.pop() ?? new TokenBucket(perSecond, burst);
     this.#budgets.set(neighbor, budget);
-    return budget.take(now, 1);
+    return budget.take(now, 1) || this.#reserve.take(now, 1);
   }
 
   neighborDown(neighbor: Neighbor): void {

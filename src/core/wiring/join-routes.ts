@@ -95,7 +95,8 @@ export class JoinRoutes {
   }
 
   onJoinEnded(now: number, event: EventOf<"join-ended">): void {
-    const { topics, effects, classic } = this.#components;
+    const { directory, topics, effects, classic } = this.#components;
+    directory.onJoinEnded();
     topics.joined(now);
     effects.notify({ type: "joined", alone: event.isAlone && !classic.knowsPeers });
   }
