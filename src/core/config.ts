@@ -76,7 +76,7 @@ export interface ReconcileConfig {
 /** How a peer keeps its member list, and when it declares others dead. */
 export interface DirectoryConfig {
   /**
-   * `full`: each peer knows all others, at about 2 kB each. `neighbors`: each peer knows its neighbors only, for
+   * `full`: each peer knows all others, at about 1.2 kB each. `neighbors`: each peer knows its neighbors only, for
    * huge networks. All peers of a network must use the same value. The option `directory` overrides it. Default:
    * `full`.
    */

@@ -55,6 +55,7 @@ const announcement: fc.Arbitrary<Announcement> = fc
 
 /** A signature, or none. */
 const proof = fc.option(fc.uint8Array({ minLength: 96, maxLength: 96 }), { nil: undefined });
+const packedProof = proof.map((bytes) => bytes && String.fromCharCode(...bytes));
 
 /** Leaves a margin, so that the last sequence number of a batch is a safe integer too. */
 const most = Number.MAX_SAFE_INTEGER - 100;
@@ -130,7 +131,7 @@ const peerRecord = fc.record({
   hasLeft: fc.boolean(),
   tags,
   secrets,
-  proof,
+  proof: packedProof,
 });
 const accusation = fc.record({
   subject: peerId,
@@ -175,7 +176,7 @@ const topicPage = fc.record({
   isLast: fc.boolean(),
   hasTablelessNeighbor: fc.boolean(),
   entries: fc.array(fc.record({ role: fc.constantFrom(...topicRoles), topic: text, value: number }), { maxLength: 8 }),
-  proof,
+  proof: packedProof,
 });
 
 /** One of each type; a type that is missing here does not compile. */

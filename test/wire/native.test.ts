@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { type BatchHead, type Content, NewBatch } from "../../src/core/model/batch.js";
 import { parsePeerId } from "../../src/core/model/identity.js";
-import type { EpochInventory, InventoryList, Message, NativeGossip } from "../../src/core/model/message.js";
+import type { EpochInventory, InventoryList, Message, NativeGossip, News } from "../../src/core/model/message.js";
 import { sealedBatch } from "../../src/wire/native/batch.js";
 import { codecs } from "../../src/wire/native/messages.js";
 import { encodeBatch, encodeNative, FrameWriter, NativeReader, nativePreamble } from "../../src/wire/native.js";
@@ -140,6 +140,16 @@ describe("a reader", () => {
       expect(read([encodeNative(most)]).messages).toEqual([most]);
       expect(() => encodeNative({ ...most, epochs: [...most.epochs, ...most.epochs] })).toThrow(RangeError);
     }
+  });
+
+  test("members with equal secrets share one list, and the others keep their own", () => {
+    const record = { id: one, address: "10.0.0.1:5000", epoch: 1, incarnation: 1, hasLeft: false, tags: {} };
+    const lists = [["00000001"], ["00000001"], ["00000001", "00000002"], ["00000002"], []];
+    const records = lists.map((secrets) => ({ ...record, secrets }));
+    const { messages } = read([encodeNative({ type: "news", records, ended: [], accusations: [] })]);
+    const decoded = (messages[0] as News).records.map(({ secrets }) => secrets);
+    expect(decoded).toEqual(lists);
+    expect(decoded[1]).toBe(decoded[0]);
   });
 
   test("reads a large frame in single bytes in linear time", () => {
@@ -294,11 +304,12 @@ function present(value: unknown): unknown {
   if (value === null) return undefined;
   if (Array.isArray(value)) return value.map(present);
   if (typeof value !== "object") return value;
+  const isPacked = "hasLeft" in value || "isSnapshot" in value;
   return Object.fromEntries(
-    Object.entries(value).map(([name, inner]) => [
-      name,
-      (name === "proof" || name === "value") && typeof inner === "string" ? bytesOf(inner) : present(inner),
-    ]),
+    Object.entries(value).map(([name, inner]) => {
+      if ((name !== "proof" && name !== "value") || typeof inner !== "string") return [name, present(inner)];
+      return [name, isPacked ? String.fromCharCode(...bytesOf(inner)) : bytesOf(inner)];
+    }),
   );
 }
 

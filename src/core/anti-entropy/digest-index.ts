@@ -20,13 +20,6 @@ export interface Digest {
   readonly upper: number;
 }
 
-interface Entry extends Digest {
-  lower: number;
-  upper: number;
-  /** How many digests this one is the sum of. */
-  parts: number;
-}
-
 /** What anti-entropy reads of a set. {@link DigestIndex} describes each member. */
 export type DigestSource = Pick<DigestIndex, "count" | "lower" | "upper" | "of" | "ids" | "under" | "sums">;
 
@@ -40,11 +33,14 @@ export class DigestIndex {
   /** The lower half of the digest of the whole set. */
   readonly lower: number = 0;
   readonly upper: number = 0;
-  readonly #entries = new Map<PeerId, Entry>();
+  /** The lower half of each id's digest. It is signed, because V8 allocates an object for a number from 2³¹ on. */
+  readonly #lowers = new Map<PeerId, number>();
+  /** How many digests that of an id is the sum of. To save memory, ids with one digest have no entry. */
+  readonly #parts = new Map<PeerId, number>();
 
   /** How many ids have a digest. */
   get count(): number {
-    return this.#entries.size;
+    return this.#lowers.size;
   }
 
   /**
@@ -52,31 +48,32 @@ export class DigestIndex {
    * once all of its digests have been subtracted.
    */
   tally(id: PeerId, { lower, upper }: Digest, sign: 1 | -1): void {
-    const entry = this.#entries.get(id) ?? { lower: 0, upper: 0, parts: 0 };
-    entry.parts += sign;
-    if (entry.parts === 0) this.#entries.delete(id);
-    else this.#entries.set(id, entry);
-    entry.lower = (entry.lower + sign * lower) >>> 0;
-    entry.upper = (entry.upper + sign * upper) >>> 0;
+    const before = this.#lowers.get(id);
+    const parts = (before === undefined ? 0 : (this.#parts.get(id) ?? 1)) + sign;
+    if (parts === 0) this.#lowers.delete(id);
+    else this.#lowers.set(id, ((before ?? 0) + sign * lower) | 0);
+    if (parts === 0 || parts === 1) this.#parts.delete(id);
+    else this.#parts.set(id, parts);
     this.#writable.lower = (this.lower + sign * lower) >>> 0;
     this.#writable.upper = (this.upper + sign * upper) >>> 0;
   }
 
   /** The lower half of an id's digest; undefined if it has none. */
   of(id: PeerId): number | undefined {
-    return this.#entries.get(id)?.lower;
+    const lower = this.#lowers.get(id);
+    return lower === undefined ? undefined : lower >>> 0;
   }
 
   /** The ids that have a digest, in no particular order. */
   ids(): Iterable<PeerId> {
-    return this.#entries.keys();
+    return this.#lowers.keys();
   }
 
   /** The ids that begin with each of these prefixes, all of one length. Omits prefixes with over `most` ids. */
   under(prefixes: readonly string[], most = Number.POSITIVE_INFINITY): Map<string, PeerId[]> {
     const found = new Map<string, PeerId[]>(prefixes.map((prefix) => [prefix, []]));
     const digits = prefixes[0]?.length ?? 0;
-    for (const id of this.#entries.keys()) found.get(id.slice(0, digits))?.push(id);
+    for (const id of this.#lowers.keys()) found.get(id.slice(0, digits))?.push(id);
     for (const [prefix, ids] of found) if (ids.length > most) found.delete(prefix);
     return found;
   }
@@ -87,7 +84,7 @@ export class DigestIndex {
       const sums = new Array<number>(16).fill(0);
       for (const id of ids) {
         const digit = Number.parseInt(id[prefix.length]!, 16);
-        sums[digit] = (sums[digit]! + this.#entries.get(id)!.lower) >>> 0;
+        sums[digit] = (sums[digit]! + this.#lowers.get(id)!) >>> 0;
       }
       return { prefix, sums };
     });

@@ -68,7 +68,8 @@ export function joinAddress(ip: string, port: number): Address | undefined {
   if (!Number.isInteger(port) || port < 1 || port > 65_535) return undefined;
   const host = canonicalIp(ip);
   if (host === undefined) return undefined;
-  return `${host.includes(":") ? `[${host}]` : host}:${port}` as Address;
+  // Addresses are kept for each member. In V8, a concatenation would also keep its parts.
+  return [host.includes(":") ? `[${host}]` : host, port].join(":") as Address;
 }
 
 /** The IP (without brackets) or host name of an address, and its port. */

@@ -10,7 +10,7 @@ import type { AckTiming } from "../timing/ack-delay.js";
 import type { Address } from "./address.js";
 import type { Batch, EpochId, MessageId } from "./batch.js";
 import type { Contact, LinkedContact, PeerId } from "./identity.js";
-import type { Accusation, PeerProfile, PeerRecord, PeerState } from "./record.js";
+import type { Accusation, PackedProof, PeerProfile, PeerRecord, PeerState } from "./record.js";
 
 /** The first message on a link, from each side. */
 export interface Hello {
@@ -545,7 +545,7 @@ export interface TopicPage extends TopicHead {
   readonly hasTablelessNeighbor: boolean;
   readonly entries: readonly TopicEntry[];
   /** The signature of the process, if the network has a secret. */
-  readonly proof?: Uint8Array | undefined;
+  readonly proof?: PackedProof | undefined;
 }
 
 /**

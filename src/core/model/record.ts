@@ -52,8 +52,14 @@ export interface PeerRecord extends Contact, PeerProfile {
   /** Whether the peer has announced a graceful shutdown. A crash does not set this. */
   readonly hasLeft: boolean;
   /** The peer's signature, if the network has a secret: see `signatures.ts`. */
-  readonly proof?: Uint8Array | undefined;
+  readonly proof?: PackedProof | undefined;
 }
+
+/**
+ * A signature as a string with one character per byte. Every peer keeps two signatures of each member. In V8, each
+ * would take 280 bytes as a `Uint8Array`, and takes 112 in this form.
+ */
+export type PackedProof = string;
 
 /**
  * Why a peer is accused.

@@ -15,7 +15,7 @@ export const scannedMax = 16;
 
 /** The largest filter that V8 stores as an unboxed small integer. */
 const filterBits = 30;
-const allBits = 2 ** filterBits - 1;
+const allBits = (1 << filterBits) - 1;
 
 /** The Bloom filter mask for these topics: one bit per topic, chosen by its FNV-1a hash. */
 export function bitsOf(topics: readonly string[]): number {
@@ -48,17 +48,20 @@ export class TopicSet {
   isDraining = false;
   /** Undefined unless the process takes part in an election. */
   tasks: TaskMarks | undefined;
-  /** Changes that are not in the index yet. A peer that never looks a topic up never builds the index. */
-  readonly #unindexed: (readonly TopicEntry[])[];
+  readonly #snapshot: readonly TopicEntry[];
+  /** Later changes that are not in the index yet. Undefined if there are none, as for most members. */
+  #unindexed: (readonly TopicEntry[])[] | undefined;
+  /** A peer that never looks a topic up never builds the index. */
   #index: Record<TopicRole, RoleIndex> | undefined;
 
   constructor(entries: readonly TopicEntry[]) {
-    this.#unindexed = [entries];
+    this.#snapshot = entries;
     this.#summarize(entries);
   }
 
   /** Applies changes. The value 0 removes an entry. */
   change(entries: readonly TopicEntry[]): void {
+    this.#unindexed ??= [];
     this.#unindexed.push(entries);
     this.#summarize(entries);
   }
@@ -89,8 +92,8 @@ export class TopicSet {
 
   /** The highest value among the entries that match a topic; 0 if none does. Workers have no patterns. */
   match(role: TopicRole, topic: string): number {
-    const few = this.#index === undefined && this.#unindexed.length === 1 ? this.#unindexed[0]! : undefined;
-    if (few !== undefined && few.length <= scannedMax) return scan(few, role, topic);
+    const isOnlySnapshot = this.#index === undefined && this.#unindexed === undefined;
+    if (isOnlySnapshot && this.#snapshot.length <= scannedMax) return scan(this.#snapshot, role, topic);
     const { values, prefixLengths } = this.#indexed()[role];
     let value = values.get(topic) ?? 0;
     for (const length of prefixLengths) value = Math.max(value, values.get(`${topic.slice(0, length)}*`) ?? 0);
@@ -98,9 +101,11 @@ export class TopicSet {
   }
 
   #indexed(): Record<TopicRole, RoleIndex> {
+    if (this.#index !== undefined && this.#unindexed === undefined) return this.#index;
+    const entries = [this.#index === undefined ? this.#snapshot : [], ...(this.#unindexed ?? [])].flat();
     this.#index ??= { subscribes: new RoleIndex(), answers: new RoleIndex(), works: new RoleIndex() };
-    if (this.#unindexed.length === 0) return this.#index;
-    for (const { role, topic, value } of this.#unindexed.splice(0).flat()) {
+    this.#unindexed = undefined;
+    for (const { role, topic, value } of entries) {
       const { values, prefixLengths } = this.#index[role];
       if (value === 0) values.delete(topic);
       else values.set(topic, value);

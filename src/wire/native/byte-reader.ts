@@ -126,10 +126,12 @@ export class ByteReader {
     while (same < last.length && last.bytes[same] === bytes[start + same]) same++;
     if (same > 0 && same === last.length && start + same <= this.#end) this.at += same;
     else {
-      last.value = read(this);
-      last.length = this.at - start > repeatedMaxBytes ? 0 : this.at - start;
-      for (let i = same; i < last.length; i++) last.bytes[i] = bytes[start + i]!;
       this.#repeated.set(read, last);
+      const value = read(this);
+      if (this.at - start > repeatedMaxBytes) return value;
+      last.value = value;
+      last.length = this.at - start;
+      for (let i = same; i < last.length; i++) last.bytes[i] = bytes[start + i]!;
     }
     return last.value as Value;
   }

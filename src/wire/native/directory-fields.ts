@@ -10,7 +10,21 @@ import {
   tagsFault,
 } from "../../core/model/record.js";
 import { address } from "./address.js";
-import { choice, type Field, growing, list, optional, peerId, proof, record, text, u8, u32, varint } from "./fields.js";
+import {
+  choice,
+  type Field,
+  growing,
+  optional,
+  packedProof,
+  peerId,
+  proof,
+  record,
+  sharedList,
+  text,
+  u8,
+  u32,
+  varint,
+} from "./fields.js";
 
 /** A count, then the name and value of each tag, in the order of the names' UTF-16 code units. */
 const tags: Field<Tags> = {
@@ -50,7 +64,7 @@ const secret: Field<string> = {
   read: (from) => u32.read(from).toString(16).padStart(secretDigits, "0"),
 };
 
-const secrets: Field<readonly string[]> = list(secret, secretsMax);
+const secrets: Field<readonly string[]> = sharedList(secret, secretsMax);
 
 const incarnation: Field<number> = {
   write: (to, value) => to.varint(value, incarnationMax),
@@ -73,7 +87,7 @@ const recordFields = {
 export const unsignedRecord: Field<Omit<PeerRecord, "proof">> = record<Omit<PeerRecord, "proof">>(recordFields);
 
 /** A peer's record of itself. */
-export const peerRecord: Field<PeerRecord> = record<PeerRecord>({ ...recordFields, proof: optional(proof) });
+export const peerRecord: Field<PeerRecord> = record<PeerRecord>({ ...recordFields, proof: optional(packedProof) });
 
 /** A peer that is dead or has left. */
 export const ended: Field<Ended> = record<Ended>({ record: peerRecord, agoMs: growing });

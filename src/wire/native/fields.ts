@@ -13,7 +13,7 @@ import {
   setNames,
   valueMaxBytes,
 } from "../../core/model/message.js";
-import { proofBytes } from "../../core/model/record.js";
+import { type PackedProof, proofBytes } from "../../core/model/record.js";
 import { address } from "./address.js";
 import type { ByteReader } from "./byte-reader.js";
 import type { ByteWriter } from "./byte-writer.js";
@@ -97,6 +97,26 @@ export const proof: Field<Uint8Array> = {
   read: (from) => from.view(proofBytes).slice(),
 };
 
+/** Converts a signature to the form in which it is kept. */
+export function packProof(bytes: Uint8Array): PackedProof {
+  return Reflect.apply(String.fromCharCode, undefined, bytes);
+}
+
+/** The inverse of {@link packProof}. It fills `bytes`, which must have the signature's length. */
+export function unpackProof(packed: PackedProof, bytes = new Uint8Array(packed.length)): Uint8Array {
+  for (let i = 0; i < packed.length; i++) bytes[i] = packed.charCodeAt(i);
+  return bytes;
+}
+
+/** Saves an allocation for each signature that is written. */
+const scratchProof = new Uint8Array(proofBytes);
+
+/** A {@link proof} of a statement that is kept for each member. */
+export const packedProof: Field<PackedProof> = {
+  write: (to, value) => proof.write(to, unpackProof(value, value.length === proofBytes ? scratchProof : undefined)),
+  read: (from) => packProof(from.view(proofBytes)),
+};
+
 /** A {@link proof} as the last field, which may be absent. */
 export const lastProof: Field<Uint8Array | undefined> = {
   write(to, value) {
@@ -119,6 +139,17 @@ export function list<Value>(field: Field<Value>, most: number): Field<readonly V
       return values;
     },
   };
+}
+
+/**
+ * A {@link list} that is kept for each member. Most members have equal lists, so consecutive ones on a connection share
+ * one array, which must not be changed.
+ */
+export function sharedList<Value>(field: Field<Value>, most: number): Field<readonly Value[]> {
+  const { write, read } = list(field, most);
+  // An array that has grown has room for 16 more values. Its copy has none.
+  const readTrimmed = (from: ByteReader) => read(from).slice();
+  return { write, read: (from) => from.repeated(readTrimmed) };
 }
 
 /** A fixed number of values, without a count. */

@@ -6,7 +6,7 @@ import { noSignatures, type Signatures, type Statement } from "../../core/model/
 import { encodeBatch, type Prover, ReceivedBatch, sealedBatch } from "./batch.js";
 import { ByteWriter } from "./byte-writer.js";
 import { unsignedAccusation, unsignedRecord } from "./directory-fields.js";
-import { directFields, record, unsignedEntry } from "./fields.js";
+import { directFields, packProof, record, unpackProof, unsignedEntry } from "./fields.js";
 import { unsignedTopicPage } from "./topic-fields.js";
 
 const unsignedDirect = record(directFields);
@@ -22,7 +22,9 @@ export const unsigned: Signatures = {
 /** Signs a statement. */
 export function withProof<Own extends Statement>(statement: Own, proofOf: Prover): Own {
   if ("messages" in statement) return sealedBatch(statement, proofOf) as Batch as Own;
-  return { ...statement, proof: proofOf(bytesOf(statement)) };
+  const proof = proofOf(bytesOf(statement));
+  const isPacked = "hasLeft" in statement || "entries" in statement;
+  return { ...statement, proof: isPacked ? packProof(proof) : proof };
 }
 
 /** The peer that should have signed a statement, the signed bytes, and the signature, if there is one. */
@@ -32,7 +34,8 @@ export function signedPartOf(statement: Statement): {
   readonly proof: Uint8Array | undefined;
 } {
   if (!("messages" in statement)) {
-    return { signer: signerOf(statement), bytes: bytesOf(statement), proof: statement.proof };
+    const proof = typeof statement.proof === "string" ? unpackProof(statement.proof) : statement.proof;
+    return { signer: signerOf(statement), bytes: bytesOf(statement), proof };
   }
   const bytes = encodeBatch(statement);
   const isSigned = statement instanceof ReceivedBatch && statement.isSigned;

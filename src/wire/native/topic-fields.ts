@@ -8,7 +8,7 @@ import {
   type TopicPage,
   topicRoles,
 } from "../../core/model/message.js";
-import { choice, type Field, list, optional, peerId, proof, record, text, varint } from "./fields.js";
+import { choice, type Field, optional, packedProof, peerId, record, sharedList, text, varint } from "./fields.js";
 
 /** Limit for the entries of one page. A sender fills 32 KiB, and counts at least 13 bytes for each. */
 const entriesMax = 4_096;
@@ -20,14 +20,14 @@ const pageFields = {
   isSnapshot: choice(false, true),
   isLast: choice(false, true),
   hasTablelessNeighbor: choice(false, true),
-  entries: list(record<TopicEntry>({ role: choice(...topicRoles), topic: text, value: varint }), entriesMax),
+  entries: sharedList(record<TopicEntry>({ role: choice(...topicRoles), topic: text, value: varint }), entriesMax),
 };
 
 /** The signed part of a page. */
 export const unsignedTopicPage: Field<Omit<TopicPage, "proof">> = record<Omit<TopicPage, "proof">>(pageFields);
 
 /** One step in the log of a process. */
-export const topicPage: Field<TopicPage> = record<TopicPage>({ ...pageFields, proof: optional(proof) });
+export const topicPage: Field<TopicPage> = record<TopicPage>({ ...pageFields, proof: optional(packedProof) });
 
 /** A position in the log of a process. */
 export const topicHead: Field<TopicHead> = record<TopicHead>(headFields);

@@ -168,7 +168,7 @@ test("signatures match the protocol's test vectors, and are invalid for other da
   const forgeries = [
     sealedBatch(new NewBatch({ ...batch, seq: 2 }, contents), () => proof),
     { ...record, tags: {} },
-    { ...record, proof },
+    { ...record, proof: String.fromCharCode(...proof) },
     { ...(accusation as object), evidence: "silent" },
   ] as Statement[];
   expect(forgeries.map((one) => signatures.verify(one))).toEqual(["forged", "forged", "forged", "forged"]);
