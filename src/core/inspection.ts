@@ -5,6 +5,7 @@
 
 import { countOf } from "./collections/ranges.js";
 import type { PeerConfig } from "./config.js";
+import { youngMs } from "./directory/bootstrap.js";
 import type { LinkId } from "./effects.js";
 import type { EpochView } from "./history/history.js";
 import type { MessageId } from "./model/batch.js";
@@ -62,6 +63,13 @@ export class Inspection {
   /** Whether this peer has ever known another member, or a seed has confirmed that it is the first one. */
   get hasFoundNetwork(): boolean {
     return this.#components.joinStatus.hasFoundNetwork;
+  }
+
+  /** Whether this peer has just started, and has heard of a peer that its member list lacks. */
+  mayMissMembers(now: number): boolean {
+    const { hasFullDirectory, joinStatus, overlay, directory } = this.#components;
+    if (!hasFullDirectory || now >= joinStatus.startedAt + youngMs) return false;
+    return overlay.passive.some(({ id }) => directory.table.get(id) === undefined);
   }
 
   get config(): PeerConfig {

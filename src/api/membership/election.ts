@@ -13,6 +13,7 @@ import type { Topics } from "../../core/topics/topics.js";
 import { closedError, HearsayError } from "../errors.js";
 import type { ElectedEvent } from "../events/membership-events.js";
 import type { DrainTask } from "../scheduling/drain-hooks.js";
+import { Claim } from "./claim.js";
 import { noticeMaxMs } from "./contacts.js";
 import { ownerOf } from "./ownership.js";
 import type { NativePeerState } from "./peer-filter.js";
@@ -42,10 +43,6 @@ export interface ElectionSources extends QuorumSources {
 /** The advertised value of each phase. `seniority.ts` has those of `running`, which are higher. */
 const marks = { absent: 0, standby: 1, claiming: 2, stopping: 3 } as const;
 
-/** How long a claim waits for the topics of a live peer, which may show that this peer has the task. */
-const unknownMaxMs = 5_000;
-/** Other processes give up on a silent one after 3 s, and may start the task. A claim that has stalled for this long is repeated. */
-const staleClaimMs = 2_500;
 /** How long a successor waits for an aborted task to end. */
 const stopMaxMs = 10_000;
 /** After a failure, a process leaves the task to others for this long. The pause doubles with each further failure. */
@@ -70,15 +67,7 @@ interface Run extends DrainTask {
 
 type State =
   | { readonly phase: "absent" | "standby" }
-  | {
-      readonly phase: "claiming";
-      readonly notBefore: number;
-      /** When the claim began. Undefined if it is a repetition, because a process that keeps stalling must finish too. */
-      readonly startedAt: number | undefined;
-      isPolled: boolean;
-      isOverdue: boolean;
-      readonly cancelTimer: () => void;
-    }
+  | { readonly phase: "claiming"; readonly claim: Claim; readonly notBefore: number }
   | { readonly phase: "running"; readonly run: Run }
   | { readonly phase: "stopping"; readonly run: Run; readonly cancelTimer: () => void };
 
@@ -176,10 +165,11 @@ export class Election {
         this.#abort(new HearsayError("aborted", "another process has taken over the task"));
       }
     } else if (state.phase === "claiming") {
-      const isInformed = state.isPolled && (state.isOverdue || peers.every((peer) => this.#areTopicsKnown(peer)));
+      const { claim } = state;
+      const isInformed = claim.isPolled && (claim.isOverdue || peers.every((peer) => this.#areTopicsKnown(peer)));
       const isAllowed = quorum === "confirmed" && this.#sources.schedule.now >= state.notBefore;
       if (active.some(({ mark }) => mark > marks.claiming) || !outranks(active)) this.#enterPhase({ phase: "standby" });
-      else if (this.#hasStalledSince(state.startedAt)) {
+      else if (claim.isStale) {
         this.#enterPhase({ phase: "standby" });
         this.#claim("again");
       } else if (active.length === 0 && isInformed && isAllowed && table.knowsPeers) this.#run(this.#candidacy!);
@@ -190,12 +180,6 @@ export class Election {
   /** Aborts the task, after the core has stopped. */
   end(): void {
     if (this.#state.phase === "running") this.#state.run.controller.abort(closedError());
-  }
-
-  #hasStalledSince(at: number | undefined): boolean {
-    return (
-      at !== undefined && this.#sources.schedule.runner.call((core) => core.inspection.wasFrozen(at, staleClaimMs))
-    );
   }
 
   #areTopicsKnown({ id, epoch, status, isSelf }: NativePeerState): boolean {
@@ -217,7 +201,7 @@ export class Election {
       // A candidate of 1.0 advertises only its phase.
       return [this.#candidacyTopic, this.#topic].some((topic) => (topics?.match("works", topic) ?? 0) > 0);
     });
-    const isDue = state.phase === "running" || (state.phase === "claiming" && state.isOverdue);
+    const isDue = state.phase === "running" || (state.phase === "claiming" && state.claim.isOverdue);
     return this.#quorum.review(
       others.map(({ id }) => id),
       isDue ? "now" : state.phase === "claiming" ? "soon" : "none",
@@ -271,40 +255,20 @@ export class Election {
 
   #enterPhase(state: State): void {
     if (state.phase === this.#state.phase) return;
-    if ("cancelTimer" in this.#state) this.#state.cancelTimer();
+    if (this.#state.phase === "claiming") this.#state.claim.end();
+    if (this.#state.phase === "stopping") this.#state.cancelTimer();
     this.#state = state;
     this.#advertise(this.#topic, this.mark);
     this.#sources.reviewSoon();
   }
 
   #claim(turn: "first" | "again"): void {
-    const { schedule, table, candidates, reviewSoon } = this.#sources;
     // The dead peer may have run the task, and be only cut off. Give it the time to notice that.
-    const diedAt = this.#quorum === undefined ? undefined : candidates.lastDeathAt;
+    const diedAt = this.#quorum === undefined ? undefined : this.#sources.candidates.lastDeathAt;
     const notBefore = diedAt === undefined ? 0 : diedAt + noticeMaxMs;
-    const cancelTimer = schedule.after(unknownMaxMs, () => {
-      claim.isOverdue = true;
-      read();
-      reviewSoon();
-    });
-    const startedAt = turn === "first" ? schedule.now : undefined;
-    const claim = { phase: "claiming" as const, notBefore, startedAt, isPolled: false, isOverdue: false, cancelTimer };
-    let isReading = false;
-    const read = (): void => {
-      if (isReading) return;
-      isReading = true;
-      schedule.runner.call((_core, now) =>
-        table.poll(now, "read", () => {
-          claim.isPolled = true;
-          reviewSoon();
-        }),
-      );
-    };
-    this.#enterPhase(claim);
-    // A `read` poll ends when gossip would have arrived, even without answers. After a stall, the neighbors may have
-    // dropped this process, and it would miss a run that began meanwhile. A `write` poll waits until they hear it again.
-    if (!this.#hasStalledSince(schedule.now - unknownMaxMs - staleClaimMs)) read();
-    else schedule.runner.call((_core, now) => table.poll(now, "write", () => schedule.soon(read)));
+    const claim = new Claim(turn, this.#quorum, this.#sources);
+    this.#enterPhase({ phase: "claiming", claim, notBefore });
+    claim.begin();
   }
 
   #run(candidacy: Candidacy): void {

@@ -8,7 +8,7 @@ import type { Contacts } from "./contacts.js";
  * After a partition, single peers answer before gossip has said who runs the task by now. A process that took part at
  * once would start a second run, so its contact must first last this long.
  */
-const settleMs = 5_000;
+export const settleMs = 5_000;
 /** A wait for more candidates is logged after this long. Processes that start together need a moment to meet. */
 const reportAfterMs = 5_000;
 
@@ -36,8 +36,10 @@ export class Quorum {
   readonly #name: string;
   readonly #sources: QuorumSources;
   #isCutOff = false;
-  /** Since when a process that was cut off has been in contact again. */
-  #regainedAt: number | undefined;
+  /** The other candidates, as of the last review. */
+  #others: readonly PeerId[] = [];
+  /** Since when enough candidates have been in contact without a break. */
+  #confirmedAt: number | undefined;
   #cancelReport: (() => void) | undefined;
 
   constructor(name: string, atLeast: number, sources: QuorumSources) {
@@ -46,12 +48,26 @@ export class Quorum {
     this.#sources = sources;
   }
 
+  /** For how long enough candidates have been in contact without a break. */
+  get contactMs(): number {
+    return this.#confirmedAt === undefined ? 0 : this.#sources.schedule.now - this.#confirmedAt;
+  }
+
+  /** How many of the other candidates have answered a poll, given the peers that have not. */
+  answersWithout(silent: readonly PeerId[]): "all" | "enough" | "too-few" {
+    const missing = new Set(silent);
+    const answers = this.#others.filter((id) => !missing.has(id)).length;
+    if (answers + 1 < this.atLeast) return "too-few";
+    return answers === this.#others.length ? "all" : "enough";
+  }
+
   /** @param others - the other candidates in the member list */
   review(others: readonly PeerId[], need: ContactNeed): QuorumState {
     const { schedule, reportStall } = this.#sources;
+    this.#others = others;
     const state = this.#stateWith(others, need);
     // While a regained contact settles, no candidate is missing.
-    if (state !== "short" || this.#regainedAt !== undefined) this.#stopReport();
+    if (state !== "short" || this.#confirmedAt !== undefined) this.#stopReport();
     else {
       const task = `the elected task ${JSON.stringify(this.#name)}`;
       this.#cancelReport ??= schedule.after(reportAfterMs, () =>
@@ -64,7 +80,7 @@ export class Quorum {
   /** The process has left the election, for now or for good. */
   rest(): void {
     this.#sources.contacts.release(this);
-    this.#regainedAt = undefined;
+    this.#confirmedAt = undefined;
     this.#stopReport();
   }
 
@@ -75,18 +91,16 @@ export class Quorum {
     if (!isListed) this.#isCutOff ||= candidates.lastDeathAt !== undefined;
     if (!isListed || (need === "none" && !this.#isCutOff)) {
       contacts.release(this);
-      this.#regainedAt = undefined;
+      this.#confirmedAt = undefined;
       return isListed ? "listed" : "short";
     }
     if (!contacts.confirm(this, others, this.atLeast - 1)) {
-      this.#regainedAt = undefined;
+      this.#confirmedAt = undefined;
       this.#isCutOff ||= need === "now";
       return this.#isCutOff ? "short" : "listed";
     }
-    if (this.#isCutOff) {
-      this.#regainedAt ??= schedule.now;
-      this.#isCutOff = schedule.now - this.#regainedAt < settleMs;
-    }
+    this.#confirmedAt ??= schedule.now;
+    this.#isCutOff &&= this.contactMs < settleMs;
     return this.#isCutOff ? "short" : "confirmed";
   }
 

@@ -14,7 +14,7 @@ import { never } from "../timing/timers.js";
 
 const rules: SyncRules = { timer: "check-join", distanceMin: 0, distanceMax: 1, searchMinMs: 0, searchMaxMs: never };
 /** A neighbor whose process is younger than this may still be joining itself, and know only part of the member list. */
-const youngMs = 5_000;
+export const youngMs = 5_000;
 
 /** The member list is known, or there is no other peer. */
 export type JoinEvent = { readonly type: "join-ended"; readonly isAlone: boolean };

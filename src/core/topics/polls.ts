@@ -66,10 +66,17 @@ export interface PollSources {
   pauseMs(): number;
 }
 
+/**
+ * Called when a poll ends.
+ *
+ * @param silent - the peers that have not answered. Empty if the rate limit has prevented the poll
+ */
+export type PollEnd = (now: number, silent: readonly PeerId[]) => void;
+
 /** A caller that waits for a poll. The wait for a `read` ends at its deadline, even if acks are missing. */
 interface Waiter {
   deadline: number;
-  readonly end: (now: number) => void;
+  readonly end: PollEnd;
 }
 
 /** The callers that share a poll. */
@@ -142,7 +149,7 @@ export class Polls {
   }
 
   /** Calls back when all live peers have acknowledged a poll that begins after this call. See {@link PollKind}. */
-  begin(now: number, kind: PollKind, end: (now: number) => void): void {
+  begin(now: number, kind: PollKind, end: PollEnd): void {
     const series = this.#series.get(kind) ?? { kind, waiters: [], rounds: new Set(), polledAt: longAgo, repeats: 0 };
     this.#series.set(kind, series);
     // The rate limit may prevent a poll. By this deadline, gossip has delivered earlier changes anyway.
@@ -251,7 +258,7 @@ export class Polls {
     }
     for (const series of this.#series.values()) {
       for (const round of series.rounds) {
-        this.#end(now, round.waiters, !this.#awaitsAny(series.kind, round.awaited.keys()));
+        this.#end(now, round.waiters, !this.#awaitsAny(series.kind, round.awaited.keys()), round.awaited.keys());
         if (round.waiters.length === 0) series.rounds.delete(round);
       }
       if (series.waiters.length > 0) this.#beginRound(now, series);
@@ -260,9 +267,11 @@ export class Polls {
   }
 
   /** Calls back all waiters if `isAll`, and otherwise those whose deadline has passed. */
-  #end(now: number, waiters: Waiter[], isAll: boolean): void {
+  #end(now: number, waiters: Waiter[], isAll: boolean, unanswered: Iterable<PeerId>): void {
     const firstOpen = isAll ? -1 : waiters.findIndex(({ deadline }) => deadline > now);
-    for (const { end } of waiters.splice(0, firstOpen < 0 ? waiters.length : firstOpen)) end(now);
+    const ended = waiters.splice(0, firstOpen < 0 ? waiters.length : firstOpen);
+    const silent = ended.length === 0 ? [] : [...unanswered].filter(this.#sources.isTarget);
+    for (const { end } of ended) end(now, silent);
     if (waiters.length > 0) this.#timer.setBy(waiters[0]!.deadline);
   }
 
@@ -295,9 +304,9 @@ export class Polls {
       return;
     }
     if (kind !== "read") writeChanges(now);
-    if (!this.#awaitsAny(kind, members.ids())) this.#end(now, series.waiters, true);
+    if (!this.#awaitsAny(kind, members.ids())) this.#end(now, series.waiters, true, members.ids());
     else if (kind === "read" && !this.#readLimit.take(now, members.present)) {
-      this.#end(now, series.waiters, false);
+      this.#end(now, series.waiters, false, []);
       this.#timer.setBy(now + recheckMs);
     } else {
       const awaited = new Map([...members.ids()].filter(isTarget).map((id) => [id, undefined]));

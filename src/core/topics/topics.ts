@@ -19,7 +19,7 @@ import { Throttle } from "../timing/rate-limits.js";
 import { longAgo, never, type Timer } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
 import { OwnTopics } from "./own-topics.js";
-import { type PollSources, Polls } from "./polls.js";
+import { type PollEnd, type PollSources, Polls } from "./polls.js";
 import { entryBytes, TopicFeed } from "./topic-feed.js";
 import { TopicFetch } from "./topic-fetch.js";
 import { scannedMax, type TopicSet } from "./topic-set.js";
@@ -84,7 +84,7 @@ export class Topics implements ReplicatedSet {
   readonly #throttle = new Throttle(changesBurst);
   readonly #writeTimer: Timer;
   /** Polls that wait for the member list. */
-  readonly #early: [PollKind, (now: number) => void][] = [];
+  readonly #early: [PollKind, PollEnd][] = [];
   #mixedUntil = longAgo;
   /** The size at which this process's log is compacted into a new snapshot. */
   #ownMaxBytes = 0;
@@ -125,7 +125,7 @@ export class Topics implements ReplicatedSet {
         writeChanges: (now) => {
           if (!this.#isHeld || this.own.hasChanged) this.#write(now);
         },
-        spreadMs: () => this.#spreadMs,
+        spreadMs: () => this.spreadMs,
         pauseMs: () => this.#pauseMs,
       },
       io,
@@ -212,7 +212,7 @@ export class Topics implements ReplicatedSet {
   /**
    * Polls all peers and calls back. It first waits for {@link knowsPeers}, or it would find no peers and end at once.
    */
-  poll(now: number, kind: PollKind, end: (now: number) => void): void {
+  poll(now: number, kind: PollKind, end: PollEnd): void {
     if (this.knowsPeers) this.#polls.begin(now, kind, end);
     else this.#early.push([kind, end]);
   }
@@ -363,7 +363,7 @@ export class Topics implements ReplicatedSet {
    * The time for gossip to reach all peers. Each hop takes half a round trip, and a flood among peers with five
    * neighbors has some log₂(n) / 2 + 1 hops.
    */
-  get #spreadMs(): number {
+  get spreadMs(): number {
     const hops = Math.ceil(Math.log2(this.#members.present) / 2) + 1;
     return this.#io.delays.timeoutMs(undefined, this.#io.timers.ranAt, spreadMinMs, hops);
   }
