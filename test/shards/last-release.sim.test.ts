@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
 import { hasRelease, releases } from "../../tools/build/release.js";
 import { bundleRelease } from "../../tools/checker/machines/release-library.js";
-import type { ShardRelease } from "../../tools/checker/shards/releases.js";
+import { addPeerOf, type ShardRelease } from "../../tools/checker/shards/releases.js";
+import { type AddCandidate, runsAfterHealedClaim } from "../api/membership/healed-claim.js";
 import { Runs } from "../api/membership/runs.js";
 import { loadsOf, Rooms } from "./rooms.js";
 
@@ -30,6 +31,18 @@ describe.runIf(hasRelease(releases["1.1"]))("beside hosts of release 1.1", () =>
       await rooms.network.advance(2_000);
       expect([runs.running.length, runs.most, loadsOf(...hosts)]).toEqual([1, 1, [3, 3, 3]]);
     }
+  });
+
+  // The shards' checker attributes this overlap to release 1.1.
+  test.each([
+    ["1.1", "1.1", 2],
+    ["1.1", "today", 2],
+    ["today", "1.1", 1],
+    ["today", "today", 1],
+  ])("a claim of %s from within a partition, beside candidates of %s, leads to %i runs", async (own, others, most) => {
+    const add: AddCandidate = (network, role) =>
+      (role === "cut-off" ? own : others) === "1.1" ? addPeerOf(release, network) : network.addPeer();
+    expect(await runsAfterHealedClaim(1, "changes sides", add)).toBe(most);
   });
 
   test("a host that resumes yields to them", async () => {

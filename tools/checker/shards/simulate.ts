@@ -193,11 +193,11 @@ class Run {
       { onError },
     );
     // A leader may stall before the others know of its run. In release 1.1, a leader takes its `maxPauseMs` to notice a
-    // split, and a standby that resumes can miss a handover.
+    // split, a standby that resumes can miss a handover, and one that was cut off runs the task at the first answer.
     const mayOverlap = (other: Peer): boolean =>
       other === this.#stalled ||
       (this.#oldPeers.has(other) && ledger.hasSplit) ||
-      (isOld && this.#haveStalled.has(peer));
+      (isOld && (this.#haveStalled.has(peer) || this.#roles.hasJustMissed(peer, other, this.#network.now)));
     if (hasElection) this.#roles.elect(label, peer, mayOverlap);
     this.#hosts.push({ name, label, peer, withdraw, isOld });
     ledger.record({ event: "started", host: label, ...(isOld && { isOld }) });
@@ -242,12 +242,13 @@ class Run {
       const mustYield = what === "freeze" && this.#plan.shards.hasElection === true && (await this.#calmDown());
       this.ledger.yielding = mustYield && !isOld ? label : undefined;
       this.ledger.hasSplit = true;
-      if (what === "split") network.partition([peer]);
-      else network.freeze(peer);
-      if (what === "freeze") this.ledger.halted.add(label);
-      await network.advance(forMs);
-      if (what === "split") network.heal();
-      else network.thaw(peer);
+      if (what === "split") await this.#roles.split(network, peer, forMs);
+      else {
+        network.freeze(peer);
+        this.ledger.halted.add(label);
+        await network.advance(forMs);
+        network.thaw(peer);
+      }
       // A thawed host aborts its shards when its overdue timers run.
       await network.advance(1);
       this.ledger.halted.delete(label);
