@@ -10,10 +10,26 @@ import type { Runtime } from "./runtime.js";
 /** How long calls wait for silent hosts in the audit after a freeze. Another frozen host would delay them for longer. */
 const thawMaxMs = 5_000;
 
+/** The wait of calls after a freeze, in which other hosts may have opened this host's shards. */
+interface Thaw {
+  /** The audit that ends the wait. Infinity until the search for new hosts has ended. */
+  audit: number;
+  /**
+   * The search takes hundreds of milliseconds, in which the process may stall again. So a precaution also ends with this
+   * earlier audit if another host takes part, because that host names the new ones.
+   */
+  readonly earlyAudit: number;
+  /** Whether the freeze may well have had no consequences. */
+  isPrecaution: boolean;
+  /** Whether the next freeze will probably come before the audit is done. */
+  readonly isInSeries: boolean;
+}
+
 /** The audits of one host. */
 export class Audits {
   readonly #runtime: Runtime;
   readonly #changed: () => void;
+  readonly #isLastChance: () => boolean;
   #due = 0;
   #done = 0;
   /** The contacts at the last review, by process. */
@@ -29,13 +45,16 @@ export class Audits {
    * while it is `alone`, then `meeting` the other hosts, and then until the audit of this number is done.
    */
   #isolation: "alone" | "meeting" | number = 0;
-  /** After a freeze, other hosts may have opened this host's shards. Calls to its idle copies wait for this audit. */
-  #thaw = { audit: 0, isPrecaution: true };
-  /** Ends that wait. Undefined once it has ended. */
+  #thaw: Thaw = { audit: 0, earlyAudit: 0, isPrecaution: true, isInSeries: false };
+  /** Ends the wait after a freeze. Undefined once it has ended. */
   #cancelWait: (() => void) | undefined;
 
-  /** @param changed - called when an audit has become due, or calls need not wait any longer */
-  constructor(runtime: Runtime, changed: () => void) {
+  /**
+   * @param changed - called when an audit has become due, or calls need not wait any longer
+   * @param isLastChance - whether the host ends without handing over, so that a call must run now or not on this state
+   */
+  constructor(runtime: Runtime, changed: () => void, isLastChance: () => boolean) {
+    this.#isLastChance = isLastChance;
     this.#runtime = runtime;
     this.#changed = changed;
   }
@@ -59,8 +78,11 @@ export class Audits {
     return this.#done < this.#thaw.audit;
   }
 
-  finish(audit: number): void {
+  /** @param hasWitness - whether another running host has answered the survey */
+  finish(audit: number, hasWitness: boolean): void {
+    const thaw = this.#thaw;
     this.#done = Math.max(this.#done, audit);
+    if (hasWitness && thaw.isPrecaution && audit >= thaw.earlyAudit) thaw.audit = Math.min(thaw.audit, audit);
   }
 
   knows(process: string): boolean {
@@ -92,31 +114,26 @@ export class Audits {
   /**
    * The process has been frozen.
    *
-   * @param discovery - the search for the hosts that have started meanwhile
-   * @param isPrecaution - whether the freeze may well have had no consequences
+   * @param discover - searches for the hosts that have started meanwhile
    */
-  thaw(discovery: Promise<void>, isPrecaution: boolean): void {
-    const hasDoubts = this.isThawDue && !this.#thaw.isPrecaution;
-    const thaw = { audit: Infinity, isPrecaution: isPrecaution && !hasDoubts };
+  thaw(discover: () => Promise<void>, { isPrecaution, isInSeries }: Pick<Thaw, "isPrecaution" | "isInSeries">): void {
+    // The calls already wait for a better reason, and a series must not keep that audit from ending.
+    if (isInSeries && this.isThawDue && !this.#thaw.isPrecaution) return;
+    const earlyAudit = isPrecaution ? ++this.#due : Infinity;
+    const thaw: Thaw = { audit: Infinity, earlyAudit, isPrecaution, isInSeries };
     this.#thaw = thaw;
-    void discovery.then(() => {
-      thaw.audit = ++this.#due;
+    void discover().then(() => {
+      if (thaw.audit === Infinity) thaw.audit = ++this.#due;
       this.#changed();
     });
     this.#prolongThaw();
+    this.#changed();
   }
 
   /** A contact has refused this host as dead. */
   noteDisowned(): void {
     this.#thaw.isPrecaution = false;
     this.#prolongThaw();
-  }
-
-  /** Stops holding calls for the audit after a freeze, if that was only a precaution. */
-  dropPrecaution(): void {
-    if (!this.#thaw.isPrecaution) return;
-    this.#thaw = { audit: 0, isPrecaution: true };
-    this.#changed();
   }
 
   /** Lets calls wait anew for the audit after a freeze, if that is not done. */
@@ -131,7 +148,9 @@ export class Audits {
 
   /** Whether another host may have opened the copy's shard during a freeze, as far as this host has found out. */
   mayBeStale(copy: Copy): boolean {
-    return copy.idleSince !== undefined && this.isThawDue;
+    if (copy.idleSince === undefined || !this.isThawDue) return false;
+    // A host that ends, or computes in one long block after another, can't finish the audit in time for its calls.
+    return !(this.#thaw.isPrecaution && (this.#thaw.isInSeries || this.#isLastChance()));
   }
 
   noteClose(copy: Copy): void {

@@ -37,6 +37,8 @@ export interface CustodySources extends CopySources, DuplicateSources, HandoverS
 export interface Round {
   /** Whether all contacts have answered, and all duplicates are resolved. */
   readonly isAudited: boolean;
+  /** Whether another running host has answered. */
+  readonly hasWitness?: boolean;
   /** What has kept the round from finishing, if anything has. */
   readonly blocker: string | undefined;
 }
@@ -136,7 +138,8 @@ export class Custody {
       if (blocker !== undefined) return { isAudited: false, blocker };
       if (!isCurrent() || alike.length < atLeast - 1) return { isAudited: false, blocker: `${atLeast} hosts` };
       const isAudited = !alike.some((report) => this.#mayHideDuplicate(report));
-      return { isAudited, blocker: await this.#takeFree(shards, alike, isCurrent) };
+      const hasWitness = alike.some(({ canKeep }) => canKeep === true);
+      return { isAudited, hasWitness, blocker: await this.#takeFree(shards, alike, isCurrent) };
     } finally {
       this.#surveyed.clear();
     }

@@ -28,9 +28,9 @@ export class HeldCalls {
     return this.#byShard.has(shard);
   }
 
-  /** @param resume - handles the call when it is released, or its caller has given up */
+  /** @param resume - handles the call when it is released, its caller has given up, or the peer shuts down */
   hold(shard: number, question: ShardQuestion, resume: () => Result): Result {
-    const { signal, payload } = question;
+    const { signal, drainSignal, payload } = question;
     if (this.#calls >= callsMax || this.#bytes >= callsMaxBytes) return refusal("too many calls wait at its host");
     const held = this.#byShard.get(shard) ?? new Set();
     this.#byShard.set(shard, held);
@@ -39,6 +39,7 @@ export class HeldCalls {
     return new Promise((resolve) => {
       const release = (): void => {
         signal.removeEventListener("abort", release);
+        drainSignal.removeEventListener("abort", release);
         held.delete(release);
         if (held.size === 0) this.#byShard.delete(shard);
         this.#calls--;
@@ -47,6 +48,7 @@ export class HeldCalls {
       };
       held.add(release);
       signal.addEventListener("abort", release);
+      drainSignal.addEventListener("abort", release);
     });
   }
 

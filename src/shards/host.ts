@@ -71,7 +71,8 @@ export class Host {
     this.#checkForFreeze = runtime.watchFreezes(frozenMinMs, (freeze) => this.#thaw(freeze));
     this.#tally = new Tally(runtime.countsOf(settings.name));
     this.#quorum = new Quorum(runtime, this.#contacts, settings.atLeast, (state) => this.#leaseChanged(state));
-    this.#audits = new Audits(runtime, this.#reviewSoon);
+    const isLastChance = (): boolean => runtime.isClosing || (peer.isDraining && this.#contacts.all.size === 0);
+    this.#audits = new Audits(runtime, this.#reviewSoon, isLastChance);
     this.#health = new Health(settings.name, reporter);
     const sources = {
       ...settings,
@@ -155,16 +156,15 @@ export class Host {
     return this.#quorum.check();
   }
 
-  #thaw({ since, isInSeries, isSurvivable }: Freeze): void {
+  #thaw({ since, isSoonAfterLast, isSurvivable }: Freeze): void {
     this.#custody.markIdle(since);
-    const isPrecaution = isSurvivable || this.#roster.view.peers.size <= 1;
-    // A process that computes in one long block after another would never finish a survey, and so never run a call.
-    if (isPrecaution && (isInSeries || this.#audits.isThawDue)) {
-      this.#audits.dropPrecaution();
-      return;
-    }
-    this.#custody.outdateSurveys();
-    if (this.#custody.copies.size > 0 || this.#custody.hasClaims) this.#audits.thaw(this.#discover(), isPrecaution);
+    const isPrecaution = isSurvivable || this.#roster.view.peers.size === 1;
+    // The length of a stall is only an estimate, so an unfinished audit also shows that the gap was short.
+    const isInSeries = isPrecaution && (isSoonAfterLast || this.#audits.isThawDue);
+    // A process that computes in one long block after another would never finish a survey, and so never take a shard.
+    if (!isInSeries) this.#custody.outdateSurveys();
+    if (this.#custody.copies.size > 0 || this.#custody.hasClaims)
+      this.#audits.thaw(() => this.#discover(), { isPrecaution, isInSeries });
   }
 
   #isWanted(shard: number): boolean {

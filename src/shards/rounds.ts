@@ -1,7 +1,7 @@
 /** Decides when a host surveys the others: to take shards, for an audit, or because nobody takes a parked copy. */
 import { backoffMs } from "../core/timing/backoff.js";
 import type { Audits } from "./audits.js";
-import type { Custody } from "./custody.js";
+import type { Custody, Round } from "./custody.js";
 import type { Reporter } from "./reporter.js";
 import type { View } from "./roster.js";
 import type { Runtime } from "./runtime.js";
@@ -45,7 +45,7 @@ export class Rounds {
     const { copies } = custody;
     if (view !== this.#view) [this.#view, this.#pauses, this.#nextAt] = [view, 0, 0];
     if (this.#isRunning) return Infinity;
-    if (copies.size === 0 && !custody.hasClaims) audits.finish(audits.next);
+    if (copies.size === 0 && !custody.hasClaims) audits.finish(audits.next, false);
     let dueAt = audits.isDue ? now : Infinity;
     const wanted: number[] = [];
     for (let shard = 0; shard < view.count; shard++) {
@@ -69,14 +69,18 @@ export class Rounds {
     // A copy that is still on its way here can't be compared with those of the others.
     const audit = custody.hasClaims ? undefined : audits.next;
     this.#isRunning = true;
-    const { isAudited, blocker } = await custody
+    const {
+      isAudited,
+      hasWitness = false,
+      blocker,
+    } = await custody
       .round(shards)
-      .catch((error: Error) => ({ isAudited: false, blocker: `a survey (${error.message})` }));
+      .catch((error: Error): Round => ({ isAudited: false, blocker: `a survey (${error.message})` }));
     this.#isRunning = false;
     if (runtime.isEnded) return;
     const now = runtime.peer.now();
     if (view === this.#view) this.#nextAt = now + backoffMs(this.#pauses++, pauseMinMs, pauseMaxMs);
-    if (isAudited && audit !== undefined) audits.finish(audit);
+    if (isAudited && audit !== undefined) audits.finish(audit, hasWitness);
     this.#blockedSince = blocker === undefined || shards.length === 0 ? Infinity : Math.min(now, this.#blockedSince);
     if (now - this.#blockedSince >= stallMs)
       reporter.warn("stall", `${reporter.describe(shards)} are still waiting for ${blocker}`);

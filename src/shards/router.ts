@@ -79,7 +79,7 @@ export class Router {
     const copy = copies.get(shard);
     if (this.#isReady(copy, lease, call.origin === runtime.peer.id)) return copy!.answer(call);
     if (lease === "none" && atLeast > 1) return refusal(`fewer than ${atLeast} hosts are in contact`);
-    if (!isWanted(shard)) return refusal("the shard is moving");
+    if (!isWanted(shard) || runtime.isClosing) return refusal("the shard is moving");
     if (copy?.phase === "parked" && copy.failure !== undefined) return refusal(copy.failure.error.message);
     copy?.watchOpening();
     return this.#held.hold(shard, call, () => this.#lineUp(shard, call));

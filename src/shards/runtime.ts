@@ -20,7 +20,7 @@ export interface Freeze {
   /** The last time at which the process is known to have run before it. */
   readonly since: number;
   /** Whether the process has hardly run since the previous one. */
-  readonly isInSeries: boolean;
+  readonly isSoonAfterLast: boolean;
   /** Whether it was so short that the other peers may have waited for the process. */
   readonly isSurvivable: boolean;
 }
@@ -43,6 +43,11 @@ export class Runtime {
 
   get isEnded(): boolean {
     return this.#hooks.schedule.isEnded;
+  }
+
+  /** Whether the peer closes without a drain. It can still reply, but no longer ask. */
+  get isClosing(): boolean {
+    return this.peer.isDraining && !this.#hooks.hasDrainBegun;
   }
 
   get maxPayloadBytes(): number {
@@ -71,10 +76,10 @@ export class Runtime {
       const freeze = schedule.runner.call(({ inspection }, now) => {
         checkedAt = now;
         if (now - since < forMs || !inspection.wasFrozen(since, forMs)) return undefined;
-        const isInSeries = now - foundAt - inspection.stalledMs(foundAt) < seriesGapMs;
+        const isSoonAfterLast = now - foundAt - inspection.stalledMs(foundAt) < seriesGapMs;
         foundAt = now;
         const isSurvivable = !inspection.wasFrozen(since, Math.max(survivableMaxMs, inspection.maxPauseMs));
-        return { since, isInSeries, isSurvivable };
+        return { since, isSoonAfterLast, isSurvivable };
       });
       if (freeze !== undefined) listener(freeze);
     };

@@ -108,6 +108,20 @@ describe("a host that resumes after it was declared dead", () => {
     expect(await rooms.count(0, frozen.shards)).toBe(4);
   });
 
+  test("yields to such a replacement also after a stall within its declared pause", async () => {
+    const rooms = await Rooms.start({ count: 1 });
+    const frozen = await rooms.host(patient);
+    await rooms.countAll();
+    rooms.network.partition([frozen.peer]);
+    rooms.network.freeze(frozen.peer);
+    await rooms.network.advance(15_000);
+    await rooms.host();
+    for (const count of [1, 2, 3]) expect(await rooms.count(0)).toBe(count);
+    rooms.network.heal();
+    rooms.network.thaw(frozen.peer);
+    expect(await rooms.count(0, frozen.shards)).toBe(4);
+  });
+
   test("starts no call from before its death, even if it is then cut off for a while", async () => {
     const rooms = await Rooms.start({ count: 2 });
     const [frozen, other] = await rooms.hosts(2);
@@ -202,6 +216,36 @@ test("a stall does not change the order of calls", async () => {
   expect(answers.map((answer) => answer.json())).toEqual(calls.map((_, index) => index + 2));
 });
 
+describe("a call that a host holds after a stall", () => {
+  test.each([
+    ["closes", "close", 2],
+    ["is the last one, and drains", "drain", 1],
+  ] as const)("runs if the stall was short, and the host %s", async (_what, how, hosts) => {
+    const rooms = await Rooms.start({ count: 2 });
+    const [host] = await rooms.hosts(hosts, patient);
+    await rooms.countAll();
+    const call = rooms.client.request(rooms.keys[[...host!.running][0]!]!);
+    await rooms.stall(host!, 4_000);
+    await rooms.network.advance(1);
+    void host!.peer[how]();
+    expect((await rooms.network.until(call)).json()).toBe(2);
+  });
+
+  test("goes to the next host if its own has a reason for doubt, and closes", async () => {
+    const rooms = await Rooms.start({ count: 2 });
+    const [host, other] = await rooms.hosts(2, patient);
+    await rooms.countAll();
+    onRequest(other!.peer, "survey", (origin) => {
+      if (origin === host!.peer.id) throw new AnswerError("unknown-host", refusals.unknownHost);
+    });
+    const call = rooms.client.request(rooms.keys[[...host!.running][0]!]!);
+    await rooms.stall(host!, 4_000);
+    await rooms.network.advance(1_000);
+    void host!.peer.close();
+    expect((await rooms.network.until(call)).json()).toBe(1);
+  });
+});
+
 describe("a host that computes in one long block after another", () => {
   test.each([
     ["with default options", 2_900, {}],
@@ -218,6 +262,52 @@ describe("a host that computes in one long block after another", () => {
     }
     const outcomes = await rooms.network.until(Promise.all(calls));
     expect(outcomes.filter((outcome) => typeof outcome === "string")).toEqual([]);
+  });
+
+  test("answers each call in the next gap, if a round trip fits into that", async () => {
+    const rooms = await Rooms.start({ count: 2 });
+    const [host] = await rooms.hosts(2);
+    const key = rooms.keys[[...host!.running][0]!]!;
+    await rooms.countAll();
+    const counts: number[] = [];
+    for (let blocks = 1; blocks <= 5; blocks++) {
+      void rooms.client.request(key).then((answer) => counts.push(answer.json()));
+      await rooms.stall(host!, 2_900);
+      await rooms.network.advance(30);
+      expect(counts).toHaveLength(blocks);
+    }
+  });
+
+  test("holds no call anew if a long gap was not enough for a survey", async () => {
+    const rooms = await Rooms.start({ count: 2 });
+    const [host, silent] = await rooms.hosts(2, patient);
+    await rooms.countAll();
+    rooms.network.freeze(silent!.peer);
+    await rooms.stall(host!, 4_000);
+    const held = rooms.client.request(rooms.keys[[...host!.running][0]!]!);
+    await rooms.network.advance(2_500);
+    await rooms.stall(host!, 4_000);
+    const next = rooms.client.request(rooms.keys[[...host!.running][0]!]!);
+    const answers = await rooms.network.until(Promise.all([held, next]), { limitMs: 100 });
+    expect(answers.map((answer) => answer.json())).toEqual([2, 3]);
+  });
+
+  test("holds its calls again once another host replies that it is dead", async () => {
+    const rooms = await Rooms.start({ count: 4 });
+    const [host, other] = await rooms.hosts(2, patient);
+    const [shard, another] = host!.running;
+    await rooms.countAll();
+    await rooms.stall(host!, 2_900);
+    expect(await rooms.count(shard!)).toBe(2);
+    const endAt = rooms.network.now + 5_000;
+    onRequest(other!.peer, "survey", () => {
+      if (rooms.network.now < endAt) throw new AnswerError("unknown-host", refusals.unknownHost);
+    });
+    await rooms.stall(host!, 2_900);
+    // The host notices a stall at its next request, which here is a call to another shard.
+    await rooms.count(another!);
+    await rooms.network.advance(100);
+    expect([await rooms.count(shard!), rooms.network.now >= endAt]).toEqual([3, true]);
   });
 
   test("still yields after one that is far too long", async () => {
