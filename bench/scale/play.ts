@@ -44,7 +44,9 @@ function phasesOf(fleet: Fleet, plan: FleetPlan): Record<Phase, () => Promise<nu
       fleet.partition();
       await publishing(1, pause(1_000 * plan.seconds));
       const listed = fleet.members.reduce((sum, one) => sum + one.listed, 0) / fleet.members.length;
-      console.error(`at the end of the partition, the peers list ${listed} members on average`);
+      console.error(
+        `the partition ends: peers list ${listed} members on average, after ${fleet.falseDeaths} false deaths`,
+      );
       fleet.heal();
       const seconds = await right();
       await pause(aftermathMs);

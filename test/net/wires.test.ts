@@ -3,6 +3,7 @@ import { Wires } from "../../src/net/faults/wires.js";
 
 test("two connections from the same port, to different programs, keep their own dialers", () => {
   const wires = new Wires();
+  for (const port of [2, 4]) wires.attach(port, () => {});
   wires.dialed(40_000, 1, 2);
   wires.dialed(40_000, 3, 4);
   expect([wires.dialerAt(40_000, 2), wires.dialerAt(40_000, 4)]).toEqual([1, 3]);

@@ -77,7 +77,6 @@ export class FaultInjection {
     if (localPort === undefined) return;
     const to = splitAddress(remote).port;
     wires.tap?.dialed(this.#target.port, localPort, to);
-    socket.once("close", () => wires.hungUp(localPort, to));
     wires.dialed(localPort, this.#target.port, to);
   }
 
@@ -92,7 +91,10 @@ export class FaultInjection {
 
   /** A socket has closed. */
   closed({ isInbound, remote }: Connection): void {
-    if (isInbound) this.#wires?.tap?.closed(remote, this.#target.port);
+    if (!isInbound || this.#wires === undefined) return;
+    this.#wires.tap?.closed(remote, this.#target.port);
+    // A dialer that closes writes what it has held back. So the path stays known, and cut, until this side has closed.
+    this.#wires.hungUp(splitAddress(remote).port, this.#target.port);
   }
 
   /** The driver has closed. */

@@ -38,12 +38,12 @@ export class Wires {
 
   /** The program that listens on `port` has dialed the one on `to`. Its connection comes from the port `from`. */
   dialed(from: number, port: number, to: number): void {
-    this.#dialers.set(keyOf(from, to), port);
+    if (this.#listeners.has(to)) this.#dialers.set(keyOf(from, to), port);
     if (this.#isCut === undefined) return;
     for (const end of [port, to]) this.#listeners.get(end)?.();
   }
 
-  /** The connection between these ports is closed. */
+  /** The program on `to` has closed the connection that came from the port `from`. */
   hungUp(from: number, to: number): void {
     this.#dialers.delete(keyOf(from, to));
   }
