@@ -21,7 +21,7 @@ import type { Neighbor, PeerId } from "../model/identity.js";
 import type { Members } from "../model/members.js";
 import type { Accusation, Evidence, PeerRecord } from "../model/record.js";
 import { isUndialable, maxPauseMsOf } from "../model/reserved-tags.js";
-import { never, type Timer } from "../timing/timers.js";
+import { longAgo, never, type Timer } from "../timing/timers.js";
 import { AccusationDamping } from "./accusation-damping.js";
 import { AccuserQuorum, saysGone, silentAccusersMin } from "./accuser-quorum.js";
 import { Connectivity } from "./connectivity.js";
@@ -85,6 +85,8 @@ interface Case {
   hearingSince: number;
   /** When bulk data last moved between the accused and this peer. A refutation may wait behind it. */
   progressAt: number;
+  /** Until when the verdict waits for this peer's own check. Undefined unless the case has needed one. */
+  ownCheckUntil: number | undefined;
 }
 
 /**
@@ -96,6 +98,8 @@ export const suspicionMaxMs = 30_000;
 const checkAfterMs = 1_000;
 /** After an outage, a living suspect gets this long to return, before a check of it can confirm an old accusation. */
 const returnMs = 3_000;
+/** How long a verdict waits for this peer's own check, if the suspect may not have heard the accusations. */
+const ownCheckMs = 3_000;
 /** Delay before unconfirmed accusations are gossiped again. A suspect that got them has usually refuted by then. */
 const repeatAfterMs = 4_000;
 /**
@@ -298,7 +302,11 @@ export class Suspicion {
       // Otherwise a peer that never refutes could stay forever.
       if (now - one.since < unheardFactor * suspicionMaxMs)
         one.progressAt = Math.max(one.progressAt, this.#sources.links.lastProgressWith(id));
-      const deadline = this.#deadlineOf(now, one);
+      let deadline = Math.max(this.#deadlineOf(now, one), one.ownCheckUntil ?? longAgo);
+      if (record !== undefined && deadline <= now && one.ownCheckUntil === undefined && this.#mayBeUnheard(one)) {
+        deadline = one.ownCheckUntil = this.#io.load.after(now, ownCheckMs);
+        this.#io.emit(now, { type: "check-needed", record });
+      }
       if (record === undefined || deadline <= now) {
         this.#cases.delete(id);
         if (!this.#sources.members.isPresent(id)) continue;
@@ -354,6 +362,7 @@ export class Suspicion {
       const checkAt = this.#nextCheckAt(now);
       const unagreed = { accusations: [], agreedAt: undefined, firstAgreedAt: never, goneAt: never, goneGraceMs: 0 };
       one = {
+        ownCheckUntil: undefined,
         incarnation,
         since: now,
         maxPauseMs,
@@ -483,6 +492,18 @@ export class Suspicion {
   /** Whether all accusers have died or left. No peer forwards their accusations, so the suspect could never refute. */
   #hasLostAccusers({ accusations, agreedAt }: Case): boolean {
     return agreedAt === undefined && !accusations.some(({ accuser }) => this.#sources.members.isPresent(accuser));
+  }
+
+  /**
+   * Whether a silent suspect's quorum rests on accusers that have died or left. Other peers drop their accusations, and
+   * in a large network the suspect is many hops away, so it may never hear them. That happens when a partition lets a
+   * few messages through: one side then accuses living peers of the other, just before it is declared dead itself.
+   */
+  #mayBeUnheard({ accusations, agreedAt, goneAt }: Case): boolean {
+    const { members } = this.#sources;
+    if (!members.isLarge || agreedAt === undefined || goneAt !== never) return false;
+    const absent = accusations.filter(({ accuser }) => !members.isPresent(accuser)).length;
+    return absent > 0 && accusations.length - absent < silentAccusersMin;
   }
 
   #nextCheckAt(now: number): number {

@@ -37,6 +37,7 @@ class Scene {
   readonly addresses = new Map<number, number>();
   subjectTags = {};
   isDirectoryKnown = true;
+  isLarge = false;
   progressAt = Number.NEGATIVE_INFINITY;
   #now = 0;
 
@@ -54,7 +55,11 @@ class Scene {
         tags: one === subject ? this.subjectTags : {},
       } as PeerRecord;
     };
+    const isLarge = () => this.isLarge;
     const members: Members = {
+      get isLarge() {
+        return isLarge();
+      },
       possibleAccusers: observers,
       present: observers + 1,
       summary: { type: "summary", set: "directory", lower: 0, upper: 0, count: 0 },
@@ -548,4 +553,36 @@ test("many suspects share their reviews, and each still dies within a moment of 
   expect(Math.min(...delays)).toBeGreaterThanOrEqual(0);
   expect(Math.max(...delays)).toBeLessThan(20);
   expect(reviews.mock.calls.length).toBeLessThan(suspects / 2);
+});
+
+describe("a silent suspect whose accuser has died since", () => {
+  const accused = (isLarge: boolean, accusers = [1, 2, 3]) => {
+    const scene = new Scene();
+    scene.isLarge = isLarge;
+    for (const accuser of accusers) scene.accuse(by(accuser, "silent"));
+    scene.died.push([idOf(1), 0]);
+    scene.run(silentGraceMs);
+    return scene;
+  };
+  const diedAt = ({ died }: Scene) => died.find(([id]) => id === subject)?.[1];
+
+  test("stays alive in a large network if it passes this peer's own check", () => {
+    const scene = accused(true);
+    const request = scene.told.at(-1)!;
+    expect(request).toMatchObject({ type: "check-needed", record: { id: subject } });
+    scene.suspicion.onCheckPassed(silentGraceMs + 10, request.record);
+    scene.run(2 * suspicionMaxMs);
+    expect(diedAt(scene)).toBeUndefined();
+  });
+
+  test("dies 3 s later than usual if it does not answer", () => {
+    const scene = accused(true);
+    scene.run(suspicionMaxMs);
+    expect(diedAt(scene)).toBe(silentGraceMs + 3_000);
+  });
+
+  test("dies as usual in a small network, or if the other accusers are a quorum", () => {
+    expect(diedAt(accused(false))).toBe(silentGraceMs);
+    expect(diedAt(accused(true, [1, 2, 3, 4]))).toBe(silentGraceMs);
+  });
 });
