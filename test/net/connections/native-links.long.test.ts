@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, expect, test, vi } from "vitest";
 import { progressBytes } from "../../../src/core/effects.js";
 import type { Straight } from "../../../src/core/model/message.js";
+import { Wires } from "../../../src/net/faults/wires.js";
 import { now } from "../../../src/net/platform/clock.js";
 import { NativeReader } from "../../../src/wire/native.js";
 import { atEnd } from "../../support/cleanup.js";
@@ -80,6 +81,23 @@ test("a message published just before the driver closes still arrives, and the l
   expect(to.core.messages).toHaveLength(1_000);
   expect(to.core.told).toEqual(["up 1 native", "ended 1"]);
   await until(() => to.driver.connections === 0, "the other side is through, too");
+});
+
+test("what a dialer has sent on a cut path arrives only after the repair, even if it has closed since", async () => {
+  const wires = new Wires();
+  const [from, to] = [await startToy({ wires }), await startToy({ wires })];
+  const link = await linked(from, to);
+  wires.change(() => true);
+  from.send(link, probe(1));
+  from.driver.call(({ effects }) => effects.close(link));
+  await sleep(50);
+  from.driver.crash();
+  await sleep(50);
+  wires.change(() => true);
+  await sleep(50);
+  expect(to.core.messages).toEqual([]);
+  wires.change(undefined);
+  await until(() => to.core.messages.length === 1, "the probe has arrived");
 });
 
 test("a close never resets, so final messages arrive even if the other side keeps sending", async () => {
