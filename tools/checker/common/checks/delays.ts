@@ -88,7 +88,7 @@ export function forwardersOf(
 ): ProcessRecord[] {
   const { caller, called } = call;
   const others = runningDuring(history, called.at, toMs).filter((one) => one !== caller && one !== receiver);
-  if (mayUseTree(history, call)) return others;
+  if (mayUseTree(history, call) || mayBeOccasional(history, call)) return others;
   return needsRelay(caller, receiver) ? others.filter(({ slot }) => !slot.isBehindNat) : [];
 }
 
@@ -213,6 +213,11 @@ function endMs({ settled, caller, runs }: CallRecord): number {
 
 function sum<Item>(items: readonly Item[], amountOf: (item: Item) => number): number {
   return items.reduce((total, item) => total + amountOf(item), 0);
+}
+
+/** A plan with a lowered limit has occasional publishers, so any peer may forward or repair their messages. */
+function mayBeOccasional({ plan }: History, call: CallRecord): boolean {
+  return plan.mediumNetworkMax !== undefined && isKind(call.plan, "publish", "enqueue");
 }
 
 /** Pacing depends on the length of the publisher's member list, and a crashed process is listed until its verdict. */

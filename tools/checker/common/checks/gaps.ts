@@ -91,10 +91,13 @@ function isRetained({ plan }: CallRecord): boolean {
   return isKind(plan, "publish", "enqueue");
 }
 
-/** The earliest call that a gap may be about. Only a `publish` that resolves reveals its sequence number. */
+/**
+ * The earliest call that a gap may be about. Only a `publish` that resolves reveals its sequence number.
+ * A `poll` may publish too.
+ */
 function firstLost(publisher: ProcessRecord, { first }: LineOf<"gap">): Pick<CallRecord, "called"> {
   const calls = publisher.calls.filter((call) =>
-    first < unretainedSeqMin ? isRetained(call) : call.plan.kind === "live",
+    first < unretainedSeqMin ? isRetained(call) || call.plan.kind === "poll" : call.plan.kind === "live",
   );
   const before = calls.findLastIndex(({ settled }) => (settled?.seq ?? first) < first);
   return calls[before + 1] ?? calls[before]!;
