@@ -99,6 +99,8 @@ export class PeerServices {
       this.emit(event.type === "no-worker" ? this.queueHints.explain(event) : event);
     schedule.runner = runner;
     this.events.isolated = runner.isolated;
+    // New readers get their waiting messages in a microtask, so a held `leave` could overtake its peer's messages.
+    this.events.beforeRelease = () => this.unclaimed.release();
     this.sender = new Sender(this, maxPayloadBytes);
     this.maps.start();
     const table = runner.call((core) => {

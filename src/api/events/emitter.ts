@@ -43,6 +43,8 @@ export class Emitter<Events extends object> {
   isolated = (code: () => void): void => code();
   /** Receives a copy of each event, even while this emitter is held. Used for logs and the admin endpoint. */
   mirror: Emitter<Events> | undefined;
+  /** Called by {@link release} before it queues the held events, to queue what must precede them. */
+  beforeRelease: () => void = () => {};
   /** Called by {@link release}, when the application has had the chance to add its listeners. */
   onRelease: () => void = () => {};
   readonly #registrations = new Map<PropertyKey, Set<Registration>>();
@@ -120,6 +122,7 @@ export class Emitter<Events extends object> {
 
   /** Delivers the held events. */
   release(): void {
+    this.beforeRelease();
     this.#isHeld = false;
     this.#schedule();
     this.onRelease();

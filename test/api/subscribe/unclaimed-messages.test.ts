@@ -1,5 +1,6 @@
 /** Direct messages without a reader: those that wait for one, and those that come after it has ended. */
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { Emitter } from "../../../src/api/events/emitter.js";
 import { claimsTopic } from "../../../src/api/subscribe/claim-options.js";
 import { unclaimedLimits } from "../../../src/api/subscribe/waiting-messages.js";
 import { createTestNetwork, type Peer } from "../../../src/index.js";
@@ -37,6 +38,22 @@ test("a message waits for the first reader of its topic, although a reader of an
   const texts = heard(receiver, "handoff");
   await network.advance(0);
   expect([texts, reports]).toEqual([["state"], []]);
+});
+
+test("a close right after the start delivers a waiting message before its sender's leave", async () => {
+  const hold = vi.spyOn(Emitter.prototype, "hold");
+  onTestFinished(() => hold.mockRestore());
+  const { network, sender, receiver, send } = await pair();
+  await network.advance(0);
+  // Hold the receiver's events again, as a pending `createPeer` does.
+  (hold.mock.contexts[1] as Emitter<object>).hold();
+  await send("handoff", "state");
+  await network.until(sender.close());
+  await network.advance(1_000);
+  const texts = heard(receiver, "handoff");
+  receiver.on("leave", () => void texts.push("leave"));
+  await network.until(receiver.close());
+  expect(texts).toEqual(["state", "leave"]);
 });
 
 test("after one unread message has expired, later ones expire too", async () => {
