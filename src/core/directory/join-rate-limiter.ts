@@ -2,18 +2,15 @@
  * Limits how many unknown peers each neighbor may add to the member list.
  *
  * An invented peer looks like a real one until it is dialed. It costs memory at all peers, and dials to an address that
- * the attacker chose. Honest neighbors seldom report many new peers, with three exceptions:
+ * the attacker chose. Honest neighbors seldom report many new peers, with two exceptions:
  * - Very many peers join at once. Each of five neighbors then is the first to report a few hundred. The burst allows
  *   for them.
- * - Two networks merge, and one link reports all peers of the other side. That neighbor draws on a reserve, which all
- *   neighbors share.
  * - This peer itself is new. Until it has joined, any neighbor may report all peers of the network, because the join
  *   would otherwise end with an incomplete list. Afterwards only one may.
  *
  * A refused peer is not lost: anti-entropy brings it again.
  *
- * This only bounds the rate: an attacker that holds all five links can add 4,000 invented peers at once, and then 100
- * per second.
+ * This only bounds the rate: of thousands of identities that an attacker invents, hundreds still enter the member list.
  */
 
 import type { Neighbor } from "../model/identity.js";
@@ -21,12 +18,9 @@ import { TokenBucket } from "../timing/rate-limits.js";
 import { longAgo } from "../timing/timers.js";
 
 /** The average number of new peers that a neighbor may add per second. */
-const perSecond = 16;
+const perSecond = 20;
 /** The number of new peers that a neighbor may add in one burst. */
-const burst = 400;
-/** The average rate and the burst of the reserve. */
-const reservePerSecond = 20;
-const reserveBurst = 2_000;
+const burst = 800;
 /** A peer counts as new for this long after it last knew no other peer. */
 const newMs = 10_000;
 
@@ -39,7 +33,6 @@ export class JoinRateLimiter {
   readonly #budgets = new Map<Neighbor, TokenBucket>();
   /** Buckets of former neighbors. New neighbors inherit them, so an attacker gains nothing by connecting again. */
   readonly #freeBudgets: TokenBucket[] = [];
-  readonly #reserve = new TokenBucket(reservePerSecond, reserveBurst);
   #newUntil = longAgo;
   /** The neighbor that is exempt from the limit while this peer is new. It is the first neighbor to report a peer. */
   #guide: Neighbor | undefined;
@@ -58,7 +51,7 @@ export class JoinRateLimiter {
     }
     const budget = this.#budgets.get(neighbor) ?? this.#freeBudgets.pop() ?? new TokenBucket(perSecond, burst);
     this.#budgets.set(neighbor, budget);
-    return budget.take(now, 1) || this.#reserve.take(now, 1);
+    return budget.take(now, 1);
   }
 
   neighborDown(neighbor: Neighbor): void {

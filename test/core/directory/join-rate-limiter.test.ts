@@ -22,18 +22,18 @@ test("five neighbors together introduce 4,000 peers at once, and then 100 per se
   expect([total(start), total(start + 1_000)]).toEqual([4_000, 100]);
 });
 
-test("a neighbor that has used up the reserve leaves the others their share, and its replacement inherits its limit", () => {
+test("a neighbor that has used up its burst leaves the others theirs, and its replacement inherits its limit", () => {
   const limiter = new JoinRateLimiter();
-  expect(introduced(limiter, start, one)).toBe(2_400);
+  expect(introduced(limiter, start, one)).toBe(800);
   limiter.neighborDown(one);
   expect(introduced(limiter, start + 1_000, other)).toBeLessThan(50);
-  expect(introduced(limiter, start + 1_000, third)).toBe(400);
+  expect(introduced(limiter, start + 1_000, third)).toBe(800);
 });
 
 test("a new peer accepts the full member list from one neighbor, or from the next if that one is lost", () => {
   const limiter = new JoinRateLimiter();
   expect(introduced(limiter, start, one, 1)).toBe(20_000);
-  expect(introduced(limiter, start + 100, other)).toBe(2_400);
+  expect(introduced(limiter, start + 100, other)).toBe(800);
   limiter.neighborDown(one);
   expect(introduced(limiter, start + 200, third)).toBe(20_000);
   expect(introduced(limiter, start + 20_000, third)).toBeLessThan(1_000);
@@ -43,13 +43,12 @@ test("a joining peer accepts the full member list from any neighbor, unless its 
   const limiter = new JoinRateLimiter();
   limiter.take(start, one, 1, true);
   expect(introduced(limiter, start + 100, other, 2, true)).toBe(20_000);
-  expect(introduced(limiter, start + 20_000, other, 20_000, true)).toBe(2_400);
+  expect(introduced(limiter, start + 20_000, other, 20_000, true)).toBe(800);
 });
 
 test.each([
   ["joins", 3_000, 3_000],
-  ["has joined", 2_000, 2_000],
-  ["has joined", 3_000, 2_400],
+  ["has joined", 3_000, 800],
 ])("a peer that %s hears of %i peers from its second neighbor, and lists %i", async (phase, count, listed) => {
   await using network = await createTestNetwork({ peers: 3 });
   const records = Array.from({ length: count }, (_, number) => {
