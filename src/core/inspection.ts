@@ -90,7 +90,7 @@ export class Inspection {
   get sendsStraight(): boolean {
     const { fanout, isDirectoryKnown, timing } = this.#components;
     const { routes } = fanout;
-    return routes.isSmall && isDirectoryKnown && !routes.isOccasional(timing.clock.now) && !routes.needsTree;
+    return routes.isSmall && isDirectoryKnown && !routes.isTreeOnly(timing.clock.now) && !routes.needsTree;
   }
 
   trees(now: number): TreeState[] {

@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { ApiWorld, type ApiWorldOptions } from "../../support/api/api-world.js";
 
 /** Peers that all listen to the topic `news`. */
@@ -38,15 +38,86 @@ test("among 32 peers, it connects to all others", async () => {
   expect(await publish(3, 4_000)).toBe(31);
 });
 
-test("a steady publisher connects to all peers, and returns to a tree after five quiet minutes", async () => {
+test("a steady publisher connects to all peers, and returns to a tree once they have closed for lack of use", async () => {
   const { world, counts, publisher, publish } = await fleet(33);
   const { inspection } = world.of(publisher).process.core;
   expect(inspection.sendsStraight).toBe(false);
   expect(await publish(60, 200)).toBe(32);
   expect(inspection.sendsStraight).toBe(true);
-  expect(await publish(2, 140_000)).toBe(32);
-  expect(await publish(2, 30_000)).toBe(0);
-  expect(counts).toEqual({ delivered: 64 * 33, gaps: 0 });
+  expect(await publish(3, 140_000)).toBe(32);
+  await world.run(240_000);
+  expect(inspection.sendsStraight).toBe(false);
+  expect(await publish(2, 3_000)).toBe(0);
+  expect(counts).toEqual({ delivered: 65 * 33, gaps: 0 });
+});
+
+describe("an occasional publisher that unretained messages have connected", () => {
+  /** Connects the publisher to this many peers besides its neighbors. */
+  async function connectedFleet(subscribers: number) {
+    const all = await fleet(40);
+    const { world, publisher } = all;
+    const near = [publisher, ...publisher.neighbors()].map(({ address }) => address);
+    const others = world.peers.filter(({ address }) => !near.includes(address));
+    const connected = others.slice(0, subscribers);
+    for (const peer of connected) peer.listen("cursor", () => {});
+    await world.run(2_000);
+    await world.until(publisher.publish("cursor", "x", { retain: false }));
+    await world.run(5_000);
+    return { ...all, connected };
+  }
+
+  test("to all peers uses those connections", async () => {
+    const { counts, publish } = await connectedFleet(39);
+    expect(await publish(3, 4_000)).toBe(39);
+    expect(counts).toEqual({ delivered: 3 * 40, gaps: 0 });
+  });
+
+  test("to most peers uses those connections, and dials none of the rest", async () => {
+    const { counts, publish } = await connectedFleet(27);
+    const receivers = await publish(1, 4_000);
+    expect(receivers).toBeGreaterThanOrEqual(27);
+    expect(receivers).toBeLessThan(39);
+    expect(await publish(5, 4_000)).toBe(receivers);
+    expect(counts).toEqual({ delivered: 6 * 40, gaps: 0 });
+  });
+
+  test("to a few peers uses a tree", async () => {
+    const { counts, publish } = await connectedFleet(10);
+    expect(await publish(3, 4_000)).toBe(0);
+    expect(counts).toEqual({ delivered: 3 * 40, gaps: 0 });
+  });
+
+  test("reaches a newcomer, and a subscriber that was frozen", async () => {
+    const { world, counts, publish, connected } = await connectedFleet(39);
+    await publish(1, 3_000);
+    const { process } = world.of(connected[3]!);
+    process.freeze();
+    void world.sleep(2_000).then(() => process.thaw());
+    await publish(1, 5_000);
+    expect(counts).toEqual({ delivered: 2 * 40, gaps: 0 });
+    const heard = [];
+    world.start(40, [0]).peer.listen("news", (message) => void heard.push(message.text()));
+    await world.run(3_000);
+    await publish(3, 4_000, "later");
+    expect(heard.filter((text) => text === "later")).toHaveLength(3);
+    expect(counts).toEqual({ delivered: 5 * 40, gaps: 0 });
+  });
+
+  test("delivers each message once if a burst follows", async () => {
+    const { world, counts, publisher, publish } = await connectedFleet(27);
+    await publish(3, 1_000);
+    for (let left = 40; left > 0; left--) await world.until(publisher.publish("news", new Uint8Array(60_000)));
+    await world.run(5_000);
+    expect(counts).toEqual({ delivered: 43 * 40, gaps: 0 });
+  });
+
+  test.each(["drain", "close"] as const)("loses no message that a %s follows at once", async (end) => {
+    const { world, counts, publisher } = await connectedFleet(27);
+    publisher.enqueue("news", "last");
+    await world.until(publisher[end]());
+    await world.run(1_000);
+    expect(counts).toEqual({ delivered: 40, gaps: 0 });
+  });
 });
 
 test("an occasional publisher with a zone sends one copy into each other zone", async () => {
