@@ -1,4 +1,5 @@
 import type { ComponentContext } from "../component.js";
+import type { LinkConfig } from "../config.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
 import type { InventoryList } from "../model/message.js";
 import type { CatchUp, CatchUpTarget } from "./catch-up.js";
@@ -13,6 +14,8 @@ export interface FinalSyncSources extends Pick<HistorySources, "fetch" | "gaps">
   /** All peers in the member list. */
   origins(): Iterable<PeerId>;
   isSubscribed(): boolean;
+  /** Whether some other peer is alive, and not suspect. */
+  hasLivePeers(): boolean;
   /** Whether some peer is not a neighbor. */
   hasDistantPeers(): boolean;
   /** Calls back when neighbors have also listed the messages that were still on their way to them. */
@@ -33,28 +36,35 @@ export interface SyncWait {
  * It gets only what has reached the neighbors if a publisher is suspect, the member list is incomplete, or all neighbors
  * leave first.
  *
+ * Neighbors drop a process that stalls, and a supervisor often stops it just then. It would find nobody to ask, and miss
+ * all messages of its stall. So after a stall, the sync also waits until some neighbor has answered, old or new.
+ *
  * Specification: docs/internals/protocol/topics.md#polls
  */
 export class FinalSync {
+  readonly #config: LinkConfig;
   readonly #sources: FinalSyncSources;
   readonly #io: ComponentContext<never>;
   readonly #missing = new Map<string, CatchUpTarget>();
   /** The origins that each neighbor has yet to list. */
   readonly #asked = new Map<Neighbor, Set<PeerId>>();
   #isPolling = false;
+  /** When a subscriber's sync began. Undefined once a neighbor has listed all origins. */
+  #unansweredSince: number | undefined;
 
-  constructor(sources: FinalSyncSources, io: ComponentContext<never>) {
+  constructor(config: LinkConfig, sources: FinalSyncSources, io: ComponentContext<never>) {
+    this.#config = config;
     this.#sources = sources;
     this.#io = io;
   }
 
   begin(now: number): SyncWait {
-    const { catchUp, fetch, gaps, origins, isSubscribed, hasDistantPeers, poll } = this.#sources;
+    const { catchUp, fetch, isSubscribed, hasDistantPeers, poll } = this.#sources;
     // A peer that has not caught up would wait for the entire history, which is pointless without a subscription.
     if (!catchUp.isDone && !isSubscribed()) return { isDone: () => true, limitMs: syncMaxMs };
-    for (const neighbor of this.#io.neighbors) this.#asked.set(neighbor, new Set(origins()));
+    if (isSubscribed()) this.#unansweredSince = now;
     fetch.hurry(now);
-    gaps.askAbout(Array.from(origins(), (origin) => ({ origin, epoch: 0 })));
+    for (const neighbor of this.#io.neighbors) this.#ask(neighbor);
     const isDone = (): boolean => this.#isDone;
     if (!isSubscribed() || !hasDistantPeers()) return { isDone, limitMs: syncMaxMs };
     this.#isPolling = true;
@@ -62,6 +72,11 @@ export class FinalSync {
       this.#isPolling = false;
     });
     return { isDone, limitMs: this.#io.load.scale(syncMaxMs) };
+  }
+
+  /** Asks a new neighbor, if it replaces those that a stall has lost. */
+  neighborUp(neighbor: Neighbor): void {
+    if (this.#needsAnswer) this.#ask(neighbor);
   }
 
   /** Adds targets from a neighbor's inventory. */
@@ -72,6 +87,19 @@ export class FinalSync {
       this.#asked.get(neighbor)?.delete(item.origin);
       if (catchUp.addMissing(this.#missing, item) && this.#isPolling) fetch.expedite(now, item);
     }
+    if (this.#asked.get(neighbor)?.size === 0) this.#unansweredSince = undefined;
+  }
+
+  #ask(neighbor: Neighbor): void {
+    const origins = [...this.#sources.origins()];
+    this.#asked.set(neighbor, new Set(origins));
+    this.#sources.gaps.ask(neighbor, origins);
+  }
+
+  /** Whether no neighbor has answered yet, and this process has lately stalled for long enough to miss a probe. */
+  get #needsAnswer(): boolean {
+    if (this.#unansweredSince === undefined) return false;
+    return this.#io.load.longestStallMs(this.#unansweredSince - syncMaxMs) >= this.#config.probeTimeoutMs;
   }
 
   #isAwaited(neighbor: Neighbor): boolean {
@@ -80,6 +108,7 @@ export class FinalSync {
 
   get #isDone(): boolean {
     if (this.#io.neighbors.some((one) => this.#isAwaited(one))) return false;
+    if (this.#needsAnswer && this.#sources.hasLivePeers()) return false;
     return [...this.#missing.values()].every((target) => this.#sources.catchUp.isReached(target));
   }
 }

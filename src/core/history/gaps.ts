@@ -117,16 +117,17 @@ export class Gaps {
       for (const neighbor of this.#checkHoles(now, log)) toAsk.get(neighbor)!.add(log.origin);
       this.#timer.setBy(now + this.#io.load.scale(holeCheckMs));
     }
-    for (const [neighbor, ids] of toAsk) this.#ask(neighbor, [...ids]);
+    for (const [neighbor, ids] of toAsk) this.ask(neighbor, [...ids]);
   }
 
   /** Asks all neighbors what they have of these epochs. What they offer is fetched. */
   askAbout(epochs: readonly EpochId[]): void {
     const ids = [...new Set(epochs.map(({ origin }) => origin))];
-    for (const neighbor of this.#io.neighbors) this.#ask(neighbor, ids);
+    for (const neighbor of this.#io.neighbors) this.ask(neighbor, ids);
   }
 
-  #ask({ link }: Neighbor, ids: readonly PeerId[]): void {
+  /** Asks a neighbor what it has of these origins. */
+  ask({ link }: Neighbor, ids: readonly PeerId[]): void {
     for (let i = 0; i < ids.length; i += listMax) {
       this.#io.send(link, { type: "ask", set: "messages", ids: ids.slice(i, i + listMax) });
     }

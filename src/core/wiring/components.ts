@@ -276,11 +276,14 @@ export class Components {
     const polling = { ...shared, ...draining, isVerdictDelayed, directory: this.directory };
     this.topics = new Topics(self, config.directory, polling, io);
     this.finalSync = new FinalSync(
+      config.links,
       {
         ...past,
         catchUp: this.catchUp,
         origins: () => this.directory.table.ids(),
         isSubscribed: () => this.fanout.subscriptionTimes.isSubscribed,
+        hasLivePeers: () =>
+          [...members.records()].some(({ id }) => id !== self.contact.id && members.statusOf(id) === "alive"),
         hasDistantPeers: () => this.topics.knowsPeers && members.present > io.neighbors.length + 1,
         poll: (now, end) => this.topics.poll(now, "drain", end),
       },

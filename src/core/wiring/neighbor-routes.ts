@@ -14,6 +14,7 @@ type Targets = Pick<
   | "effects"
   | "fanout"
   | "directoryBootstrap"
+  | "finalSync"
   | "flapDamping"
   | "gaps"
   | "isDirectoryKnown"
@@ -51,7 +52,7 @@ export class NeighborRoutes {
   onUp(now: number, neighbor: Neighbor): void {
     const { neighbors, joinStatus, directoryBootstrap, topics, keepalive, plumtree, fanout } = this.#components;
     const { repairSender, watermarks, effects, publisher, directory, maps, gaps } = this.#components;
-    const { self, antiEntropy, catchUp, classic, dialability, relays } = this.#components;
+    const { self, antiEntropy, catchUp, finalSync, classic, dialability, relays } = this.#components;
     neighbors.splice(neighbor.slot, 0, neighbor);
     joinStatus.onNeighborUp();
     directoryBootstrap?.neighborUp(now, neighbor);
@@ -69,6 +70,7 @@ export class NeighborRoutes {
     const goesFirst = gaps.isSkippingBacklog || !maps.isKnown || self.contact.id < neighbor.contact.id;
     antiEntropy.neighborUp(now, neighbor, goesFirst);
     catchUp.neighborUp(now, neighbor);
+    finalSync.neighborUp(neighbor);
     classic.becameNative(now, neighbor.contact.address);
     dialability.neighborUp(now, neighbor);
     relays.neighborUp(now, neighbor);
