@@ -59,7 +59,7 @@ export class FinalSync {
   }
 
   begin(now: number): SyncWait {
-    const { catchUp, fetch, isSubscribed, hasDistantPeers, poll } = this.#sources;
+    const { catchUp, fetch, isSubscribed, hasDistantPeers } = this.#sources;
     // A peer that has not caught up would wait for the entire history, which is pointless without a subscription.
     if (!catchUp.isDone && !isSubscribed()) return { isDone: () => true, limitMs: syncMaxMs };
     if (isSubscribed()) this.#unansweredSince = now;
@@ -67,16 +67,16 @@ export class FinalSync {
     for (const neighbor of this.#io.neighbors) this.#ask(neighbor);
     const isDone = (): boolean => this.#isDone;
     if (!isSubscribed() || !hasDistantPeers()) return { isDone, limitMs: syncMaxMs };
-    this.#isPolling = true;
-    poll(now, () => {
-      this.#isPolling = false;
-    });
+    this.#poll(now);
     return { isDone, limitMs: this.#io.load.scale(syncMaxMs) };
   }
 
   /** Asks a new neighbor, if it replaces those that a stall has lost. */
-  neighborUp(neighbor: Neighbor): void {
-    if (this.#needsAnswer) this.#ask(neighbor);
+  neighborUp(now: number, neighbor: Neighbor): void {
+    if (!this.#needsAnswer) return;
+    this.#ask(neighbor);
+    // The poll has reached nobody, and would be repeated only after its backoff.
+    if (this.#isPolling) this.#poll(now);
   }
 
   /** Adds targets from a neighbor's inventory. */
@@ -88,6 +88,13 @@ export class FinalSync {
       if (catchUp.addMissing(this.#missing, item) && this.#isPolling) fetch.expedite(now, item);
     }
     if (this.#asked.get(neighbor)?.size === 0) this.#unansweredSince = undefined;
+  }
+
+  #poll(now: number): void {
+    this.#isPolling = true;
+    this.#sources.poll(now, () => {
+      this.#isPolling = false;
+    });
   }
 
   #ask(neighbor: Neighbor): void {

@@ -70,7 +70,7 @@ export class NeighborRoutes {
     const goesFirst = gaps.isSkippingBacklog || !maps.isKnown || self.contact.id < neighbor.contact.id;
     antiEntropy.neighborUp(now, neighbor, goesFirst);
     catchUp.neighborUp(now, neighbor);
-    finalSync.neighborUp(neighbor);
+    finalSync.neighborUp(now, neighbor);
     classic.becameNative(now, neighbor.contact.address);
     dialability.neighborUp(now, neighbor);
     relays.neighborUp(now, neighbor);

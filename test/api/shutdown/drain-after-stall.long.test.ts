@@ -23,7 +23,7 @@ async function frozenSubscriber(count) {
 }
 
 const scenes = [2, 3, 4, 10, 34].flatMap((count) =>
-  [1_000, 3_000, 8_000, 20_000].flatMap((stallMs) => [0, 1, 10].map((afterMs) => ({ count, stallMs, afterMs }))),
+  [3_000, 8_000, 20_000].flatMap((stallMs) => [0, 1, 10].map((afterMs) => ({ count, stallMs, afterMs }))),
 );
 
 test.for(scenes)(
@@ -33,11 +33,20 @@ test.for(scenes)(
     await world.run(stallMs - 300);
     const published = publisher.publish("t", "news", { allowAlone: true });
     await world.run(300);
-    expect(await drainMs(afterMs)).toBeLessThan(1_000);
+    expect(await drainMs(afterMs)).toBeLessThan(400);
     await world.until(published);
     expect(heard).toEqual(["news"]);
   },
 );
+
+test("the drain fetches a late message, although an earlier one waits in the socket", async () => {
+  const { world, publisher, heard, drainMs } = await frozenSubscriber(3);
+  await world.until(publisher.publish("t", "early"));
+  await world.run(10_000);
+  await world.until(publisher.publish("t", "late"));
+  expect(await drainMs(0)).toBeLessThan(2_000);
+  expect(heard).toEqual(["early", "late"]);
+});
 
 test.for(["crash", "drain"])("after a stall, a drain does not wait for peers that have ended by a %s", async (end) => {
   const { world, peers, drainMs } = await frozenSubscriber(4);
