@@ -16,7 +16,7 @@ import { longAgo } from "../timing/timers.js";
 
 /**
  * How a peer publishes retained messages:
- * - `occasional`: it opens no connection, and uses a tree unless it already has most of them.
+ * - `occasional`: it opens no connection, and uses a tree unless other traffic connects it to most peers.
  * - `steady`: it opens connections gradually, and uses those that it has.
  * - `burst`: it has just stopped being occasional. It dials all peers at once, and queues its batches for them.
  */

@@ -100,6 +100,7 @@ export class FanoutReceiver {
     if (!session.isPresent) this.#table.invalidate(origin);
     switch (frame.type) {
       case "straight": {
+        if (!frame.isRetained) session.markUnretainedUse(now);
         if (frame.batch.origin === origin && frame.batch.epoch === epoch)
           this.#receiveInOrder(now, session, frame, false);
         else if (frame.after !== undefined && connection.capabilities.zoneRelays)

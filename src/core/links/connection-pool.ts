@@ -190,11 +190,6 @@ export class ConnectionPool {
     return usable.sort((one, other) => other.heardAt - one.heardAt).map(({ hello }) => hello!.self.id);
   }
 
-  /** How many peers have a pooled connection, usable or not. */
-  get pooledPeerCount(): number {
-    return this.#byPeer.size;
-  }
-
   /** Whether anything has arrived from a peer since that time, on any pooled connection. */
   wasHeardSince(id: PeerId, since: number): boolean {
     return this.#byPeer.get(id)?.some(({ heardAt }) => heardAt >= since) ?? false;

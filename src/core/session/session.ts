@@ -63,6 +63,8 @@ export class Session extends RemoteProcess {
   /** When each lane was last used. This decides when the connection is idle. */
   readonly broadcastUsedAt: number = longAgo;
   readonly reliableUsedAt: number = longAgo;
+  /** When an unretained batch was last sent or received. */
+  readonly unretainedAt: number = longAgo;
   /** When the first connection was attached, or `never`. */
   readonly linkedAt: number = never;
   readonly #writable: Writable<Session> = this;
@@ -116,6 +118,11 @@ export class Session extends RemoteProcess {
   /** The drop-oldest lane has used the connection, which postpones closing it as idle. */
   markBroadcastUse(now: number): void {
     this.#writable.broadcastUsedAt = now;
+  }
+
+  /** See {@link unretainedAt}. */
+  markUnretainedUse(now: number): void {
+    this.#writable.unretainedAt = now;
   }
 
   /** Switches to this connection, and retransmits all unacknowledged frames on it. */

@@ -169,6 +169,12 @@ export class Sessions {
     return session.isPresent && (session.broadcastOut.isAwaited || now - session.broadcastUsedAt < broadcastIdleMs);
   }
 
+  /** Whether calls or unretained messages keep a connection to this process open. No tree can carry those. */
+  hasDirectTraffic(now: number, { process, reliableUsedAt, unretainedAt }: Session): boolean {
+    const isUsed = now - reliableUsedAt < reliableIdleMs || now - unretainedAt < broadcastIdleMs;
+    return isUsed && this.context.links.isPooledTo(process.id);
+  }
+
   /** A pooled connection has opened, closed, or stopped being congested. */
   onConnectionChanged(now: number, connection: PooledConnection): void {
     const session = this.table.find(connection.hello.self.id, connection.hello.epoch);

@@ -38,17 +38,15 @@ test("among 32 peers, it connects to all others", async () => {
   expect(await publish(3, 4_000)).toBe(31);
 });
 
-test("a steady publisher connects to all peers, and returns to a tree once they have closed for lack of use", async () => {
+test("a steady publisher connects to all peers, and returns to a tree after five quiet minutes", async () => {
   const { world, counts, publisher, publish } = await fleet(33);
   const { inspection } = world.of(publisher).process.core;
   expect(inspection.sendsStraight).toBe(false);
   expect(await publish(60, 200)).toBe(32);
   expect(inspection.sendsStraight).toBe(true);
-  expect(await publish(3, 140_000)).toBe(32);
-  await world.run(240_000);
-  expect(inspection.sendsStraight).toBe(false);
-  expect(await publish(2, 3_000)).toBe(0);
-  expect(counts).toEqual({ delivered: 65 * 33, gaps: 0 });
+  expect(await publish(2, 140_000)).toBe(32);
+  expect(await publish(2, 30_000)).toBe(0);
+  expect(counts).toEqual({ delivered: 64 * 33, gaps: 0 });
 });
 
 describe("an occasional publisher that unretained messages have connected", () => {
@@ -79,6 +77,13 @@ describe("an occasional publisher that unretained messages have connected", () =
     expect(receivers).toBeLessThan(39);
     expect(await publish(5, 4_000)).toBe(receivers);
     expect(counts).toEqual({ delivered: 6 * 40, gaps: 0 });
+  });
+
+  test("returns to a tree when those messages stop, so that its own do not keep the connections open", async () => {
+    const { counts, publish } = await connectedFleet(39);
+    expect(await publish(20, 10_000)).toBe(39);
+    expect(await publish(20, 10_000)).toBe(0);
+    expect(counts).toEqual({ delivered: 40 * 40, gaps: 0 });
   });
 
   test("to a few peers uses a tree", async () => {
@@ -119,6 +124,23 @@ describe("an occasional publisher that unretained messages have connected", () =
     expect(counts).toEqual({ delivered: 40, gaps: 0 });
   });
 });
+
+test.each(["calls", "unretained messages"])(
+  "an occasional publisher uses the connections of incoming %s",
+  async (kind) => {
+    const { world, counts, publisher, publish } = await fleet(40);
+    publisher.listen("cursor", () => {});
+    publisher.answer("ping", () => "pong");
+    await world.run(2_000);
+    for (const peer of world.peers.filter((one) => one !== publisher))
+      await world.until(kind === "calls" ? peer.request("ping", "x") : peer.publish("cursor", "x", { retain: false }));
+    await world.run(5_000);
+    expect(await publish(3, 4_000)).toBe(39);
+    await publish(35, 10_000);
+    expect(await publish(1, 4_000)).toBe(0);
+    expect(counts).toEqual({ delivered: 39 * 40, gaps: 0 });
+  },
+);
 
 test("an occasional publisher with a zone sends one copy into each other zone", async () => {
   const zones = Array.from({ length: 33 }, (_none, place) => "abc"[place % 3]);
