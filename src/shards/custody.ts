@@ -243,6 +243,7 @@ export class Custody {
     }
     const { count, contacts } = this.#sources;
     const canKeep = this.#canKeep();
-    return { count, contacts: contacts.required, ...contacts.memory, canKeep, claimed: [...claimed], running, parked };
+    const copies = { claimed: [...claimed], running, parked, idle: this.#duplicates.idle };
+    return { count, contacts: contacts.required, ...contacts.memory, canKeep, ...copies };
   }
 }

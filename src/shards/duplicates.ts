@@ -3,7 +3,6 @@
  *
  * Specification: docs/internals/protocol/shards.md, "Partitions".
  */
-import type { PeerState } from "../index.js";
 import type { Contacts, Report } from "./contacts.js";
 import type { Copy } from "./copy.js";
 import { type Control, copiesOf, type UsedCopy } from "./protocol.js";
@@ -37,6 +36,12 @@ export class Duplicates {
     this.#copies = copies;
   }
 
+  /** The used copies that another host may have replaced, and that have had no call since. */
+  get idle(): UsedCopy[] {
+    const shards = [...this.#copies].flatMap(([shard, { idleSince }]) => (idleSince === undefined ? [] : shard));
+    return shards.filter((shard) => this.#isUsed(shard)).map((shard) => this.#describe(shard));
+  }
+
   /**
    * Resolves the duplicates that a survey has found.
    *
@@ -53,14 +58,14 @@ export class Duplicates {
     this.#discard(duplicates.filter((shard) => !this.#isUsed(shard)));
     if (shards.length === 0) return true;
     const copies = shards.map((shard) => this.#describe(shard));
-    const outcome = await this.#dispute(report.peer, { type: "compare", copies }, shards, isHeld);
+    const outcome = await this.#dispute(report, { type: "compare", copies }, shards, isHeld);
     if (outcome !== "refused") return outcome === "resolved";
     // A host of release 1.1 can't compare, and would discard its own copy. But it audits too, and so learns of an idle one.
     const isIdle = (shard: number): boolean => this.#copies.get(shard)!.idleSince !== undefined;
     const idle = shards.filter(isHeld).filter(isIdle);
     const active = shards.filter((shard) => isHeld(shard) && !isIdle(shard));
     this.#discard(idle.filter((shard) => this.#hasWaited(this.#copies.get(shard)!)));
-    if (active.length > 0) await this.#dispute(report.peer, { type: "discard", shards: active }, active, isHeld);
+    if (active.length > 0) await this.#dispute(report, { type: "discard", shards: active }, active, isHeld);
     return false;
   }
 
@@ -85,17 +90,20 @@ export class Duplicates {
   }
 
   async #dispute(
-    other: PeerState,
+    other: Report,
     control: Control,
     shards: readonly number[],
     isHeld: (shard: number) => boolean,
   ): Promise<"resolved" | "refused" | "unanswered"> {
+    // Without an answer, the other copy may have had later updates, and may be gone by the next survey. But a host that
+    // ends right after a freeze must not cost its successor the state, so what it has reported as idle counts.
+    const idleMs = new Map(other.idle?.map(([shard, , ms]) => [shard, ms]));
+    const doubtful = shards.filter((shard) => (idleMs.get(shard) ?? 0) <= this.#describe(shard)[1]);
     for (const shard of shards) this.disputed.add(shard);
-    const answer = await this.#sources.contacts.ask(other, control);
+    const answer = await this.#sources.contacts.ask(other.peer, control);
     for (const shard of shards) this.disputed.delete(shard);
     if (answer === "refused") return answer;
-    // Without an answer, the other copy may have had later updates, and may be gone by the next survey.
-    this.#discard((typeof answer === "object" ? answer.json<number[]>() : shards).filter(isHeld));
+    this.#discard((typeof answer === "object" ? answer.json<number[]>() : doubtful).filter(isHeld));
     return answer === undefined ? "unanswered" : "resolved";
   }
 

@@ -73,6 +73,8 @@ export interface Holdings extends Memory {
   readonly claimed: readonly number[];
   readonly running: readonly number[];
   readonly parked: readonly Parked[];
+  /** The used copies that are idle. Release 1.1 omits them. */
+  readonly idle?: readonly UsedCopy[];
 }
 
 /** The shards of which a host has reported a copy. */
