@@ -8,7 +8,7 @@ import type { Copy } from "./copy.js";
 import type { Runtime } from "./runtime.js";
 
 /** How long calls wait for silent hosts in the audit after a freeze. Another frozen host would delay them for longer. */
-const thawMaxMs = 5_000;
+export const thawMaxMs = 5_000;
 
 /** The wait of calls after a freeze, in which other hosts may have opened this host's shards. */
 interface Thaw {

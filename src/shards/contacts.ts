@@ -82,6 +82,29 @@ export class Contacts {
     return [...new Set([...this.all.keys(), ...this.#leases.keys()])];
   }
 
+  /**
+   * Gossip may reach a suspended machine seconds after its process has resumed, and a search for hosts before that finds
+   * nobody. So this waits until any peer answers a poll. A new link carries a poll sooner than the member list, so gossip
+   * then gets time to spread.
+   */
+  async awaitGossip(limitMs: number): Promise<void> {
+    const runtime = this.#runtime;
+    const deadline = runtime.peer.now() + limitMs;
+    const statusOf = ({ id }: PeerState): string | undefined => this.#roster.view.peers.get(id!)?.status;
+    // A host that is cut off declares all others dead, which proves nothing. But one that drains has no time to doubt it.
+    const mayAnswer = (peer: PeerState): boolean =>
+      statusOf(peer) !== "left" && !(statusOf(peer) === "dead" && runtime.peer.isDraining);
+    const known = this.#otherLivePeers();
+    while (runtime.peer.now() < deadline && known.some(mayAnswer)) {
+      const polled = this.#otherLivePeers();
+      const silent = new Set(await runtime.poll());
+      if (runtime.isEnded) return;
+      if (polled.some((peer) => statusOf(peer) === "alive" && !silent.has(peer.id!)))
+        return runtime.sleep(runtime.spreadMs);
+      await runtime.sleep(joinPauseMs);
+    }
+  }
+
   /** Finds the hosts that have started before this one. This peer's responder must be registered by now. */
   async discover(): Promise<void> {
     const { peer } = this.#runtime;
@@ -161,6 +184,10 @@ export class Contacts {
     const { reason, message } = result?.missing[0] ?? {};
     if (Object.values<string | undefined>(refusals).includes(message)) return "refused";
     return reason === "dead" || reason === "left" || reason === "no-handler" ? "ended" : result?.answers[0];
+  }
+
+  #otherLivePeers(): PeerState[] {
+    return [...this.#roster.view.peers.values()].filter((peer) => !peer.isSelf && isLive(peer));
   }
 
   #introduce(peer: PeerState): void {

@@ -1,6 +1,6 @@
 /** Moves one process towards the assignment: it closes the shards that others own, and claims its own. */
 import { AnswerError, type HearsayError, type HearsayErrorCode, type Question } from "../index.js";
-import { Audits } from "./audits.js";
+import { Audits, thawMaxMs } from "./audits.js";
 import { Contacts } from "./contacts.js";
 import type { Result } from "./copy.js";
 import { Custody } from "./custody.js";
@@ -163,8 +163,10 @@ export class Host {
     const isInSeries = isPrecaution && (isSoonAfterLast || this.#audits.isThawDue);
     // A process that computes in one long block after another would never finish a survey, and so never take a shard.
     if (!isInSeries) this.#custody.outdateSurveys();
-    if (this.#custody.copies.size > 0 || this.#custody.hasClaims)
-      this.#audits.thaw(() => this.#discover(), { isPrecaution, isInSeries });
+    if (this.#custody.copies.size === 0 && !this.#custody.hasClaims) return;
+    const discover = (): Promise<void> =>
+      isPrecaution ? this.#discover() : this.#contacts.awaitGossip(thawMaxMs).then(() => this.#discover());
+    this.#audits.thaw(discover, { isPrecaution, isInSeries });
   }
 
   #isWanted(shard: number): boolean {

@@ -1,6 +1,6 @@
 /**
  * What shards need of their peer beyond its public methods: timers that follow virtual time, its stalls, the logger, the
- * metrics, and two limits. Everything that they send goes through the public API.
+ * metrics, two limits, and polls. All their own requests go through the public API.
  */
 import { type ExtensionHooks, extensionKey, type ShardCounts } from "../api/extension.js";
 import { Lease } from "../api/membership/lease.js";
@@ -59,6 +59,11 @@ export class Runtime {
     return this.#hooks.drainDeadline;
   }
 
+  /** The time in which gossip reaches all peers. */
+  get spreadMs(): number {
+    return this.#hooks.schedule.runner.call(({ topics }) => topics.spreadMs);
+  }
+
   newLease(durationMs: number): Lease {
     return new Lease(this.#hooks.schedule, durationMs);
   }
@@ -83,6 +88,16 @@ export class Runtime {
       });
       if (freeze !== undefined) listener(freeze);
     };
+  }
+
+  /** Polls the network, as `findPeers` does. @returns the ids of the peers that have not answered */
+  poll(): Promise<readonly string[]> {
+    const { schedule } = this.#hooks;
+    return new Promise((resolve) => {
+      schedule.runner.call(({ topics }, now) =>
+        topics.poll(now, "read", (_then, silent) => schedule.soon(() => resolve(silent))),
+      );
+    });
   }
 
   /** The counts of the shards with this name. They outlast a host, because a counter must not decrease. */
