@@ -59,6 +59,7 @@ runs_repeat() {
 check_special_seeds() {
   step "shard checker" npm run -s checker -- --workload shards --runs "$1" --random-seed 1
   step "unhealthy shard checker" npm run -s checker -- --workload shards --runs "$1" --random-seed 1000000
+  step "suspended shard checker" npm run -s checker -- --workload shards --runs "$1" --random-seed 2000000
   step "zone checker" npm run -s checker -- --runs "$1" --random-seed 900000
   step "slow zone checker" npm run -s checker -- --runs "$1" --random-seed 910000
   # These plans lower the size from which a network counts as large.

@@ -122,6 +122,70 @@ describe("a host that resumes after it was declared dead", () => {
     expect(await rooms.count(0, frozen.shards)).toBe(4);
   });
 
+  test.each([
+    ["stays", 0],
+    ["stays", 1_500],
+    ["drains", 1_500],
+  ])("yields to such a replacement if it %s, and its links return %i ms after it", async (what, lateMs) => {
+    const rooms = await Rooms.start({ count: 1 });
+    const suspended = await rooms.host();
+    await rooms.countAll();
+    rooms.network.partition([suspended.peer]);
+    rooms.network.freeze(suspended.peer);
+    const replacement = rooms.add();
+    await rooms.network.advance(20_000);
+    for (const count of [1, 2, 3]) expect(await rooms.count(0)).toBe(count);
+    rooms.network.thaw(suspended.peer);
+    const call = suspended.shards.request(rooms.keys[0]!);
+    if (what === "drains") void suspended.peer.drain();
+    await rooms.network.advance(lateMs);
+    rooms.network.heal();
+    expect((await rooms.network.until(call)).json()).toBe(4);
+    await rooms.network.advance(10_000);
+    expect([await rooms.count(0), errorsOf(replacement)]).toEqual([5, []]);
+  });
+
+  test.each([
+    ["keeps its state if that host was frozen", "freeze", 4],
+    ["drops its state if that host has used the shard too", "split", 1],
+  ])("and crashes before it has compared copies: its successor %s", async (_what, fault, next) => {
+    const rooms = await Rooms.start({ count: 2 });
+    const [gone, other] = await rooms.hosts(2);
+    await rooms.countAll();
+    const [shard] = gone!.running;
+    if (fault === "freeze") rooms.network.freeze(gone!.peer);
+    else rooms.network.partition([gone!.peer]);
+    await rooms.network.until(() => other!.running.has(shard!));
+    for (const count of [1, 2, 3]) expect(await rooms.count(shard!)).toBe(count);
+    if (fault === "split") expect(await rooms.count(shard!, gone!.shards)).toBe(2);
+    // Its own surveys get no reply, so that the successor is the one to find the duplicate.
+    onRequest(other!.peer, "survey", () => never);
+    let isAsked = false;
+    onRequest(gone!.peer, "compare", () => {
+      isAsked = true;
+      return never;
+    });
+    rooms.network.heal();
+    rooms.network.thaw(gone!.peer);
+    await rooms.network.until(() => isAsked);
+    rooms.network.crash(gone!.peer);
+    await rooms.network.advance(10_000);
+    expect(await rooms.count(shard!)).toBe(next);
+  });
+
+  test.each(["stays", "drains"])("answers its own call if its only peer was killed, and it %s", async (what) => {
+    const rooms = await Rooms.start({ count: 1 });
+    const frozen = await rooms.host();
+    await rooms.countAll();
+    rooms.network.freeze(frozen.peer);
+    await rooms.network.advance(8_000);
+    rooms.network.crash(rooms.network.peers[0]!);
+    rooms.network.thaw(frozen.peer);
+    const call = frozen.shards.request(rooms.keys[0]!);
+    if (what === "drains") void frozen.peer.drain();
+    expect((await rooms.network.until(call)).json()).toBe(2);
+  });
+
   test("starts no call from before its death, even if it is then cut off for a while", async () => {
     const rooms = await Rooms.start({ count: 2 });
     const [frozen, other] = await rooms.hosts(2);

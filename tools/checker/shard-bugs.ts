@@ -62,6 +62,11 @@ export const shardBugs: Readonly<Record<string, ShardBug>> = {
     ...bug("one host harms only itself", 1_000_010, "host", "const frozenMinMs = 2_500;", "const frozenMinMs = 3e9;"),
     needs: (plan) => has(plan, "freeze"),
   },
+  // A host that resumes looks for new hosts before its links are back.
+  "shard-searched-early": {
+    ...bug("one host harms only itself", 2_000_000, "host", "awaitGossip(thawMaxMs)", "awaitGossip(0)"),
+    needs: (plan) => has(plan, "suspend"),
+  },
   // A leaving host waits for a stalled one, until its drain times out.
   "shard-never-offered": {
     ...bug("graceful shutdown", 1_000_001, "handover", "canKeep === true", "canKeep === null"),

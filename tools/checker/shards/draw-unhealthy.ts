@@ -2,7 +2,7 @@
 import { Dice } from "../common/dice.js";
 import type { ShardOperation, ShardPlan } from "./plan.js";
 
-/** Seeds from 1,000,000 on have these plans. */
+/** Seeds from 1,000,000 on have these plans. In those from 2,000,000 to 2,999,999, machines are suspended. */
 export function isUnhealthySeed(randomSeed: number): boolean {
   return randomSeed >= 1_000_000;
 }
@@ -13,16 +13,22 @@ const operations = {
   "majority-pauses": ["restart", "stall", "stall", "stall-in-drain", "slow", "break"],
   freezes: ["start", "restart", "freeze", "freeze", "freeze", "slow"],
   "majority-splits": ["restart", "split", "stall", "stall-in-split", "stall-in-split"],
+  suspensions: ["surge", "suspend", "suspend"],
 } as const;
 
 /** Draws a plan. No host's `open` hangs, and only one host is unhealthy at a time. */
 export function drawUnhealthyPlan(randomSeed: number): ShardPlan {
   const dice = new Dice(randomSeed);
-  const kind = dice.pick(["pauses", "pauses", "majority-pauses", "freezes", "majority-splits"]);
-  const hosts = kind.startsWith("majority") ? dice.pick([3, 5]) : dice.between(2, 4);
+  const isSuspended = Math.floor(randomSeed / 1_000_000) === 2;
+  const kind = isSuspended
+    ? "suspensions"
+    : dice.pick(["pauses", "pauses", "majority-pauses", "freezes", "majority-splits"]);
+  // Another host that survives the suspension would name the new one, so only a lone host must find it by itself.
+  const hosts = isSuspended ? 1 : kind.startsWith("majority") ? dice.pick([3, 5]) : dice.between(2, 4);
   const durationOf = (operation: ShardOperation["do"]): number => {
     if (operation === "start" || operation === "restart" || operation === "surge") return dice.between(0, 400);
     if (operation === "break") return dice.pick([200, 12_000, 40_000]);
+    if (operation === "suspend") return dice.between(12_000, 45_000);
     return dice.between(500, dice.pick([6_000, 12_000, 25_000]));
   };
   const changes = dice.repeat(2, 5, (): ShardOperation => {
@@ -46,7 +52,7 @@ export function drawUnhealthyPlan(randomSeed: number): ShardPlan {
       count: dice.pick([1, 5, 12, 32]),
       hosts,
       ...(kind.startsWith("majority") && { atLeast: (hosts + 1) / 2 }),
-      ...(kind !== "freezes" && { maxPauseMs: 30_000 }),
+      ...(kind !== "freezes" && !isSuspended && { maxPauseMs: 30_000 }),
       workMaxMs: dice.pick([0, 10, 200]),
       hasElection: true,
     },

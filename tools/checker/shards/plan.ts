@@ -16,10 +16,12 @@ export interface ShardOperation {
    * - `stall`: one host is frozen for `forMs`, which is within its `maxPauseMs`.
    * - `stall-in-drain`: another host is drained meanwhile, with a timeout that may end first, and then restarted.
    * - `stall-in-split`: the stalled host is also cut off, as if its machine were paused.
+   * - `suspend`: a host is frozen and cut off for `forMs`, and a new one starts. The old one then calls all keys itself,
+   *   up to a second before its links return, and stops.
    * - `slow`: for `forMs`, one host runs only for moments between short stalls.
    * - `break`: a host restarts with an `open` that fails for `forMs`.
    */
-  readonly do: Deployment | "crash-in-move" | "split" | "freeze" | Stall | "slow" | "break";
+  readonly do: Deployment | "crash-in-move" | "split" | "freeze" | Stall | "suspend" | "slow" | "break";
   /** Selects the host, modulo their number. */
   readonly host: number;
   /** How a host is stopped. */

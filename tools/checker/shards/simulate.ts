@@ -33,6 +33,7 @@ interface Process {
   readonly name: string;
   readonly label: string;
   readonly peer: Peer;
+  readonly shards: Shards;
   readonly withdraw: () => Promise<void>;
   /** Whether it runs the earlier release, which keeps none of the guarantees about unhealthy hosts. */
   readonly isOld: boolean;
@@ -158,7 +159,8 @@ class Run {
       if (isOld && this.#haveStalled.has(peer) && (error as HearsayError).code === "timeout") ledger.excuseLoss();
       if (ledger.isFaultless) ledger.violate("graceful shutdown", `${label} reports: ${error.message}`);
     };
-    const withdraw = this.#open(peer).host(
+    const shards = this.#open(peer);
+    const withdraw = shards.host(
       (shard, { saved, signal }) => {
         if (this.#network.now < brokenUntil) {
           return work(() => {
@@ -199,7 +201,7 @@ class Run {
       (this.#oldPeers.has(other) && ledger.hasSplit) ||
       (isOld && (this.#haveStalled.has(peer) || this.#roles.hasJustMissed(peer, other, this.#network.now)));
     if (hasElection) this.#roles.elect(label, peer, mayOverlap);
-    this.#hosts.push({ name, label, peer, withdraw, isOld });
+    this.#hosts.push({ name, label, peer, shards, withdraw, isOld });
     ledger.record({ event: "started", host: label, ...(isOld && { isOld }) });
   }
 
@@ -237,6 +239,7 @@ class Run {
     const take = (): Process => hosts.splice(host % hosts.length, 1)[0]!;
     if (what.startsWith("stall")) await this.#stall(operation);
     else if (what === "slow") await this.#slowDown(peer, forMs);
+    else if (what === "suspend") await this.#suspend(operation);
     else if (what === "break") await this.#break(operation);
     else if (what === "split" || what === "freeze") {
       const mustYield = what === "freeze" && this.#plan.shards.hasElection === true && (await this.#calmDown());
@@ -326,6 +329,31 @@ class Run {
     }
   }
 
+  /** A host's own calls need no network, so they are the only ones that reach it before its links are back. */
+  async #suspend({ host, how, forMs }: ShardOperation): Promise<void> {
+    const { ledger } = this;
+    const network = this.#network;
+    const mustYield = await this.#calmDown();
+    const suspended = this.#hosts.splice(host % this.#hosts.length, 1)[0]!;
+    const { label, peer, shards, isOld } = suspended;
+    ledger.yielding = mustYield && !isOld ? label : undefined;
+    ledger.hasSplit = true;
+    ledger.halted.add(label);
+    network.partition([peer]);
+    network.freeze(peer);
+    this.#start();
+    await network.advance(forMs);
+    network.thaw(peer);
+    const calls = Promise.allSettled(
+      Array.from({ length: keys }, (_none, index) => this.#call(`room-${index}`, shards)),
+    );
+    await network.advance(this.#dice.between(1, 1_000));
+    ledger.halted.delete(label);
+    network.heal();
+    await network.until(calls, { limitMs: 2 * patientCallMs });
+    await network.until(this.#stop(suspended, how));
+  }
+
   async #slowDown(peer: Peer, forMs: number): Promise<void> {
     const network = this.#network;
     for (const endAt = network.now + forMs; network.now < endAt; ) {
@@ -357,12 +385,12 @@ class Run {
     return peer;
   }
 
-  async #call(key: string): Promise<number> {
+  async #call(key: string, from: Shards = this.#client): Promise<number> {
     const call = { at: this.#network.now };
     const timeoutMs = this.#plan.shards.hasElection ? patientCallMs : undefined;
     this.#pending.add(call);
     try {
-      return Number((await this.#client.request(key, String(++this.calls), { timeoutMs })).text());
+      return Number((await from.request(key, String(++this.calls), { timeoutMs })).text());
     } finally {
       this.#pending.delete(call);
     }
