@@ -8,7 +8,7 @@ import type { Copy } from "./copy.js";
 import type { Runtime } from "./runtime.js";
 
 /** How long calls wait for silent hosts in the audit after a freeze. Another frozen host would delay them for longer. */
-export const thawMaxMs = 5_000;
+const thawMaxMs = 5_000;
 
 /** The wait of calls after a freeze, in which other hosts may have opened this host's shards. */
 interface Thaw {
@@ -78,6 +78,11 @@ export class Audits {
     return this.#done < this.#thaw.audit;
   }
 
+  /** Whether this host has probably been replaced during a freeze, and is still finding that out. */
+  get mayBeReplaced(): boolean {
+    return this.isThawing && this.isThawDue && !this.#thaw.isPrecaution;
+  }
+
   /** @param hasWitness - whether another running host has answered the survey */
   finish(audit: number, hasWitness: boolean): void {
     const thaw = this.#thaw;
@@ -115,17 +120,29 @@ export class Audits {
    * The process has been frozen.
    *
    * @param discover - searches for the hosts that have started meanwhile
+   * @param awaitGossip - see `Contacts.awaitGossip`
    */
-  thaw(discover: () => Promise<void>, { isPrecaution, isInSeries }: Pick<Thaw, "isPrecaution" | "isInSeries">): void {
+  thaw(
+    discover: () => Promise<void>,
+    awaitGossip: (limitMs: number) => Promise<void>,
+    { isPrecaution, isInSeries }: Pick<Thaw, "isPrecaution" | "isInSeries">,
+  ): void {
     // The calls already wait for a better reason, and a series must not keep that audit from ending.
     if (isInSeries && this.isThawDue && !this.#thaw.isPrecaution) return;
     const earlyAudit = isPrecaution ? ++this.#due : Infinity;
     const thaw: Thaw = { audit: Infinity, earlyAudit, isPrecaution, isInSeries };
     this.#thaw = thaw;
-    void discover().then(() => {
-      if (thaw.audit === Infinity) thaw.audit = ++this.#due;
+    const search = async (isLast: boolean): Promise<void> => {
+      await discover();
+      if (thaw.audit !== Infinity) return;
+      this.#due++;
+      if (isLast) thaw.audit = this.#due;
       this.#changed();
-    });
+    };
+    // A host that was probably declared dead can't trust its first search. It still surveys at once, because a contact
+    // that refuses it prolongs the wait.
+    void search(isPrecaution);
+    if (!isPrecaution) void awaitGossip(thawMaxMs).then(() => search(true));
     this.#prolongThaw();
     this.#changed();
   }

@@ -91,11 +91,9 @@ export class Contacts {
     const runtime = this.#runtime;
     const deadline = runtime.peer.now() + limitMs;
     const statusOf = ({ id }: PeerState): string | undefined => this.#roster.view.peers.get(id!)?.status;
-    // A host that is cut off declares all others dead, which proves nothing. But one that drains has no time to doubt it.
-    const mayAnswer = (peer: PeerState): boolean =>
-      statusOf(peer) !== "left" && !(statusOf(peer) === "dead" && runtime.peer.isDraining);
     const known = this.#otherLivePeers();
-    while (runtime.peer.now() < deadline && known.some(mayAnswer)) {
+    // A host that is cut off declares all others dead, so only their leaving shows that nobody can answer.
+    while (runtime.peer.now() < deadline && known.some((peer) => statusOf(peer) !== "left")) {
       const polled = this.#otherLivePeers();
       const silent = new Set(await runtime.poll());
       if (runtime.isEnded) return;

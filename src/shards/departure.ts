@@ -1,5 +1,6 @@
 /** How long the last host waits for a successor, and what it reports if none comes. */
 import { HearsayError } from "../index.js";
+import type { Audits } from "./audits.js";
 import type { Copy } from "./copy.js";
 import type { Reporter } from "./reporter.js";
 import type { View } from "./roster.js";
@@ -14,16 +15,20 @@ export class Departure {
   readonly finished: Promise<void>;
   readonly #runtime: Runtime;
   readonly #reporter: Reporter;
+  readonly #audits: Audits;
   readonly #successorWaitMs: number;
   readonly #abandoned = new Set<number>();
   #resolve!: () => void;
   #isFinished = false;
   /** Since when the leaving host has had no successor. */
   #aloneSince: number | undefined;
+  /** Since when it has been sure of that. After a freeze it is not, and its own calls wait until it is. */
+  #sureSince: number | undefined;
 
-  constructor(runtime: Runtime, reporter: Reporter, successorWaitMs: number) {
+  constructor(runtime: Runtime, reporter: Reporter, audits: Audits, successorWaitMs: number) {
     this.#runtime = runtime;
     this.#reporter = reporter;
+    this.#audits = audits;
     this.#successorWaitMs = successorWaitMs;
     this.finished = new Promise((resolve) => {
       this.#resolve = resolve;
@@ -34,12 +39,14 @@ export class Departure {
   giveUpAt(view: View, copies: Iterable<Copy>, now: number): number {
     if (view.owners.length > 0) {
       this.#aloneSince = undefined;
+      this.#sureSince = undefined;
       return Infinity;
     }
     this.#aloneSince ??= now;
+    this.#sureSince = this.#audits.mayBeReplaced ? undefined : (this.#sureSince ?? now);
     if (![...copies].some(({ hasState }) => hasState)) return now;
     const waitMs = this.#successorWaitMs + (view.isHostStarting ? startMaxMs : 0);
-    return this.#aloneSince + Math.min(waitMs, (this.#runtime.drainDeadline - this.#aloneSince) / 2);
+    return Math.min((this.#sureSince ?? Infinity) + waitMs, (this.#aloneSince + this.#runtime.drainDeadline) / 2);
   }
 
   /** No other host will take this shard. */

@@ -1,6 +1,6 @@
 /** Moves one process towards the assignment: it closes the shards that others own, and claims its own. */
 import { AnswerError, type HearsayError, type HearsayErrorCode, type Question } from "../index.js";
-import { Audits, thawMaxMs } from "./audits.js";
+import { Audits } from "./audits.js";
 import { Contacts } from "./contacts.js";
 import type { Result } from "./copy.js";
 import { Custody } from "./custody.js";
@@ -57,6 +57,8 @@ export class Host {
   readonly #cleanups: (() => void)[];
   #phase: "starting" | "hosting" | "leaving" | "ended" = "starting";
   #view: View | undefined;
+  /** The value of `Audits.mayBeReplaced` at the last review. */
+  #wasInDoubt = false;
   #cancelTimer = (): void => {};
 
   constructor(runtime: Runtime, roster: Roster, settings: HostSettings) {
@@ -94,7 +96,7 @@ export class Host {
     this.#rounds = new Rounds({ ...sources, custody: this.#custody });
     this.#router = new Router({ ...sources, copies });
     this.#placement = new PlacementWriter({ ...sources, copies, tryWrite: (write) => reporter.tryWrite(write) });
-    this.#departure = new Departure(runtime, reporter, settings.successorWaitMs);
+    this.#departure = new Departure(runtime, reporter, this.#audits, settings.successorWaitMs);
     this.#cleanups = [
       peer.answer(internalName(settings.name), (question) => this.#control(question)),
       peer.onDrain(() => this.leave()),
@@ -164,9 +166,8 @@ export class Host {
     // A process that computes in one long block after another would never finish a survey, and so never take a shard.
     if (!isInSeries) this.#custody.outdateSurveys();
     if (this.#custody.copies.size === 0 && !this.#custody.hasClaims) return;
-    const discover = (): Promise<void> =>
-      isPrecaution ? this.#discover() : this.#contacts.awaitGossip(thawMaxMs).then(() => this.#discover());
-    this.#audits.thaw(discover, { isPrecaution, isInSeries });
+    const awaitGossip = (limitMs: number): Promise<void> => this.#contacts.awaitGossip(limitMs);
+    this.#audits.thaw(() => this.#discover(), awaitGossip, { isPrecaution, isInSeries });
   }
 
   #isWanted(shard: number): boolean {
@@ -183,6 +184,9 @@ export class Host {
     const now = this.#runtime.peer.now();
     const lease = this.#catchUp();
     const healthAt = this.#announce(now);
+    // A leaving host refuses its own calls until it is sure, and their next try could come after it has given up.
+    if (isLeaving && this.#wasInDoubt && !this.#audits.mayBeReplaced) this.#roster.invalidate();
+    this.#wasInDoubt = this.#audits.mayBeReplaced;
     const { view } = this.#roster;
     this.#noteChanges(view);
     if (view.count !== this.#settings.count) this.#discardAll("aborted", `other hosts have count ${view.count}`);

@@ -126,6 +126,7 @@ describe("a host that resumes after it was declared dead", () => {
     ["stays", 0],
     ["stays", 1_500],
     ["drains", 1_500],
+    ["drains", 3_500],
   ])("yields to such a replacement if it %s, and its links return %i ms after it", async (what, lateMs) => {
     const rooms = await Rooms.start({ count: 1 });
     const suspended = await rooms.host();
@@ -184,6 +185,35 @@ describe("a host that resumes after it was declared dead", () => {
     const call = frozen.shards.request(rooms.keys[0]!);
     if (what === "drains") void frozen.peer.drain();
     expect((await rooms.network.until(call)).json()).toBe(2);
+  });
+
+  test.each([2_500, 3_500, 4_500])("yields to a known host if its links return %i ms after it", async (lateMs) => {
+    const rooms = await Rooms.start({ count: 2 });
+    const [suspended] = await rooms.hosts(2);
+    await rooms.countAll();
+    const [shard] = suspended!.running;
+    rooms.network.partition([suspended!.peer]);
+    rooms.network.freeze(suspended!.peer);
+    await rooms.network.advance(12_000);
+    for (const count of [1, 2, 3]) expect(await rooms.count(shard!)).toBe(count);
+    rooms.network.thaw(suspended!.peer);
+    const call = suspended!.shards.request(rooms.keys[shard!]!);
+    await rooms.network.advance(lateMs);
+    rooms.network.heal();
+    expect((await rooms.network.until(call)).json()).toBe(4);
+  });
+
+  test.each<[string, number, (host: Host) => Promise<void>]>([
+    ["drains", 500, ({ peer }) => peer.drain()],
+    ["drains within 2 s", 3_000, ({ peer }) => peer.drain({ timeoutMs: 2_000 })],
+    ["withdraws", 500, ({ withdraw }) => withdraw()],
+  ])("answers its own call if it is the last one, and %s", async (_what, successorWaitMs, leave) => {
+    const rooms = await Rooms.start({ count: 1 });
+    const host = await rooms.host({ successorWaitMs });
+    await rooms.countAll();
+    await rooms.stall(host, 8_000);
+    const [answer] = await rooms.network.until(Promise.all([host.shards.request(rooms.keys[0]!), leave(host)]));
+    expect(answer.json()).toBe(2);
   });
 
   test("starts no call from before its death, even if it is then cut off for a while", async () => {

@@ -64,7 +64,7 @@ export const shardBugs: Readonly<Record<string, ShardBug>> = {
   },
   // A host that resumes looks for new hosts before its links are back.
   "shard-searched-early": {
-    ...bug("one host harms only itself", 2_000_000, "host", "awaitGossip(thawMaxMs)", "awaitGossip(0)"),
+    ...bug("one host harms only itself", 2_000_000, "audits", "awaitGossip(thawMaxMs)", "awaitGossip(0)"),
     needs: (plan) => has(plan, "suspend"),
   },
   // A leaving host waits for a stalled one, until its drain times out.
