@@ -46,6 +46,8 @@ const cwd = projectWith({
     await serveRedis(one, { port: 0, password: { file: secret } }).catch(console.error);
     process.exit();`,
   "no-files.mjs": `${imports}
+    // Deno otherwise sets up its signal handling about half a second after its start, and panics if it gets no descriptor.
+    process.on("SIGHUP", () => process.exit(1));
     const one = await createPeer({ secret });
     const other = await createPeer({ secret, peers: ["localhost:" + one.address.split(":")[1]] });
     one.answer("address", () => one.address);
