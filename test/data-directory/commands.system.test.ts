@@ -167,7 +167,8 @@ test("export refuses a directory that has handed its jobs over or may be outdate
     [first, "may be outdated"],
     [second, "may be outdated"],
   ] as const) {
-    expect(await hearsay(dataDir, ["queue", "export", "mail", file])).toMatchObject({
+    // This timeout is shorter than the wait of the first machine's copy for its successors, which must not count.
+    expect(await hearsay(dataDir, ["queue", "export", "mail", file, "--timeout", "8s"])).toMatchObject({
       code: 1,
       stderr: expect.stringMatching(`${cause}.*start the other replicas.*--allow-incomplete`),
     });
