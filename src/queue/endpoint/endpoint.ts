@@ -130,9 +130,9 @@ export class Endpoint implements GroupListener {
     if (--this.#handles === 0) await this.#end();
   }
 
-  /** How much longer this peer's own copy may wait for its successors: see `SuccessorWait`. */
-  get successorWaitMs(): number {
-    return this.#replica?.copy.successorWait.leftMs(this.group.schedule.now) ?? 0;
+  /** See `Replication.electionDelayMs`. 0 unless this peer leads. */
+  get electionDelayMs(): number {
+    return this.#replica?.leader?.electionDelayMs ?? 0;
   }
 
   get #replica(): HostedReplica | undefined {

@@ -153,6 +153,11 @@ export class Leader implements Term {
     return this.#scheduler.servesAwaitedJobs;
   }
 
+  /** See `Replication.electionDelayMs`. */
+  get electionDelayMs(): number {
+    return this.#replication.electionDelayMs;
+  }
+
   get isReplicated(): boolean {
     return this.#replication.isReplicated;
   }

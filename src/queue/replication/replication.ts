@@ -95,6 +95,12 @@ export class Replication implements Followers, LinkOwner {
     return !this.links.some((link) => link.isAwaited);
   }
 
+  /** How much longer the election waits at most for the replicas that took over from this copy. */
+  get electionDelayMs(): number {
+    const { copy, group } = this.#term;
+    return this.#awaitsSuccessors ? copy.successorWait.leftMs(group.schedule.now) : 0;
+  }
+
   get isElected(): boolean {
     return this.consensus.phase === "elected";
   }
