@@ -22,7 +22,7 @@ export class Departure {
   #isFinished = false;
   /** Since when the leaving host has had no successor. */
   #aloneSince: number | undefined;
-  /** Since when it has been sure of that. After a freeze it is not, and its own calls wait until it is. */
+  /** When the wait for a successor began. After a long freeze, it begins only once the host has looked for a replacement. */
   #sureSince: number | undefined;
 
   constructor(runtime: Runtime, reporter: Reporter, audits: Audits, successorWaitMs: number) {

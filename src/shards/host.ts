@@ -184,7 +184,7 @@ export class Host {
     const now = this.#runtime.peer.now();
     const lease = this.#catchUp();
     const healthAt = this.#announce(now);
-    // A leaving host refuses its own calls until it is sure, and their next try could come after it has given up.
+    // A leaving host refuses its own calls while it may be replaced. Their backoff could outlast it, so a new view ends that.
     if (isLeaving && this.#wasInDoubt && !this.#audits.mayBeReplaced) this.#roster.invalidate();
     this.#wasInDoubt = this.#audits.mayBeReplaced;
     const { view } = this.#roster;

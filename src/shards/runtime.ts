@@ -90,7 +90,11 @@ export class Runtime {
     };
   }
 
-  /** Polls the network, as `findPeers` does. @returns the ids of the peers that have not answered */
+  /**
+   * Polls the network, as `findPeers` does.
+   *
+   * @returns the ids of the peers that have not answered. Empty if the rate limit of polls has prevented this one
+   */
   poll(): Promise<readonly string[]> {
     const { schedule } = this.#hooks;
     return new Promise((resolve) => {
