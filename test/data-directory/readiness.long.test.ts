@@ -4,6 +4,7 @@ import { extensionKey } from "../../src/api/extension.js";
 import { SeatReadiness } from "../../src/http/seat-readiness.js";
 import { createTestNetwork, type Peer, type TestPeerOptions } from "../../src/index.js";
 import { openQueue } from "../../src/queue/index.js";
+import { registryOf } from "../../src/queue/internal.js";
 
 /** Three machines with a backlog that takes many round trips to copy. */
 async function fleet() {
@@ -165,4 +166,34 @@ test("the status names the services of the replicas, and of the voters that are 
   const { replicas, voting } = await status();
   expect(replicas.map(({ services }) => services)).toEqual([["shop"], ["shop"]]);
   for (const { isPresent, services } of voting!.voters) expect(services).toEqual(isPresent ? ["shop"] : undefined);
+});
+
+test("the network's first directory waits for its seat too, although no replica has published a request yet", async () => {
+  await using network = await createTestNetwork({ peers: 3, latencyMs: [20, 30] });
+  const replicas = network.peers.slice(1);
+  const opened = replicas.map((peer, index) => openQueue(peer, "mail", { store: true, file: `${index}.queue` }));
+  const [mail] = await network.until(Promise.all(opened));
+  await network.until(Promise.all(Array.from({ length: 400 }, () => mail!.add("x".repeat(10_000)))));
+  const first = network.addPeer({ dataDir: "a" });
+  await network.until(() => first.peers().length > 1);
+  for (const peer of replicas) network.freeze(peer);
+  await network.until(first.ready());
+  const isReady = () => SeatReadiness.of(first).notReady().length === 0;
+  isReady();
+  await network.advance(500);
+  for (const peer of replicas) network.thaw(peer);
+  await network.until(isReady);
+  const status = await network.until(mail!.status());
+  expect(status.replicas.map(({ isSynced }) => isSynced)).toEqual([true, true, true]);
+});
+
+test.each(["close", "drain", "crash"])("a %s ends the wait without an error", async (how) => {
+  const { network, a, b, c, start } = await fleet();
+  const d = start("d");
+  network.partition([a, b, c], [d]);
+  await network.advance(1);
+  const waiting = registryOf(d).awaitSeats!();
+  if (how === "crash") network.crash(d);
+  else await network.until(d[how]());
+  await expect(network.until(waiting!)).resolves.toBeUndefined();
 });

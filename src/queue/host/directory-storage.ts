@@ -6,7 +6,7 @@ import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
 import type { PeerId } from "../../core/model/identity.js";
 import type { QueueFolder } from "../file/queue-folder.js";
-import type { Standing } from "../group/members.js";
+import { memberOf, queuePrefix, type Standing } from "../group/members.js";
 import {
   mergedOptions,
   type ProcessTraits,
@@ -230,12 +230,25 @@ export class DirectoryStorage implements StoragePolicy {
     // The initial sync ends when a peer finds itself alone, so nothing tells a late joiner when it has all requests.
     // So it waits a moment for them, unless it is the oldest peer: the first machine of a cold start has missed nothing.
     if (this.#wasAlone && this.#hasOlderPeer()) await changes.until(() => others().length > 0, lateRequestsMaxMs);
+    if (changes.isEnded) return;
+    // Requests are published only once the network has a directory, so the first one would find none. But replicas
+    // always announce themselves.
+    const stored = this.#storedElsewhere();
+    const hasRequest = (queue: string): boolean => requestsOf(queue).some((request) => !this.#isLocal(request));
+    await changes.until(() => stored.every(hasRequest), lateRequestsMaxMs);
     // More requests may arrive meanwhile, but an application may also never stop creating queues.
     for (let pass = 0; pass < 2 && !changes.isEnded; pass++) {
       const queues = others();
       for (const queue of queues) awaited.add(queue);
       await Promise.all(queues.map((queue) => awaitSeat(peer, hooks, queue, directory)));
     }
+  }
+
+  /** The queues that have a replica outside the directory. */
+  #storedElsewhere(): string[] {
+    const members = this.#peer.presence(`${queuePrefix}*`).list();
+    const replicas = members.filter((one) => memberOf(one)?.replica !== undefined && !this.#hasPeer(one.peer.id!));
+    return replicas.map(({ map }) => map.slice(queuePrefix.length));
   }
 
   #hasOlderPeer(): boolean {
