@@ -150,7 +150,7 @@ export class App {
   }
 
   async #handle(reader: Reader, { origin, epoch }: ReceivedMessage, label: Label, attempt = 1): Promise<Labelled> {
-    const run = this.#begin(reader, label);
+    const run = this.#begin(reader, label, attempt);
     this.#host.compute(label.computeMs ?? 0);
     if (label.waitMs) await this.#host.sleep(label.waitMs);
     if (label.sendsFirst)
@@ -162,9 +162,9 @@ export class App {
   }
 
   /** @returns the id of the handler run */
-  #begin(reader: Reader, { id, computeMs }: Label): string {
+  #begin(reader: Reader, { id, computeMs }: Label, attempt = 1): string {
     const run = `${this.#host.number}/${++this.#runs}`;
-    this.#host.record({ event: "began", call: id, run, reader });
+    this.#host.record({ event: "began", call: id, run, reader, ...(attempt > 1 && { attempt }) });
     this.#inspectBuffers(computeMs !== undefined && reader !== "subscriber" && reader !== "loop");
     return run;
   }

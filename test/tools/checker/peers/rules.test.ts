@@ -79,6 +79,17 @@ describe("an error", () => {
     expect([reports(24_000, 52_000), reports(27_000, 52_000), reports(24_000, 50_500)]).toEqual([false, true, true]);
   });
 
+  test("of a request may be a refusal if the waiting requests would be too many at the cost of the last ones", () => {
+    const reports = (computeMs: number, waiting: number) => {
+      const story = new Story([{ concurrency: 0 }, {}]);
+      story.run(19_000, 2, story.call(19_000, 1, { kind: "request", computeMs }), "responder");
+      for (let count = 0; count < waiting; count++)
+        story.run(21_200, 2, story.call(20_000, 1, { kind: "request" }), "responder");
+      return isReported(story, { kind: "request" }, "busy", 21_100);
+    };
+    expect([reports(2_000, 20), reports(2_000, 10), reports(1_000, 20)]).toEqual([false, true, true]);
+  });
+
   test("of a send is excused only by an outage of its own path", () => {
     const reports = (slot: number) =>
       isReported(new Story(three).outage(20_000, freeze(slot)), { kind: "send", to: 1 }, "gone");
@@ -195,6 +206,21 @@ describe("progress", () => {
   });
 });
 
+test("a job may differ from its script if an attempt has a number but no run, and a worker has crashed", () => {
+  const reports = (attempts: number[]) => {
+    const story = new Story(three).add(21_000, 3, { event: "ending", how: "crash" });
+    const call = story.call(20_000, 1, { kind: "job", throws: 3, attempts: 3 });
+    for (const attempt of attempts)
+      story.add(22_000 + attempt, 2, { event: "began", call, run: `2/${attempt}`, reader: "worker", attempt });
+    const run = `2/${attempts.at(-1)}`;
+    story
+      .add(23_000, 2, { event: "returned", run })
+      .add(23_001, 1, { event: "settled", call, code: "resolved", runs: [run] });
+    return story.violates(resultOrStatedError);
+  };
+  expect([reports([2, 3, 4]), reports([1, 2, 3])]).toEqual([false, true]);
+});
+
 describe("a gap", () => {
   function isReported(story: Story, kind: "publish" | "live", at = 30_000): boolean {
     const seq = kind === "live" ? 10 ** 15 + 1 : 1;
@@ -206,6 +232,16 @@ describe("a gap", () => {
     expect(isReported(new Story(three).outage(20_000, freeze(1)), "live")).toBe(false);
     expect(isReported(new Story(three).outage(20_000, freeze(2)), "live")).toBe(true);
     expect(isReported(new Story([{}, { maxPauseMs: 10_000 }]).outage(20_000, freeze(1)), "live")).toBe(true);
+  });
+
+  test("is excused by a full reorder buffer alone only for a reader before release 1.2", () => {
+    const reports = (release: string | undefined, megabytes: number) => {
+      const story = new Story([{}, { release }]);
+      for (let seq = 2; seq < 2 + megabytes; seq++)
+        story.call(22_000, 1, { kind: "publish", bytes: 1_000_000 }, { at: 22_010, code: "resolved", seq });
+      return isReported(story, "publish");
+    };
+    expect([reports("1.1", 40), reports("1.1", 1), reports(undefined, 40)]).toEqual([false, true, true]);
   });
 
   test("of retained messages also needs a limit that prevents the repair, or the end of the publisher", () => {

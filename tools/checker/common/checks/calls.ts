@@ -1,7 +1,7 @@
 /** Checks of how calls end: each result comes from a handler, and each error has a cause. */
 import { type CallRecord, type HandlerRun, type History, isBefore, type ProcessRecord } from "../history.js";
 import { isKind, isSubscribed, messageKinds, modelOf, requestKinds } from "../plan.js";
-import { areCurrent, detectionMs, endedAbruptly, hadEnding, listedSince, steadyMembers } from "./conditions.js";
+import { areCurrent, costOf, detectionMs, endedAbruptly, hadEnding, listedSince, steadyMembers } from "./conditions.js";
 import { blockedMs, bytesOf, queuedMs, transitMs } from "./delays.js";
 import { runningDuring, wasDisconnected } from "./outages.js";
 import { type Violation, violation } from "./violation.js";
@@ -12,6 +12,8 @@ const requestTimeoutMs = 30_000;
 const queueMaxBytes = 16_777_216;
 /** A responder whose queue has not been empty for `afterMs` refuses requests that would wait more than `waitMaxMs`. */
 const standingQueue = { afterMs: 25_000, waitMaxMs: 1_000 } as const;
+/** A handler that takes seconds dominates a responder's forecast for about this many runs. */
+const forecastRuns = 4;
 
 /** A request without `retry` runs at most once, as does a job with one attempt, and `ask` at each peer. */
 export function* atMostOnce({ calls }: History): Iterable<Violation> {
@@ -90,6 +92,7 @@ function hasCause(history: History, call: CallRecord): boolean {
       if (plan.retry && settled.at - called.at >= 0.9 * requestTimeoutMs && hasFailedOverUntil(runs, settled.at))
         return true;
       if (isRequest && partners.some((one) => hadStandingQueue(history, call, one))) return true;
+      if (isRequest && partners.some((one) => expectedLongWait(call, one))) return true;
       return (isRequest && isOverloaded()) || hadFullQueue(history, call, partners);
     case "timeout":
       if (isExcused(history, call) || plan.timeoutMs !== undefined) return true;
@@ -132,8 +135,10 @@ function partnersOf(history: History, call: CallRecord): ProcessRecord[] {
       one !== caller && (plan.kind !== "live" || isSubscribed(one.slot, plan));
     return steadyMembers(history, caller, called, settled).filter(mayAcknowledge);
   }
-  // An attempt that has not reached its handler leaves no trace of its destination.
-  const isTraced = plan.kind !== "ask" && !plan.retry && runs.length >= (plan.attempts ?? 1);
+  // An attempt that has not reached its handler leaves no trace of its destination. It need not count toward
+  // `attempts`, but it takes a number.
+  const attempts = Math.max(plan.attempts ?? 1, runs.at(-1)?.began.attempt ?? 1);
+  const isTraced = plan.kind !== "ask" && !plan.retry && runs.length >= attempts;
   if (isTraced) return runs.map(({ process }) => process);
   return listedDuring(history, call).filter(({ slot }) => slot.concurrency > 0);
 }
@@ -164,6 +169,20 @@ function hadStandingQueue(history: History, { called, settled }: CallRecord, res
     blockedMs(history, [responder], called.at - afterMs, settled!.at) > afterMs &&
     blockedMs(history, [responder], called.at, called.at + requestTimeoutMs) > waitMaxMs
   );
+}
+
+/**
+ * Whether a responder's queue was too long for a request, judging by its last handlers. It cannot know that the waiting
+ * requests will be quicker than those.
+ */
+function expectedLongWait({ called, settled }: CallRecord, responder: ProcessRecord): boolean {
+  const runs = responder.runs.filter(({ began }) => began.reader === "responder");
+  const waiting = runs.filter((run) => isBefore(run.call.called, settled) && isBefore(called, run.began));
+  const last = [
+    ...runs.filter(({ began }) => isBefore(began, called)).slice(-forecastRuns),
+    ...waiting.filter(({ began }) => isBefore(began, settled)),
+  ];
+  return (waiting.length + 2) * Math.max(0, ...last.map(costOf)) > 0.9 * requestTimeoutMs;
 }
 
 /** Whether the caller's queue was full, with calls that none of its partners could have acknowledged yet. */

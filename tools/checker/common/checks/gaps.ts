@@ -57,6 +57,8 @@ function explainsLoss(history: History, reader: ProcessRecord, gap: LineOf<"gap"
   const publishers = history.processes.filter(({ calls }) => bytesOfAll(calls) > 0).length;
   const ownBytes = bytesOfAll(later.filter(({ caller }) => caller === publisher));
   const mayOverflow = Math.min(bytesOfAll(later), ownBytes * publishers) > reorderMaxBytes;
+  // Before release 1.2, a reader gave up a late message whenever that buffer was full, even if it could be fetched.
+  if (mayOverflow && !areAtLeast("1.2", reader)) return true;
   return wasApart && (mayBeEvicted || mayOverflow || gap.at - called.at >= missingMaxMs);
 }
 
