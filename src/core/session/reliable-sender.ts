@@ -76,7 +76,13 @@ const stuckRetries = 2;
 const silenceMaxMs = 12_000;
 /** A relay reports no progress, so the timeout of a large frame includes its transfer time at this speed. */
 const slowBytesPerMs = 250;
-/** A payload up to one TLS record is not sliced, and overtakes larger ones that have another ordering key. */
+/**
+ * A payload up to one TLS record is not sliced, and overtakes larger ones that have another ordering key.
+ *
+ * One such payload for each of many receivers can block a narrow uplink until the peer is declared dead. But only an ack
+ * shows that the uplink is narrow. Waiting for one would cost a burst on a fast link several round trips, and would keep
+ * the payloads in a process that stalls or closes next.
+ */
 export const smallMaxBytes = 16_384;
 
 /**

@@ -1,12 +1,12 @@
-/**
- * A plan in which a publisher mistakes a delay for a slow link: see `src/core/timing/ack-delay.ts`. Messages are
- * then later than the checker's bound, which stays as strict for all other plans. No other guarantee may suffer.
- */
+/** Plans that reach a stated limit. The checker stays as strict for them as for all others. No other guarantee may suffer. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { simulatePeers } from "../../../../tools/checker/common/virtual-cluster.js";
 
-const plan = JSON.parse(readFileSync(new URL("limits/a-busy-relay.json", import.meta.url), "utf8"));
+const planOf = (name) => JSON.parse(readFileSync(new URL(`limits/${name}.json`, import.meta.url), "utf8"));
+
+/** A publisher mistakes a delay for a slow link: see `src/core/timing/ack-delay.ts`. */
+const plan = planOf("a-busy-relay");
 
 test("a busy relay delays messages, and violates no other guarantee", async () => {
   const { violations } = await simulatePeers(plan);
@@ -16,4 +16,17 @@ test("a busy relay delays messages, and violates no other guarantee", async () =
 test("the same plan delays no message if no peer needs a relay", async () => {
   const slots = plan.slots.map((slot) => ({ ...slot, isBehindNat: undefined }));
   expect((await simulatePeers({ ...plan, slots })).violations).toEqual([]);
+});
+
+/** Answers of up to 16 KiB bypass the uplink window: see `smallMaxBytes` in `src/core/session/reliable-sender.ts`. */
+const burst = planOf("small-answers-on-a-narrow-uplink");
+
+test("small answers to many callers block a narrow uplink, and violate no other guarantee", async () => {
+  const { violations } = await simulatePeers(burst);
+  expect([...new Set(violations.map(({ promise }) => promise))]).toEqual(["alive means alive"]);
+});
+
+test("the same plan gets no peer declared dead if the answers are large enough to be sliced", async () => {
+  const sliced = JSON.parse(JSON.stringify(burst).replaceAll('"resultBytes":16000', '"resultBytes":17000'));
+  expect((await simulatePeers(sliced)).violations).toEqual([]);
 });
