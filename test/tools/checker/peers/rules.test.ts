@@ -261,6 +261,21 @@ describe("a gap", () => {
     expect(reported).toEqual([true, false, false, false]);
   });
 
+  test("is explained by a relay's slow link only if publisher and reader are both behind NAT", () => {
+    const isReportedWith = (isBehindNat: boolean, relay: object) => {
+      const slots = [{ isBehindNat }, { isBehindNat: true, topic: "send" }, relay];
+      const story = new Story(slots, { retainedMaxBytes: 1_000 });
+      story.call(21_005, 1, { kind: "enqueue", bytes: 2_000 });
+      return isReported(story, "publish");
+    };
+    const slow = { bytesPerS: 100_000 };
+    expect([isReportedWith(true, slow), isReportedWith(false, slow), isReportedWith(true, {})]).toEqual([
+      false,
+      true,
+      true,
+    ]);
+  });
+
   test("is explained by a slow link if the publisher may have used a tree, which has no backpressure", () => {
     const isReportedWith = (others: number, outage?: Outage) => {
       const slots = [{}, { bytesPerS: 100_000 }, ...Array.from({ length: others }, () => ({}))];

@@ -74,11 +74,18 @@ function isLeftBehind(
   lost: LineOf,
   gap: LineOf<"gap">,
 ): boolean {
-  if (reader.slot.bytesPerS === undefined) return false;
+  if (!mayHaveSlowLink(history, reader, publisher)) return false;
   if (gap.first < unretainedSeqMin && mayFallBackToTree(history, publisher, lost.at, gap.at)) return true;
   const wanted = publisher.calls.filter(({ plan, called }) => isSubscribed(reader.slot, plan) && isBefore(called, gap));
   const wantedBytes = wanted.reduce((sum, call) => sum + bytesOf(call), 0);
   return followsSince(reader, publisher) > lost.at || 2 * wantedBytes > waitAtBytes;
+}
+
+/** A connection between two peers behind NAT is no faster than its relay, which may be any dialable peer. */
+function mayHaveSlowLink({ plan }: History, reader: ProcessRecord, publisher: ProcessRecord): boolean {
+  const isProxied = reader.slot.isBehindNat === true && publisher.slot.isBehindNat === true;
+  const relays = isProxied ? plan.slots.filter(({ isBehindNat }) => !isBehindNat) : [];
+  return [reader.slot, ...relays].some(({ bytesPerS }) => bytesPerS !== undefined);
 }
 
 /** Bulk data takes a tree in a large network, and any retained message does while a peer is unreachable. */
