@@ -115,7 +115,7 @@ export class BroadcastSender {
   /** For each queued batch, the bytes that the process only retains and does not subscribe to. */
   readonly #unsubscribed = new Map<OutboundBatch, number>();
   #unsubscribedBytes = 0;
-  /** The topics of the last batch that the process subscribes to. */
+  /** Topics of this publisher, of which the process subscribes to at least one. Usually those of the last such batch. */
   #subscribedTopics: readonly string[] | undefined;
   /** Whether only retained batches are awaited, whose acks may be delayed for longer. */
   #isWaitLazy = false;
@@ -295,7 +295,10 @@ export class BroadcastSender {
     if (this.remote.reach === "healthy" && queue.bytes < 2 * ackEveryBytes) this.#writable.pace = "prompt";
     if (outbound.lanes++ === 0) batch.hold?.();
     queue.push(outbound);
-    if (isSubscribed) this.#subscribedTopics = batch.topics;
+    // An unretained batch goes to any process that may read it. If that guess replaced a topic that the process does
+    // read, the process would no longer count as a subscriber once its interest is known.
+    if (!isRetained && !this.filter.isInterestKnown) this.#subscribedTopics ??= batch.topics;
+    else if (isSubscribed) this.#subscribedTopics = batch.topics;
     if (!isSubscribed) this.#countUnsubscribed(outbound, outbound.bytes);
     // Counting unsubscribed bytes scans every message, so do it only for a reader that is falling behind.
     else if (batch.topics.length > 1 && queue.bytes > 2 * ackEveryBytes)
@@ -313,6 +316,11 @@ export class BroadcastSender {
     this.write(now);
     if (this.waitingSince === never || (this.#isWaitLazy && !isRetained)) this.expectAck(now);
     return false;
+  }
+
+  /** The publisher has sent these topics along a tree, so a process that reads any of them is a subscriber too. */
+  onPublishedByTree(topics: readonly string[]): void {
+    if (this.#subscribedTopics === undefined && this.filter.reads(topics, true)) this.#subscribedTopics = topics;
   }
 
   /** Flushes the buffered batches. */

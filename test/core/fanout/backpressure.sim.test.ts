@@ -86,6 +86,37 @@ describe("a subscriber on a slow link", () => {
     await expectAllInvalidations(scene, 60);
   });
 
+  test.each([0, 350])(
+    "loses nothing to an export if its last invalidation took a tree, %i rows earlier",
+    async (rows) => {
+      const scene = await started(["invalidate"], shortRetention);
+      while (scene.world.peers.length < 33) scene.world.add();
+      await scene.world.run(10_000);
+      scene.world.network.setIncomingBandwidth(scene.replica.address, 1_500_000);
+      await scene.world.until(scene.exporter.publish("invalidate", "key"));
+      await scene.world.run(20_000);
+      for (let left = rows; left > 0; left--) {
+        await scene.world.until(scene.exporter.publish("rows", "x"));
+        await scene.world.run(200);
+      }
+      await exported(scene, 60, { invalidates: false, rows: new Uint8Array(100_000) });
+      await exported(scene, 1);
+      await expectAllInvalidations(scene, 2);
+    },
+  );
+
+  test("stays a subscriber after an unretained message that it was sent on a guess", async () => {
+    const scene = await started(["invalidate"], shortRetention);
+    scene.world.network.setIncomingBandwidth(scene.replica.address, 3_000_000);
+    await exported(scene, 1);
+    await scene.world.run(120_000);
+    await scene.world.until(scene.exporter.publish("cursor", "x", { retain: false, allowAlone: true }));
+    await scene.world.run(5_000);
+    await exported(scene, 80, { invalidates: false });
+    await exported(scene, 1);
+    await expectAllInvalidations(scene, 2);
+  });
+
   test("also applies backpressure between the messages that it reads", async () => {
     const scene = await started(["invalidate"], shortRetention);
     scene.world.network.setIncomingBandwidth(scene.replica.address, 3_000_000);
