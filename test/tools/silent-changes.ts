@@ -32,7 +32,6 @@ export const silentChanges: readonly SilentChange[] = [
     from: "attempt: this.#attempts + 1",
     to: "attempt: this.#attempts + 2",
     workload: "peers",
-    // A handler that fails only its first attempts now succeeds too early.
-    record: /"event":"threw"/,
+    record: /"event":"began".*"reader":"worker"/,
   },
 ];
