@@ -79,15 +79,30 @@ describe("an error", () => {
     expect([reports(24_000, 52_000), reports(27_000, 52_000), reports(24_000, 50_500)]).toEqual([false, true, true]);
   });
 
-  test("of a request may be a refusal if the waiting requests would be too many at the cost of the last ones", () => {
-    const reports = (computeMs: number, waiting: number) => {
+  describe("of a request that is refused on a forecast", () => {
+    /** A slow handler and then some quick ones have run, and quick requests are waiting. */
+    function reports({ slowAt = 19_000, computeMs = 2_000, quick = 0, waiting = 20 }) {
       const story = new Story([{ concurrency: 0 }, {}]);
-      story.run(19_000, 2, story.call(19_000, 1, { kind: "request", computeMs }), "responder");
-      for (let count = 0; count < waiting; count++)
-        story.run(21_200, 2, story.call(20_000, 1, { kind: "request" }), "responder");
+      story.run(slowAt, 2, story.call(slowAt, 1, { kind: "request", computeMs }), "responder");
+      for (let count = 0; count < quick + waiting; count++) {
+        const beganAt = count < quick ? 20_999 : 21_200;
+        story.run(beganAt, 2, story.call(20_000, 1, { kind: "request" }), "responder");
+      }
       return isReported(story, { kind: "request" }, "busy", 21_100);
-    };
-    expect([reports(2_000, 20), reports(2_000, 10), reports(1_000, 20)]).toEqual([false, true, true]);
+    }
+
+    test("is excused if the waiting requests would be too many at the cost of the last ones", () => {
+      expect([reports({}), reports({ waiting: 10 }), reports({ computeMs: 1_000 })]).toEqual([false, true, true]);
+    });
+
+    test("is not excused by one slow handler among quick ones", () => {
+      const slowAt = 18_999;
+      expect([reports({ slowAt }), reports({ slowAt, quick: 1 })]).toEqual([false, true]);
+    });
+
+    test("is not excused by a slow handler that ended before the requests were made", () => {
+      expect(reports({ slowAt: 10_000 })).toBe(true);
+    });
   });
 
   test("of a send is excused only by an outage of its own path", () => {

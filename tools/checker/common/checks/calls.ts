@@ -12,8 +12,6 @@ const requestTimeoutMs = 30_000;
 const queueMaxBytes = 16_777_216;
 /** A responder whose queue has not been empty for `afterMs` refuses requests that would wait more than `waitMaxMs`. */
 const standingQueue = { afterMs: 25_000, waitMaxMs: 1_000 } as const;
-/** A handler that takes seconds dominates a responder's forecast for about this many runs. */
-const forecastRuns = 4;
 
 /** A request without `retry` runs at most once, as does a job with one attempt, and `ask` at each peer. */
 export function* atMostOnce({ calls }: History): Iterable<Violation> {
@@ -92,7 +90,7 @@ function hasCause(history: History, call: CallRecord): boolean {
       if (plan.retry && settled.at - called.at >= 0.9 * requestTimeoutMs && hasFailedOverUntil(runs, settled.at))
         return true;
       if (isRequest && partners.some((one) => hadStandingQueue(history, call, one))) return true;
-      if (isRequest && partners.some((one) => expectedLongWait(call, one))) return true;
+      if (isRequest && partners.some((one) => expectedLongWait(history, call, one))) return true;
       return (isRequest && isOverloaded()) || hadFullQueue(history, call, partners);
     case "timeout":
       if (isExcused(history, call) || plan.timeoutMs !== undefined) return true;
@@ -173,16 +171,28 @@ function hadStandingQueue(history: History, { called, settled }: CallRecord, res
 
 /**
  * Whether a responder's queue was too long for a request, judging by its last handlers. It cannot know that the waiting
- * requests will be quicker than those.
+ * requests will be quicker than those. It forecasts only while requests pile up, so something must have blocked it.
  */
-function expectedLongWait({ called, settled }: CallRecord, responder: ProcessRecord): boolean {
+function expectedLongWait(history: History, { called, settled }: CallRecord, responder: ProcessRecord): boolean {
   const runs = responder.runs.filter(({ began }) => began.reader === "responder");
   const waiting = runs.filter((run) => isBefore(run.call.called, settled) && isBefore(called, run.began));
-  const last = [
-    ...runs.filter(({ began }) => isBefore(began, called)).slice(-forecastRuns),
-    ...waiting.filter(({ began }) => isBefore(began, settled)),
-  ];
-  return (waiting.length + 2) * Math.max(0, ...last.map(costOf)) > 0.9 * requestTimeoutMs;
+  const waitingSince = waiting.reduce((since, run) => Math.min(since, run.call.called.at), called.at);
+  if (blockedMs(history, [responder], waitingSince, settled!.at) === 0) return false;
+  // The history doesn't tell when the request arrived, so each handler that began meanwhile may have been the last.
+  const costs = runs.filter(({ began }) => isBefore(began, settled)).map(costOf);
+  for (let count = runs.filter(({ began }) => isBefore(began, called)).length; count <= costs.length; count++)
+    if ((waiting.length + 2) * movingAverageMax(costs.slice(0, count)) > 0.9 * requestTimeoutMs) return true;
+  return false;
+}
+
+/** The highest mean of the last few values. No average that favors newer values exceeds it, whatever its span. */
+function movingAverageMax(values: readonly number[]): number {
+  let [sum, max] = [0, 0];
+  for (const [index, value] of values.toReversed().entries()) {
+    sum += value;
+    max = Math.max(max, sum / (index + 1));
+  }
+  return max;
 }
 
 /** Whether the caller's queue was full, with calls that none of its partners could have acknowledged yet. */
