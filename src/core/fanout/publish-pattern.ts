@@ -37,8 +37,6 @@ const retentionShare = 0.1;
 const allowanceMaxBytes = 262_144;
 /** After this time, a tree has delivered a batch even if it had to be repaired. */
 const deliveredMs = 10_000;
-/** Limit for the topics that are remembered for `takeTopics`. Beyond it, the least recently published are forgotten. */
-const topicsMax = 256;
 
 interface RecentBatch extends MessageId {
   readonly at: number;
@@ -59,8 +57,6 @@ export class PublishPattern {
   /** The newest batches that may have taken a tree, up to two allowances. */
   readonly #recent = new Queue<RecentBatch>();
   #recentVolume = 0;
-  /** The topics of all batches that may have taken a tree, with the most recent last. */
-  readonly #topics = new Set<string>();
   #steadyUntil = longAgo;
   /** When the gradual dials will have ended, counted from when the publisher last became steady. */
   #connectedAt = longAgo;
@@ -78,6 +74,11 @@ export class PublishPattern {
     return now < this.#steadyUntil ? "steady" : "occasional";
   }
 
+  /** Whether the publisher is occasional, or its gradual dials may not have reached all peers yet. */
+  mayTakeTree(now: number): boolean {
+    return now >= this.#steadyUntil || (now >= this.#burstUntil && now < this.#connectedAt);
+  }
+
   /** Counts a batch that is about to be sent. */
   add(now: number, batch: Batch): void {
     const volume = Math.max(batch.count / this.#allowance.messages, queuedBytesOf(batch) / this.#allowance.bytes);
@@ -87,7 +88,7 @@ export class PublishPattern {
       this.#steadyUntil = now + steadyMs;
     }
     if (isBulk) this.#burstUntil = this.#connectedAt;
-    else if (this.#mayTakeTree(now)) this.#remember(now, batch, volume);
+    else if (this.mayTakeTree(now)) this.#remember(now, batch, volume);
   }
 
   /**
@@ -104,28 +105,7 @@ export class PublishPattern {
     return recent;
   }
 
-  /**
-   * Returns the topics that may have taken a tree, once all batches are sent directly. The publisher must wait for their
-   * subscribers too, but a session knows only the topics that it has carried itself.
-   */
-  takeTopics(now: number): string[] | undefined {
-    if (this.#topics.size === 0 || this.#mayTakeTree(now)) return undefined;
-    const topics = [...this.#topics];
-    this.#topics.clear();
-    return topics;
-  }
-
-  /** Whether the publisher is occasional, or its gradual dials may not have reached all peers yet. */
-  #mayTakeTree(now: number): boolean {
-    return now >= this.#steadyUntil || (now >= this.#burstUntil && now < this.#connectedAt);
-  }
-
-  #remember(at: number, { origin, epoch, seq, topics }: Batch, volume: number): void {
-    for (const topic of topics) {
-      this.#topics.delete(topic);
-      this.#topics.add(topic);
-      if (this.#topics.size > topicsMax) this.#topics.delete(this.#topics.values().next().value!);
-    }
+  #remember(at: number, { origin, epoch, seq }: Batch, volume: number): void {
     this.#recent.push({ origin, epoch, seq, at, volume });
     this.#recentVolume += volume;
     // The bucket admits one batch beyond the allowance.

@@ -105,6 +105,24 @@ describe("a subscriber on a slow link", () => {
     },
   );
 
+  test.each([255, 256, 2_000])("loses nothing if its topic took a tree before %i other topics", async (count) => {
+    const scene = await started(["invalidate"], shortRetention);
+    const { world, exporter } = scene;
+    while (world.peers.length < 33) world.add();
+    await world.run(10_000);
+    world.network.setIncomingBandwidth(scene.replica.address, 1_500_000);
+    await world.until(exporter.publish("invalidate", "key"));
+    const others = ["rows", ...Array.from({ length: count - 1 }, (_none, index) => `other/${index}`)];
+    while (others.length > 0) {
+      await world.run(20_000);
+      await world.until(Promise.all(others.splice(0, 300).map((topic) => exporter.publish(topic, "x"))));
+    }
+    await world.run(20_000);
+    await exported(scene, 60, { invalidates: false, rows: new Uint8Array(100_000) });
+    await exported(scene, 1);
+    await expectAllInvalidations(scene, 2);
+  });
+
   test("stays a subscriber after an unretained message that it was sent on a guess", async () => {
     const scene = await started(["invalidate"], shortRetention);
     scene.world.network.setIncomingBandwidth(scene.replica.address, 3_000_000);
