@@ -117,6 +117,8 @@ export class BroadcastSender {
   #unsubscribedBytes = 0;
   /** Topics of this publisher, of which the process subscribes to at least one. Usually those of the last such batch. */
   #subscribedTopics: readonly string[] | undefined;
+  /** The last topics that were sent on a guess or along a tree. They count once the process stops reading the others. */
+  #spareTopics: readonly string[] | undefined;
   /** Whether only retained batches are awaited, whose acks may be delayed for longer. */
   #isWaitLazy = false;
   /**
@@ -295,9 +297,8 @@ export class BroadcastSender {
     if (this.remote.reach === "healthy" && queue.bytes < 2 * ackEveryBytes) this.#writable.pace = "prompt";
     if (outbound.lanes++ === 0) batch.hold?.();
     queue.push(outbound);
-    // An unretained batch goes to any process that may read it. If that guess replaced a topic that the process does
-    // read, the process would no longer count as a subscriber once its interest is known.
-    if (!isRetained && !this.filter.isInterestKnown) this.#subscribedTopics ??= batch.topics;
+    // An unretained batch goes to any process that may read it.
+    if (!isRetained && !this.filter.isInterestKnown) this.#addPossibleTopics(batch.topics);
     else if (isSubscribed) this.#subscribedTopics = batch.topics;
     if (!isSubscribed) this.#countUnsubscribed(outbound, outbound.bytes);
     // Counting unsubscribed bytes scans every message, so do it only for a reader that is falling behind.
@@ -320,7 +321,7 @@ export class BroadcastSender {
 
   /** The publisher has sent these topics along a tree, so a process that reads any of them is a subscriber too. */
   onPublishedByTree(topics: readonly string[]): void {
-    if (this.#subscribedTopics === undefined && this.filter.reads(topics, true)) this.#subscribedTopics = topics;
+    if (this.filter.reads(topics, true)) this.#addPossibleTopics(topics);
   }
 
   /** Flushes the buffered batches. */
@@ -521,13 +522,22 @@ export class BroadcastSender {
     this.#writable.pace = "narrow";
   }
 
+  /**
+   * Notes topics that the process may read. If a wrong guess replaced a topic that it does read, it would no longer
+   * count as a subscriber once its interest is known. So both are kept.
+   */
+  #addPossibleTopics(topics: readonly string[]): void {
+    this.#subscribedTopics ??= topics;
+    this.#spareTopics = topics;
+  }
+
   /** After a change of subscriptions, checks whether the process still subscribes to any topic of this publisher. */
   #reviewSubscribedTopics(): void {
     const isRead = (topics: readonly string[]): boolean => this.filter.reads(topics, true);
+    if (this.#spareTopics !== undefined && !isRead(this.#spareTopics)) this.#spareTopics = undefined;
     if (this.#subscribedTopics !== undefined && isRead(this.#subscribedTopics)) return;
-    this.#subscribedTopics = this.queue
-      .toArray()
-      .findLast(({ frame }) => isRead(frame.batch.topics))?.frame.batch.topics;
+    this.#subscribedTopics =
+      this.#spareTopics ?? this.queue.toArray().findLast(({ frame }) => isRead(frame.batch.topics))?.frame.batch.topics;
   }
 
   #shift(): OutboundBatch {

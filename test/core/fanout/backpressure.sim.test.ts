@@ -86,43 +86,6 @@ describe("a subscriber on a slow link", () => {
     await expectAllInvalidations(scene, 60);
   });
 
-  test.each([0, 350])(
-    "loses nothing to an export if its last invalidation took a tree, %i rows earlier",
-    async (rows) => {
-      const scene = await started(["invalidate"], shortRetention);
-      while (scene.world.peers.length < 33) scene.world.add();
-      await scene.world.run(10_000);
-      scene.world.network.setIncomingBandwidth(scene.replica.address, 1_500_000);
-      await scene.world.until(scene.exporter.publish("invalidate", "key"));
-      await scene.world.run(20_000);
-      for (let left = rows; left > 0; left--) {
-        await scene.world.until(scene.exporter.publish("rows", "x"));
-        await scene.world.run(200);
-      }
-      await exported(scene, 60, { invalidates: false, rows: new Uint8Array(100_000) });
-      await exported(scene, 1);
-      await expectAllInvalidations(scene, 2);
-    },
-  );
-
-  test.each([255, 256, 2_000])("loses nothing if its topic took a tree before %i other topics", async (count) => {
-    const scene = await started(["invalidate"], shortRetention);
-    const { world, exporter } = scene;
-    while (world.peers.length < 33) world.add();
-    await world.run(10_000);
-    world.network.setIncomingBandwidth(scene.replica.address, 1_500_000);
-    await world.until(exporter.publish("invalidate", "key"));
-    const others = ["rows", ...Array.from({ length: count - 1 }, (_none, index) => `other/${index}`)];
-    while (others.length > 0) {
-      await world.run(20_000);
-      await world.until(Promise.all(others.splice(0, 300).map((topic) => exporter.publish(topic, "x"))));
-    }
-    await world.run(20_000);
-    await exported(scene, 60, { invalidates: false, rows: new Uint8Array(100_000) });
-    await exported(scene, 1);
-    await expectAllInvalidations(scene, 2);
-  });
-
   test("stays a subscriber after an unretained message that it was sent on a guess", async () => {
     const scene = await started(["invalidate"], shortRetention);
     scene.world.network.setIncomingBandwidth(scene.replica.address, 3_000_000);
@@ -130,6 +93,21 @@ describe("a subscriber on a slow link", () => {
     await scene.world.run(120_000);
     await scene.world.until(scene.exporter.publish("cursor", "x", { retain: false, allowAlone: true }));
     await scene.world.run(5_000);
+    await exported(scene, 80, { invalidates: false });
+    await exported(scene, 1);
+    await expectAllInvalidations(scene, 2);
+  });
+
+  test("stays a subscriber if the guess was right, and it then stops reading the earlier topic", async () => {
+    const scene = await started(["old", "invalidate"], shortRetention);
+    const { world, exporter } = scene;
+    world.network.setIncomingBandwidth(scene.replica.address, 3_000_000);
+    await world.until(exporter.publish("old", "x"));
+    await world.run(120_000);
+    await world.until(exporter.publish("invalidate", "key", { retain: false }));
+    await world.run(5_000);
+    scene.listeners[0]();
+    await world.run(5_000);
     await exported(scene, 80, { invalidates: false });
     await exported(scene, 1);
     await expectAllInvalidations(scene, 2);
@@ -185,6 +163,81 @@ describe("a subscriber on a slow link", () => {
     // The slow link would need more than two minutes.
     expect(await exported(scene, 100)).toBeLessThan(2 * unslowedMs);
   });
+});
+
+describe("a subscriber on a slow link, whose publisher is occasional", () => {
+  /** Rows of this size are small enough for direct fan-out among 33 peers. */
+  const directRows = { invalidates: false, rows: new Uint8Array(100_000) };
+
+  async function amongMany(topics) {
+    const scene = await started(topics, shortRetention);
+    while (scene.world.peers.length < 33) scene.world.add();
+    await scene.world.run(10_000);
+    scene.world.network.setIncomingBandwidth(scene.replica.address, 1_500_000);
+    return scene;
+  }
+
+  async function publishByTree({ world, exporter }, ...topics) {
+    await world.until(Promise.all(topics.map((topic) => exporter.publish(topic, "x"))));
+    await world.run(20_000);
+  }
+
+  async function expectHarmlessExport(scene) {
+    await exported(scene, 60, directRows);
+    await exported(scene, 1);
+    await expectAllInvalidations(scene, 2);
+  }
+
+  test.each([0, 350])("loses nothing to an export that begins %i small rows after its last message", async (rows) => {
+    const scene = await amongMany(["invalidate"]);
+    await publishByTree(scene, "invalidate");
+    for (let left = rows; left > 0; left--) {
+      await scene.world.until(scene.exporter.publish("rows", "x"));
+      await scene.world.run(200);
+    }
+    await expectHarmlessExport(scene);
+  });
+
+  test("loses nothing, however many other topics have followed its own", async () => {
+    const scene = await amongMany(["invalidate"]);
+    await publishByTree(scene, "invalidate");
+    for (let round = 0; round < 4; round++)
+      await publishByTree(scene, ...Array.from({ length: 300 }, (_none, index) => `other/${round}/${index}`));
+    await expectHarmlessExport(scene);
+  });
+
+  test("loses nothing if the network has shrunk to a size without occasional publishers", async () => {
+    const scene = await amongMany(["invalidate"]);
+    await publishByTree(scene, "invalidate");
+    await scene.world.until(scene.world.peers.at(-1).close());
+    await scene.world.run(20_000);
+    await expectHarmlessExport(scene);
+  });
+
+  test("loses nothing after it has stopped reading a topic that was sent directly", async () => {
+    const scene = await amongMany(["old", "invalidate"]);
+    await publishByTree(scene, "old");
+    await exported(scene, 1, directRows);
+    await scene.world.run(400_000);
+    await publishByTree(scene, "invalidate");
+    await exported(scene, 1, directRows);
+    scene.listeners[0]();
+    await scene.world.run(5_000);
+    await expectHarmlessExport(scene);
+  });
+
+  test.each(["has subscribed", "has restarted"])(
+    "slows no export if it %s since its topic was published",
+    async (how) => {
+      const scene = await amongMany(how === "has restarted" ? ["invalidate"] : []);
+      await publishByTree(scene, "invalidate");
+      const replica = how === "has restarted" ? scene.world.start(2).peer : scene.replica;
+      replica.listen("invalidate", () => {});
+      await scene.world.run(20_000);
+      expect(await exported(scene, 60, directRows)).toBeLessThan(unslowedMs);
+      expect(scene.seen.failures).toEqual([]);
+    },
+  );
 });
 
 describe("a busy subscriber", () => {
