@@ -106,6 +106,8 @@ export class FanoutSender {
     for (const reader of readers) {
       reader.broadcastOut.zonePath.beforeQueueing(now, bytes);
       if (reader.link === undefined) reader.connect(now);
+      // In a burst, a reader that is still being dialed is listed as well, and must count only once.
+      if (forward?.to.includes(reader.fingerprint >>> 0)) continue;
       if (reader.reach === "healthy") audience += reader.fingerprint;
       else isAnnounced = true;
     }

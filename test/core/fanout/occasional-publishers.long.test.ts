@@ -178,6 +178,17 @@ test("a burst after a quiet time reaches a paused subscriber, and the peers belo
   expect(counts).toEqual({ delivered: 403 * 33, gaps: 0 });
 });
 
+test("a burst reaches a subscriber that the publisher cannot dial, before retention runs out", async () => {
+  const { world, counts, publisher, publish } = await fleet(33, { tuning: { history: { retainedMaxBytes: 8e6 } } });
+  const near = [publisher, ...publisher.neighbors()].map(({ id }) => id);
+  world.separate(publisher, world.peers.find(({ id }) => !near.includes(id))!);
+  await publish(3, 3_000);
+  const row = new Uint8Array(60_000);
+  for (let left = 400; left > 0; left--) await world.until(publisher.publish("news", row));
+  await world.run(30_000);
+  expect(counts).toEqual({ delivered: 403 * 33, gaps: 0 });
+});
+
 test.each(["drain", "close"] as const)("a message that is not awaited survives a %s right after it", async (end) => {
   const { world, counts, publisher, publish } = await fleet(33);
   await publish(1, 3_000);
