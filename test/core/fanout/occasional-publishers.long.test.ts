@@ -187,6 +187,9 @@ test("a burst reaches a subscriber that the publisher cannot dial, before retent
   for (let left = 400; left > 0; left--) await world.until(publisher.publish("news", row));
   await world.run(30_000);
   expect(counts).toEqual({ delivered: 403 * 33, gaps: 0 });
+  // If a peer counted twice in the audience, all receivers would announce each batch.
+  const audiences = world.frames.flatMap(({ message }) => (message.type === "straight" ? message.audience : []));
+  expect(new Set(audiences).size).toBe(1);
 });
 
 test.each(["drain", "close"] as const)("a message that is not awaited survives a %s right after it", async (end) => {

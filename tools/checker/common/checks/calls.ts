@@ -185,7 +185,7 @@ function expectedLongWait(history: History, { called, settled }: CallRecord, res
   return false;
 }
 
-/** The highest mean of the last few values. No average that favors newer values exceeds it, whatever its span. */
+/** An upper bound for any average that favors newer values: the highest mean of the last n values, for any n. */
 function movingAverageMax(values: readonly number[]): number {
   let [sum, max] = [0, 0];
   for (const [index, value] of values.toReversed().entries()) {
