@@ -59,7 +59,7 @@ spec:
             matchLabels: { app: hearsay-queue }
       containers:
         - name: replica
-          image: hearsay:1.2.0
+          image: hearsay:2.0.0
           args:
             - queue
             - replica

@@ -25,6 +25,7 @@ export const releases = {
   "0.9": { version: "0.9", commit: "60b53a049944bac8df2f13f1000a738c8075dfac" },
   "1.0": { version: "1.0", commit: "8061c24f3b01dce720b13be31a2a7755ff8e9ab4" },
   "1.1": { version: "1.1", commit: "8de1ac14cb271f24fc0ce05a32b80a1b4bec29cf" },
+  "1.2": { version: "1.2", commit: "891f7276a121692812242cfaca1c699edea3c041" },
 } as const satisfies Record<string, Release>;
 
 /** The releases whose peers are refused. */
@@ -42,7 +43,7 @@ export function releasesSince(version: keyof typeof releases): Release[] {
 }
 
 /** The newest of the {@link releases}. */
-export const lastRelease: Release = releases["1.1"];
+export const lastRelease: Release = releases["1.2"];
 
 const cwd = fileURLToPath(new URL("../..", import.meta.url));
 
