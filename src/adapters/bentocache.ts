@@ -1,6 +1,7 @@
 /** Adapter for `bentocache`: when one process changes a value, all other processes drop their copy, without Redis. */
 import type { BusDriver, BusOptions, CreateBusDriverResult } from "bentocache/types";
 import { warnOfUnknown } from "../api/options/unknown-options.js";
+import { handlesOwnGaps } from "../api/subscribe/claim-options.js";
 import type { Peer } from "../index.js";
 import { whileHolding } from "./drain.js";
 import { Messenger } from "./messenger.js";
@@ -74,14 +75,15 @@ export class HearsayTransport implements BusDriver {
       // The cache's own callback only deletes entries in memory, so a drain need not wait for it.
       return this.#isForCache ? call : () => whileHolding(this.#peer, `a bus handler of ${channel}`, call);
     };
-    signal.addEventListener("abort", this.#messenger.listen(prefix + channel, read));
+    const gaps = { [handlesOwnGaps]: this.#isForCache };
+    signal.addEventListener("abort", this.#messenger.listen(prefix + channel, read, gaps));
     // Lost messages may have invalidated any key, so clear the whole cache.
     const clear = () => {
       for (const namespace of this.#prefixes.size > 0 ? this.#prefixes : ["bentocache"]) {
         void callback({ type: "clear", keys: [], namespace } as never);
       }
     };
-    if (this.#isForCache) this.#peer.on("gap", clear, { signal });
+    if (this.#isForCache) this.#peer.on("gap", clear, { signal, ...gaps });
   };
 
   /** Ends all subscriptions to the channel. */

@@ -1,7 +1,7 @@
 /** How adapters send and receive: messages of up to 64 MiB. */
 
 import { redactPayload } from "../api/messages/redaction.js";
-import { dropsLateMessages } from "../api/subscribe/claim-options.js";
+import { type ClaimOptions, dropsLateMessages } from "../api/subscribe/claim-options.js";
 import type { Delivery, EnqueueOptions, Listening, MessageListenOptions, Peer, ReceivedMessage } from "../index.js";
 
 /** Larger messages are sent in parts. */
@@ -95,7 +95,7 @@ export class Messenger {
   listen(
     topic: string,
     read: (content: Buffer, message: ReceivedMessage, delivery: Delivery) => (() => unknown) | undefined,
-    options?: Omit<MessageListenOptions, "signal">,
+    options?: Omit<MessageListenOptions, "signal"> & ClaimOptions,
   ): () => void {
     const handle = (message: ReceivedMessage, delivery: Delivery) => {
       let call: (() => unknown) | undefined;

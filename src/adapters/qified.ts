@@ -4,6 +4,7 @@ import { inspect } from "node:util";
 import type { Message, MessageProvider, TopicHandler } from "qified";
 import { redactPayload } from "../api/messages/redaction.js";
 import { warnOfUnknown } from "../api/options/unknown-options.js";
+import { handlesOwnGaps } from "../api/subscribe/claim-options.js";
 import type { Peer, ReceivedMessage } from "../index.js";
 import { whileHolding } from "./drain.js";
 import { Messenger } from "./messenger.js";
@@ -55,12 +56,13 @@ export class HearsayMessageProvider implements MessageProvider {
       const message = JSON.parse(json.toString()) as Omit<Message, "providerId">;
       return this.#writes.accept(topic, message.data, received) ? () => this.#tell(topic, message) : undefined;
     };
-    signal.addEventListener("abort", this.#messenger.listen(this.#prefix + topic, read));
+    const gaps = { [handlesOwnGaps]: true };
+    signal.addEventListener("abort", this.#messenger.listen(this.#prefix + topic, read, gaps));
     // The lost messages may have changed any key.
     const forget = () => {
       for (const key of this.#writes.keysDeletedBy(topic)) void this.#tell(topic, { id: `gap:${key}`, data: { key } });
     };
-    this.#peer.on("gap", forget, { signal });
+    this.#peer.on("gap", forget, { signal, ...gaps });
   }
 
   /** Removes one subscriber, or all subscribers of the topic if `id` is missing. */

@@ -125,7 +125,8 @@ export class CoreEventSink {
     if (batch === undefined) return;
     unclaimed.release();
     unclaimed.keep(batch);
-    for (const index of [inOrder, inAnyOrder]) index.deliver(batch, Number.POSITIVE_INFINITY, true);
+    const direct = unclaimed.follow(batch);
+    for (const index of [inOrder, inAnyOrder]) index.deliver(batch, Number.POSITIVE_INFINITY, direct);
   }
 
   #onPublishedPart(part: Batch, arrivedAt: number): void {

@@ -30,6 +30,7 @@ import { Schedule } from "./scheduling/schedule.js";
 import { InternalCalls } from "./short-path/internal-calls.js";
 import { EarlyEvictions } from "./subscribe/early-evictions.js";
 import { Listeners } from "./subscribe/listeners.js";
+import { LossWarnings } from "./subscribe/loss-warnings.js";
 import { LiveSubscription, type SubscriptionRequest } from "./subscribe/subscription.js";
 import { adminReaders, type Reader, SubscriptionIndex } from "./subscribe/subscription-index.js";
 import { UnclaimedMessages } from "./subscribe/unclaimed-messages.js";
@@ -58,6 +59,7 @@ export class PeerServices {
   readonly unicast = new Unicast(this.schedule);
   readonly unclaimed: UnclaimedMessages = new UnclaimedMessages(this);
   readonly listeners: Listeners = new Listeners(this, this.inOrder);
+  readonly lossWarnings: LossWarnings = new LossWarnings(this);
   readonly earlyEvictions: EarlyEvictions = new EarlyEvictions(this);
   readonly maps = new SharedMaps(this.schedule, (event) => this.emitLoss(event, event.lost !== undefined));
   readonly parts = new MultipartAssembler((gap, part, isDirect) =>
@@ -101,6 +103,8 @@ export class PeerServices {
     this.events.isolated = runner.isolated;
     // New readers get their waiting messages in a microtask, so a held `leave` could overtake its peer's messages.
     this.events.beforeRelease = () => this.unclaimed.release();
+    // A gap can occur while the peer starts, so only its delivery shows whether the application listens.
+    this.events.onUnheard = (event) => event.type === "gap" && this.lossWarnings.onUnheardGap(event);
     this.sender = new Sender(this, maxPayloadBytes);
     this.maps.start();
     const table = runner.call((core) => {
@@ -181,6 +185,7 @@ export class PeerServices {
       index: request.order === "origin" ? this.inOrder : this.inAnyOrder,
       schedule: this.schedule,
       overflowed: (dropped) => this.emit({ type: "overflow", topic: request.topic, dropped }),
+      unthrown: (message) => this.lossWarnings.onUnthrownOverflow(request.topic, message),
       ended: (one) => this.unclaimed.onReaderEnded(one),
     });
     this.unclaimed.onReaderAdded(subscription);
@@ -211,6 +216,7 @@ export class PeerServices {
   emit<Event extends ApplicationEvent>(event: Event): void {
     if (event.type === "join") this.isUnconfigured = false;
     if (event.type === "unclaimed" || event.type === "unsent" || event.type === "storage") this.lossEvents++;
+    this.lossWarnings.onEmitted(event);
     this.events.emit(event.type, event as unknown as PeerEventMap[Event["type"]], senderOf(event));
   }
 

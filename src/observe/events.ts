@@ -1,6 +1,7 @@
 /** The list of a native peer's events, and how operators see each: in the log, and in the endpoint's event stream. */
 
 import { detailOf, HearsayError } from "../api/errors.js";
+import { gapText } from "../api/events/gap-event.js";
 import type { PeerEventMap } from "../api/events/peer-events.js";
 import { storageText } from "../api/events/storage-event.js";
 import type { Peer } from "../api/peer.js";
@@ -95,13 +96,7 @@ const events: { readonly [Type in keyof PeerEventMap]: EventTexts<PeerEventMap[T
   link: { line: ({ neighbor }) => `Linked -- ${[neighbor.address, ...neighbor.names].map(printable).join(" ")}` },
   unlink: { line: ({ neighbor, reason }) => `Unlinked -- ${neighbor.address} (${reason})` },
   slow: { warning: ({ neighbor, isSlow }) => (isSlow ? `neighbor ${neighbor.address} reads too slowly` : undefined) },
-  gap: {
-    warning({ origin, count, first, last }) {
-      if (count === 0) return `messages of ${origin} may be lost: no peer knows what it published last`;
-      const numbers = count === 1 ? `#${first}` : `#${first} to #${last}`;
-      return `${counted(count, "message")} of ${origin} can't be recovered (${numbers})`;
-    },
-  },
+  gap: { warning: gapText },
   overflow: {
     warning({ topic, dropped }) {
       const what = topic === undefined ? "" : ` on ${JSON.stringify(topic)}`;

@@ -25,6 +25,8 @@ const warnedIfUnheard = [
   "storage",
   "unsent",
   "unclaimed",
+  "gap",
+  "overflow",
   "duplicate-identity",
   "duplicate-name",
   "duplicate-address",

@@ -1,4 +1,5 @@
 /** What all Redis servers of one peer share. A peer may have several, such as a port and a Unix socket. */
+import { handlesOwnGaps } from "../api/subscribe/claim-options.js";
 import { addMetrics, type Peer } from "../index.js";
 import { Bridge } from "./network/bridge.js";
 import { Census } from "./network/census.js";
@@ -80,7 +81,8 @@ export class Hub {
   /** Closes the servers with the peer, so that clients don't stay connected to a server that receives nothing. */
   async #closeWithPeer(): Promise<void> {
     // Nothing is published on this topic. The subscription only detects the peer's close, which ends it.
-    const nothing = this.#peer.subscribe(`${reservedPrefix}end`, { history: "none" });
+    const options = { history: "none", [handlesOwnGaps]: true } as const;
+    const nothing = this.#peer.subscribe(`${reservedPrefix}end`, options);
     this.#end.signal.addEventListener("abort", () => void nothing.return());
     while (!(await nothing.next()).done);
     for (const member of this.#members) void member.close();

@@ -1,5 +1,6 @@
 import { pino } from "pino";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { PeerServices } from "../../src/api/peer-services.js";
 import { AnswerError, createPeer, type Logger } from "../../src/index.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { openQueue } from "../../src/queue/index.js";
@@ -145,6 +146,19 @@ test("a sustained flood of one warning is counted, and does not hide other warni
   expect(counted.reduce((sum, count) => sum + count)).toBe(100);
   expect(of("unsent")).toMatchObject([{ level: 50, hearsay: { topic: "news" } }]);
   expect(of("warning")).toEqual([]);
+});
+
+test("a gap is logged once, and causes no warning besides", async () => {
+  const { logger, of } = pinoLog("info");
+  const start = vi.spyOn(PeerServices.prototype, "start");
+  const peer = await startTestPeer({ listen, logger });
+  const services = start.mock.contexts[0] as PeerServices;
+  start.mockRestore();
+  peer.subscribe("orders");
+  services.emit({ type: "gap", origin: peer.id, epoch: 1, first: 3, last: 5, count: 3 });
+  await new Promise((resolve) => setTimeout(resolve));
+  await peer.close();
+  expect([of("gap"), of("warning")]).toMatchObject([[{ level: 50 }], []]);
 });
 
 test.each([

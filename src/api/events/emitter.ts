@@ -10,6 +10,7 @@ import { closedError } from "../errors.js";
 import { HandlerQueue, type QueuedCall, resumeMicrotasks } from "../scheduling/handler-queue.js";
 import { HandlerSlices } from "../scheduling/handler-slices.js";
 import { abortable, onAbort } from "../scheduling/waiting.js";
+import { type GapOptions, handlesOwnGaps } from "./gap-event.js";
 
 /** Options for listening to events. */
 export interface ListenOptions {
@@ -23,6 +24,8 @@ export type Listener<Event> = (event: Event) => void;
 interface Registration {
   readonly listener: Listener<never>;
   readonly off: () => void;
+  /** Whether it has the option {@link handlesOwnGaps}, and so says nothing about what the application hears. */
+  readonly isOfAdapter: boolean;
 }
 
 interface Queued {
@@ -47,6 +50,8 @@ export class Emitter<Events extends object> {
   beforeRelease: () => void = () => {};
   /** Called by {@link release}, when the application has had the chance to add its listeners. */
   onRelease: () => void = () => {};
+  /** Called at the delivery of an event for which the application has no listener. */
+  onUnheard: (event: Events[keyof Events]) => void = () => {};
   readonly #registrations = new Map<PropertyKey, Set<Registration>>();
   /** Each function rejects a promise of `once`. They are called when no more events will come. */
   readonly #waiting = new Set<() => void>();
@@ -78,7 +83,8 @@ export class Emitter<Events extends object> {
       stopListening();
       registrations.delete(registration);
     };
-    const registration: Registration = { listener, off };
+    const isOfAdapter = (options as GapOptions | undefined)?.[handlesOwnGaps] === true;
+    const registration: Registration = { listener, off, isOfAdapter };
     const stopListening = onAbort(signal, off);
     this.#registrations.set(type, registrations.add(registration));
     return off;
@@ -171,6 +177,7 @@ export class Emitter<Events extends object> {
           queued = this.#isHeld ? undefined : this.#events.shift();
           if (queued === undefined) return 0;
           left = [...(this.#registrations.get(queued.type) ?? [])].reverse();
+          if (left.every(({ isOfAdapter }) => isOfAdapter)) this.onUnheard(queued.event as Events[keyof Events]);
         }
         const registration = left.pop();
         call.hasMore = left.length > 0;

@@ -1,9 +1,9 @@
 import type { PeerId } from "../../core/model/identity.js";
 
 /**
- * Direct messages were acknowledged to their sender, and then dropped before any listener or subscription took them.
- * No reader came within 30 seconds, the peer was closed first, the next reader did not ask for history or ended without
- * reading them, or they had to make room. At most one event a second for each topic, sender and cause.
+ * Direct messages were acknowledged to their sender, and then dropped before any listener or subscription read them.
+ * No reader came within 30 seconds, the peer was closed first, the next reader did not ask for history, all their readers
+ * ended without reading them, or they had to make room. At most one event a second per topic, sender and cause.
  */
 export interface UnclaimedEvent {
   readonly type: "unclaimed";

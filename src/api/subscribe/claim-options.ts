@@ -3,6 +3,9 @@
  * later listener: see `unclaimed-messages.ts`. They are symbols, so that a wrapper of a peer passes them on or ignores
  * them.
  */
+import type { GapOptions } from "../events/gap-event.js";
+
+export { handlesOwnGaps } from "../events/gap-event.js";
 
 /**
  * A test of whether the listener passes a topic on to anybody. The Redis server listens to all topics, so without this
@@ -18,7 +21,7 @@ export const claimsTopic: unique symbol = Symbol.for("hearsay.claimsTopic");
 export const dropsLateMessages: unique symbol = Symbol.for("hearsay.dropsLateMessages");
 
 /** The options that these symbols name. */
-export interface ClaimOptions {
+export interface ClaimOptions extends GapOptions {
   readonly [claimsTopic]?: (topic: string) => boolean;
   readonly [dropsLateMessages]?: boolean;
 }

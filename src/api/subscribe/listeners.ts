@@ -10,6 +10,7 @@
 import type { Batch } from "../../core/model/batch.js";
 import type { PeerId } from "../../core/model/identity.js";
 import type { Added } from "../added.js";
+import { handlesOwnGaps } from "../events/gap-event.js";
 import type { Interceptors } from "../interceptors.js";
 import { isExpired } from "../messages/message-note.js";
 import { copiesOf, type ReceivedMessage } from "../messages/received-message.js";
@@ -60,7 +61,10 @@ type WithDrain = Added<{
   drain?: () => Promise<void>;
 }>;
 
-/** A function that ends a listener, and discards its queued messages. The handler is not called afterwards. */
+/**
+ * A function that ends a listener, and discards its queued messages. The handler is not called afterwards. Direct
+ * messages that no other reader has got are reported as `unclaimed`.
+ */
 export interface Listening extends WithDrain {
   (): void;
   /**
@@ -143,13 +147,15 @@ export class Listeners {
       awaitOnDrain: request.awaitOnDrain,
       filter,
       asksForHistory: since === Number.NEGATIVE_INFINITY,
+      handlesGaps: request.claiming[handlesOwnGaps] === true,
       buffered: 0,
       dropped: 0,
       claims: (topic) => isPassedOn?.(topic) !== false,
-      take: (message, publishedBy, onDiscarded) => {
+      take: (message, publishedBy, direct) => {
         if (publishedBy < since || message.origin === muted) return;
         if (reader.takes !== "all" && !message.isDirect) return;
         const { schedule } = this.#sources;
+        direct?.onTaken(message);
         this.#queued++;
         schedule.queue.push({
           sender: message.origin,
@@ -157,8 +163,8 @@ export class Listeners {
           run: () => {
             const before = this.#pending;
             this.#queued--;
-            if (isCancelled) onDiscarded?.();
-            else if (!isExpired(message, schedule.clockMs))
+            if (isCancelled && !dropsLate) direct?.onDiscarded(message);
+            if (!isCancelled && !isExpired(message, schedule.clockMs))
               schedule.runner.isolated(() => this.#call(reader, request, message, { publishedBy }));
             // An async handler may compute after its first `await`, and that time belongs to the slice.
             return this.#pending - before;

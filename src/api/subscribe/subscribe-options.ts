@@ -1,5 +1,7 @@
 /** The options of `listen` and `subscribe`, with their defaults and checks. */
+
 import { peerDefaults } from "../../core/config.js";
+import { type GapOptions, handlesOwnGaps } from "../events/gap-event.js";
 import { limit } from "../options/limits.js";
 import { choice, type Known } from "../options/option-names.js";
 import type { MessageListenOptions } from "./listeners.js";
@@ -45,6 +47,7 @@ export function checkedRequest(
     filter: topic === undefined ? new TopicFilter(["*"]) : filterOf([topic], options),
     order: choice("order", options.order ?? "origin", ["origin", "any"]),
     signal: options.signal,
+    handlesGaps: (options as GapOptions)[handlesOwnGaps] === true,
     bufferMax: limit("bufferMax", options.bufferMax ?? bufferMaxDefault),
     bufferMaxBytes: limit("bufferMaxBytes", options.bufferMaxBytes ?? bufferMaxBytesDefault),
     overflow: choice("overflow", options.overflow ?? "error", ["error", "drop-oldest", "drop-newest"]),

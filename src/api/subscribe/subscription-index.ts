@@ -1,6 +1,7 @@
 /** Finds the subscriptions and listeners that get the messages of a batch. */
 import type { Batch, Envelope } from "../../core/model/batch.js";
 import { copiesOf, messagesOf, type ReceivedMessage } from "../messages/received-message.js";
+import type { DirectDelivery } from "./direct-delivery.js";
 import { GlobIndex } from "./glob-index.js";
 import type { TopicFilter } from "./topic-filter.js";
 
@@ -9,6 +10,8 @@ export interface Reader {
   readonly filter: TopicFilter;
   /** Whether its option `history` is `retained`. */
   readonly asksForHistory: boolean;
+  /** Whether it belongs to an adapter that recovers from a `gap`. */
+  readonly handlesGaps: boolean;
   /** Messages that wait for the application, and those that were lost because it was too slow. */
   readonly buffered: number;
   readonly dropped: number;
@@ -16,10 +19,9 @@ export interface Reader {
    * Receives a message.
    *
    * @param arrivedAt - estimates when it was published, on this peer's clock
-   * @param onDiscarded - given for a direct message that arrived before this reader existed. The reader calls it if it
-   *   ends before it has passed that message to the application
+   * @param direct - given for a direct message that this reader {@link claims}
    */
-  take(message: ReceivedMessage, arrivedAt: number, onDiscarded?: () => void): void;
+  take(message: ReceivedMessage, arrivedAt: number, direct?: DirectDelivery): void;
   /** Whether the application would get a matching message through this reader. Default: it would. */
   claims?(topic: string): boolean;
   end(): void;
@@ -87,22 +89,28 @@ export class SubscriptionIndex {
     return this.#readersOf(topic).some((reader) => claims(reader, topic));
   }
 
-  /** Delivers the messages of a batch. `arrivedAt` estimates when it was published, on this peer's clock. */
-  deliver(batch: Batch, arrivedAt: number, isDirect = false): void {
+  /**
+   * Delivers the messages of a batch.
+   *
+   * @param arrivedAt - estimates when it was published, on this peer's clock
+   * @param direct - given if the messages are direct
+   */
+  deliver(batch: Batch, arrivedAt: number, direct?: DirectDelivery): void {
     if (this.all.size === 0) return;
     const { topics } = batch;
     const readers = this.#readersOf(topics[0]!);
     if (topics.length > 1 && !topics.every((topic) => areSame(this.#readersOf(topic), readers))) {
       const byTopic = new Map(topics.map((topic) => [topic, this.#readersOf(topic)]));
-      deliverShares(batch.messages, byTopic, arrivedAt, isDirect);
+      deliverShares(batch.messages, byTopic, arrivedAt, direct);
       batch.release?.();
       return;
     }
     // Payloads are mutable, so each subscriber gets its own copy.
     const copies: ReceivedMessage[][] = [];
-    while (copies.length < readers.length) copies.push(messagesOf(batch, isDirect));
+    while (copies.length < readers.length) copies.push(messagesOf(batch, direct !== undefined));
     for (let i = 0; i < batch.count; i++) {
-      for (let reader = 0; reader < readers.length; reader++) readers[reader]!.take(copies[reader]![i]!, arrivedAt);
+      for (let reader = 0; reader < readers.length; reader++)
+        give(readers[reader]!, copies[reader]![i]!, arrivedAt, direct);
     }
   }
 
@@ -134,6 +142,10 @@ export class SubscriptionIndex {
   }
 }
 
+function give(reader: Reader, message: ReceivedMessage, arrivedAt: number, direct: DirectDelivery | undefined): void {
+  reader.take(message, arrivedAt, direct !== undefined && claims(reader, message.topic) ? direct : undefined);
+}
+
 function areSame(one: readonly Reader[], other: readonly Reader[]): boolean {
   return one === other || (one.length === other.length && one.every((reader, i) => reader === other[i]));
 }
@@ -143,7 +155,7 @@ function deliverShares(
   messages: readonly Envelope[],
   readersByTopic: ReadonlyMap<string, readonly Reader[]>,
   arrivedAt: number,
-  isDirect: boolean,
+  direct: DirectDelivery | undefined,
 ): void {
   const shares = new Map<Reader, Envelope[]>();
   for (const message of messages) {
@@ -154,8 +166,8 @@ function deliverShares(
     }
   }
   const copies = new Map<Reader, ReceivedMessage[]>();
-  for (const [reader, share] of shares) copies.set(reader, copiesOf(share, isDirect).reverse());
+  for (const [reader, share] of shares) copies.set(reader, copiesOf(share, direct !== undefined).reverse());
   for (const { topic } of messages) {
-    for (const reader of readersByTopic.get(topic)!) reader.take(copies.get(reader)!.pop()!, arrivedAt);
+    for (const reader of readersByTopic.get(topic)!) give(reader, copies.get(reader)!.pop()!, arrivedAt, direct);
   }
 }

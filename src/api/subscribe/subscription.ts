@@ -15,6 +15,7 @@ import type { ReceivedMessage } from "../messages/received-message.js";
 import { ReaderGate } from "../scheduling/reader-gate.js";
 import type { Schedule } from "../scheduling/schedule.js";
 import { onAbort, type Wait } from "../scheduling/waiting.js";
+import type { DirectDelivery } from "./direct-delivery.js";
 import { type BufferLimits, MessageBuffer, type Overflow } from "./message-buffer.js";
 import { adminReaders, type SubscriptionIndex, type Reader as TopicReader } from "./subscription-index.js";
 import type { TopicFilter, TopicMatch } from "./topic-filter.js";
@@ -23,7 +24,7 @@ import type { TopicFilter, TopicMatch } from "./topic-filter.js";
 export interface SubscribeOptions {
   /** How the topic is compared. Default: `prefix`. */
   readonly match?: TopicMatch | undefined;
-  /** Ends the iteration with an `AbortError`. Messages in the buffer are lost. */
+  /** Ends the iteration with an `AbortError`, and discards the buffer as `Subscription.return` does. */
   readonly signal?: AbortSignal | undefined;
   /**
    * Order of the messages:
@@ -91,7 +92,7 @@ export interface Subscription<Value = unknown>
    * @throws HearsayError as a rejection: `aborted`, `overflow`. It rejects only once, and the iteration then ends
    */
   next(): Promise<IteratorResult<ReceivedMessage<Value>, undefined>>;
-  /** Ends the subscription. Messages in the buffer are lost. */
+  /** Ends the subscription, and discards its buffer. Direct messages that no other reader has got are `unclaimed`. */
   return(): Promise<IteratorResult<ReceivedMessage<Value>, undefined>>;
   /** Ends the subscription, and rejects with the error. */
   throw(error?: unknown): Promise<IteratorResult<ReceivedMessage<Value>, undefined>>;
@@ -106,6 +107,8 @@ export interface SubscriptionRequest extends BufferLimits {
   /** Messages published before this time are skipped. Milliseconds since 1970, by this peer's clock. */
   readonly since: number;
   readonly interest: ReaderInterest;
+  /** See `Reader.handlesGaps`. */
+  readonly handlesGaps: boolean;
 }
 
 /** The registration of one subscription or listener in its peer's topic table. */
@@ -125,6 +128,8 @@ export interface SubscriptionSources {
   readonly schedule: Schedule;
   /** Reports how many messages were dropped since the last call. */
   overflowed(dropped: number): void;
+  /** Reports the text of an `overflow` error that will never be thrown, because the subscription has ended first. */
+  unthrown(message: string): void;
   /** Called once, when the subscription takes no more messages. */
   ended?(subscription: LiveSubscription): void;
 }
@@ -144,8 +149,8 @@ export class LiveSubscription implements Subscription, TopicReader {
   readonly #buffer: MessageBuffer;
   readonly #readers: Reader[] = [];
   readonly #gate: ReaderGate;
-  /** For each direct message that has waited for this subscription, the function that reports its loss. */
-  #onDiscarded: WeakMap<ReceivedMessage, () => void> | undefined;
+  /** For each direct message, who must be told if it stays unread. */
+  #deliveries: WeakMap<ReceivedMessage, DirectDelivery> | undefined;
   /** Whether a `for await` loop is reading. Only then does `next` imply that the previous message has been handled. */
   #isIterated = false;
   #stopListening: (() => void) | undefined;
@@ -182,6 +187,10 @@ export class LiveSubscription implements Subscription, TopicReader {
     return this.request.since === Number.NEGATIVE_INFINITY;
   }
 
+  get handlesGaps(): boolean {
+    return this.request.handlesGaps;
+  }
+
   get buffered(): number {
     return this.#buffer.size;
   }
@@ -200,12 +209,13 @@ export class LiveSubscription implements Subscription, TopicReader {
   }
 
   /** Buffers a message. Those that waited for this subscription come all at once, so they don't count as overflow. */
-  take(message: ReceivedMessage, arrivedAt: number, onDiscarded?: () => void): void {
+  take(message: ReceivedMessage, arrivedAt: number, direct?: DirectDelivery): void {
     if (arrivedAt < this.request.since || isExpired(message, this.#sources.schedule.clockMs)) return;
     const buffer = this.#buffer;
     const waiting = this.#readers.length;
-    if (onDiscarded !== undefined) this.#onDiscarded = (this.#onDiscarded ?? new WeakMap()).set(message, onDiscarded);
-    const delayCause = onDiscarded !== undefined ? "idle" : this.#gate.delayCause(waiting > 0);
+    direct?.onTaken(message);
+    if (direct !== undefined) this.#deliveries = (this.#deliveries ?? new WeakMap()).set(message, direct);
+    const delayCause = direct?.hasWaited ? "idle" : this.#gate.delayCause(waiting > 0);
     const awaitsSlice = waiting > 0 && this.#sources.schedule.slices.isPaused;
     if (delayCause !== undefined || awaitsSlice || waiting > buffer.size) buffer.exempt(message, delayCause === "idle");
     const lost = buffer.add(message, this.#gate.burstOf(message.origin));
@@ -306,13 +316,17 @@ export class LiveSubscription implements Subscription, TopicReader {
   /** Settles pending `next` calls if the buffer is empty, and the subscription has ended or overflowed. */
   #finishIfEmpty(): void {
     if (this.#readers.length === 0 || this.#buffer.size > 0) return;
-    if (this.#buffer.isBroken && !this.#isDiscarded) this.#fail(this.#overflowError());
+    if (this.#buffer.isBroken && !this.#isDiscarded) {
+      this.#isDiscarded = true;
+      this.#fail(this.#overflowError());
+    }
     if (this.#isEnded) for (const reader of this.#readers.splice(0)) reader.resolve(done);
   }
 
   #discard(): void {
+    if (this.#buffer.isBroken && !this.#isDiscarded) this.#sources.unthrown(this.#overflowError().message);
     this.#isDiscarded = true;
-    for (const message of this.#buffer.clear()) this.#onDiscarded?.get(message)?.();
+    for (const message of this.#buffer.clear()) this.#deliveries?.get(message)?.onDiscarded(message);
   }
 
   #stop(): void {

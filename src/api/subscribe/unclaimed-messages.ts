@@ -11,6 +11,7 @@
 import type { Batch } from "../../core/model/batch.js";
 import { isExpired, readNote } from "../messages/message-note.js";
 import { messagesOf } from "../messages/received-message.js";
+import { type DeliverySources, DirectDelivery } from "./direct-delivery.js";
 import { EndedTopics, type LateHandling } from "./ended-topics.js";
 import { adminReaders, claims, type Reader, type SubscriptionIndex } from "./subscription-index.js";
 import { type Loss, type ReportSources, UnclaimedReports } from "./unclaimed-reports.js";
@@ -20,7 +21,7 @@ import { unclaimedLimits, type Waiting, WaitingMessages, withNote } from "./wait
 const causes = {
   declined:
     'its topic\'s earlier listener or subscription had ended, and the next one did not ask for history: "retained"',
-  discarded: "the listener or subscription that it had waited for ended without reading it",
+  discarded: "its listener or subscription ended without reading it",
   evicted: "this peer's listener or subscription for that topic had ended, and too many messages were waiting",
   abandoned: "too many large messages were incomplete at once, or its parts were minutes apart",
   closed: "this peer was closed before it had a listener or subscription for that topic",
@@ -47,6 +48,10 @@ export class UnclaimedMessages {
   readonly #newReaders = new Map<Reader, LateHandling | undefined>();
   readonly #endedTopics = new EndedTopics();
   readonly #reports: UnclaimedReports;
+  readonly #deliverySources: DeliverySources = {
+    clockMs: () => this.#sources.schedule.clockMs(),
+    lost: (message) => this.#reports.collect(message, causes.discarded),
+  };
   /** A clock that counts timer ticks, so that it stands still during {@link pause} and while the process is frozen. */
   #seconds = 0;
   #pauses = 0;
@@ -83,6 +88,11 @@ export class UnclaimedMessages {
     if (this.#isTicking || this.#waiting.all.size === 0) return;
     this.#sources.schedule.soon(() => this.#tickLater());
     this.#isTicking = true;
+  }
+
+  /** Follows the messages of a direct batch to their readers, and reports those that all of them leave unread. */
+  follow(batch: Batch): DirectDelivery {
+    return new DirectDelivery(batch.seq, false, this.#deliverySources);
   }
 
   /**
@@ -160,14 +170,11 @@ export class UnclaimedMessages {
   /** Gives a message to its takers, and reports it if none of them passes it to the application. */
   #handOver(waiting: Waiting, takers: readonly Reader[]): void {
     if (takers.length === 0) this.#report(waiting, causes.declined);
-    let remaining = takers.length;
-    const onDiscarded = (): void => {
-      if (--remaining === 0) this.#report(waiting, causes.discarded);
-    };
     const message = withNote(waiting);
+    const direct = new DirectDelivery(message.seq, true, this.#deliverySources);
     // Payloads are mutable, so each reader gets its own.
     for (const [index, reader] of takers.entries())
-      reader.take(index === 0 ? message : message.copy(), Number.POSITIVE_INFINITY, onDiscarded);
+      reader.take(index === 0 ? message : message.copy(), Number.POSITIVE_INFINITY, direct);
   }
 
   /** Reports a dropped message, unless it has expired by itself. Safe to call during a core input. */

@@ -28,6 +28,8 @@ export class UnclaimedReports {
   readonly #warnings = new WarningLimit();
   /** The losses that are not reported yet, by sender, topic and cause. An entry stays for a second after its report. */
   readonly #collected = new Map<string, Loss & { readonly why: string }>();
+  /** A loop can be left after its peer has closed. No event is delivered then, so only a warning can report the loss. */
+  #isEnded = false;
 
   constructor(sources: ReportSources) {
     this.#sources = sources;
@@ -37,6 +39,7 @@ export class UnclaimedReports {
   collect({ topic, origin }: Omit<Loss, "count">, why: string): void {
     const key = `${origin} ${why} ${topic}`;
     const loss = this.#collected.get(key) ?? { topic, origin, count: 0, why };
+    if (this.#isEnded && this.#collected.size === 0) queueMicrotask(() => this.end());
     if (!this.#collected.has(key)) this.#sources.schedule.soon(() => this.#reportCollected(key));
     this.#collected.set(key, loss);
     loss.count++;
@@ -46,13 +49,15 @@ export class UnclaimedReports {
   end(): void {
     for (const loss of this.#collected.values()) if (loss.count > 0) this.report(loss, loss.why);
     this.#collected.clear();
+    this.#isEnded = true;
   }
 
   report({ topic, origin, count }: Loss, why: string): void {
     const { events, schedule } = this.#sources;
     const what = count === 1 ? "1 direct message" : `${count} direct messages`;
     const message = `dropped ${what} on ${JSON.stringify(topic)} from ${origin}: ${why}`;
-    const warning = events.has("unclaimed") ? undefined : this.#warnings.admit(topic, schedule.now, () => message);
+    const isHeard = !this.#isEnded && events.has("unclaimed");
+    const warning = isHeard ? undefined : this.#warnings.admit(topic, schedule.now, () => message);
     if (warning !== undefined) this.#sources.warn(warning);
     this.#sources.emit({ type: "unclaimed", topic, origin, count, message });
   }

@@ -1,6 +1,6 @@
 /** Carries messages between the Redis clients of a peer and the network. */
 
-import { claimsTopic } from "../../api/subscribe/claim-options.js";
+import { claimsTopic, handlesOwnGaps } from "../../api/subscribe/claim-options.js";
 import type { Gap, Listening, Peer, PeerId, ReceivedMessage } from "../../index.js";
 import { type Binary, bytesOf, copyOf } from "../resp/binary.js";
 import type { ChannelKind, Subscriptions } from "../subscriptions.js";
@@ -30,13 +30,14 @@ export class Bridge {
     this.#subscriptions = subscriptions;
     // Publishers would hold back unsubscribed topics, and send them after the next SUBSCRIBE. So listen to all topics.
     // A subscription then starts without contacting any peer, and a frozen peer can't delay it.
+    const own = { signal, [handlesOwnGaps]: true };
     const options = {
-      signal,
+      ...own,
       [claimsTopic]: (topic: string) => subscriptions.receivers("channel", channelOf(topic)) > 0,
     };
     peer.listen("*", (message, { publishedBy }) => this.#received(message, publishedBy), options);
-    this.#barrier = peer.listen(`${reservedPrefix}end`, () => {}, { signal });
-    peer.on("gap", (gap) => this.#lost(gap, warn), { signal });
+    this.#barrier = peer.listen(`${reservedPrefix}end`, () => {}, own);
+    peer.on("gap", (gap) => this.#lost(gap, warn), own);
     const endStart = () => {
       this.#heardEarly = undefined;
     };

@@ -2,6 +2,7 @@
  * Counts and lists the subscriptions at the other peers that serve Redis clients. The topic table identifies those
  * peers. They are asked each time, because a local copy would be stale unless each SUBSCRIBE waited for all peers.
  */
+import { handlesOwnGaps } from "../../api/subscribe/claim-options.js";
 import { json, type Peer, type PeerState, type Presence, type ReceivedMessage } from "../../index.js";
 import { inNextTurn } from "../../net/platform/next-turn.js";
 import type { Binary } from "../resp/binary.js";
@@ -63,7 +64,8 @@ export class Census {
   async announce(): Promise<void> {
     // Responders have no `ready()`, so wait for a temporary subscription instead. A peer that knows of this
     // subscription also knows of the responder, which was registered earlier.
-    const marker = this.#peer.listen(topic, () => {}, { signal: this.#signal });
+    const options = { signal: this.#signal, [handlesOwnGaps]: true };
+    const marker = this.#peer.listen(topic, () => {}, options);
     await within(announceMaxMs, marker.ready()).finally(marker);
   }
 
