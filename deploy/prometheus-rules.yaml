@@ -4,7 +4,8 @@ groups:
     rules:
       # A program that does not answer has no figures, so the other alerts are silent about it.
       - alert: HearsayDown
-        expr: up == 0 and on (job, instance) last_over_time(hearsay_build_info[7d])
+        # A target that was never scraped can't say that it is Hearsay. So its job decides, by its other targets or its name.
+        expr: up == 0 and on (job) (last_over_time(hearsay_build_info[7d]) or up{job=~"(?i).*hearsay.*"})
         for: 2m
         labels: { severity: warning }
         annotations:
@@ -18,10 +19,11 @@ groups:
           summary: "{{ $labels.instance }} is not ready"
           description: "/readyz tells why: it has not found its network, is becoming a voter, is draining, or has an expired certificate."
       - alert: HearsayMessagesLost
-        # increase() does not see what a new peer has lost before its first scrape.
+        # increase() does not see what a peer has lost before the first scrape since its start, however late that comes.
         expr: >-
           increase(hearsay_messages_lost_total[5m]) > 0
           or (hearsay_messages_lost_total > 0 and on (job, instance) time() - hearsay_start_time_seconds < 300)
+          or (hearsay_messages_lost_total > 0 unless last_over_time(hearsay_messages_lost_total[1h] offset 5m))
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has missed messages that no peer keeps any more"
